@@ -16,7 +16,7 @@ import time
 
 SECONDS = 4
 ROWS = 20_000
-OFF = ["cql", "zookeeper", "kafka", "s3", "gcs", "hdfs", "webhdfs"]
+OFF = ["cql", "zookeeper", "kafka", "spanner", "s3", "gcs", "hdfs", "webhdfs"]
 KEY = f"\\set id random(1, {ROWS // 2})\n"
 # The table `split` has two ranges of its own, and `whole` is in the first range.
 CASES = {

@@ -63,9 +63,20 @@ pub(crate) async fn start_with(
 ) -> BenchResult<Server> {
     let mut command = Command::new(binary);
     command.arg("start").arg("--data-dir").arg(&data);
-    for protocol in
-        ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3", "gcs", "hdfs", "webhdfs", "http", "node"]
-    {
+    for protocol in [
+        "cql",
+        "zookeeper",
+        "etcd",
+        "kafka",
+        "postgresql",
+        "spanner",
+        "s3",
+        "gcs",
+        "hdfs",
+        "webhdfs",
+        "http",
+        "node",
+    ] {
         command.arg("--listen").arg(format!("{protocol}=127.0.0.1:0"));
     }
     command.args(arguments);

@@ -21,7 +21,7 @@ pub fn of_input(target: &str, input_bytes: usize) -> usize {
         // A batch has up to 64 MiB of records. The target keeps two copies, whose buffers grow by doubling.
         "kafka_batch" => 256 * MIB,
         // The engine has 16 MiB for statements, and may exceed them until its next check.
-        "sql_session" => 64 * MIB,
+        "sql_session" | "googlesql_session" => 64 * MIB,
         // Four bytes of zstd can stand for 128 KiB, so the decoder trusts a length with a valid checksum up to 1 GiB.
         "lsm_stored_block" => 1024 * MIB,
         _ => 0,

@@ -207,6 +207,7 @@ fn part_in<'a>(range: &Range, commit: &Commit<'a>) -> Commit<'a> {
         unchanged: spans(&commit.unchanged),
         not_deleted: spans(&commit.not_deleted),
         writes: commit.writes[position(&range.start)..position(range.limit())].to_vec(),
+        fields: commit.fields.iter().copied().filter(|(key, _)| range.contains(key)).collect(),
         created: commit.created.iter().copied().filter(|(prefix, _)| range.contains(prefix)).collect(),
         dropped: commit.dropped.iter().copied().filter(has_keys_under).collect(),
         enqueued: if range.id == RangeId::FIRST { commit.enqueued.clone() } else { Vec::new() },

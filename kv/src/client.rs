@@ -104,7 +104,7 @@ impl KvClient {
         self.begin_at(self.link.node.latest())
     }
 
-    fn begin_at(&self, snapshot: u64) -> KvTransaction {
+    pub(crate) fn begin_at(&self, snapshot: u64) -> KvTransaction {
         let id = match self.session.as_deref() {
             Some((first, count)) => first | u128::from(count.fetch_add(1, Ordering::Relaxed)),
             None => self.link.node.next_session(),

@@ -13,7 +13,7 @@ use crate::{
     calls::MetadataUse,
     changes::{Changes, FRAMING_BYTES},
     checks::Demand,
-    entry::{Commit, Entry, Load, Verdict},
+    entry::{Commit, Entry, Load, Span, Verdict},
     error::KvError,
     footprint::{Footprint, validate},
     group_link::{GroupLink, Patience, with_patience},
@@ -21,6 +21,7 @@ use crate::{
     local_node::LocalNode,
     ranges::{Range, RangeMap},
     records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key},
+    timestamp_fields::possible_keys,
 };
 
 /// Size of the changes in one entry, and of each kind of checks, in bytes. Applying an entry delays the next sync of all
@@ -40,6 +41,11 @@ const MAX_RANDOM_PAUSE_US: u64 = 5_000;
 const MAX_CHECK_AGE_US: u64 = 100_000;
 /// Number of times that a commit with merged checks is proposed again after a conflict that may be false.
 const MAX_FALSE_CONFLICTS: u32 = 8;
+
+/// Maximum size of the writes of a commit with timestamp fields, in bytes. Such a commit is never prepared in parts.
+const MAX_FILLED_BYTES: usize = 8 << 20;
+/// Maximum number of its writes.
+const MAX_FILLED_KEYS: usize = 80_000;
 
 /// The keys and values of one `Load` entry, and their size including the first key that is left for the next entry.
 type Part = (Vec<(Bytes, Bytes)>, usize);
@@ -64,6 +70,24 @@ impl Footprint {
             part.push((key, value));
         }
         Ok((part, bytes))
+    }
+
+    /// Fails if the commit has timestamp fields, and is too large or could put a key into the wrong range.
+    fn check_fields(&self, map: &RangeMap, checked_at: u64) -> Result<(), KvError> {
+        let writes = &self.changes.writes;
+        if !self.fields.is_empty()
+            && (writes.entry_bytes > MAX_FILLED_BYTES || writes.values.len() > MAX_FILLED_KEYS)
+        {
+            return Err(KvError::TooLarge(format!(
+                "a transaction that writes its commit timestamp may write at most {MAX_FILLED_KEYS} rows and index entries, with {MAX_FILLED_BYTES} bytes"
+            )));
+        }
+        let is_divided = |span: &Span<Bytes>| map.of_key(&span.from, checked_at).limit() < &span.to[..];
+        if !map.is_empty() && possible_keys(&self.borrowed_fields(), checked_at).iter().any(is_divided) {
+            let message = "a key cannot get the commit timestamp while a range begins at a later time";
+            return Err(KvError::TooLarge(message.into()));
+        }
+        Ok(())
     }
 
     /// Reads the written keys of which this node has a replica.
@@ -127,6 +151,7 @@ impl<'a> Committer<'a> {
             self.checked_at = validate(self.link, self.footprint, (self.checked_at, until)).await?;
             self.link.make_readable(&node.replica, self.checked_at).await?;
             let map = node.replica.map();
+            self.footprint.check_fields(&map, self.checked_at)?;
             if self.loaded.is_none() && self.needs_loads(&map) {
                 // The next validation needs the history of the time that the entries take.
                 let _pin = node.locks.pins.pin(self.checked_at);
@@ -186,7 +211,9 @@ impl<'a> Committer<'a> {
         let (settings, changes) = (&self.link.node.settings, &self.footprint.changes);
         let count = changes.writes.values.len();
         let is_too_long = count > 0 && changes.writes.entry_bytes + changes.enqueued_bytes > self.part_bytes;
-        settings.splits.is_some() && (count > settings.part_keys || is_too_long)
+        settings.splits.is_some()
+            && self.footprint.fields.is_empty()
+            && (count > settings.part_keys || is_too_long)
     }
 
     fn prepares_all(&self) -> bool {
@@ -302,7 +329,7 @@ impl<'a> Committer<'a> {
     }
 
     fn next_attempt(&self, map: &RangeMap) -> Plan {
-        let (Footprint { changes, checks, request }, is_large) = (&**self.footprint, self.is_large());
+        let (Footprint { changes, checks, request, .. }, is_large) = (&**self.footprint, self.is_large());
         let mut lists = [Demand::Unchanged, Demand::NotDeleted]
             .map(|demand| checks.spans(demand, |key| self.footprint.is_written(key)));
         let (mut has_merged_checks, mut shrinkable_bytes) = (false, 0);
@@ -318,6 +345,7 @@ impl<'a> Committer<'a> {
             unchanged: lists[0].spans(),
             not_deleted: lists[1].spans(),
             writes: Vec::new(),
+            fields: self.footprint.borrowed_fields(),
             created: self.created().map(|prefix| (prefix, parts(prefix))).collect(),
             new_keys: Vec::new(),
             dropped: changes.dropped.difference(&changes.created).map(|prefix| &**prefix).collect(),

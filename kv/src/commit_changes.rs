@@ -12,6 +12,7 @@ use crate::{
     },
     replica::{Replica, Update},
     split_changes::plan_split,
+    timestamp_fields::filled_writes,
 };
 
 /// Adds the effect of `commit` at `timestamp` to `update`. The history has `earlier` records with this timestamp.
@@ -27,8 +28,13 @@ pub(crate) fn plan_commit(
             update.remove(prefix_key(prefix));
         }
     }
+    let filled =
+        (!commit.fields.is_empty()).then(|| filled_writes(&commit.writes, &commit.fields, timestamp));
+    let filled = filled
+        .as_ref()
+        .map(|writes| Vec::from_iter(writes.iter().map(|(key, value)| (&key[..], value.as_deref()))));
     let mut changes = Vec::with_capacity(commit.writes.len());
-    for &(key, value) in &commit.writes {
+    for &(key, value) in filled.as_ref().unwrap_or(&commit.writes) {
         let record_key = current_key(key);
         let mut has_replaced = false;
         if let Some(current) = replica.get(&record_key, ReadTier::Disk)?

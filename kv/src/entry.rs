@@ -4,36 +4,14 @@ use api::{Proposal, StateChanges};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
-use crate::records::{
-    AttemptId, Authority, CURRENT, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIXES, PrefixState,
-    QueuePosition, RangeId, TransactionId, Version,
+pub(crate) use crate::entry_parts::{MAX_TIME_US, Span, Write, contains};
+use crate::{
+    records::{
+        AttemptId, Authority, CURRENT, KeyChange, MAX_KEY_BYTES, MAX_VALUE_BYTES, PREFIXES, PrefixState,
+        QueuePosition, RangeId, TransactionId, Version,
+    },
+    timestamp_fields::{TimestampField, check_fields, possible_keys},
 };
-
-/// Latest time that an entry may contain, in microseconds. Timestamps can therefore not overflow.
-const MAX_TIME_US: u64 = 1 << 62;
-
-/// The keys with `from <= key < to`, or the single key `from` if `to` is empty.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Span<K> {
-    pub(crate) from: K,
-    pub(crate) to: K,
-}
-
-impl<K: AsRef<[u8]>> Span<K> {
-    /// Returns whether all keys of the span are less than `key`.
-    pub(crate) fn is_before(&self, key: &[u8]) -> bool {
-        let (from, to) = (self.from.as_ref(), self.to.as_ref());
-        if to.is_empty() { from < key } else { to <= key }
-    }
-}
-
-/// Returns whether one of the ascending, disjoint `spans` contains `key`.
-pub(crate) fn contains<K: AsRef<[u8]>>(spans: &[Span<K>], key: &[u8]) -> bool {
-    spans.get(spans.partition_point(|span| span.is_before(key))).is_some_and(|span| span.from.as_ref() <= key)
-}
-
-/// A key with its new value, or with `None` if the key is deleted.
-pub(crate) type Write<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// Commits the part of a transaction that is in one range, unless a commit after `checked_at` conflicts with it.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -47,6 +25,8 @@ pub(crate) struct Commit<'a> {
     pub(crate) not_deleted: Vec<Span<&'a [u8]>>,
     /// Changes in ascending order of their keys, except those under `created`.
     pub(crate) writes: Vec<Write<'a>>,
+    /// The places in `writes` that get the timestamp of the commit, each after its key. They ascend.
+    pub(crate) fields: Vec<(&'a [u8], TimestampField)>,
     /// New prefixes, each with the number of its `Load` entries.
     pub(crate) created: Vec<(&'a [u8], u64)>,
     /// Keys and values under `created` that no `Load` entry has written.
@@ -118,10 +98,14 @@ impl<'a> Commit<'a> {
         out.option(self.split.as_ref(), |out, split| split.encode(out));
         out.u8(self.is_large.into());
         out.option(self.request.as_ref(), |out, request| out.bytes(request));
+        out.list(&self.fields, |out, (key, field)| {
+            out.bytes(key);
+            field.encode(out);
+        });
     }
 
     fn decode(reader: &mut Decoder<'a>) -> Result<Commit<'a>, DecodeError> {
-        Ok(Commit {
+        let commit = Commit {
             attempt: AttemptId::decode(reader)?,
             time_us: take_time(reader)?,
             checked_at: take_time(reader)?,
@@ -136,7 +120,10 @@ impl<'a> Commit<'a> {
             split: reader.option("split", Split::decode)?,
             is_large: reader.u8("size")? != 0,
             request: reader.option("request", |reader| reader.bytes("request"))?,
-        })
+            fields: reader
+                .list("fields", |reader| Ok((take_key(reader)?, TimestampField::decode(reader)?)))?,
+        };
+        check_fields(&commit.fields, &commit.writes).map(|()| commit)
     }
 
     /// Returns whether the part checks or changes `bound`, or a higher key.
@@ -147,6 +134,7 @@ impl<'a> Commit<'a> {
                 .iter()
                 .any(|spans| spans.last().is_some_and(|span| !span.is_before(bound)))
             || prefixes.any(|prefix| *prefix >= bound || bound.starts_with(prefix))
+            || possible_keys(&self.fields, self.checked_at).last().is_some_and(|span| !span.is_before(bound))
     }
 
     /// Returns whether a commit of another transaction with `change` conflicts with this part.

@@ -17,6 +17,7 @@ use crate::{
     ranges::{Range, RangeMap},
     records::KeyChange,
     snapshot::{Snapshot, read},
+    timestamp_fields::TimestampField,
 };
 
 /// Approximate size of the keys that one query to a leader compares, in bytes.
@@ -29,9 +30,15 @@ pub(crate) struct Footprint {
     pub(crate) checks: Checks,
     /// The request for the deciding group, if that group decides.
     pub(crate) request: Option<Bytes>,
+    /// The places that get the timestamp of the commit, each after its key. They ascend.
+    pub(crate) fields: Vec<(Vec<u8>, TimestampField)>,
 }
 
 impl Footprint {
+    pub(crate) fn borrowed_fields(&self) -> Vec<(&[u8], TimestampField)> {
+        self.fields.iter().map(|(key, field)| (&key[..], *field)).collect()
+    }
+
     pub(crate) fn is_written(&self, key: &[u8]) -> bool {
         self.changes.writes.values.contains_key(key)
     }

@@ -19,6 +19,7 @@
 //! | `transaction`, `changes`, `sorted_keys`, `checks`, `footprint` | a transaction, with its changes and checks |
 //! | `commit`, `attempt`, `large_writes` | coordinate a commit until its outcome is known |
 //! | `leader`, `timestamps`, `leader_tasks`, `endings`, `task_set` | what the leaders of several ranges do: stamp entries, answer readers, finish decisions |
+//! | `commit_times`, `timestamp_fields` | reads at a given time, and the timestamps of commits: for the client, and in keys and values |
 //! | `lock_report` | lists of locks, for monitoring |
 //! | `private_keys` | keys that only one session sees |
 //! | `queue_changes`, `queues` | values that commits append, and that the leader reads and removes |
@@ -46,9 +47,12 @@ mod checks;
 mod client;
 mod commit;
 mod commit_changes;
+mod commit_search;
+mod commit_times;
 mod ending_changes;
 mod endings;
 mod entry;
+mod entry_parts;
 mod error;
 mod fetcher;
 mod footprint;
@@ -92,6 +96,7 @@ mod task_set;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+mod timestamp_fields;
 mod timestamps;
 mod transaction;
 mod unwritten;
@@ -112,5 +117,6 @@ pub use records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, QueueBounds, QueuePosition, Tr
 pub use settings::{InjectedKvBug, Settings, SplitSettings};
 pub use snapshot_pins::SnapshotPin;
 pub use sorted_keys::{KeyIterator, SortedKeys};
+pub use timestamp_fields::TimestampField;
 pub use transaction::{KvSavepoint, KvTransaction};
 pub use window::MAX_WINDOW_BYTES;

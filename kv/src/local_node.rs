@@ -52,6 +52,8 @@ pub(crate) struct LocalNode {
     pub(crate) snapshot_requests: AtomicU64,
     /// The last snapshot from the leader. A task holds this mutex while it requests the next one.
     pub(crate) last_snapshot: tokio::sync::Mutex<LastSnapshot>,
+    /// Lets one task propose an entry that advances the timestamp, while the others wait.
+    pub(crate) advance_turn: tokio::sync::Mutex<()>,
     /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
     pub(crate) metadata_changed_at: AtomicU64,
     pub(crate) locks: Arc<NodeLocks>,
@@ -74,6 +76,7 @@ impl LocalNode {
             latest_heard: AtomicU64::new(0),
             snapshot_requests: AtomicU64::new(0),
             last_snapshot: Default::default(),
+            advance_turn: Default::default(),
             metadata_changed_at: AtomicU64::new(0),
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),

@@ -27,6 +27,7 @@ use crate::{
     replica::{Replica, Update},
     settings::InjectedKvBug,
     split_changes::{accepts_split, plan_adopt, plan_import},
+    timestamp_fields::possible_keys,
 };
 
 /// Time for which a value may wait in its queue before that counts as a problem, in seconds.
@@ -163,11 +164,13 @@ impl KvMachine {
         if !self.replica.bounds().is_some_and(is_current) {
             return Ok(true);
         }
+        let possible_keys = possible_keys(&part.fields, part.checked_at);
         for other in self.replica.prepared().iter().filter(|other| other.attempt != part.attempt) {
             let mut own_changes = part.writes.iter().map(|(key, value)| KeyChange::of_write(key, *value));
             let intents = other.intents.as_ref().filter(|_| locks_intents);
             let is_blocked = other.changes().any(|change| part.conflicts_with(change))
                 || (locks_reads && own_changes.any(|change| other.forbids(change)))
+                || other.may_meet(part, &possible_keys)
                 || other.split_key.as_ref().is_some_and(|key| part.is_large || part.reaches(key))
                 || intents.map_or(Ok(false), |intents| intents.blocks(&self.replica, part))?;
             if is_blocked && !intents.is_some_and(|intents| intents.is_withdrawn) {

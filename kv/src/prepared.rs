@@ -1,6 +1,9 @@
 //! Keeps the part of a transaction that a range has prepared. Its reads and writes act as locks until it ends.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, OnceLock},
+};
 
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder};
@@ -9,6 +12,7 @@ use crate::{
     entry::{Commit, Entry, Span, contains},
     intent_state::Intents,
     records::{AttemptId, KeyChange, MAX_VALUE_BYTES, PREPARED, RangeId},
+    timestamp_fields::{fields_of, filled_writes, overlap, possible_keys},
 };
 
 /// A prepared part.
@@ -30,6 +34,10 @@ pub(crate) struct Prepared {
     pub(crate) intents: Option<Intents>,
     /// Changes in ascending order of their keys.
     writes: Vec<(Bytes, Option<Bytes>)>,
+    /// Set if `writes` have timestamp fields. It keeps the result of [`Prepared::filled`].
+    filled: Option<OnceLock<Arc<Prepared>>>,
+    /// The keys that those with timestamp fields may become.
+    possible_keys: Arc<[Span<Bytes>]>,
     unchanged: Arc<[Span<Bytes>]>,
     not_deleted: Arc<[Span<Bytes>]>,
     /// The content of its records: `after`, and the `Prepare` entry.
@@ -66,6 +74,8 @@ impl Prepared {
             queues: part.enqueued.iter().map(|(queue, _)| shared(queue)).collect(),
             intents: part.is_large.then(|| Intents::new(part.attempt)),
             writes: part.writes.iter().map(|(key, value)| (shared(key), value.map(shared))).collect(),
+            filled: (!part.fields.is_empty()).then(OnceLock::new),
+            possible_keys: possible_keys(&part.fields, part.checked_at).into(),
             unchanged: spans(&part.unchanged),
             not_deleted: spans(&part.not_deleted),
             stored: stored.clone(),
@@ -81,6 +91,34 @@ impl Prepared {
 
     pub(crate) fn part(&self) -> Result<Commit<'_>, DecodeError> {
         decode_stored(&self.stored).map(|(.., part)| part)
+    }
+
+    pub(crate) fn has_fields(&self) -> bool {
+        self.filled.is_some()
+    }
+
+    /// Returns the part with the writes that it has after its commit at `timestamp`.
+    pub(crate) fn filled(self: Arc<Self>, timestamp: u64) -> Result<Arc<Prepared>, DecodeError> {
+        let Some(known) = &self.filled else { return Ok(self) };
+        if let Some(filled) = known.get() {
+            return Ok(filled.clone());
+        }
+        let part = self.part()?;
+        let writes = filled_writes(&part.writes, &part.fields, timestamp);
+        Ok(known
+            .get_or_init(|| Arc::new(Prepared { writes, filled: None, ..Prepared::clone(&self) }))
+            .clone())
+    }
+
+    /// Returns whether a key with a timestamp field, of this part or of `other`, may become one that the other part needs.
+    /// Two such keys never meet, because their timestamps differ.
+    pub(crate) fn may_meet(&self, other: &Commit<'_>, possible_of_other: &[Span<Bytes>]) -> bool {
+        let is_final = |key| !fields_of(&other.fields, key).any(|field| field.is_in_key);
+        let writes_possible_key =
+            || other.writes.iter().any(|(key, _)| contains(&self.possible_keys, key) && is_final(key));
+        overlap(possible_of_other, &self.unchanged)
+            || (!self.possible_keys.is_empty()
+                && (overlap(&self.possible_keys, &other.unchanged) || writes_possible_key()))
     }
 
     /// Returns the changes with `from <= key < to`.

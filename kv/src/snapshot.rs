@@ -96,7 +96,7 @@ impl<'a> Snapshot<'a> {
     }
 
     pub(crate) fn get_in(self, replica: &Arc<Replica>, key: &[u8]) -> Result<Option<Bytes>, KvError> {
-        for prepared in replica.prepared() {
+        for prepared in self.prepared(replica)? {
             let change = match &prepared.intents {
                 Some(intents) => intents.get(replica, key, self.tier)?,
                 None => prepared.write_of(key).cloned(),
@@ -118,7 +118,7 @@ impl<'a> Snapshot<'a> {
         to: &[u8],
     ) -> Result<KeyScan<'a>, KvError> {
         let (mut committed, mut large) = (Vec::new(), Vec::new());
-        for prepared in replica.prepared() {
+        for prepared in self.prepared(replica)? {
             let writes = prepared.writes_in(from, to);
             let intents = prepared.intents.as_ref().filter(|intents| intents.overlaps(from, to));
             if (!writes.is_empty() || intents.is_some()) && self.committed_at(&prepared)?.is_some() {
@@ -133,6 +133,17 @@ impl<'a> Snapshot<'a> {
         let keys =
             with_changes(direction, changes, Box::new(self.versions(replica).scan(direction, from, to)?));
         Ok(large.into_iter().fold(keys, |keys, intents| with_changes(direction, intents, keys)))
+    }
+
+    /// Returns the prepared parts of a replica. Those that have committed within this snapshot have their timestamp fields filled.
+    fn prepared(self, replica: &Replica) -> Result<Vec<Arc<Prepared>>, KvError> {
+        let mut parts = replica.prepared();
+        for part in parts.iter_mut().filter(|part| part.has_fields()) {
+            if let Some(timestamp) = self.committed_at(part)? {
+                *part = part.clone().filled(timestamp)?;
+            }
+        }
+        Ok(parts)
     }
 
     fn versions(self, replica: &Arc<Replica>) -> Versions {
@@ -160,7 +171,7 @@ impl<'a> Snapshot<'a> {
     ) -> Result<bool, KvError> {
         let is_ignored =
             is_injected!(self.fetcher.link.node.settings.injected_bug, InjectedKvBug::ValidateOnlyHistory);
-        for prepared in replica.prepared() {
+        for prepared in self.prepared(replica)? {
             let intents = prepared.intents.as_ref().filter(|intents| !intents.is_empty());
             if is_ignored
                 || !(intents.is_some() || prepared.changes().any(&is_relevant))

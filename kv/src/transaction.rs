@@ -11,6 +11,7 @@ use crate::{
     changes::check_sizes,
     checks::Demand,
     commit::Committer,
+    commit_search::commit_timestamp,
     error::KvError,
     fetcher::Fetcher,
     footprint::{Footprint, validate},
@@ -22,6 +23,7 @@ use crate::{
     snapshot::{Snapshot, with_changes},
     snapshot_pins::SnapshotPin,
     sorted_keys::SortedKeys,
+    timestamp_fields::TimestampField,
 };
 
 /// Number of keys that [`KvTransaction::validate_locked`] compares at once. More could be merged into ranges.
@@ -77,6 +79,11 @@ impl KvTransaction {
     /// Returns the id, which no other transaction has.
     pub fn id(&self) -> TransactionId {
         self.id
+    }
+
+    /// Returns the timestamp of the snapshot, in microseconds since 1970.
+    pub fn snapshot_timestamp(&self) -> u64 {
+        self.snapshot
     }
 
     /// Returns a transaction that reads what this one reads now, for another thread. It must not lock or commit.
@@ -431,6 +438,21 @@ impl KvTransaction {
         }
         self.private.commit();
         Ok(())
+    }
+
+    /// Commits a transaction that has a [fence](crate::KvClient::decide), and returns its timestamp. The commit also puts the
+    /// timestamp into `fields`, each of which follows a key that the transaction has put outside of new prefixes.
+    ///
+    /// The placeholder in a key must be that of a timestamp below 2^62, which no commit will reach.
+    ///
+    /// # Errors
+    /// Those of [`KvTransaction::commit`].
+    pub async fn commit_timed(mut self, mut fields: Vec<(Vec<u8>, TimestampField)>) -> Result<u64, KvError> {
+        fields.sort_unstable();
+        Arc::make_mut(&mut self.footprint).fields = fields;
+        let (link, id, after) = (self.fetcher.link.clone(), self.id, self.validated_at);
+        self.commit().await?;
+        commit_timestamp(&link, id, after).await
     }
 
     /// Commits the transaction only if the [deciding group](api::DecidingGroup) accepts and executes `request`.

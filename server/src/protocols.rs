@@ -16,6 +16,7 @@ pub static CLIENT_PROTOCOLS: &[&ProtocolSpec] = &[
     &etcd::PROTOCOL,
     &kafka::PROTOCOL,
     &postgresql::PROTOCOL,
+    &spanner::PROTOCOL,
     &s3::PROTOCOL,
     &gcs::protocol::<s3::S3Service>(),
     &hdfs::PROTOCOL,

@@ -1,4 +1,5 @@
-//! `cargo xtask application`: runs applications that use etcd, Cassandra, Kafka, PostgreSQL, S3 or HDFS on Holdfast.
+//! `cargo xtask application`: runs applications that use etcd, Cassandra, Kafka, PostgreSQL, Spanner, S3 or HDFS on
+//! Holdfast.
 //!
 //! The applications are unchanged. For each one, a Python program starts it, uses it, and checks the results. With
 //! three nodes, programs that use etcd's protocol kill the leader in between.
@@ -11,6 +12,7 @@ mod mirror_maker;
 mod patroni;
 mod s3_tools;
 mod several_protocols;
+mod spanner_clients;
 mod spark;
 mod sql_frameworks;
 mod sql_speed;
@@ -75,6 +77,8 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
     match args {
         ["hbase"] => return exit_code(hbase::run(root, None)),
         ["hbase", "--binary", binary] => return exit_code(hbase::run(root, Some(binary))),
+        ["spanner-clients", rest @ ..] => return exit_code(spanner_clients::run(root, rest)),
+        ["spanner-speed", rest @ ..] => return exit_code(spanner_clients::measure(root, rest)),
         ["spark"] => return exit_code(spark::run(root, None)),
         ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
         ["sql-frameworks", rest @ ..] => return exit_code(sql_frameworks::run(root, rest)),

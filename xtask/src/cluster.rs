@@ -179,6 +179,7 @@ impl Server {
             ("etcd", "off"),
             ("kafka", "off"),
             ("postgresql", "off"),
+            ("spanner", "off"),
             ("s3", "off"),
             ("hdfs", "off"),
             ("gcs", "off"),

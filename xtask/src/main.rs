@@ -44,6 +44,8 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask application mirror-maker [--nodes 3 | --kafka HOST:PORT]
        cargo xtask application s3-tools [--nodes 3 | --s3 HOST:PORT]
        cargo xtask application hbase|spark [--binary FILE]
+       cargo xtask application spanner-clients [--binary FILE | --spanner HOST:PORT] [--nodes N] [--only NAMES]
+       cargo xtask application spanner-speed [--binary FILE] [--emulator FILE]
        cargo xtask application gcs-go|hdfs-differential|hdfs-spark|hdfs-speed [--nodes 3]
        cargo xtask application sql-speed [plans|orders|tpch|copy|keys] [--binary FILE] [--only NAMES] [--help]
        cargo xtask application sql-frameworks [NAMES] [--binary FILE | --postgresql HOST:PORT]

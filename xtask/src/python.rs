@@ -24,6 +24,11 @@ pub(crate) fn environment(root: &Path) -> Result<PathBuf, String> {
     environment_with(root, "requirements.txt", "python")
 }
 
+/// Works like [`environment`], for the environment with Spanner's client.
+pub(crate) fn spanner_environment(root: &Path) -> Result<PathBuf, String> {
+    environment_with(root, "spanner_requirements.txt", "spanner")
+}
+
 /// Returns the interpreter of the environment in the folder `name` of Cargo's target folder. Creates the environment if
 /// necessary. The file `requirements` in [`PROGRAMS`] lists its packages.
 ///

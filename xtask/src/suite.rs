@@ -1,5 +1,5 @@
-//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd, Kafka, PostgreSQL, S3,
-//! GCS or HDFS.
+//! `cargo xtask suite`: runs the public tests of etcd, and of programs that use Cassandra, etcd, Kafka, PostgreSQL, Spanner,
+//! S3, GCS or HDFS.
 //!
 //! The tests come from their own repository and are not changed. The tests that do not pass must be exactly
 //! those in the list of the suite. The list also gives the reasons.
@@ -195,6 +195,18 @@ const TOKIO_POSTGRES: Suite = Suite {
     nodes: 1,
 };
 
+/// The system tests of Google's Python client for Spanner. `--source` may also name the unpacked source archive from PyPI.
+const PYTHON_SPANNER: Suite = Suite {
+    name: "python-spanner",
+    list: "python_spanner_not_passing.tsv",
+    repository: "https://github.com/googleapis/google-cloud-python",
+    revision: "google-cloud-spanner-v3.72.3",
+    folders: &["packages/google-cloud-spanner/tests"],
+    tests: Tests::Pytest(Pytest { plugin: "spanner_suite_plugin", tests: "tests/system" }),
+    protocol: ClientProtocol { name: "spanner", port: 0, settings: &[] },
+    nodes: 1,
+};
+
 /// S3, with and without TLS on one port.
 const S3: ClientProtocol = ClientProtocol { name: "s3", port: 0, settings: &["s3.tls=optional"] };
 
@@ -283,7 +295,7 @@ const OPENDAL: Suite = Suite {
     nodes: 1,
 };
 
-const SUITES: [Suite; 22] = [
+const SUITES: [Suite; 24] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -324,6 +336,12 @@ const SUITES: [Suite; 22] = [
     SQLALCHEMY,
     DJANGO,
     TOKIO_POSTGRES,
+    PYTHON_SPANNER,
+    Suite {
+        list: "python_spanner_googlesql_not_passing.tsv",
+        tests: Tests::Pytest(Pytest { plugin: "spanner_googlesql_suite_plugin", tests: "tests/system" }),
+        ..PYTHON_SPANNER
+    },
     MOTO,
     MINIO_PY,
     MINIO_GO,
@@ -373,7 +391,12 @@ impl Suite {
         if !run::succeeds(run::cargo(root).args(["build", "--package", "server"])) {
             return Err("the server does not compile".into());
         }
-        let run_name = format!("{}-{}-{}", self.name, self.protocol.name, self.nodes);
+        let run_name = format!(
+            "{}-{}-{}",
+            self.list.trim_end_matches("_not_passing.tsv"),
+            self.protocol.name,
+            self.nodes
+        );
         let folder = target(root).join("suites").join(run_name);
         crate::empty_folder(&folder)?;
         let binary = target(root).join("debug/holdfast");
@@ -384,6 +407,7 @@ impl Suite {
                 let interpreter = match self.protocol.name {
                     "s3" => python::environment_with(root, "s3_suite_requirements.txt", "s3-suites")?,
                     "webhdfs" => python::environment_with(root, "hdfs_suite_requirements.txt", "hdfs-suite")?,
+                    "spanner" => python::spanner_environment(root)?,
                     _ => python::environment(root)?,
                 };
                 pytest.run(root, &interpreter, &folder, &start()?)?
@@ -443,7 +467,9 @@ impl Suite {
     /// Creates links in `folder` to the client's files in `source`.
     fn link_folders(&self, source: &Path, folder: &Path) -> Result<(), Box<dyn Error>> {
         for name in self.folders {
-            let original = source.join(name);
+            // A repository with many packages has the folder deeper than the source archive of one.
+            let (deep, name) = (source.join(name), name.rsplit('/').next().unwrap_or(name));
+            let original = if deep.is_dir() { deep } else { source.join(name) };
             if !original.is_dir() {
                 return Err(format!("there is no folder {}", original.display()).into());
             }

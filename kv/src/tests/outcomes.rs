@@ -105,3 +105,32 @@ async fn without_a_leader_requests_fail_after_ten_seconds() {
     cluster.clock.advance(Duration::from_secs(10));
     assert!(matches!(begin.await, Err(KvError::Unavailable(_))));
 }
+
+#[tokio::test]
+async fn any_node_learns_the_timestamp_of_a_commit_or_makes_the_commit_impossible() {
+    for fault in [Fault::None, Fault::EntryLost, Fault::AnswerLost, Fault::Late, Fault::Twice] {
+        let cluster = TestCluster::new();
+        let [mut first, mut second] = [cluster.begin(1).await, cluster.begin(1).await];
+        let (ids, began_at) = ([first.id(), second.id()], first.snapshot_timestamp());
+        first.delete(b"first".to_vec()).unwrap();
+        second.delete(b"second".to_vec()).unwrap();
+        set(&mut first, "a", "1");
+        set(&mut second, "b", "2");
+        cluster.group().faults.push_back(fault);
+        let timestamp = first.commit_timed(Vec::new()).await.unwrap();
+        assert_eq!(
+            cluster.client(2).decide(ids[0], b"first", began_at).await,
+            Ok(Some(timestamp)),
+            "{fault:?}"
+        );
+        assert_eq!(cluster.client(2).decide(ids[1], b"second", began_at).await, Ok(None), "{fault:?}");
+        assert_eq!(second.commit_timed(Vec::new()).await, Err(KvError::Conflict), "{fault:?}");
+        for (time, expected) in [(timestamp - 1, ""), (timestamp, "a=1")] {
+            assert_eq!(
+                contents(&cluster.client(0).begin_at_time(time).await.unwrap()),
+                expected,
+                "{fault:?}"
+            );
+        }
+    }
+}

@@ -7,7 +7,7 @@ use replicated_state::{GroupClient, testing::MemoryState};
 use runtime::{Clock, Entropy};
 
 use crate::{
-    KvError, KvStore, Settings, SplitSettings,
+    KvError, KvStore, Settings, SplitSettings, TimestampField,
     attempt::Attempt,
     entry::{Collect, Commit, Entry, Import, Load, Span, Split, Stamp, Verdict},
     fetcher::Fetcher,
@@ -224,4 +224,64 @@ fn a_decision_cannot_commit_after_a_question_for_its_outcome() {
     assert_eq!(replicas.apply_at(RangeId::FIRST, 10, &question), Verdict::Aborted);
     assert_eq!(replicas.apply_at(RangeId::FIRST, 11, &decision), Verdict::Aborted);
     assert_eq!(replicas.keys(11), Ok(Vec::new()));
+}
+
+/// Returns a commit of `a`, and of the key `x` with a timestamp field.
+fn with_timestamp_field(transaction: u128) -> Commit<'static> {
+    const KEY: &[u8] = b"x\x10_______";
+    let field = TimestampField { is_in_key: true, offset: 1, addend: 0, is_inverted: false };
+    Commit { fields: vec![(KEY, field)], ..writing(AttemptId { transaction, number: 1 }, &[b"a", KEY]) }
+}
+
+#[test]
+fn a_key_with_a_timestamp_field_is_read_and_locked_as_its_final_key() {
+    const FINAL: &[u8] = b"x\0\0\0\0\0\0\0\x0a";
+    let mut replicas = Replicas::new();
+    let decision = replicas.prepare(with_timestamp_field(ATTEMPT.transaction));
+    let mut timestamp = 10;
+    let mut commit = |replicas: &mut Replicas, key, unchanged| {
+        timestamp += 1;
+        let commit =
+            Commit { unchanged, ..writing(AttemptId { transaction: timestamp.into(), number: 2 }, &[key]) };
+        replicas.apply_at(SECOND, timestamp, &Entry::Commit(commit).encode())
+    };
+    assert_eq!(replicas.apply_at(RangeId::FIRST, 10, &decision), Verdict::Done);
+    assert_eq!(commit(&mut replicas, FINAL, Vec::new()), Verdict::Aborted);
+    assert_eq!(commit(&mut replicas, b"y", vec![Span { from: b"x", to: b"x\x01" }]), Verdict::Aborted);
+    assert_eq!(
+        commit(&mut replicas, b"y", vec![Span { from: b"x", to: b"x\0\0\0\0\0\0\0\x02" }]),
+        Verdict::Done
+    );
+
+    let check = |replicas: &Replicas| {
+        assert_eq!(replicas.keys(9), Ok(Vec::new()));
+        assert_eq!(replicas.keys(10).unwrap(), [&b"a"[..], FINAL]);
+        assert!(replicas.snapshot(10).get(FINAL).unwrap().is_some());
+        let second = replicas.store.node.replica_of(SECOND).unwrap();
+        assert_eq!(replicas.snapshot(10).has_conflict_in(&second, 9, |change| change.key == FINAL), Ok(true));
+    };
+    check(&replicas);
+    assert_eq!(
+        replicas.apply(SECOND, &Entry::Finish { attempt: ATTEMPT, timestamp: 10 }.encode()),
+        Verdict::Done
+    );
+    check(&replicas);
+}
+
+#[test]
+fn a_prepared_read_refuses_a_key_that_may_fall_into_it_but_another_such_key_does_not() {
+    let mut replicas = Replicas::new();
+    replicas.prepare(with_timestamp_field(1));
+    let other_key: &[u8] = b"x\x11_______";
+    let fields = vec![(other_key, with_timestamp_field(2).fields[0].1)];
+    replicas.prepare(Commit { fields, ..writing(ATTEMPT, &[b"b", other_key]) });
+
+    let mut replicas = Replicas::new();
+    replicas.prepare(Commit {
+        unchanged: vec![Span { from: b"x", to: b"x\x01" }],
+        ..writing(ATTEMPT, &[b"b", b"z"])
+    });
+    let Attempt { prepares, .. } =
+        Attempt::new(&replicas.store.node.replica.map(), with_timestamp_field(1), false, &[]);
+    assert_eq!(replicas.apply(SECOND, &prepares[0].1.entry), Verdict::Aborted);
 }

@@ -100,6 +100,14 @@ pub trait ProtocolServer: Any + Send + Sync {
         None
     }
 
+    /// Returns a service that other protocols use too, such as the engine of SQL.
+    fn shared_service(&self) -> Option<&dyn Any> {
+        None
+    }
+
+    /// Offers the [shared service](Self::shared_service) of a protocol. Called for each one, before the server runs.
+    fn use_service(&self, _service: &dyn Any) {}
+
     /// Does the work that no client has requested, until `shutdown`. Every node calls this method, even without a
     /// listener, because it may lead the protocol's Raft groups.
     fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()>;

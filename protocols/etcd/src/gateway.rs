@@ -212,7 +212,7 @@ fn send_lines(first: String, mut rest: JsonLines) -> ResponseBody {
 
 /// Describes an error. Clients of etcd before version 3.6 read the field `error`, and newer ones the field `message`.
 fn error_text(status: &Status) -> String {
-    let Status { code, message } = status;
+    let Status { code, message, .. } = status;
     json!({ "error": message, "code": *code as u32, "message": message }).to_string()
 }
 

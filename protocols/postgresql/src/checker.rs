@@ -5,9 +5,9 @@ use std::any::Any;
 use api::{Principal, Store};
 use core_types::Error;
 use protocol_common::ProtocolServer;
-use sql::{CheckedSqlTable, SqlEngine};
+use sql::{CheckedSqlTable, GROUP, SqlEngine};
 
-use crate::{GROUP, server::PostgresqlServer};
+use crate::server::PostgresqlServer;
 
 /// Checks the tables of a node.
 pub struct SqlChecker(SqlEngine);

@@ -29,13 +29,8 @@ mod settings;
 mod values;
 mod wire;
 
-use core_types::GroupId;
-
 pub use checker::SqlChecker;
 pub use server::PROTOCOL;
 
 /// The protocol's name in metrics, log lines, resources, and the addresses of nodes.
 const NAME: &str = "postgresql";
-
-/// Raft group of all databases.
-const GROUP: GroupId = GroupId(4);

@@ -1,6 +1,6 @@
 //! Describes the protocol to the server, and accepts connections.
 
-use std::sync::Arc;
+use std::{any::Any, sync::Arc};
 
 use api::StateMachine;
 use protocol_common::{
@@ -8,10 +8,10 @@ use protocol_common::{
     ProtocolSetup, ProtocolSpec, Shutdown, TlsPolicy, TlsUpgrade, serve_with_tls_upgrade,
 };
 use runtime::{Entropy, net::Listener};
-use sql::SqlEngine;
+use sql::{GROUP, SqlEngine};
 
 use crate::{
-    GROUP, NAME,
+    NAME,
     cancellation::Cancellations,
     connection,
     frontend::{GSS_REQUEST, TLS_REQUEST},
@@ -70,6 +70,10 @@ pub(crate) struct PostgresqlServer {
 impl ProtocolServer for PostgresqlServer {
     fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
         vec![self.engine.state_machine()]
+    }
+
+    fn shared_service(&self) -> Option<&dyn Any> {
+        Some(&self.engine)
     }
 
     fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {

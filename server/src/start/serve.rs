@@ -174,6 +174,9 @@ fn serve_clients(
     };
     host.store.deciding_keys =
         parts.servers.iter().find_map(|server| server.deciding_keys(&host, tasks.shutdown()));
+    for service in parts.servers.iter().filter_map(|server| server.shared_service()) {
+        parts.servers.iter().for_each(|server| server.use_service(service));
+    }
     for (index, server) in parts.servers.iter().enumerate() {
         parts.in_protocol(index, || {
             tasks.spawn(server.clone().run_background(host.clone(), tasks.shutdown()))

@@ -8,6 +8,7 @@ mod comparison;
 mod definitions;
 mod expression;
 mod from;
+mod googlesql;
 mod grouping;
 mod modify;
 mod notes;
@@ -18,22 +19,28 @@ mod rows;
 mod rules;
 mod scope;
 mod select;
+mod spanner;
 mod view_changes;
 mod views;
 mod window;
 mod witnesses;
 mod writable;
 
-use std::{cell::Cell, collections::BTreeSet, ops::Range};
+use std::{
+    cell::Cell,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use sql_syntax::ast::{self, Statement};
-use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, count_steps};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
 
 use self::{collations::Derivation, notes::Notes, row_types::RowType, scope::Level};
 pub(crate) use self::{
     collations::resolve_collation,
     definitions::{bind_index, bind_row_expression, bind_stored, store_expression},
     expression::column_name,
+    rules::bind_changed_tables,
     views::{store_query, updatable_columns},
 };
 use crate::{
@@ -58,6 +65,10 @@ struct Binder<'a> {
     layout: Layout,
     /// The type of each parameter, once it is known. `None` if the statement cannot have parameters.
     parameters: Option<Vec<Option<SqlType>>>,
+    /// The types that the client has declared for the parameters, with their fields.
+    declared: &'a [Option<TypeTree>],
+    /// The text of each literal with a point in GoogleSQL, by its position. It may have more digits than a float.
+    decimals: BTreeMap<usize, String>,
     /// The queries around the expression that is being bound, innermost last.
     levels: Vec<Level>,
     /// The slot of each reference to a column so far. It shows which outer columns a subquery reads.
@@ -78,6 +89,8 @@ struct Binder<'a> {
     row_types: Vec<RowType>,
     /// The slots of the computed [witnesses] that no expression reads so far.
     unread_witnesses: BTreeSet<usize>,
+    /// The slots of the columns with commit timestamps so far, each with the OID of its table.
+    commit_timestamp_slots: Vec<(usize, u32)>,
     /// The part of [`MAX_WORK`] that is used.
     work: Cell<usize>,
     stack: StackLimit,
@@ -118,10 +131,12 @@ struct Output {
 pub(crate) fn bind_statement(
     state: &SessionState,
     statement: &Statement,
-    declared: Option<&[Option<SqlType>]>,
+    declared: Option<&[Option<TypeTree>]>,
 ) -> SqlResult<Plan> {
     let mut binder = Binder::new(state);
-    binder.parameters = declared.map(<[_]>::to_vec);
+    binder.declared = declared.unwrap_or_default();
+    binder.parameters =
+        declared.map(|all| all.iter().map(|tree| tree.as_ref().map(|tree| tree.sql_type)).collect());
     let (action, columns) = match statement {
         Statement::Query(query) | Statement::Declare { query, .. } | Statement::CopyTo { query, .. } => {
             binder.result(query, matches!(statement, Statement::CopyTo { is_whole_table: true, .. }))?
@@ -176,7 +191,11 @@ pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlRes
                 name.position,
             )
         })?;
-    let modifier = base.modifier(&name.modifiers).map_err(|error| error.at(name.position))?;
+    let modifier = match name.modifiers[..] {
+        // The parser has checked the length.
+        [length] if state.schema.database.is_googlesql => length as i32,
+        _ => base.modifier(&name.modifiers).map_err(|error| error.at(name.position))?,
+    };
     Ok((if name.is_array { base.array() } else { base }, modifier))
 }
 
@@ -186,6 +205,8 @@ impl<'a> Binder<'a> {
             state,
             layout: Layout::default(),
             parameters: None,
+            declared: &[],
+            decimals: BTreeMap::new(),
             levels: Vec::new(),
             references: Vec::new(),
             read_tables: Vec::new(),
@@ -196,6 +217,7 @@ impl<'a> Binder<'a> {
             operand_collation: Derivation::Default,
             row_types: Vec::new(),
             unread_witnesses: BTreeSet::new(),
+            commit_timestamp_slots: Vec::new(),
             work: Cell::new(0),
             stack: StackLimit::here(),
         }
@@ -213,7 +235,8 @@ impl<'a> Binder<'a> {
         Ok((Action::Select(Rows { node: bound.node, outputs }), Some(columns)))
     }
 
-    fn into_plan(self, action: Action, columns: Option<Vec<ResultColumn>>) -> SqlResult<Plan> {
+    fn into_plan(mut self, action: Action, columns: Option<Vec<ResultColumn>>) -> SqlResult<Plan> {
+        self.note_read_commit_timestamps();
         let expanded_bytes = self.expanded_bytes();
         let parameters = self.parameters.into_iter().flatten();
         let parameter_types = parameters.map(|known| known.unwrap_or(SqlType::TEXT)).collect();
@@ -230,7 +253,8 @@ impl<'a> Binder<'a> {
     /// Splits outputs into their expressions and their descriptions.
     fn result_columns(&mut self, outputs: Vec<Output>) -> SqlResult<(Vec<Scalar>, Vec<ResultColumn>)> {
         let describe = |Output { name, value, origin: (table_oid, column_number) }| {
-            let Typed { scalar, sql_type, modifier, collation, .. } = self.known(value)?;
+            let Typed { scalar, sql_type, modifier, collation, position } = self.known(value)?;
+            let fields = self.result_fields((sql_type, modifier), position)?;
             // The modifier of a row has a meaning only in the binder.
             let modifier = if sql_type.base == BaseType::Record { -1 } else { modifier };
             Ok((
@@ -240,6 +264,7 @@ impl<'a> Binder<'a> {
                     sql_type,
                     modifier,
                     collation: collation.collation(),
+                    fields,
                     table_oid,
                     column_number,
                 },

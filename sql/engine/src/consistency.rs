@@ -61,8 +61,10 @@ impl SqlEngine {
         store.authorizer.check(principal, Permission::Read, &resource(KeyInterval::all()))?;
         let mut transaction =
             self.client(store, group).begin().await.map_err(sql_error).map_err(incomplete)?;
-        let (variables, database) =
-            (Variables::new("", false, &[]).map_err(incomplete)?, Database { oid: 0, name: String::new() });
+        let (variables, database) = (
+            Variables::new("", false, &[]).map_err(incomplete)?,
+            Database { oid: 0, name: String::new(), is_googlesql: false },
+        );
         let (services, mut state) =
             self.session_parts(store, principal.clone(), Default::default(), variables, database);
         let _guard = CloseOnDrop(services.canceller.clone());

@@ -5,6 +5,7 @@
 
 mod alter_table;
 mod change;
+mod change_streams;
 mod column_types;
 mod columns;
 mod comments;
@@ -17,6 +18,7 @@ mod enum_types;
 mod expressions;
 mod extensions;
 mod foreign_keys;
+mod googlesql;
 mod grants;
 mod identities;
 mod indexes;
@@ -24,6 +26,7 @@ mod locks;
 mod names;
 mod rename;
 mod sequences;
+mod spanner;
 mod table_rows;
 mod temporary;
 mod truncate;
@@ -72,9 +75,14 @@ pub(crate) fn run(
     let mut tag = command_name(statement).to_owned();
     let mut change = Change::new(executor, locks::mode_of(statement));
     match statement {
-        SchemaStatement::CreateDatabase { name } => databases::create_database(change.executor, name)?,
+        SchemaStatement::CreateDatabase { name, is_googlesql } => {
+            databases::create_database(change.executor, name, *is_googlesql)?
+        }
         SchemaStatement::DropDatabase { name, if_exists } => {
             databases::drop_database(change.executor, name, *if_exists)?;
+        }
+        SchemaStatement::SetDatabaseOptions { name, options } => {
+            spanner::set_database_options(&mut change, name, options)?
         }
         SchemaStatement::CreateSchema { name, if_not_exists } => {
             databases::create_namespace(&mut change, name, *if_not_exists)?;
@@ -90,6 +98,9 @@ pub(crate) fn run(
         }
         SchemaStatement::CreateView(create) => views::create_view(&mut change, create)?,
         SchemaStatement::CreateIndex(create) => indexes::create_index(&mut change, create)?,
+        SchemaStatement::SetStoredColumn { index, column, is_stored } => {
+            indexes::set_stored_column(&mut change, index, column, *is_stored)?
+        }
         SchemaStatement::CreateSequence { name, if_not_exists, options } => {
             sequences::create_sequence(&mut change, name, *if_not_exists, options)?;
         }
@@ -128,8 +139,11 @@ pub(crate) fn run(
             truncate::truncate(&mut change, tables, *restart_identity, *cascade)?;
         }
         SchemaStatement::Grant(grant) => grants::grant(&mut change, grant)?,
+        SchemaStatement::ChangeStream(statement) => change_streams::run(&mut change, statement)?,
         SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
     }
+    googlesql::drop_unused_indexes(&mut change)?;
+    change_streams::update_watchers(&mut change)?;
     finish(change, tag)
 }
 
@@ -191,6 +205,7 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
     match statement {
         SchemaStatement::CreateDatabase { .. } => "CREATE DATABASE",
         SchemaStatement::DropDatabase { .. } => "DROP DATABASE",
+        SchemaStatement::SetDatabaseOptions { .. } => "ALTER DATABASE",
         SchemaStatement::CreateSchema { .. } => "CREATE SCHEMA",
         SchemaStatement::DropSchema { .. } => "DROP SCHEMA",
         SchemaStatement::CreateTable(_) => "CREATE TABLE",
@@ -210,7 +225,9 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
             "ALTER VIEW"
         }
         SchemaStatement::AlterTable { .. } | SchemaStatement::Rename { kind: Table, .. } => "ALTER TABLE",
-        SchemaStatement::Rename { kind: Index, .. } => "ALTER INDEX",
+        SchemaStatement::Rename { kind: Index, .. } | SchemaStatement::SetStoredColumn { .. } => {
+            "ALTER INDEX"
+        }
         SchemaStatement::AlterSequence { .. } | SchemaStatement::Rename { kind: Sequence, .. } => {
             "ALTER SEQUENCE"
         }
@@ -220,6 +237,7 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::Truncate { .. } => "TRUNCATE TABLE",
         SchemaStatement::Grant(grant) if grant.is_revoke => "REVOKE",
         SchemaStatement::Grant(_) => "GRANT",
+        SchemaStatement::ChangeStream(_) => "CHANGE STREAM",
         SchemaStatement::Comment { .. } => "COMMENT",
     }
 }

@@ -128,6 +128,11 @@ impl SqlEngine {
         }
     }
 
+    /// Returns the time for which older snapshots can be read.
+    pub fn history(&self) -> Duration {
+        self.max_parked_time
+    }
+
     /// Returns the state machine of the first range. It has all databases until it is split.
     pub fn state_machine(&self) -> Box<dyn StateMachine> {
         self.store.state_machine()

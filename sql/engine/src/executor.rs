@@ -4,6 +4,8 @@
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
+mod change_streams;
+mod commit_timestamps;
 mod deferred;
 mod duplicates;
 mod etcd_rows;
@@ -14,11 +16,14 @@ mod hash_table;
 mod index_build;
 mod join;
 mod key_ranges;
+mod key_reads;
 mod key_set;
 mod large_values;
 mod loader;
 mod locks;
 mod modify;
+mod mutations;
+mod partitions;
 mod references;
 mod scalar;
 mod scan;
@@ -50,6 +55,7 @@ use sql_types::{
 pub(crate) use self::{
     deferred::DeferredCheck,
     index_build::{BuildStage, IndexBuild},
+    key_reads::BoundRead,
     loader::Loader,
     references::referenced_key,
     sequence_calls::read_only_error,
@@ -118,6 +124,10 @@ pub(crate) struct WriterState {
     pub(crate) summaries: BTreeMap<StorageId, Arc<TableSummary>>,
     /// The reads of `etcd.kv`, and their memory.
     pub(crate) etcd_reads: Mutex<(EtcdReads, Reservation)>,
+    /// The keys of the rows that have had a placeholder for the commit timestamp, by the OID of their table.
+    pub(crate) pending_rows: BTreeMap<u32, BTreeSet<Vec<u8>>>,
+    /// `true` if the transaction locks the keys that it reads.
+    pub(crate) locks_reads: bool,
     /// Accounts for the transaction's changes.
     memory: Reservation,
 }
@@ -131,6 +141,8 @@ impl WriterState {
             created: BTreeSet::new(),
             row_changes: BTreeMap::new(),
             summaries: BTreeMap::new(),
+            pending_rows: BTreeMap::new(),
+            locks_reads: false,
             etcd_reads: Mutex::new((EtcdReads::default(), memory.reservation())),
             memory: memory.reservation(),
         }
@@ -176,6 +188,8 @@ pub(crate) struct Attempts {
     pub(crate) is_measured: bool,
     /// `true` if a cursor takes the [skipping locks](Plan::skipping_locks) later. Each row then ends with their keys.
     pub(crate) leaves_locks: bool,
+    /// `true` if this read locks its keys, and the commit checks them at every isolation level.
+    pub(crate) is_exclusive: bool,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
     /// `true` once this node has every change of etcd from before the statement.
     has_etcd_barrier: Cell<bool>,
@@ -368,12 +382,22 @@ impl<'a> Executor<'a> {
             Action::Insert(insert) => self.insert(insert, &mut self.begin(plan)?, &mut keep_returned)?,
             Action::Change(change) => self.change(change, &mut self.begin(plan)?, &mut keep_returned)?,
         };
+        if plan.columns.is_some() {
+            self.check_no_placeholders(&plan.layout.read_commit_timestamps)?;
+        }
         self.run_due_checks()?;
         let mut measurements = self.measurements.take().map(RefCell::into_inner);
         if let Some((measurements, began)) = measurements.as_mut().zip(began) {
             measurements.time = self.services.clock.time_since_boot().saturating_sub(began);
         }
         Ok(PlanOutput { rows: rows.finish()?, changed, measurements })
+    }
+
+    /// Returns all rows of a read by keys.
+    pub(crate) fn run_read(&self, read: &BoundRead) -> RunResult<KeptRows> {
+        let mut rows = RowBuffer::new(&self.services.spill);
+        self.read_by_keys(read, &mut |row| Ok(rows.push(row)?))?;
+        Ok(rows.finish()?)
     }
 
     /// Passes each row of a query's result to `sink`.
@@ -411,6 +435,7 @@ impl<'a> Executor<'a> {
         for (table, privilege) in layout.accesses.iter().filter(|(table, _)| !table.is_etcd()) {
             self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
         }
+        self.check_no_placeholders(&layout.read_commit_timestamps)?;
         if self.is_serializable() {
             for oid in layout.accesses.iter().map(|(table, _)| &table.oid).chain(&layout.tables_of_views) {
                 self.check(ReadCheck::Key(self.definition_key(*oid)))?;

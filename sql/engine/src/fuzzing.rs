@@ -22,10 +22,12 @@ use crate::{
 };
 
 /// The fuzz targets of this crate.
-pub const TARGETS: [FuzzTarget; 3] = [
+pub const TARGETS: [FuzzTarget; 5] = [
     FuzzTarget { name: "sql_value", samples: values, read: value },
     FuzzTarget { name: "sql_regex", samples: searches, read: search },
     FuzzTarget { name: "sql_session", samples: scripts, read: script },
+    FuzzTarget { name: "googlesql_statement", samples: googlesql_statements, read: googlesql_statement },
+    FuzzTarget { name: "googlesql_session", samples: googlesql_scripts, read: googlesql_script },
 ];
 
 /// Time after which a script is canceled.
@@ -38,24 +40,25 @@ static RUNTIME: LazyLock<Runtime> =
     LazyLock::new(|| task::runtime(1).expect("the system can start a thread"));
 
 thread_local! {
-    /// Provides the time zone and the clock for values and patterns.
-    static SESSION: SqlSession = RUNTIME.block_on(new_session());
+    /// Provides the time zone and the clock for values and patterns: one session of PostgreSQL, and one of GoogleSQL.
+    static SESSIONS: [SqlSession; 2] = [false, true].map(|is_googlesql| RUNTIME.block_on(new_session(is_googlesql)));
 }
 
-async fn new_session() -> SqlSession {
-    TestEngine::new(Settings {
+async fn new_session(is_googlesql: bool) -> SqlSession {
+    let engine = TestEngine::new(Settings {
         query_memory_bytes: QUERY_MEMORY_BYTES,
         temporary_file_bytes: QUERY_MEMORY_BYTES,
         ..Settings::default()
-    })
-    .session()
-    .await
+    });
+    if is_googlesql { engine.googlesql_session().await } else { engine.session().await }
 }
 
 /// Returns the result of `work`, or `None` if it takes too many steps.
-fn within_steps<T>(work: impl FnOnce(&dyn Environment) -> Option<T>) -> Option<T> {
+pub fn within_steps<T>(is_googlesql: bool, work: impl FnOnce(&dyn Environment) -> Option<T>) -> Option<T> {
     let check = |steps| if steps < MAX_STEPS { Ok(()) } else { Err(WorkStop::NeedsThread) };
-    SESSION.with(|session| supervise(check, || work(session.environment())).ok().flatten())
+    SESSIONS.with(|sessions| {
+        supervise(check, || work(sessions[usize::from(is_googlesql)].environment())).ok().flatten()
+    })
 }
 
 fn written(write: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
@@ -85,8 +88,8 @@ fn values() -> Vec<Vec<u8>> {
     ];
     let in_both_formats = |(sql_type, text): (SqlType, &str)| {
         let number = SqlType::all().position(|other| other == sql_type).expect("the type is listed") as u8;
-        let datum =
-            within_steps(|session| parse_text(sql_type, text, session).ok()).expect("the text is valid");
+        let datum = within_steps(false, |session| parse_text(sql_type, text, session).ok())
+            .expect("the text is valid");
         let binary = written(|out| write_binary(&datum, sql_type, out));
         [[&[number, 0], text.as_bytes()].concat(), [&[number, 1], &binary[..]].concat()]
     };
@@ -97,7 +100,7 @@ fn values() -> Vec<Vec<u8>> {
 fn value(bytes: &[u8]) -> bool {
     let [number, format, input @ ..] = bytes else { return false };
     let Some(sql_type) = SqlType::all().nth(usize::from(*number)) else { return false };
-    let outcome = within_steps(|session| {
+    let outcome = within_steps(false, |session| {
         let datum = match format % 2 {
             0 => parse_text(sql_type, str::from_utf8(input).ok()?, session).ok()?,
             _ => parse_binary(sql_type, input).ok()?,
@@ -142,7 +145,7 @@ fn search(bytes: &[u8]) -> bool {
             resolve_function(name, &vec![SqlType::TEXT; values.len()]).expect("the function exists");
         let FunctionBody::Scalar(body) = function.body else { unreachable!("{name} returns one value") };
         let (types, result) = (&function.arguments[..], function.result);
-        within_steps(|environment| body(&FunctionCall { values, types, result, environment }).ok())
+        within_steps(false, |environment| body(&FunctionCall { values, types, result, environment }).ok())
     };
     let values = [text, pattern, flags].map(Datum::text);
     let Some(is_match) = call("regexp_like", &values) else { return false };
@@ -166,11 +169,55 @@ fn scripts() -> Vec<Vec<u8>> {
     scripts.map(|script| script.as_bytes().to_vec()).into()
 }
 
-/// Executes each line as a simple query. No statement may fail with an internal error, and each must obey a cancellation.
 fn script(bytes: &[u8]) -> bool {
+    run_script(bytes, false)
+}
+
+const GOOGLESQL_SCRIPTS: [&str; 4] = [
+    "SELECT JSON_SET(JSON '{\"a\":[1]}', '$.a[2].b', 1, create_if_missing => TRUE), JSON_ARRAY_INSERT(JSON '[1]', '$[0]', [2])\n\
+     SELECT JSON_KEYS(JSON_STRIP_NULLS(JSON_REMOVE(JSON '{\"a\":[{}]}', '$.b')), mode => 'lax'), JSON_CONTAINS(JSON '[1]', JSON '1')\n\
+     SELECT ARRAY_TRANSFORM(ARRAY_FILTER([1, 2], (e, i) -> e > i), e -> FARM_FINGERPRINT(REPEAT('a', 33 * e)))\n\
+     ALTER DATABASE google SET OPTIONS (optimizer_version = 5)\nSELECT * FROM INFORMATION_SCHEMA.DATABASE_OPTIONS",
+    "CREATE TABLE T (A INT64 NOT NULL, B STRING(9) DEFAULT ('x'), C ARRAY<FLOAT64>, D INT64 AS (A + 1) STORED) PRIMARY KEY (A DESC)\n\
+     CREATE UNIQUE NULL_FILTERED INDEX I ON T (B) STORING (C)\n\
+     INSERT OR UPDATE T (A, B, C) VALUES (1, r'\\d', [1.5, NULL]), (0x2, NULL, []) THEN RETURN *\n\
+     UPDATE T@{FORCE_INDEX=I} t SET t.B = CONCAT(B, \"y\") WHERE A IN UNNEST([1, 2])\n\
+     SELECT * EXCEPT (D), ARRAY(SELECT AS STRUCT c, o FROM t.C c WITH OFFSET o) FROM T t ORDER BY 1 LIMIT 2",
+    "WITH w AS (SELECT STRUCT<a INT64, b BYTES>(1, b'\\x00') s) SELECT s.*, SAFE_CAST(s.b AS STRING), [1, 2][SAFE_OFFSET(s.a)] FROM w\n\
+     SELECT FORMAT('%5d %t', 1, NUMERIC '1.5'), JSON_VALUE(JSON '{\"a\":[1]}', '$.a[0]'), REGEXP_EXTRACT('ab', '(b)+')\n\
+     SELECT FORMAT_TIMESTAMP('%F', TIMESTAMP_ADD('2020-03-08 02:30:00', INTERVAL 1 DAY), 'UTC'), EXTRACT(WEEK FROM DATE '2020-01-01')",
+    "CREATE SEQUENCE S OPTIONS (sequence_kind = 'bit_reversed_positive')\n\
+     CREATE TABLE P (K INT64 DEFAULT (GET_NEXT_SEQUENCE_VALUE(SEQUENCE S)), `At` TIMESTAMP) PRIMARY KEY (K), ROW DELETION POLICY (OLDER_THAN(`At`, INTERVAL 1 DAY))\n\
+     CREATE TABLE C (K INT64, L DATE, CHECK (K > 0)) PRIMARY KEY (K, L), INTERLEAVE IN PARENT P ON DELETE CASCADE\n\
+     CREATE VIEW V SQL SECURITY INVOKER AS SELECT P.K, COUNT(DISTINCT C.L) n FROM P LEFT JOIN C USING (K) GROUP BY P.K\n\
+     CREATE CHANGE STREAM W FOR P, C(L)\nALTER TABLE P ADD COLUMN J JSON\nDELETE P WHERE EXISTS (SELECT 1 FROM V)",
+];
+
+fn googlesql_scripts() -> Vec<Vec<u8>> {
+    GOOGLESQL_SCRIPTS.map(|script| script.as_bytes().to_vec()).into()
+}
+
+fn googlesql_statements() -> Vec<Vec<u8>> {
+    GOOGLESQL_SCRIPTS.iter().flat_map(|script| script.lines()).map(|line| line.as_bytes().to_vec()).collect()
+}
+
+/// Parses a statement. An error must point into the text.
+fn googlesql_statement(bytes: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(bytes);
+    let Err(error) = sql_syntax::googlesql::parse_statement(&text) else { return true };
+    assert!(error.position.is_none_or(|position| position <= text.len()));
+    false
+}
+
+fn googlesql_script(bytes: &[u8]) -> bool {
+    run_script(bytes, true)
+}
+
+/// Executes each line as a simple query. No statement may fail with an internal error, and each must obey a cancellation.
+fn run_script(bytes: &[u8], is_googlesql: bool) -> bool {
     let text = String::from_utf8_lossy(bytes);
     RUNTIME.block_on(async {
-        let mut session = new_session().await;
+        let mut session = new_session(is_googlesql).await;
         let (canceller, is_late) = (session.canceller(), Arc::new(AtomicBool::new(false)));
         let late = is_late.clone();
         let cancelling = task::spawn(async move {
@@ -206,5 +253,11 @@ mod tests {
     #[test]
     fn damaged_scripts_cause_no_panic() {
         TARGETS[2].run(10, 200);
+    }
+
+    #[test]
+    fn damaged_googlesql_causes_no_panic() {
+        TARGETS[3].run(10, 10_000);
+        TARGETS[4].run(10, 200);
     }
 }

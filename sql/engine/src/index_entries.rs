@@ -50,10 +50,11 @@ pub(crate) fn index_prefix<'a>(
     key
 }
 
-/// Returns the key that only one row may have in a [plain](Index::is_plain) unique index, unless one of its values is NULL.
+/// Returns the key that only one row may have in a [plain](Index::is_plain) unique index, unless a NULL makes it distinct.
 pub(crate) fn unique_key(table: &Table, index: &Index, row: &[Datum]) -> Option<Vec<u8>> {
     let values = index.positions().map(|position| &row[position]);
-    (index.is_unique() && !values.clone().any(Datum::is_null)).then(|| index_prefix(table, index, values))
+    (index.is_unique() && (index.nulls_are_equal || !values.clone().any(Datum::is_null)))
+        .then(|| index_prefix(table, index, values))
 }
 
 /// The entry of a row in a secondary index.

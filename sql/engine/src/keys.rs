@@ -11,6 +11,8 @@
 //! 7 database transaction               what the transaction adds to the version; only that transaction has the value
 //! 8 database kind what                 never has a value; see `claim_key`
 //! 9 storage                            the summary of a table's rows, for the optimizer
+//! 10 key                               a record of a protocol, such as an instance of Spanner
+//! 11 random number                     never has a value; the fence of a transaction whose commit timestamp is needed
 //! 16 storage  primary key or row id    a row: all its values
 //! 16 storage  values [row's key]       an index entry; see `index_entries.rs`
 //! 16 storage                           the current number of a sequence
@@ -37,6 +39,8 @@ pub(crate) const HEARTBEATS: [u8; 1] = [6];
 const UNCOMMITTED_HEADER: u8 = 7;
 const CLAIM: u8 = 8;
 const SUMMARY: u8 = 9;
+pub(crate) const PROTOCOL_RECORDS: [u8; 1] = [10];
+const FENCE: u8 = 11;
 const STORAGE: u8 = 16;
 
 /// Bound after the keys of databases and definitions. Every writer checks some of them, and few transactions change them.
@@ -125,6 +129,10 @@ pub(crate) fn advisory_key(database: u32, numbers: impl Iterator<Item = i64>) ->
 
 pub(crate) fn uncommitted_header_key(database: u32, transaction: TransactionId) -> Vec<u8> {
     [&[UNCOMMITTED_HEADER][..], &database.to_be_bytes(), &transaction.to_be_bytes()].concat()
+}
+
+pub(crate) fn fence_key(number: u128) -> Vec<u8> {
+    [&[FENCE][..], &number.to_be_bytes()].concat()
 }
 
 /// Something that only one of two concurrent transactions may have.

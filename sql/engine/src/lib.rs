@@ -18,6 +18,7 @@
 mod activity;
 mod advisory;
 mod binder;
+mod change_records;
 mod consistency;
 mod constraint_modes;
 mod ddl;
@@ -29,12 +30,15 @@ mod executor;
 pub mod fuzzing;
 mod index_entries;
 mod interruption;
+mod key_operations;
 mod keys;
 mod limits;
+mod majority;
 mod optimizer;
 mod plan;
 mod planner;
 mod privileges;
+mod protocol_records;
 mod results;
 mod rewrite;
 mod role_changes;
@@ -57,13 +61,23 @@ mod tests;
 mod topic_table;
 mod variables;
 
+pub use change_records::{ChangedColumn, ChangedRow};
 pub use consistency::CheckedSqlTable;
 pub use engine::{Settings, SqlEngine};
+pub use key_operations::{
+    Encoded, KeyRead, KeySpan, Mutations, PENDING_COMMIT_TIMESTAMP, Partition, RowChange, RowWrite, SpanEnd,
+    Splitting, TableMutation,
+};
 pub use kv::MAX_WINDOW_BYTES;
 pub use limits::Canceller;
+pub use majority::await_majority;
+pub use protocol_records::ProtocolRecords;
 pub use results::{Notice, ResultColumn, ResultRows};
 pub use session::{
-    CopyTarget, ParsedStatement, PreparedSql, SessionStart, SqlSession, StatementOutcome, Supervisor,
-    TransactionStatus,
+    CopyTarget, ParsedStatement, PreparedSql, ReadWriteMode, SessionStart, SqlSession, StatementKind,
+    StatementOutcome, Supervisor, TimedTransaction, TransactionStatus,
 };
 pub use statement_threads::with_statement_threads;
+
+/// Raft group of the first range of all databases.
+pub const GROUP: core_types::GroupId = core_types::GroupId(4);

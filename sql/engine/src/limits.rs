@@ -192,6 +192,7 @@ pub(crate) struct CloseOnDrop(pub(crate) Canceller);
 impl Drop for CloseOnDrop {
     fn drop(&mut self) {
         self.0.0.is_closed.store(true, Ordering::SeqCst);
+        self.0.0.changed.notify_waiters();
     }
 }
 

@@ -65,6 +65,8 @@ pub(crate) struct Layout {
     pub(crate) rules: BTreeMap<u32, TableRules>,
     /// The OIDs of the tables whose rows a clause such as `FOR UPDATE` locks.
     pub(crate) locked_tables: BTreeSet<u32>,
+    /// The OIDs of the tables from which the statement reads a column of commit timestamps.
+    pub(crate) read_commit_timestamps: BTreeSet<u32>,
 }
 
 #[derive(Debug, Default)]
@@ -219,6 +221,22 @@ impl Plan {
             && !reads_etcd
             && !rows.is_volatile()
             && !self.has_volatile_subplans()
+    }
+
+    /// Returns the table, if the plan treats each of its rows alone, and reads nothing else. It can then run in partitions.
+    pub(crate) fn partitioned_table(&self) -> Option<&Arc<Table>> {
+        let mut node = match &self.action {
+            _ if !self.layout.subplans.is_empty() => return None,
+            Action::Select(Rows { node, .. }) | Action::Change(ChangePlan { source: node, .. }) => node,
+            Action::Insert(_) => return None,
+        };
+        loop {
+            node = match &node.kind {
+                NodeKind::Filter { input, .. } | NodeKind::Compute { input, .. } => input,
+                NodeKind::Scan(scan) => return Some(&scan.target.table).filter(|table| !table.is_etcd()),
+                _ => return None,
+            };
+        }
     }
 
     /// Returns the input and the locks of a query's last step, if that step is `SKIP LOCKED` and nothing else has effects.

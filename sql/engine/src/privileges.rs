@@ -94,6 +94,11 @@ impl Rights {
         self.store.catalog.schema().access.clone()
     }
 
+    /// Returns whether the node itself is the client, as it is when rows expire.
+    pub(crate) fn is_node(&self) -> bool {
+        self.principal == Principal::Node
+    }
+
     pub(crate) fn is_valid(&self) -> bool {
         self.store.authorizer.is_valid(&self.principal)
     }

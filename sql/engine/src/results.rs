@@ -6,7 +6,7 @@ use std::{
 };
 
 use sql_functions::Collation;
-use sql_types::{Datum, SqlError, SqlType};
+use sql_types::{Datum, SqlError, SqlType, TypeTree};
 
 use crate::{
     limits::{Reservation, UNIT_BYTES},
@@ -25,6 +25,8 @@ pub struct ResultColumn {
     pub modifier: i32,
     /// The collation of a text, unless it is the default one.
     pub collation: Option<Collation>,
+    /// The fields of the elements, if the column has arrays of structs of GoogleSQL.
+    pub fields: Vec<(String, TypeTree)>,
     /// OID of the table if the values are those of one of its columns, otherwise 0.
     pub table_oid: u32,
     /// Number of the column in that table, from 1; otherwise 0.
@@ -38,6 +40,7 @@ impl ResultColumn {
             sql_type: SqlType::TEXT,
             modifier: -1,
             collation: None,
+            fields: Vec::new(),
             table_oid: 0,
             column_number: 0,
         }

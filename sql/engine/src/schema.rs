@@ -25,6 +25,10 @@ pub(crate) const TOPICS: u32 = 12_999;
 pub(crate) const ETCD: u32 = 12_998;
 /// Name of the namespace [`ETCD`].
 const ETCD_NAME: &str = "etcd";
+/// OID of the namespace `INFORMATION_SCHEMA` of GoogleSQL.
+pub(crate) const GOOGLESQL_INFORMATION_SCHEMA: u32 = 12_997;
+/// OID of the views that clients of Spanner see in `information_schema`, in the dialect of PostgreSQL. No name resolves to it.
+pub(crate) const SPANNER_INFORMATION_SCHEMA: u32 = 12_996;
 /// OID of the namespace `public` of a new database, as in PostgreSQL.
 pub(crate) const PUBLIC: u32 = 2200;
 /// First OID of objects that users create, as in PostgreSQL.
@@ -58,15 +62,34 @@ pub(crate) struct StorageId {
 pub(crate) struct Database {
     pub(crate) oid: u32,
     pub(crate) name: String,
+    /// `true` if the dialect is GoogleSQL. Names then match without their case.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_googlesql: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Namespace {
     pub(crate) oid: u32,
     pub(crate) name: String,
     pub(crate) comment: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) extensions: Vec<Extension>,
+    /// The options of Spanner's `ALTER DATABASE`. Only the namespace [`PUBLIC`] has them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) database_options: BTreeMap<String, String>,
+}
+
+/// The option of a database that makes new sequences bit-reversed.
+pub(crate) const DEFAULT_SEQUENCE_KIND: &str = "default_sequence_kind";
+
+/// Returns the type of an option of Spanner's `ALTER DATABASE`, if it is accepted. Only the first one has an effect.
+pub(crate) fn database_option_type(name: &str) -> Option<SqlType> {
+    match name {
+        DEFAULT_SEQUENCE_KIND | "default_leader" | "optimizer_statistics_package" => Some(SqlType::TEXT),
+        "optimizer_version" => Some(SqlType::INT8),
+        "enable_key_visualizer" => Some(SqlType::BOOL),
+        _ => None,
+    }
 }
 
 /// Records that `CREATE EXTENSION` has named one of the [`EXTENSIONS`]. Their functions are built in, and work without it.
@@ -107,9 +130,38 @@ pub(crate) struct Table {
     pub(crate) updatable_columns: Option<Vec<usize>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) on_commit: Option<CommitAction>,
+    /// `true` if the readers of this view also need privileges on what it reads.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_invoker: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) row_deletion: Option<RowDeletionPolicy>,
+    /// Set if the rows are the records of a change stream. No statement of a client can name such a table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) change_stream: Option<ChangeStream>,
+    /// The OIDs of the change streams that watch this table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) watchers: Vec<u32>,
     pub(crate) comment: Option<String>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) grants: BTreeSet<Grant>,
+}
+
+/// The definition of a change stream of Spanner.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct ChangeStream {
+    /// The OID of each watched table, with the positions of its watched columns unless all are. `None` stands for `FOR ALL`.
+    pub(crate) tables: Option<BTreeMap<u32, Option<Vec<usize>>>>,
+    /// The options that the user has set, by their names.
+    pub(crate) options: BTreeMap<String, String>,
+    /// Microseconds since 2000.
+    pub(crate) created_at: i64,
+}
+
+/// Lets a row expire this number of days after the timestamp in the column at a position.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct RowDeletionPolicy {
+    pub(crate) column: usize,
+    pub(crate) days: u32,
 }
 
 /// Says what each commit does with a temporary table.
@@ -128,6 +180,9 @@ pub(crate) struct Column {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) collation: Option<String>,
     pub(crate) is_not_null: bool,
+    /// `true` if the type is `spanner.commit_timestamp`: a `timestamptz` that can get the timestamp of its commit.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_commit_timestamp: bool,
     pub(crate) is_dropped: bool,
     pub(crate) default: ColumnDefault,
     /// The stored form of the value in rows that are older than the column. `None` means NULL.
@@ -176,6 +231,12 @@ pub(crate) struct Index {
     /// nobody reads it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_building: bool,
+    /// OID of the table after `INTERLEAVE IN`, which only the catalog shows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) parent: Option<u32>,
+    /// `true` if a database of GoogleSQL has created the index for a foreign key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_managed: bool,
     pub(crate) comment: Option<String>,
 }
 
@@ -233,6 +294,9 @@ pub(crate) struct ForeignKey {
     pub(crate) parent_index: u32,
     pub(crate) on_delete: ForeignKeyAction,
     pub(crate) on_update: ForeignKeyAction,
+    /// `true` if the key stands for `INTERLEAVE IN PARENT`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_interleave: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deferral: Option<Deferral>,
     pub(crate) comment: Option<String>,
@@ -289,6 +353,12 @@ pub(crate) struct Sequence {
     /// The number of `CACHE`, which only the catalog shows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cache: Option<i64>,
+    /// `true` if the sequence gives its numbers with their 63 bits in reverse order.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_bit_reversed: bool,
+    /// The first and the last of the reversed numbers that the sequence leaves out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) skipped: Option<[i64; 2]>,
     /// The table's OID and the column's position, if the sequence is dropped with a column.
     pub(crate) owner: Option<(u32, usize)>,
     pub(crate) comment: Option<String>,
@@ -312,6 +382,18 @@ pub(crate) struct EnumLabel {
     pub(crate) oid: u32,
     pub(crate) text: String,
     pub(crate) rank: i64,
+}
+
+impl Sequence {
+    /// Returns the number that the sequence gives for a value of its counter, or `None` if it leaves that number out.
+    pub(crate) fn number_of(&self, counter: i64) -> Option<i64> {
+        let number = if self.is_bit_reversed {
+            (counter.cast_unsigned().reverse_bits() >> 1).cast_signed()
+        } else {
+            counter
+        };
+        self.skipped.is_none_or(|[first, last]| !(first..=last).contains(&number)).then_some(number)
+    }
 }
 
 impl EnumType {
@@ -353,7 +435,7 @@ impl Table {
     }
 
     /// Returns the columns that are not dropped, with their positions.
-    pub(crate) fn live_columns(&self) -> impl Iterator<Item = (usize, &Column)> {
+    pub(crate) fn live_columns(&self) -> impl Iterator<Item = (usize, &Column)> + Clone {
         self.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped)
     }
 
@@ -488,7 +570,7 @@ impl DatabaseSchema {
     /// Creates the schema of a new database, which has only the namespace `public`.
     pub(crate) fn new(database: Database) -> DatabaseSchema {
         let comment = Some("standard public schema".to_owned());
-        let public = Namespace { oid: PUBLIC, name: "public".into(), comment, extensions: Vec::new() };
+        let public = Namespace { oid: PUBLIC, name: "public".into(), comment, ..Namespace::default() };
         DatabaseSchema {
             database,
             version: 0,
@@ -500,6 +582,11 @@ impl DatabaseSchema {
             sequences: BTreeMap::new(),
             enums: BTreeMap::new(),
         }
+    }
+
+    /// Returns whether two names of objects or columns are the same in the dialect of the database.
+    pub(crate) fn is_same_name(&self, one: &str, other: &str) -> bool {
+        one == other || (self.database.is_googlesql && one.eq_ignore_ascii_case(other))
     }
 
     /// Returns the OID of the namespace in which an extension was created.
@@ -526,6 +613,17 @@ impl DatabaseSchema {
         }
     }
 
+    /// Returns the name by which clients of Spanner call the database in their instance.
+    pub(crate) fn spanner_id(&self) -> &str {
+        self.database.name.rsplit('.').next().unwrap_or_default()
+    }
+
+    /// Lists the options that Spanner's `ALTER DATABASE` has set, each with the type and the text of its value.
+    pub(crate) fn database_options(&self) -> impl Iterator<Item = (&str, SqlType, &str)> {
+        let options = self.namespaces.get(&PUBLIC).into_iter().flat_map(|public| &public.database_options);
+        options.filter_map(|(name, value)| Some((&**name, database_option_type(name)?, &**value)))
+    }
+
     /// Returns the views whose queries pass `test`.
     pub(crate) fn views_with(
         &self,
@@ -537,10 +635,17 @@ impl DatabaseSchema {
     /// Returns the OID of a namespace, also of a system namespace.
     pub(crate) fn namespace_oid(&self, name: &str) -> Option<u32> {
         match name {
-            "pg_catalog" => Some(PG_CATALOG),
+            _ if self.database.is_googlesql && name.eq_ignore_ascii_case("information_schema") => {
+                Some(GOOGLESQL_INFORMATION_SCHEMA)
+            }
+            "pg_catalog" if !self.database.is_googlesql => Some(PG_CATALOG),
             "information_schema" => Some(INFORMATION_SCHEMA),
             ast::TEMPORARY_NAMESPACE => self.has_temporary_namespace().then_some(PG_TEMP),
-            _ => self.namespaces.values().find(|namespace| namespace.name == name).map(|found| found.oid),
+            _ => self
+                .namespaces
+                .values()
+                .find(|namespace| self.is_same_name(&namespace.name, name))
+                .map(|found| found.oid),
         }
     }
 
@@ -548,7 +653,8 @@ impl DatabaseSchema {
     pub(crate) fn namespace_name(&self, oid: u32) -> &str {
         match oid {
             PG_CATALOG => "pg_catalog",
-            INFORMATION_SCHEMA => "information_schema",
+            INFORMATION_SCHEMA | SPANNER_INFORMATION_SCHEMA => "information_schema",
+            GOOGLESQL_INFORMATION_SCHEMA => "INFORMATION_SCHEMA",
             TOPICS => ast::TOPIC_NAMESPACE,
             ETCD => ETCD_NAME,
             _ => self.namespaces.get(&oid).map_or("", |namespace| &namespace.name),
@@ -557,13 +663,15 @@ impl DatabaseSchema {
 
     /// Returns whether `name` stands for a topic. A namespace of the database with the same name hides all topics.
     pub(crate) fn names_topic(&self, name: &QualifiedName) -> bool {
-        name.schema.as_deref() == Some(ast::TOPIC_NAMESPACE)
+        !self.database.is_googlesql
+            && name.schema.as_deref() == Some(ast::TOPIC_NAMESPACE)
             && self.namespace_oid(ast::TOPIC_NAMESPACE).is_none()
     }
 
     /// Returns whether `name` stands for the keys of etcd. A namespace of the database with the same name hides them.
     pub(crate) fn names_etcd(&self, name: &QualifiedName) -> bool {
-        name.schema.as_deref() == Some(ETCD_NAME)
+        !self.database.is_googlesql
+            && name.schema.as_deref() == Some(ETCD_NAME)
             && name.name == "kv"
             && self.namespace_oid(ETCD_NAME).is_none()
     }
@@ -572,6 +680,7 @@ impl DatabaseSchema {
     pub(crate) fn namespaces_for(&self, name: &QualifiedName, search_path: &[String]) -> Vec<u32> {
         match &name.schema {
             Some(namespace) => self.namespace_oid(namespace).into_iter().collect(),
+            None if self.database.is_googlesql => vec![PUBLIC],
             None => {
                 let mut path: Vec<u32> =
                     search_path.iter().filter_map(|name| self.namespace_oid(name)).collect();
@@ -589,13 +698,15 @@ impl DatabaseSchema {
                 table
                     .indexes
                     .iter()
-                    .find(|index| index.name == name)
+                    .find(|index| self.is_same_name(&index.name, name))
                     .map(|index| Relation::Index(table, index))
             })
         };
-        let is_named = |sequence: &&Arc<Sequence>| sequence.namespace == namespace && sequence.name == name;
+        let is_named = |sequence: &&Arc<Sequence>| {
+            sequence.namespace == namespace && self.is_same_name(&sequence.name, name)
+        };
         let sequence = || self.sequences.values().find(is_named).map(Relation::Sequence);
-        let table = tables().find(|table| table.name == name);
+        let table = tables().find(|table| self.is_same_name(&table.name, name));
         table
             .map(|table| if table.is_view() { Relation::View(table) } else { Relation::Table(table) })
             .or_else(sequence)
@@ -624,7 +735,8 @@ impl DatabaseSchema {
         };
         let qualified =
             || name.match_indices('.').find_map(|(at, _)| find(Some(&name[..at]), &name[at + 1..]));
-        SqlType::from_name(name).or_else(qualified).or_else(|| find(None, name))
+        let commit_timestamp = (name == ast::COMMIT_TIMESTAMP_TYPE).then_some(SqlType::TIMESTAMPTZ);
+        SqlType::from_name(name).or(commit_timestamp).or_else(qualified).or_else(|| find(None, name))
     }
 
     /// Returns the definition of an enum type, also for the type of its arrays.

@@ -74,7 +74,7 @@ pub(crate) fn read<T: DeserializeOwned>(
 }
 
 fn default_database() -> Database {
-    Database { oid: DEFAULT_DATABASE_OID, name: DEFAULT_DATABASE_NAME.into() }
+    Database { oid: DEFAULT_DATABASE_OID, name: DEFAULT_DATABASE_NAME.into(), is_googlesql: false }
 }
 
 /// Returns the error for a database that does not exist.
@@ -104,10 +104,15 @@ pub(crate) fn databases(transaction: &KvTransaction, tier: ReadTier) -> RunResul
 }
 
 /// Stores an empty database under a name that is free, with an OID that no database has had.
-pub(crate) fn add_database(transaction: &mut KvTransaction, name: &str, tier: ReadTier) -> RunResult<()> {
+pub(crate) fn add_database(
+    transaction: &mut KvTransaction,
+    name: &str,
+    is_googlesql: bool,
+    tier: ReadTier,
+) -> RunResult<()> {
     let oid = read(transaction, &NEXT_DATABASE_OID, tier)?.unwrap_or(FIRST_USER_OID);
     transaction.put(NEXT_DATABASE_OID.to_vec(), encode(&oid_after(oid, u32::MAX)?)?)?;
-    transaction.put(database_key(name), encode(&Database { oid, name: name.into() })?)?;
+    transaction.put(database_key(name), encode(&Database { oid, name: name.into(), is_googlesql })?)?;
     transaction.put(schema_key(oid), encode(&NEW_HEADER)?)?;
     Ok(())
 }
@@ -117,7 +122,7 @@ pub(crate) fn remove_database(
     transaction: &mut KvTransaction,
     schema: &DatabaseSchema,
 ) -> RunResult<Vec<Vec<u8>>> {
-    let Database { oid, name } = &schema.database;
+    let Database { oid, name, .. } = &schema.database;
     let mut keys = vec![database_key(name), schema_key(*oid)];
     let objects = schema.namespaces.keys().chain(schema.tables.keys()).chain(schema.sequences.keys());
     keys.extend(objects.chain(schema.enums.keys()).map(|object| definition_key(*oid, *object)));

@@ -2,9 +2,11 @@
 //!
 //! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
 //! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
+//! `timed` has the transactions of Spanner, and `key_operations` its reads and mutations.
 //! `supervisor` applies the limits of time and memory. `streams` runs long queries, and `result_reads` loads their rows.
 
 mod analysis;
+mod bulk;
 mod commands;
 mod constraints;
 mod control;
@@ -12,6 +14,7 @@ mod cursor_locks;
 mod etcd_commit;
 mod host;
 mod index_build;
+mod key_operations;
 mod locks;
 mod monitoring;
 mod prepared;
@@ -22,6 +25,7 @@ mod run;
 mod streams;
 mod supervisor;
 mod temporary;
+mod timed;
 
 use std::{
     collections::BTreeMap,
@@ -33,14 +37,18 @@ use std::{
 use api::{Principal, Store};
 use core_types::{GroupId, MemoryReservation, NodeId};
 use kv::KvClient;
-use sql_syntax::ast::{CopyOptions, RoleAction, Statement};
+use sql_syntax::{
+    Dialect,
+    ast::{CopyOptions, RoleAction, Statement},
+};
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
 use self::{control::Block, cursor_locks::CursorLocks, prepared::StatementCache};
 pub use self::{
-    prepared::{ParsedStatement, PreparedSql},
+    prepared::{ParsedStatement, PreparedSql, StatementKind},
     supervisor::Supervisor,
+    timed::{ReadWriteMode, TimedTransaction},
 };
 use crate::{
     activity::{Registration, SessionActivity},
@@ -66,6 +74,8 @@ pub struct SessionStart {
     pub user: String,
     /// Name of the database.
     pub database: String,
+    /// The variant of SQL in the client's statements.
+    pub dialect: Dialect,
     /// Names and values of the variables that the client sets at the start.
     pub parameters: Vec<(String, String)>,
     /// The number that `pg_backend_pid` returns.
@@ -212,6 +222,8 @@ impl SqlEngine {
         };
         let state = SessionState {
             schema: Arc::new(DatabaseSchema::new(database)),
+            dialect: Dialect::default(),
+            partition: None,
             variables,
             constraint_modes: Default::default(),
             user,
@@ -238,15 +250,33 @@ impl SqlEngine {
         group: GroupId,
         start: SessionStart,
     ) -> SqlResult<SqlSession> {
-        let SessionStart { principal, user, database: name, parameters, process_id, address, termination } =
-            start;
+        let SessionStart {
+            principal,
+            user,
+            database: name,
+            dialect,
+            parameters,
+            process_id,
+            address,
+            termination,
+        } = start;
         let variables = Variables::new(&user, store.authorizer.is_superuser(&principal), &parameters)?;
         let client = self.client(store, group).for_session();
         let find = move |transaction: &_, tier| {
             find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
         };
         let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
-        let (services, state) = self.session_parts(store, principal, (user, process_id), variables, database);
+        if database.is_googlesql && dialect == Dialect::Postgresql {
+            let message = format!(
+                "database \"{}\" has the dialect GoogleSQL, which only clients of Spanner can use",
+                database.name
+            );
+            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        let dialect = if database.is_googlesql { Dialect::GoogleSql } else { dialect };
+        let (services, mut state) =
+            self.session_parts(store, principal, (user, process_id), variables, database);
+        state.dialect = dialect;
         roles::authorize_variables(&state.rights, None, &state.variables)?;
         let activity = SessionActivity {
             process_id,
@@ -341,8 +371,14 @@ impl SqlSession {
 
     /// Starts the clock of a statement, and begins an implicit transaction if there is none.
     fn begin_statement(&mut self, statement: &Statement) -> SqlResult<()> {
-        let ends_failure =
-            matches!(statement, Statement::Commit | Statement::Rollback | Statement::RollbackTo(_));
+        self.begin_work(matches!(
+            statement,
+            Statement::Commit | Statement::Rollback | Statement::RollbackTo(_)
+        ))
+    }
+
+    /// Works like [`SqlSession::begin_statement`]. With `ends_failure`, it accepts a transaction that has failed.
+    fn begin_work(&mut self, ends_failure: bool) -> SqlResult<()> {
         if self.status() == TransactionStatus::Failed && !ends_failure {
             let message = "current transaction is aborted, commands ignored until end of transaction block";
             return Err(SqlError::new(SqlState::IN_FAILED_SQL_TRANSACTION, message));

@@ -50,7 +50,7 @@ impl Drop for TurnEnd {
     }
 }
 
-/// Runs `future`, which uses one session. Elsewhere, a session does its long work on the thread that polls it.
+/// Runs `future`, which uses one session at a time. Elsewhere, a session does its long work on the thread that polls it.
 ///
 /// Returns `None` after a panic on a statement thread. Dropping the returned future stops the running statement.
 pub async fn with_statement_threads<F>(future: F) -> Option<F::Output>
@@ -58,7 +58,7 @@ where
     F: Future<Output: Send> + Send + 'static,
 {
     let (mut future, mut close) = (Box::pin(future), None);
-    loop {
+    let output = loop {
         let on_worker = poll_fn(|context| {
             CURRENT.set(Some(Turn::default()));
             let _end = TurnEnd;
@@ -71,10 +71,10 @@ where
             }
         });
         let ((permit, canceller), waker) = match on_worker.await {
-            ControlFlow::Break(output) => return Some(output),
+            ControlFlow::Break(output) => break output,
             ControlFlow::Continue(handover) => handover,
         };
-        close.get_or_insert_with(|| CloseOnDrop(canceller));
+        close.get_or_insert_with(|| CloseOnDrop(Canceller::default())).0 = canceller;
         let job =
             spawn_on_thread(permit, move || match future.as_mut().poll(&mut Context::from_waker(&waker)) {
                 Poll::Ready(output) => ControlFlow::Break(output),
@@ -82,10 +82,13 @@ where
             });
         // The next round polls the future at once, so a wake-up during the job is not lost.
         future = match job.await.ok()? {
-            ControlFlow::Break(output) => return Some(output),
+            ControlFlow::Break(output) => break output,
             ControlFlow::Continue(waiting) => waiting,
         };
-    }
+    };
+    // The session may serve further requests.
+    close.iter_mut().for_each(|close| close.0 = Canceller::default());
+    Some(output)
 }
 
 /// Returns on a compute thread. The caller keeps that thread until it waits for something.

@@ -30,9 +30,16 @@ pub(crate) enum Piece {
     ColumnOf(u32, usize),
     /// `AS` with this name. It is left out if the piece before it spells the same name.
     Alias(Box<Piece>),
+    /// The whole text in GoogleSQL. It is the first piece, and the others only name what it depends on.
+    Written(String),
 }
 
 impl StoredExpression {
+    /// Returns the text, if it is GoogleSQL.
+    pub(crate) fn written(&self) -> Option<&str> {
+        if let Some(Piece::Written(text)) = self.0.first() { Some(text) } else { None }
+    }
+
     /// Returns the positions of the columns that the expression reads, in ascending order.
     pub(crate) fn columns(&self) -> Vec<usize> {
         let position =

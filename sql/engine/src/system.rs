@@ -6,6 +6,7 @@ mod comments;
 mod definitions;
 mod expression_text;
 mod functions;
+mod googlesql_definitions;
 mod information_schema;
 mod layouts;
 mod names;
@@ -15,6 +16,8 @@ mod schema_rows;
 mod server_rows;
 mod session_state;
 mod sessions;
+mod spanner_definitions;
+mod spanner_schema;
 mod stored_rows;
 mod type_facts;
 mod views;
@@ -23,7 +26,9 @@ mod views;
 pub(crate) use self::{functions::FUNCTIONS, relations::relation_names};
 pub(crate) use self::{
     functions::{SystemFunction, find_function},
+    googlesql_definitions::googlesql_definitions,
     relations::{SystemRelation, find_relation, is_missing_relation},
     session_state::SessionState,
+    spanner_definitions::spanner_definitions,
     stored_rows::StoredFacts,
 };

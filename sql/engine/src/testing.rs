@@ -5,9 +5,10 @@ use std::collections::VecDeque;
 use api::{Principal, Store};
 use core_types::GroupId;
 use runtime::{Clock, Disk, Entropy};
+use sql_syntax::{Dialect, ast::SchemaStatement};
 use sql_types::SqlResult;
 
-use crate::{ResultRows, SessionStart, Settings, SqlEngine, SqlSession, StatementOutcome};
+use crate::{ParsedStatement, ResultRows, SessionStart, Settings, SqlEngine, SqlSession, StatementOutcome};
 
 pub(crate) struct TestEngine {
     pub(crate) engine: SqlEngine,
@@ -29,10 +30,27 @@ impl TestEngine {
     }
 
     pub(crate) async fn session_of(&self, principal: Principal, user: &str, database: &str) -> SqlSession {
+        self.open(Dialect::Postgresql, principal, user, database).await
+    }
+
+    /// Creates a database with the dialect GoogleSQL, and returns a session in it.
+    pub(crate) async fn googlesql_session(&self) -> SqlSession {
+        let creation = SchemaStatement::CreateDatabase { name: "google".to_owned(), is_googlesql: true };
+        let mut first = self.session().await;
+        first.begin_request();
+        first
+            .execute_parsed(ParsedStatement::of_schema_change(creation), true)
+            .await
+            .expect("the name is free");
+        self.open(Dialect::GoogleSql, Principal::Anonymous, "postgres", "google").await
+    }
+
+    async fn open(&self, dialect: Dialect, principal: Principal, user: &str, database: &str) -> SqlSession {
         let (user, database) = (user.to_owned(), database.to_owned());
         let process_id =
             1 + self.engine.activity.sessions().values().map(|other| other.process_id).max().unwrap_or(0);
         let start = SessionStart {
+            dialect,
             principal,
             user,
             database,

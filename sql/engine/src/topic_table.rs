@@ -30,6 +30,7 @@ pub(crate) fn table_of(namespace: u32, name: &str, columns: &[(&str, SqlType)]) 
         is_not_null: false,
         is_dropped: false,
         default: ColumnDefault::Null,
+        is_commit_timestamp: false,
         missing_value: None,
         comment: None,
     };
@@ -46,6 +47,10 @@ pub(crate) fn table_of(namespace: u32, name: &str, columns: &[(&str, SqlType)]) 
         query: None,
         updatable_columns: None,
         on_commit: None,
+        is_invoker: false,
+        row_deletion: None,
+        change_stream: None,
+        watchers: Vec::new(),
         comment: None,
         grants: BTreeSet::new(),
     }

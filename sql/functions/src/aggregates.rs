@@ -38,7 +38,7 @@ pub(crate) fn declare(table: &mut Signatures) {
 }
 
 #[derive(Default)]
-struct Count(i64);
+pub(crate) struct Count(i64);
 
 impl Accumulator for Count {
     fn add(&mut self, _: &FunctionCall<'_>) -> SqlResult<()> {
@@ -53,7 +53,7 @@ impl Accumulator for Count {
 
 /// Keeps the least or the greatest value. Among equal values such as 1.0 and 1.00, the last one stays.
 #[derive(Default)]
-struct Extreme<const IS_MAX: bool>(Datum);
+pub(crate) struct Extreme<const IS_MAX: bool>(Datum);
 
 impl<const IS_MAX: bool> Accumulator for Extreme<IS_MAX> {
     fn add(&mut self, call: &FunctionCall<'_>) -> SqlResult<()> {
@@ -74,7 +74,7 @@ impl<const IS_MAX: bool> Accumulator for Extreme<IS_MAX> {
 }
 
 #[derive(Default)]
-struct Bits<const OPERATOR: char>(Option<i64>);
+pub(crate) struct Bits<const OPERATOR: char>(Option<i64>);
 
 impl<const OPERATOR: char> Accumulator for Bits<OPERATOR> {
     fn add(&mut self, call: &FunctionCall<'_>) -> SqlResult<()> {
@@ -92,18 +92,15 @@ impl<const OPERATOR: char> Accumulator for Bits<OPERATOR> {
     }
 }
 
-/// Joins texts or byte strings. Each row brings the separator that goes before its value.
+/// Joins texts or byte strings. Each row brings the separator that goes before its value, or else a comma is used.
 #[derive(Default)]
-struct Joined(Option<Vec<u8>>);
+pub(crate) struct Joined(Option<Vec<u8>>);
 
 impl Accumulator for Joined {
     fn add(&mut self, call: &FunctionCall<'_>) -> SqlResult<()> {
-        let bytes = |index| match call.value(index) {
-            Datum::Bytes(bytes) => Some(&**bytes),
-            other => other.as_str().map(str::as_bytes),
-        };
-        let Some(value) = bytes(0) else { return Ok(()) };
-        let separator = bytes(1).filter(|_| self.0.is_some()).unwrap_or_default();
+        let Some(value) = call.optional_string(0) else { return Ok(()) };
+        let separator = if call.values.len() == 1 { Some(&b","[..]) } else { call.optional_string(1) };
+        let separator = separator.filter(|_| self.0.is_some()).unwrap_or_default();
         let joined = self.0.get_or_insert_default();
         check_value_size(joined.len() + separator.len() + value.len())?;
         joined.extend_from_slice(separator);
@@ -112,7 +109,7 @@ impl Accumulator for Joined {
     }
 
     fn finish(&mut self, call: &FunctionCall<'_>) -> SqlResult<Datum> {
-        self.0.as_ref().map_or(Ok(Datum::Null), |joined| sql_types::parse_binary(call.result, joined))
+        Ok(self.0.as_ref().map_or(Datum::Null, |joined| call.string_result(joined)))
     }
 
     fn memory_bytes(&self) -> usize {
@@ -121,8 +118,8 @@ impl Accumulator for Joined {
 }
 
 #[derive(Default)]
-struct Elements {
-    values: Vec<Datum>,
+pub(crate) struct Elements {
+    pub(crate) values: Vec<Datum>,
     bytes: usize,
 }
 

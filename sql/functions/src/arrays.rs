@@ -73,10 +73,7 @@ pub(crate) fn declare(table: &mut Signatures) {
         let to_rows = |call: &FunctionCall<'_>| Ok(single_column(split(call)?.into_iter().flatten()));
         table.set("string_to_table", parameters, TEXT, to_rows).accepts_null();
     }
-    table.set("unnest", &[AnyArray], AnyElement, |call| {
-        let array = call.value(0).clone();
-        Ok(single_column((0..).map_while(move |index: usize| array.as_array()?.get(index).cloned())))
-    });
+    table.set("unnest", &[AnyArray], AnyElement, unnest);
     table.set("generate_subscripts", with_dimension, INT4, subscripts);
     table.set("generate_subscripts", &[AnyArray, INT4, BOOL], INT4, subscripts);
     table
@@ -84,8 +81,13 @@ pub(crate) fn declare(table: &mut Signatures) {
         .columns(&[("x", SqlType::UNKNOWN), ("n", SqlType::INT4)]);
 }
 
+pub(crate) fn unnest(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+    let array = call.value(0).clone();
+    Ok(single_column((0..).map_while(move |index: usize| array.as_array()?.get(index).cloned())))
+}
+
 /// Returns the elements of an argument. NULL has none.
-fn elements<'a>(call: &FunctionCall<'a>, index: usize) -> impl Iterator<Item = Datum> + 'a {
+pub(crate) fn elements<'a>(call: &FunctionCall<'a>, index: usize) -> impl Iterator<Item = Datum> + 'a {
     call.value(index).as_array().unwrap_or_default().iter().cloned()
 }
 
@@ -178,7 +180,7 @@ fn check_comparable(call: &FunctionCall<'_>) -> SqlResult<()> {
 }
 
 /// Tells for each element of one argument whether another argument contains it. NULL is never found.
-fn find_each<'a>(
+pub(crate) fn find_each<'a>(
     call: &FunctionCall<'a>,
     wanted: usize,
     searched: usize,

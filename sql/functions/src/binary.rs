@@ -60,15 +60,19 @@ fn substring(call: &FunctionCall<'_>) -> SqlResult<Datum> {
 }
 
 fn position(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    let (bytes, wanted) = (call.bytes(0)?, call.bytes(1)?);
+    Ok(Datum::Int(find(call.bytes(0)?, call.bytes(1)?)?.map_or(0, |offset| offset as i64 + 1)))
+}
+
+/// Returns the first offset at which `wanted` occurs.
+pub(crate) fn find(bytes: &[u8], wanted: &[u8]) -> SqlResult<Option<usize>> {
     for offset in 0..=bytes.len() {
         let common = bytes[offset..].iter().zip(wanted).take_while(|(byte, wanted)| byte == wanted).count();
         if common == wanted.len() {
-            return Ok(Datum::Int(offset as i64 + 1));
+            return Ok(Some(offset));
         }
         count_bytes(common)?;
     }
-    Ok(Datum::Int(0))
+    Ok(None)
 }
 
 fn byte_index(call: &FunctionCall<'_>) -> SqlResult<usize> {
@@ -80,11 +84,11 @@ fn byte_index(call: &FunctionCall<'_>) -> SqlResult<usize> {
     Ok(index as usize)
 }
 
-fn hash<D: Digest>(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    Ok(Datum::bytes(&D::digest(call.bytes(0)?)[..]))
+pub(crate) fn hash<D: Digest>(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    Ok(Datum::bytes(&D::digest(call.string(0)?)[..]))
 }
 
-fn hex(bytes: &[u8]) -> String {
+pub(crate) fn hex(bytes: &[u8]) -> String {
     let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
     bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
 }
@@ -135,7 +139,7 @@ fn decode(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     }
 }
 
-fn decode_base64(text: &str) -> SqlResult<Datum> {
+pub(crate) fn decode_base64(text: &str) -> SqlResult<Datum> {
     let text = text.replace([' ', '\t', '\n', '\r'], "");
     if let Some(symbol) =
         text.chars().find(|&symbol| !symbol.is_ascii_alphanumeric() && !"+/=".contains(symbol))

@@ -1,7 +1,8 @@
 //! A resolved function, and the call that the engine makes to it.
 
 use sql_types::{
-    Datum, Environment, Inet, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlResult, SqlState, SqlType,
+    BaseType, Datum, Environment, Inet, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlResult, SqlState,
+    SqlType,
 };
 
 /// The overload of a function or operator that fits the types of a call.
@@ -91,7 +92,7 @@ impl<'a> FunctionCall<'a> {
     accessor!(numeric -> &'a Numeric, Datum::Numeric(value) => value);
     accessor!(date -> i32, Datum::Date(value) => *value);
     accessor!(time -> i64, Datum::Time(value) => *value);
-    accessor!(timestamp -> i64, Datum::Timestamp(value) => *value);
+    accessor!(timestamp -> i64, Datum::Timestamp(value) | Datum::PreciseTimestamp(value, _) => *value);
     accessor!(interval -> Interval, Datum::Interval(value) => *value);
     accessor!(uuid -> [u8; 16], Datum::Uuid(value) => *value);
     accessor!(jsonb -> &'a Jsonb, Datum::Jsonb(value) => value);
@@ -129,6 +130,38 @@ impl<'a> FunctionCall<'a> {
 
     pub(crate) fn optional_text(&self, index: usize) -> Option<&'a str> {
         self.value(index).as_str()
+    }
+
+    /// Returns the bytes of an argument that is a text or a byte string.
+    pub(crate) fn optional_string(&self, index: usize) -> Option<&'a [u8]> {
+        string_bytes(self.value(index))
+    }
+
+    pub(crate) fn string(&self, index: usize) -> SqlResult<&'a [u8]> {
+        self.optional_string(index).ok_or_else(|| wrong_argument(index))
+    }
+
+    /// Builds a text or a byte string, whichever the function returns alone or in an array.
+    pub(crate) fn string_result(&self, bytes: &[u8]) -> Datum {
+        if self.result.base == BaseType::Bytea {
+            Datum::bytes(bytes)
+        } else {
+            Datum::text(String::from_utf8_lossy(bytes))
+        }
+    }
+
+    /// Returns a timestamp argument as nanoseconds since 2000.
+    pub(crate) fn nanos(&self, index: usize) -> SqlResult<i128> {
+        let (micros, nanos) = self.value(index).as_timestamp().ok_or_else(|| wrong_argument(index))?;
+        Ok(i128::from(micros) * 1000 + i128::from(nanos))
+    }
+}
+
+/// Returns the bytes of a text or a byte string.
+pub(crate) fn string_bytes(value: &Datum) -> Option<&[u8]> {
+    match value {
+        Datum::Bytes(bytes) => Some(bytes),
+        other => other.as_str().map(str::as_bytes),
     }
 }
 

@@ -39,7 +39,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     unary("floor", |call| apply(call, f64::floor));
     unary("round", |call| apply(call, f64::round_ties_even));
     unary("trunc", |call| apply(call, f64::trunc));
-    unary("sign", |call| apply(call, |x| f64::from(i8::from(x > 0.0) - i8::from(x < 0.0))));
+    unary("sign", |call| apply(call, sign));
     unary("sqrt", square_root);
     unary("|/", square_root);
     unary("cbrt", |call| apply(call, f64::cbrt));
@@ -106,8 +106,12 @@ fn divide(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     check(left / right, call.result, left.is_infinite(), left == 0.0 || right.is_infinite()).map(Datum::Float)
 }
 
-fn apply(call: &FunctionCall<'_>, function: fn(f64) -> f64) -> SqlResult<Datum> {
+pub(crate) fn apply(call: &FunctionCall<'_>, function: fn(f64) -> f64) -> SqlResult<Datum> {
     Ok(Datum::Float(function(call.float(0)?)))
+}
+
+pub(crate) fn sign(x: f64) -> f64 {
+    f64::from(i8::from(x > 0.0) - i8::from(x < 0.0))
 }
 
 fn apply_in_domain(call: &FunctionCall<'_>, function: fn(f64) -> f64) -> SqlResult<Datum> {

@@ -56,7 +56,7 @@ fn wrap(value: i64, result: SqlType) -> i64 {
     }
 }
 
-fn divisor(call: &FunctionCall<'_>) -> SqlResult<i64> {
+pub(crate) fn divisor(call: &FunctionCall<'_>) -> SqlResult<i64> {
     Some(call.int(1)?).filter(|&divisor| divisor != 0).ok_or_else(SqlError::division_by_zero)
 }
 

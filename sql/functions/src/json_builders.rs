@@ -49,7 +49,7 @@ fn scalar_text(value: &Datum, of: SqlType, environment: &dyn Environment) -> Str
     match (value, text.split_once(' ')) {
         (Datum::Bool(value), _) => value.to_string(),
         // ISO 8601 has a "T" before the time, and always shows the minutes of an offset.
-        (Datum::Timestamp(_), Some((date, rest))) => {
+        (Datum::Timestamp(_) | Datum::PreciseTimestamp(..), Some((date, rest))) => {
             let (time, era) = rest.split_at(rest.find(' ').unwrap_or(rest.len()));
             let lacks_minutes = time.rfind(['+', '-']).is_some_and(|sign| !time[sign..].contains(':'));
             format!("{date}T{time}{}{era}", if lacks_minutes { ":00" } else { "" })

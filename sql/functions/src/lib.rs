@@ -18,6 +18,7 @@ mod datetimes;
 mod errors;
 mod floats;
 mod formatting;
+pub mod googlesql;
 mod integers;
 mod json_access;
 mod json_builders;

@@ -21,7 +21,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("like_escape", &[TEXT, TEXT], TEXT, replace_escape);
 }
 
-fn like_text(text: &str, pattern: &str, is_equal: impl Fn(&u8, &u8) -> bool) -> SqlResult<bool> {
+pub(crate) fn like_text(text: &str, pattern: &str, is_equal: impl Fn(&u8, &u8) -> bool) -> SqlResult<bool> {
     let character_bytes = |first: u8| first.leading_ones().max(1) as usize;
     like(text.as_bytes(), pattern.as_bytes(), is_equal, character_bytes)
 }
@@ -34,7 +34,7 @@ fn like_without_case(call: &FunctionCall<'_>) -> SqlResult<bool> {
     like_text(&lower(text)?, &lower(pattern)?, u8::eq)
 }
 
-fn like_bytes(call: &FunctionCall<'_>) -> SqlResult<bool> {
+pub(crate) fn like_bytes(call: &FunctionCall<'_>) -> SqlResult<bool> {
     like(call.bytes(0)?, call.bytes(1)?, u8::eq, |_| 1)
 }
 

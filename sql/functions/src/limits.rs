@@ -27,3 +27,10 @@ pub(crate) fn collect_values(values: impl Iterator<Item = Datum>) -> SqlResult<V
 pub(crate) fn collect_array(values: impl Iterator<Item = Datum>) -> SqlResult<Datum> {
     collect_values(values).map(Datum::array)
 }
+
+/// Collects an array from values whose calculation can fail.
+pub(crate) fn try_collect_array(values: impl Iterator<Item = SqlResult<Datum>>) -> SqlResult<Datum> {
+    let mut failure = None;
+    let array = collect_array(values.map_while(|value| value.map_err(|error| failure = Some(error)).ok()));
+    failure.map_or(array, Err)
+}

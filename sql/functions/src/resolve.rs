@@ -11,11 +11,14 @@ use crate::signature::{Signature, Signatures};
 /// PostgreSQL's limit for the arguments of one call.
 const MAX_ARGUMENTS: usize = 100;
 
-/// Returns whether PostgreSQL has a function with this name that is missing here, or lacks some of its overloads.
-fn is_missing(name: &str) -> bool {
+/// Lists the functions that PostgreSQL has and that are missing here, or lack some of their overloads.
+const MISSING: &str = include_str!("missing.txt");
+
+/// Returns whether a list of names has this name. An entry that ends with `*` stands for all names that begin so.
+pub(crate) fn is_listed(list: &str, name: &str) -> bool {
     let matches =
         |entry: &str| entry.strip_suffix('*').map_or(entry == name, |prefix| name.starts_with(prefix));
-    include_str!("missing.txt").split_ascii_whitespace().any(matches)
+    list.split_ascii_whitespace().any(matches)
 }
 
 pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
@@ -67,7 +70,7 @@ pub fn resolve_function(name: &str, arguments: &[SqlType]) -> SqlResult<Resolved
     };
     match choice {
         Choice::One(overload) => instantiate(overload, arguments),
-        Choice::None if is_missing(name) => Err(SqlError::unsupported(format!("function {name}"))),
+        Choice::None if is_listed(MISSING, name) => Err(SqlError::unsupported(format!("function {name}"))),
         Choice::None => cast_function(name, arguments).ok_or_else(|| {
             SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{} does not exist", call()))
                 .with_hint("No function has this name and these argument types. A cast may help.")

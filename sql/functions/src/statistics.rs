@@ -41,7 +41,7 @@ fn declare_spread<const IS_SAMPLE: bool, const IS_ROOT: bool>(
 }
 
 /// A type in which values are added up.
-trait Sum: Sized {
+pub(crate) trait Sum: Sized {
     fn read(call: &FunctionCall<'_>) -> SqlResult<Self>;
     fn plus(&self, other: Self, result: SqlType) -> SqlResult<Self>;
     fn total(&self, result: SqlType) -> SqlResult<Datum>;
@@ -125,7 +125,7 @@ impl Sum for Interval {
     }
 }
 
-struct Total<T, const IS_AVERAGE: bool> {
+pub(crate) struct Total<T, const IS_AVERAGE: bool> {
     sum: Option<T>,
     count: i64,
 }
@@ -212,7 +212,7 @@ fn square_root(square: &Numeric) -> SqlResult<Numeric> {
 
 /// Calculates the variance of floating-point numbers, or its square root, by the method of Youngs and Cramer.
 #[derive(Default)]
-struct FloatSpread<const IS_SAMPLE: bool, const IS_ROOT: bool> {
+pub(crate) struct FloatSpread<const IS_SAMPLE: bool, const IS_ROOT: bool> {
     count: f64,
     sum: f64,
     squared_deviations: f64,

@@ -18,10 +18,10 @@ use crate::signature::Declared;
 
 const MAX_ROWS: usize = 10;
 
-struct Session(SessionZone);
+pub(crate) struct Session(SessionZone);
 
 impl Session {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(SessionZone::parse("Europe/Berlin").unwrap())
     }
 }
@@ -61,7 +61,11 @@ impl Environment for Session {
 }
 
 /// Calls a function as the engine does. Only an aggregate takes more or fewer than one row of arguments.
-fn run(function: &ResolvedFunction, rows: &[Vec<Datum>], session: &Session) -> SqlResult<Vec<Vec<Datum>>> {
+pub(crate) fn run(
+    function: &ResolvedFunction,
+    rows: &[Vec<Datum>],
+    session: &Session,
+) -> SqlResult<Vec<Vec<Datum>>> {
     let call = |values| FunctionCall {
         values,
         types: &function.arguments,

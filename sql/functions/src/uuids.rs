@@ -14,7 +14,7 @@ const GREGORIAN_MICROS: i64 = 13_165_977_600_000_000;
 
 pub(crate) fn declare(table: &mut Signatures) {
     for name in ["gen_random_uuid", "uuid_generate_v4"] {
-        table.scalar(name, &[], UUID, |call| Ok(with_version(random_bytes(call), 4))).volatile();
+        table.scalar(name, &[], UUID, random_uuid).volatile();
     }
     for name in ["uuid_generate_v1", "uuid_generate_v1mc"] {
         table.scalar(name, &[], UUID, |call| Ok(from_time(call))).volatile();
@@ -26,6 +26,10 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("uuid_ns_url", &[], UUID, |_| Ok(namespace(1)));
     table.scalar("uuid_ns_oid", &[], UUID, |_| Ok(namespace(2)));
     table.scalar("uuid_ns_x500", &[], UUID, |_| Ok(namespace(4)));
+}
+
+pub(crate) fn random_uuid(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    Ok(with_version(random_bytes(call), 4))
 }
 
 fn namespace(number: u128) -> Datum {

@@ -1,12 +1,14 @@
 //! The syntax tree.
 //!
-//! Identifiers are already folded to lower case, unless quoted, and cut to 63 bytes. Every `position` is a
+//! Except in GoogleSQL, identifiers are already folded to lower case, unless quoted, and cut to 63 bytes. Every `position` is a
 //! byte offset in the text that was parsed.
 
+mod googlesql;
 mod query;
 mod schema;
 mod statement;
 
+pub use googlesql::*;
 pub use query::*;
 pub use schema::*;
 pub use statement::*;

@@ -1,9 +1,10 @@
 //! The rules of the grammar. Each module adds the methods for one part of the language to the parser.
 
 mod alter;
-mod build;
+pub(crate) mod build;
 mod call;
 mod change;
+mod change_stream;
 mod copy;
 mod enum_type;
 mod from;
@@ -16,6 +17,7 @@ mod role;
 mod schema;
 mod sequence;
 mod session;
+mod spanner;
 mod statement;
 mod table;
 mod type_name;

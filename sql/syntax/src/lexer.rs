@@ -14,6 +14,8 @@ pub(crate) enum TokenKind {
     Quoted(u32),
     /// A string, with its index in `Tokens::values`.
     String(u32),
+    /// Bytes of GoogleSQL, with their index in `Tokens::values`. Each character there stands for one byte.
+    Bytes(u32),
     Integer,
     Decimal,
     Parameter,
@@ -41,18 +43,14 @@ pub(crate) struct Tokens<'a> {
 
 /// Splits `text`. `folded` is the same text with its ASCII letters in lower case.
 pub(crate) fn tokenize<'a>(text: &'a str, folded: &'a str) -> Tokens<'a> {
-    let list = Vec::with_capacity((text.len() / 3 + 2).min(256));
-    let mut lexer = Lexer { text, folded, at: 0, list, values: Vec::new() };
-    let error = lexer.read_all().err();
-    lexer.list.push(Token { kind: TokenKind::End, text: "", start: text.len() });
-    Tokens { list: lexer.list, values: lexer.values, error }
+    Lexer::run(text, folded, Lexer::read_all)
 }
 
-struct Lexer<'a> {
-    text: &'a str,
-    folded: &'a str,
-    at: usize,
-    list: Vec<Token<'a>>,
+pub(crate) struct Lexer<'a> {
+    pub(crate) text: &'a str,
+    pub(crate) folded: &'a str,
+    pub(crate) at: usize,
+    pub(crate) list: Vec<Token<'a>>,
     values: Vec<String>,
 }
 
@@ -73,13 +71,26 @@ fn is_operator_part(byte: u8) -> bool {
     matches!(byte, b'+' | b'-' | b'*' | b'/' | b'<' | b'>' | b'=') || is_rare_operator_part(byte)
 }
 
-impl Lexer<'_> {
+impl<'a> Lexer<'a> {
+    /// Returns the tokens that `read_all` finds in a text.
+    pub(crate) fn run(
+        text: &'a str,
+        folded: &'a str,
+        read_all: fn(&mut Self) -> SqlResult<()>,
+    ) -> Tokens<'a> {
+        let list = Vec::with_capacity((text.len() / 3 + 2).min(256));
+        let mut lexer = Lexer { text, folded, at: 0, list, values: Vec::new() };
+        let error = read_all(&mut lexer).err();
+        lexer.list.push(Token { kind: TokenKind::End, text: "", start: text.len() });
+        Tokens { list: lexer.list, values: lexer.values, error }
+    }
+
     /// Returns a byte of the folded text, or 0 beyond its end.
-    fn byte(&self, at: usize) -> u8 {
+    pub(crate) fn byte(&self, at: usize) -> u8 {
         self.folded.as_bytes().get(at).copied().unwrap_or(0)
     }
 
-    fn skip_while(&self, mut at: usize, is_part: impl Fn(u8) -> bool) -> usize {
+    pub(crate) fn skip_while(&self, mut at: usize, is_part: impl Fn(u8) -> bool) -> usize {
         while is_part(self.byte(at)) {
             at += 1;
         }
@@ -87,7 +98,7 @@ impl Lexer<'_> {
     }
 
     /// Adds the token that reaches from the current place to `end`.
-    fn push(&mut self, kind: TokenKind, end: usize) -> SqlResult<()> {
+    pub(crate) fn push(&mut self, kind: TokenKind, end: usize) -> SqlResult<()> {
         if self.list.len() >= MAX_TOKENS {
             let message = format!("query has more than {MAX_TOKENS} tokens");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
@@ -97,7 +108,11 @@ impl Lexer<'_> {
         Ok(())
     }
 
-    fn push_value(&mut self, kind: fn(u32) -> TokenKind, (value, end): (String, usize)) -> SqlResult<()> {
+    pub(crate) fn push_value(
+        &mut self,
+        kind: fn(u32) -> TokenKind,
+        (value, end): (String, usize),
+    ) -> SqlResult<()> {
         self.values.push(value);
         self.push(kind(self.values.len() as u32 - 1), end)
     }
@@ -187,7 +202,7 @@ impl Lexer<'_> {
         self.push_value(if is_string { TokenKind::String } else { TokenKind::Quoted }, (value, end))
     }
 
-    fn read_number(&mut self) -> SqlResult<()> {
+    pub(crate) fn read_number(&mut self) -> SqlResult<()> {
         const JUNK: &str = "trailing junk after numeric literal";
         let is_digit = |byte: u8| byte.is_ascii_digit();
         let mut kind = TokenKind::Integer;

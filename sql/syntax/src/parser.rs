@@ -8,6 +8,8 @@ use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, WordClass};
 use crate::ast::{QualifiedName, TOPIC_NAMESPACE};
 use crate::lexer::{Token, TokenKind, Tokens, tokenize};
 use crate::quoting::error_near;
+pub(crate) use crate::quoting::invalid;
+use crate::{Dialect, googlesql_lexer};
 
 /// Limits the height of a tree, so that code which recurses over the tree cannot overflow its stack.
 ///
@@ -16,8 +18,13 @@ pub const MAX_DEPTH: usize = 100;
 
 /// A query or a statement that changes rows counts this much towards [`MAX_DEPTH`].
 pub(crate) const QUERY_LEVELS: usize = 4;
+/// A chain of set operations counts this much towards [`MAX_DEPTH`].
+pub(crate) const SET_OPERATION_LEVELS: usize = 2;
 
 pub(crate) struct Parser<'a> {
+    pub(crate) dialect: Dialect,
+    /// The names of the parameters of GoogleSQL so far.
+    pub(crate) parameters: Vec<String>,
     text: &'a str,
     /// The only database that a name may begin with.
     database: &'a str,
@@ -29,11 +36,6 @@ pub(crate) struct Parser<'a> {
     deepest: usize,
 }
 
-/// Builds an error with the code 42601.
-pub(crate) fn invalid(message: impl Into<String>, position: usize) -> SqlError {
-    SqlError::new(SqlState::SYNTAX_ERROR, message).at(position)
-}
-
 /// Sets an option that a statement may mention only once.
 pub(crate) fn set_once<T>(option: &mut Option<T>, value: T, position: usize) -> SqlResult<()> {
     match option.replace(value) {
@@ -43,8 +45,21 @@ pub(crate) fn set_once<T>(option: &mut Option<T>, value: T, position: usize) -> 
 }
 
 impl<'a> Parser<'a> {
-    pub(crate) fn new(text: &'a str, folded: &'a str, database: &'a str) -> Self {
-        Self { text, database, tokens: tokenize(text, folded), next: 0, depth: 0, deepest: 0 }
+    pub(crate) fn new(dialect: Dialect, text: &'a str, folded: &'a str, database: &'a str) -> Self {
+        Self {
+            dialect,
+            parameters: Vec::new(),
+            text,
+            database,
+            tokens: if dialect == Dialect::GoogleSql {
+                googlesql_lexer::tokenize(text, folded)
+            } else {
+                tokenize(text, folded)
+            },
+            next: 0,
+            depth: 0,
+            deepest: 0,
+        }
     }
 
     /// Looks `ahead` tokens past the next token. Returns the `End` token beyond the end of the text.
@@ -249,7 +264,12 @@ impl<'a> Parser<'a> {
     /// Parses a name where even reserved words are allowed, as after a dot.
     pub(crate) fn parse_label(&mut self) -> SqlResult<String> {
         let name = self.label_of(self.token(0)).ok_or_else(|| self.syntax_error())?;
-        let name = name[..name.floor_char_boundary(MAX_NAME_BYTES)].to_owned();
+        let kept = if self.dialect == Dialect::GoogleSql {
+            name.len()
+        } else {
+            name.floor_char_boundary(MAX_NAME_BYTES)
+        };
+        let name = name[..kept].to_owned();
         self.skip(1);
         Ok(name)
     }
@@ -257,6 +277,9 @@ impl<'a> Parser<'a> {
     /// Returns the whole name in a token.
     fn label_of(&self, token: &Token<'a>) -> Option<&str> {
         match token.kind {
+            TokenKind::Word(_) if self.dialect == Dialect::GoogleSql => {
+                Some(&self.text[token.start..][..token.text.len()])
+            }
             TokenKind::Word(_) => Some(token.text),
             TokenKind::Quoted(index) => Some(&self.tokens.values[index as usize]),
             _ => None,
@@ -340,7 +363,14 @@ impl<'a> Parser<'a> {
     }
 
     pub(crate) fn parse_string(&mut self) -> SqlResult<String> {
-        let TokenKind::String(index) = self.kind() else { return Err(self.syntax_error()) };
+        if self.is_string_at(0) { self.parse_value() } else { Err(self.syntax_error()) }
+    }
+
+    /// Returns the content of a string or of bytes.
+    pub(crate) fn parse_value(&mut self) -> SqlResult<String> {
+        let (TokenKind::String(index) | TokenKind::Bytes(index)) = self.kind() else {
+            return Err(self.syntax_error());
+        };
         self.skip(1);
         Ok(mem::take(&mut self.tokens.values[index as usize]))
     }

@@ -81,7 +81,7 @@ fn check_encoding(value: Vec<u8>) -> SqlResult<String> {
 }
 
 /// Reads up to `limit` digits. Returns their value and their number.
-fn read_digits(bytes: &[u8], at: usize, radix: u32, limit: usize) -> (u32, usize) {
+pub(crate) fn read_digits(bytes: &[u8], at: usize, radix: u32, limit: usize) -> (u32, usize) {
     let digits = bytes.iter().skip(at).take(limit).map_while(|byte| char::from(*byte).to_digit(radix));
     digits.fold((0, 0), |(value, count), digit| (value * radix + digit, count + 1))
 }
@@ -209,4 +209,9 @@ pub(crate) fn read_dollar_string(text: &str, start: usize, content: usize) -> Sq
         Some(length) => Ok((text[content..content + length].to_owned(), content + length + delimiter.len())),
         None => Err(error_near("unterminated dollar-quoted string", text, start, text.len())),
     }
+}
+
+/// Builds an error with the code 42601.
+pub(crate) fn invalid(message: impl Into<String>, position: usize) -> SqlError {
+    SqlError::new(SqlState::SYNTAX_ERROR, message).at(position)
 }

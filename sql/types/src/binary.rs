@@ -165,7 +165,8 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Null, _) => {}
         (Datum::Bool(value), _) => out.push((*value).into()),
         (Datum::Int(integer), BaseType::Int2) => out.extend((*integer as i16).to_be_bytes()),
-        (Datum::Int(integer), BaseType::Int8) | (Datum::Time(integer) | Datum::Timestamp(integer), _) => {
+        (Datum::Int(integer), BaseType::Int8)
+        | (Datum::Time(integer) | Datum::Timestamp(integer) | Datum::PreciseTimestamp(integer, _), _) => {
             out.extend(integer.to_be_bytes());
         }
         (Datum::Int(integer), _) => out.extend((*integer as i32).to_be_bytes()),

@@ -52,10 +52,12 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
         (Datum::Float(float), base) => cast_float(float, from.base, base),
         (Datum::Numeric(number), base) => cast_numeric(&number, base),
         (Datum::Date(date), base) => cast_timestamp(date_to_timestamp(date)?, base, environment),
-        (Datum::Timestamp(utc), base) if from == SqlType::TIMESTAMPTZ => {
+        (Datum::Timestamp(utc) | Datum::PreciseTimestamp(utc, _), base) if from == SqlType::TIMESTAMPTZ => {
             cast_timestamp(environment.time_zone().to_local(utc)?, base, environment)
         }
-        (Datum::Timestamp(local), base) => cast_timestamp(local, base, environment),
+        (Datum::Timestamp(local) | Datum::PreciseTimestamp(local, _), base) => {
+            cast_timestamp(local, base, environment)
+        }
         (Datum::Time(micros), _) => Ok(Datum::Interval(Interval { micros, ..Interval::default() })),
         (Datum::Interval(interval), _) => Ok(Datum::Time(add_to_time(0, interval.micros))),
         (Datum::Jsonb(tree), base) => cast_jsonb(&tree, base),

@@ -38,6 +38,9 @@ pub enum Datum {
     Time(i64),
     /// Microseconds since 2000-01-01, which are in UTC for a timestamp with time zone.
     Timestamp(i64),
+    /// A timestamp, and the 1 to 999 nanoseconds after it. Only clients of Spanner send such values, and only they see the
+    /// nanoseconds. Comparisons use them, and functions drop them.
+    PreciseTimestamp(i64, u16),
     Interval(Interval),
     Uuid([u8; 16]),
     /// A `jsonb` document. Build it with [`Datum::jsonb`], which checks the limits.
@@ -84,6 +87,20 @@ impl Datum {
     /// Builds an array whose first subscript is 0, such as an `int2vector`.
     pub fn vector(elements: Vec<Self>) -> Self {
         Self::Array(SqlArray::unchecked(&[Dimension { lower: 0, length: elements.len() }], elements))
+    }
+
+    /// Builds a timestamp from microseconds since 2000, and fewer than 1,000 further nanoseconds.
+    pub fn timestamp(micros: i64, nanos: u16) -> Self {
+        if nanos == 0 { Self::Timestamp(micros) } else { Self::PreciseTimestamp(micros, nanos) }
+    }
+
+    /// Returns the arguments of [`Datum::timestamp`], if the value is a timestamp.
+    pub fn as_timestamp(&self) -> Option<(i64, u16)> {
+        match *self {
+            Self::Timestamp(micros) => Some((micros, 0)),
+            Self::PreciseTimestamp(micros, nanos) => Some((micros, nanos)),
+            _ => None,
+        }
     }
 
     pub fn is_null(&self) -> bool {
@@ -172,7 +189,7 @@ impl Datum {
             Self::Bytes(_) => rank::BYTES,
             Self::Date(_) => rank::DATE,
             Self::Time(_) => rank::TIME,
-            Self::Timestamp(_) => rank::TIMESTAMP,
+            Self::Timestamp(_) | Self::PreciseTimestamp(..) => rank::TIMESTAMP,
             Self::Interval(_) => 0x68,
             Self::Uuid(_) => rank::UUID,
             Self::Jsonb(_) => 0x78,
@@ -216,7 +233,7 @@ impl Ord for Datum {
             (Self::Array(left), Self::Array(right)) => left.cmp(right),
             (Self::Enum(left), Self::Enum(right)) => left.rank.cmp(&right.rank),
             (Self::Record(left), Self::Record(right)) => left.values().cmp(right.values()),
-            _ => self.rank().cmp(&other.rank()),
+            _ => (self.rank(), self.as_timestamp()).cmp(&(other.rank(), other.as_timestamp())),
         }
     }
 }

@@ -17,6 +17,11 @@ pub trait Environment: Send + Sync {
     fn escapes_bytes(&self) -> bool {
         false
     }
+    /// Returns whether the database has the dialect GoogleSQL.
+    fn is_googlesql(&self) -> bool {
+        false
+    }
+
     fn transaction_time(&self) -> i64;
     fn statement_time(&self) -> i64;
     fn current_time(&self) -> i64;

@@ -25,8 +25,14 @@ pub fn write_key(datum: &Datum, out: &mut Vec<u8>) {
     match datum {
         Datum::Null => {}
         Datum::Bool(value) => out.push((*value).into()),
-        Datum::Int(integer) | Datum::Time(integer) | Datum::Timestamp(integer) => {
-            write_integer(*integer, out)
+        Datum::Int(integer) | Datum::Time(integer) => write_integer(*integer, out),
+        Datum::Timestamp(micros) => {
+            out.extend(timestamp_bits(*micros).to_be_bytes());
+            write_integer(0, out);
+        }
+        Datum::PreciseTimestamp(micros, nanos) => {
+            out.extend(timestamp_bits(*micros).to_be_bytes());
+            write_integer((*nanos).into(), out);
         }
         Datum::Enum(value) => write_integer(value.rank, out),
         Datum::Float(float) => out.extend(ordered_bits(*float).to_be_bytes()),
@@ -48,6 +54,16 @@ pub fn write_key(datum: &Datum, out: &mut Vec<u8>) {
             out.push(END);
         }
     }
+}
+
+/// Returns the number whose eight big-endian bytes stand for a timestamp, in keys and in rows. The size is fixed, so that a
+/// commit can fill in its own timestamp.
+pub fn timestamp_bits(micros: i64) -> u64 {
+    (micros ^ i64::MIN).cast_unsigned()
+}
+
+pub(crate) fn timestamp_of_bits(bytes: [u8; 8]) -> i64 {
+    i64::from_be_bytes(bytes) ^ i64::MIN
 }
 
 /// Orders arrays with equal elements. The usual array, with one dimension that begins at 1, needs only one byte.
@@ -103,7 +119,10 @@ fn read_value(key: &mut &[u8]) -> Option<Datum> {
         rank::BOOL => Datum::Bool(*key.split_off_first()? != 0),
         rank::DATE => Datum::Date(read_integer(key)?.try_into().ok()?),
         rank::TIME => Datum::Time(read_integer(key)?),
-        rank::TIMESTAMP => Datum::Timestamp(read_integer(key)?),
+        rank::TIMESTAMP => {
+            let micros = timestamp_of_bits(key.split_off(..8)?.try_into().ok()?);
+            Datum::timestamp(micros, read_integer(key)?.try_into().ok()?)
+        }
         rank::UUID => Datum::Uuid(key.split_off(..16)?.try_into().ok()?),
         _ => return None,
     })

@@ -30,7 +30,7 @@ pub use cast::{cast, resolve_labels};
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
 pub use datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
 pub use datum::padding::pad;
-pub use datum::record::{RecordField, SqlRecord};
+pub use datum::record::{RecordField, SqlRecord, TypeTree};
 pub use datum::{Datum, EnumValue};
 pub use environment::Environment;
 pub use error::{ErrorFields, MAX_VALUE_BYTES, SqlError, SqlResult};
@@ -39,7 +39,7 @@ pub use interval_style::IntervalStyle;
 pub use json::{
     JsonText, Jsonb, JsonbObject, MAX_JSON_DEPTH, validate_json, validate_json_escapes, write_json_string,
 };
-pub use key::{is_key_readable, read_key, write_key};
+pub use key::{is_key_readable, read_key, timestamp_bits, write_key};
 pub use keywords::{WordClass, classify_word, needs_as};
 pub use modifier::apply_modifier;
 pub use numeric::Numeric;

@@ -24,12 +24,21 @@ pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explici
             }
             string_value(base, &text[..end])
         }
+        // Only GoogleSQL gives a modifier to `text` and `bytea`. It is their maximum length.
+        Datum::Text(text) if base == BaseType::Text && text.chars().nth(modifier as usize).is_some() => {
+            return Err(too_long(modifier));
+        }
+        Datum::Bytes(bytes) if base == BaseType::Bytea && bytes.len() > modifier as usize => {
+            return Err(too_long(modifier));
+        }
         Datum::Numeric(number) => {
             let (precision, scale) = precision_and_scale(modifier);
             Datum::Numeric(number.fit(precision, scale)?)
         }
         Datum::Time(time) => Datum::Time(round_micros(*time, modifier) as i64),
-        Datum::Timestamp(timestamp) if is_finite_timestamp(*timestamp) => {
+        Datum::Timestamp(timestamp) | Datum::PreciseTimestamp(timestamp, _)
+            if is_finite_timestamp(*timestamp) =>
+        {
             Datum::Timestamp(check_timestamp(round_micros(*timestamp, modifier))?)
         }
         Datum::Interval(Interval { months, days, micros }) => {
@@ -37,6 +46,13 @@ pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explici
         }
         _ => datum,
     })
+}
+
+fn too_long(length: i32) -> SqlError {
+    SqlError::new(
+        SqlState::STRING_DATA_RIGHT_TRUNCATION,
+        format!("the value is longer than the limit of its column, {length}"),
+    )
 }
 
 /// Rounds to the digits after the decimal point that the lower half of the modifier allows.

@@ -29,6 +29,7 @@ macro_rules! conditions {
 conditions! {
     SUCCESSFUL_COMPLETION = b"00000",
     WARNING = b"01000",
+    NO_DATA = b"02000",
     TRANSACTION_RESOLUTION_UNKNOWN = b"08007",
     PROTOCOL_VIOLATION = b"08P01",
     FEATURE_NOT_SUPPORTED = b"0A000",

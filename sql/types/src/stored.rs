@@ -14,6 +14,7 @@ use crate::datum::array::{Dimension, SqlArray, check_dimension_count};
 use crate::datum::record::{RecordField, SqlRecord};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, MAX_JSON_DEPTH};
+use crate::key::{timestamp_bits, timestamp_of_bits};
 use crate::numeric::Numeric;
 use crate::sql_state::SqlState;
 use crate::sql_type::SqlType;
@@ -29,12 +30,13 @@ const NEGATIVE_INFINITY: u8 = 0x05;
 const INT: u8 = 0x10;
 const DATE: u8 = 0x11;
 const TIME: u8 = 0x12;
-const TIMESTAMP: u8 = 0x13;
 // Tags before two and three varints.
 const SMALL_NUMERIC: u8 = 0x20;
+const PRECISE_TIMESTAMP: u8 = 0x21;
 const INTERVAL: u8 = 0x30;
 // Tags before 8 and 16 bytes.
 const FLOAT: u8 = 0x40;
+const TIMESTAMP: u8 = 0x41;
 const UUID: u8 = 0x50;
 // Tags before a length and that many bytes.
 const TEXT: u8 = 0x60;
@@ -71,7 +73,13 @@ pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
         Datum::Bytes(bytes) => write_bytes(BYTES, bytes, out),
         Datum::Date(date) => write_integers(DATE, &[(*date).into()], out),
         Datum::Time(time) => write_integers(TIME, &[*time], out),
-        Datum::Timestamp(timestamp) => write_integers(TIMESTAMP, &[*timestamp], out),
+        Datum::Timestamp(micros) => {
+            out.push(TIMESTAMP);
+            out.extend(timestamp_bits(*micros).to_be_bytes());
+        }
+        Datum::PreciseTimestamp(micros, nanos) => {
+            write_integers(PRECISE_TIMESTAMP, &[*micros, (*nanos).into()], out)
+        }
         Datum::Interval(Interval { months, days, micros }) => {
             write_integers(INTERVAL, &[(*months).into(), (*days).into(), *micros], out);
         }
@@ -223,7 +231,8 @@ fn read_datum(decoder: &mut Decoder<'_>, depth: usize) -> Result<Datum, DecodeEr
         INT => Datum::Int(read_integer(decoder)?),
         DATE => Datum::Date(read_integer(decoder)?),
         TIME => Datum::Time(read_integer(decoder)?),
-        TIMESTAMP => Datum::Timestamp(read_integer(decoder)?),
+        TIMESTAMP => Datum::Timestamp(timestamp_of_bits(read_array(decoder)?)),
+        PRECISE_TIMESTAMP => Datum::timestamp(read_integer(decoder)?, read_integer(decoder)?),
         INTERVAL => {
             let (months, days) = (read_integer(decoder)?, read_integer(decoder)?);
             Datum::Interval(Interval { months, days, micros: read_integer(decoder)? })

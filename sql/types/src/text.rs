@@ -133,7 +133,7 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
         }
         Datum::Date(date) => datetime_output::write_date(*date, out),
         Datum::Time(time) => datetime_output::write_time(time.unsigned_abs(), out),
-        Datum::Timestamp(timestamp) => {
+        Datum::Timestamp(timestamp) | Datum::PreciseTimestamp(timestamp, _) => {
             let zone = (base == BaseType::TimestampTz).then(|| environment.time_zone());
             datetime_output::write_timestamp(*timestamp, zone, out);
         }

@@ -55,7 +55,7 @@ def start(options):
         "--listen=cql=off",
         "--listen=kafka=off",
         "--listen=postgresql=off",
-        *(f"--listen={name}=off" for name in ["s3", "gcs", "hdfs", "webhdfs"]),
+        *(f"--listen={name}=off" for name in ["spanner", "s3", "gcs", "hdfs", "webhdfs"]),
         "--listen=zookeeper=off",
     ]
     if options.cert_file:

@@ -34,7 +34,7 @@ KEY_STATEMENTS_PER_ROUND = 1_000
 DEFAULT_TIMEOUT_S = 20
 DEBIAN_PROGRAMS = "/usr/lib/postgresql/15/bin"
 POSTGRESQL_SETTINGS = "max_parallel_workers_per_gather=0 max_parallel_maintenance_workers=0 jit=off autovacuum=off"
-OTHER_PROTOCOLS = "cql zookeeper etcd kafka s3 gcs hdfs webhdfs".split()
+OTHER_PROTOCOLS = "cql zookeeper etcd kafka spanner s3 gcs hdfs webhdfs".split()
 
 
 class Result(NamedTuple):

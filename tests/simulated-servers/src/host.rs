@@ -204,7 +204,7 @@ impl Host {
     fn arguments(&self) -> Vec<String> {
         let own = self.address();
         let mut line = "start --insecure --listen cql=off --listen kafka=off --listen postgresql=off \
-                        --listen http=off --listen gcs=off --listen webhdfs=off \
+                        --listen http=off --listen spanner=off --listen gcs=off --listen webhdfs=off \
                         --set node.certificate=node.pem --set node.key=node.key --set node.ca=ca.pem"
             .to_owned();
         line += &format!(" --listen node={own}:7071 --set cluster.zone=z{own}");

@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, fmt::Write};
 
+use base64ct::{Base64Unpadded, Encoding};
 use http::{
     HeaderMap,
     header::{HeaderName, HeaderValue},
@@ -70,12 +71,14 @@ pub struct Status {
     pub code: Code,
     /// Description of the error.
     pub message: Cow<'static, str>,
+    /// Further trailers. Their names are in lower case and end with `-bin`, and their values are sent in Base64.
+    pub metadata: Vec<(&'static str, Vec<u8>)>,
 }
 
 impl Status {
     /// Creates a status.
     pub fn new(code: Code, message: impl Into<Cow<'static, str>>) -> Status {
-        Status { code, message: message.into() }
+        Status { code, message: message.into(), metadata: Vec::new() }
     }
 }
 
@@ -107,6 +110,10 @@ pub(super) fn trailers(result: Result<(), Status>) -> HeaderMap {
             headers.insert(&GRPC_STATUS, HeaderValue::from(status.code as u32));
             let message = HeaderValue::try_from(percent_encode(&status.message));
             headers.insert(&GRPC_MESSAGE, message.expect("the encoded text is printable ASCII"));
+            for (name, value) in status.metadata {
+                let value = HeaderValue::try_from(Base64Unpadded::encode_string(&value));
+                headers.insert(HeaderName::from_static(name), value.expect("Base64 is printable ASCII"));
+            }
         }
     }
     headers

@@ -89,7 +89,9 @@ impl ScriptClients {
     pub async fn execute(&mut self, step: &ScriptStep) -> String {
         match runtime::time::timeout(TIMEOUT, self.answer(step.client, &step.operation)).await {
             Some(Ok(answer)) => answer,
-            Some(Err(status)) => text(status),
+            Some(Err(Status { code, message, .. })) => {
+                format!("Status {{ code: {code:?}, message: {message:?} }}")
+            }
             None => format!("no answer within {} s", TIMEOUT.as_secs()),
         }
     }

@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use protocol_common::ConnectionContext;
 use sql::SessionStart;
+use sql_syntax::Dialect;
 use sql_types::{SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
 use super::login::log_in;
 use crate::{
-    GROUP,
     backend::{self, Authentication},
     client::Client,
-    cut_off,
     failure::Failure,
     frontend::FirstMessage,
     input::Input,
@@ -40,7 +39,7 @@ pub(crate) async fn start_up<'a>(
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, "this server requires TLS");
         return Err(error.with_hint("Connect with sslmode=verify-full.").into());
     }
-    cut_off::admit(&service.store).await?;
+    sql::await_majority(&service.store).await?;
     let Request { user, database, parameters } = request;
     let Some(principal) = log_in(service, context, &user, input, output).await? else { return Ok(None) };
     input.accept_login(&principal);
@@ -48,6 +47,7 @@ pub(crate) async fn start_up<'a>(
 
     let cancel_key = service.cancellations.register();
     let start = SessionStart {
+        dialect: Dialect::Postgresql,
         principal,
         user,
         database,
@@ -56,7 +56,7 @@ pub(crate) async fn start_up<'a>(
         address: Some(context.peer),
         termination,
     };
-    let session = service.engine.open_session(&service.store, GROUP, start).await?;
+    let session = service.engine.open_session(&service.store, sql::GROUP, start).await?;
     cancel_key.connect(session.canceller());
     backend::backend_key_data(&mut output.buffer, cancel_key.process_id, cancel_key.secret);
     let (budget, portals) = (&context.budget, Portals::default());

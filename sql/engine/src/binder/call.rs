@@ -14,9 +14,7 @@ use super::{
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
 use crate::{
-    plan::{
-        AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SortKey, SpecialFunction, StoredFunction,
-    },
+    plan::{AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SpecialFunction, StoredFunction},
     system::find_function,
 };
 
@@ -148,7 +146,7 @@ impl Binder<'_> {
         self.function("rpad", vec![value, length], at)
     }
 
-    pub(super) fn function(&mut self, name: &str, arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
+    pub(super) fn function(&mut self, name: &str, mut arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
         let types = types_of(&arguments);
         let accepts = |needed: &[SqlType]| {
             needed.len() == types.len()
@@ -172,7 +170,8 @@ impl Binder<'_> {
             let arguments = self.convert_all(arguments, function.arguments)?;
             return Ok(Typed::new(Scalar::System(CatalogFunction(function), arguments), function.result, at));
         }
-        let function = resolve_function(name, &types).map_err(|error| error.at(at))?;
+        let resolve = |types: &[SqlType]| resolve_function(name, types).map_err(|error| error.at(at));
+        let function = self.resolve_with_integers(&mut arguments, false, resolve)?;
         self.scalar_call(function, arguments, at)
     }
 
@@ -227,8 +226,12 @@ impl Binder<'_> {
     /// Binds a call of a function of the crate `sql-functions`, and also returns the modifier of its result.
     pub(super) fn resolve_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<(Call, i32)> {
         let arguments = self.expressions(&call.arguments)?;
-        let function =
-            resolve_function(&call.name.name, &types_of(&arguments)).map_err(|error| error.at(at))?;
+        let function = match self.is_googlesql() {
+            true => super::googlesql::resolve(&call.name.name, &arguments, at)?,
+            false => {
+                resolve_function(&call.name.name, &types_of(&arguments)).map_err(|error| error.at(at))?
+            }
+        };
         if call.is_distinct {
             arguments.iter().try_for_each(|value| self.require_comparable(value))?;
         }
@@ -276,7 +279,7 @@ impl Binder<'_> {
         Ok(Typed { modifier, ..Typed::new(scalar, sql_type, at) })
     }
 
-    fn aggregate(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
+    pub(super) fn aggregate(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
         let level = self.level();
         let aggregates = level.aggregates.take();
         let outer = (std::mem::replace(&mut level.clause, AGGREGATE_ARGUMENTS), level.set_calls.take());
@@ -330,11 +333,7 @@ impl Binder<'_> {
                     "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
                 return Err(error_at(SqlState::INVALID_COLUMN_REFERENCE, message, item.expr.position));
             }
-            order.push(SortKey {
-                value: self.sort_value(value)?,
-                is_descending: item.is_descending,
-                nulls_first: item.nulls_first,
-            });
+            order.push(self.sort_key(value, item)?);
         }
         let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
         Ok((Aggregate { call: bound, is_distinct: call.is_distinct, order, filter, slot: 0 }, modifier))
@@ -373,6 +372,7 @@ impl Binder<'_> {
 
 /// Fails if a call names the wrong schema, or has a clause that its function does not accept.
 pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
+    super::spanner::refuse_commit_timestamp(call, at)?;
     let name = &call.name.name;
     let home = if name == "_pg_expandarray" { "information_schema" } else { "pg_catalog" };
     // The functions of `uuid-ossp` are in whichever namespace has the extension.

@@ -26,6 +26,9 @@ impl Binder<'_> {
                 return Err(error_at(SqlState::AMBIGUOUS_PARAMETER, message, position));
             }
         }
+        if self.is_googlesql() {
+            return self.convert_in_googlesql(Typed::new(scalar, from, position), to);
+        }
         if let Some(notes) = self.notes.as_mut().filter(|_| from != to && scalar.is_simple()) {
             notes.conversions.entry(position).or_default().push((from, to));
         }
@@ -48,13 +51,14 @@ impl Binder<'_> {
         Ok(Scalar::Cast { operand: Box::new(scalar), from, to })
     }
 
-    /// Gives a literal or a parameter without a type the type `text`.
+    /// Gives a literal or a parameter without a type the type `text`, or in GoogleSQL `INT64`.
     pub(super) fn known(&mut self, value: Typed) -> SqlResult<Typed> {
         if value.sql_type != SqlType::UNKNOWN {
             return Ok(value);
         }
         let (collation, position) = (value.collation, value.position);
-        Ok(Typed { collation, ..Typed::new(self.convert(value, SqlType::TEXT)?, SqlType::TEXT, position) })
+        let to = if self.is_googlesql() { SqlType::INT8 } else { SqlType::TEXT };
+        Ok(Typed { collation, ..Typed::new(self.convert(value, to)?, to, position) })
     }
 
     /// Converts a value for storing. `destination` names the column in the error.
@@ -65,7 +69,9 @@ impl Binder<'_> {
         destination: &str,
     ) -> SqlResult<Scalar> {
         let (from, to) = (value.sql_type, target.0);
-        if !is_allowed(from, to, CastContext::Assignment) {
+        if self.is_googlesql() {
+            super::googlesql::require_coercion(&value, to, destination)?;
+        } else if !is_allowed(from, to, CastContext::Assignment) {
             let message = format!("{destination} is of type {to} but expression is of type {from}");
             let error = error_at(SqlState::DATATYPE_MISMATCH, message, value.position);
             return Err(error.with_hint("You will need to rewrite or cast the expression."));
@@ -120,7 +126,9 @@ impl Binder<'_> {
 
     /// Converts the argument of a clause or an operator that needs the type `to`.
     pub(super) fn argument_of(&mut self, construct: &str, value: Typed, to: SqlType) -> SqlResult<Scalar> {
-        if !is_allowed(value.sql_type, to, CastContext::Assignment) {
+        if self.is_googlesql() {
+            super::googlesql::require_coercion(&value, to, construct)?;
+        } else if !is_allowed(value.sql_type, to, CastContext::Assignment) {
             let message = format!("argument of {construct} must be type {to}, not type {}", value.sql_type);
             return Err(error_at(SqlState::DATATYPE_MISMATCH, message, value.position));
         }
@@ -133,6 +141,9 @@ impl Binder<'_> {
         values: Vec<Typed>,
         construct: &str,
     ) -> SqlResult<(Vec<Scalar>, (SqlType, i32))> {
+        if self.is_googlesql() {
+            return self.unify_in_googlesql(values, construct);
+        }
         let types = types_of(&values);
         let position = values.last().map_or(0, |value| value.position);
         let to = common_type(&types, construct).map_err(|error| error.at(position))?;
@@ -153,7 +164,9 @@ impl Binder<'_> {
     }
 
     pub(super) fn require_comparable(&self, value: &Typed) -> SqlResult<()> {
-        if value.sql_type == SqlType::UNKNOWN || value.sql_type.is_comparable() {
+        if self.is_googlesql() {
+            return super::googlesql::require_order(value);
+        } else if value.sql_type == SqlType::UNKNOWN || value.sql_type.is_comparable() {
             return self.require_similar_rows([value]);
         }
         let message = format!("could not identify an equality operator for type {}", value.sql_type);

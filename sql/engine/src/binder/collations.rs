@@ -161,6 +161,21 @@ impl Binder<'_> {
         self.require_comparable(&value).and_then(|()| self.known(value))
     }
 
+    /// Returns the key for an item of `ORDER BY` that has this value.
+    pub(super) fn sort_key(
+        &mut self,
+        value: Typed,
+        item: &sql_syntax::ast::OrderItem,
+    ) -> SqlResult<crate::plan::SortKey> {
+        let sql_type = value.sql_type;
+        let key = crate::plan::SortKey {
+            value: self.sort_value(value)?,
+            is_descending: item.is_descending,
+            nulls_first: item.nulls_first,
+        };
+        self.with_nan_first(key, sql_type)
+    }
+
     /// Returns the expression by which a value is sorted.
     pub(super) fn sort_value(&mut self, value: Typed) -> SqlResult<Scalar> {
         self.require_comparable(&value)?;

@@ -23,7 +23,7 @@ fn comparison(symbol: &str, at: usize) -> SqlResult<Comparison> {
 }
 
 /// Lets a test for equality search a sorted array, if the elements are constants. `IN` and `= ANY` thus get the same form.
-fn searching(test: Quantified) -> Scalar {
+pub(super) fn searching(test: Quantified) -> Scalar {
     let constant = |element: &Scalar| match element {
         Scalar::Constant(value) => Some(value.clone()),
         _ => None,
@@ -109,9 +109,13 @@ impl Binder<'_> {
             left = left.map(|left| self.padded(left)).transpose()?;
         }
         let right = self.expression(right)?;
-        let function = resolve_operator(symbol, left.as_ref().map(|left| left.sql_type), right.sql_type)
-            .map_err(|error| error.at(at))?;
-        self.scalar_call(function, left.into_iter().chain([right]).collect(), at)
+        let mut operands: Vec<_> = left.into_iter().chain([right]).collect();
+        let resolve = |types: &[SqlType]| {
+            let (left, right) = types.split_at(types.len() - 1);
+            resolve_operator(symbol, left.first().copied(), right[0]).map_err(|error| error.at(at))
+        };
+        let function = self.resolve_with_integers(&mut operands, true, resolve)?;
+        self.scalar_call(function, operands, at)
     }
 
     /// Converts both sides of a comparison to one type.
@@ -122,6 +126,9 @@ impl Binder<'_> {
         right: Typed,
         at: usize,
     ) -> SqlResult<[Scalar; 2]> {
+        if self.is_googlesql() {
+            return self.comparable_in_googlesql(left, right).map(|pair| pair.map(|value| value.scalar));
+        }
         let to = comparison_type(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
         self.require_similar_rows([&left, &right])?;
         let collation = Derivation::of([&left, &right]).map_err(|error| error.at(at))?;
@@ -140,6 +147,9 @@ impl Binder<'_> {
         right: Typed,
         at: usize,
     ) -> SqlResult<Scalar> {
+        if self.is_googlesql() {
+            return self.compare_in_googlesql(comparison(symbol, at)?, symbol, [left, right], at);
+        }
         Ok(Scalar::Compare(comparison(symbol, at)?, Box::new(self.comparable_pair(symbol, left, right, at)?)))
     }
 

@@ -1,7 +1,10 @@
 //! Binds the expressions of a table's definition, and brings them into their stored form. Their slots are the positions of
 //! the table's columns.
 
-use sql_syntax::{ast::Expr, parse_expression};
+use sql_syntax::{
+    ast::{Expr, ExprKind, GoogleSqlExpr},
+    googlesql, parse_expression,
+};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{Binder, Typed, printer::print_expression, scope::table_relation};
@@ -64,7 +67,12 @@ pub(crate) fn store_expression(
     binder.notes = Some(Default::default());
     binder.row_value(expr, target)?;
     let notes = binder.notes.take().unwrap_or_default();
-    print_expression(&binder, &notes, expr)
+    match &expr.kind {
+        ExprKind::GoogleSql(own) if let GoogleSqlExpr::Written { text, .. } = &**own => {
+            Ok(notes.written(text, &binder.references, true))
+        }
+        _ => print_expression(&binder, &notes, expr),
+    }
 }
 
 /// Returns the SQL text of a stored expression or query, with a parameter for each constant, and the list of the constants.
@@ -96,9 +104,8 @@ pub(crate) fn bind_stored(
     let mut binder =
         Binder::for_row(state, Some(table).filter(|_| !expression.columns().is_empty()), "definitions")?;
     binder.constants = constants;
-    parse_expression(&text)
-        .and_then(|expr| binder.row_value(&expr, target))
-        .map_err(SqlError::without_position)
+    let parse = if expression.written().is_some() { googlesql::parse_expression } else { parse_expression };
+    parse(&text).and_then(|expr| binder.row_value(&expr, target)).map_err(SqlError::without_position)
 }
 
 /// Binds the keys and the predicate of an index, for a table whose slots begin at `first_slot`.

@@ -26,6 +26,11 @@ impl Binder<'_> {
 
     fn expression_of_kind(&mut self, expr: &Expr) -> SqlResult<Typed> {
         let at = expr.position;
+        if self.is_googlesql()
+            && let Some(value) = self.googlesql_expression(expr)?
+        {
+            return Ok(value);
+        }
         match &expr.kind {
             ExprKind::Literal(literal) => self.literal(literal, at),
             ExprKind::Parameter(number) => self.parameter(*number, at),
@@ -112,7 +117,7 @@ impl Binder<'_> {
         Ok(Typed::new(Scalar::Constant(value), sql_type, at))
     }
 
-    fn parameter(&mut self, number: usize, at: usize) -> SqlResult<Typed> {
+    pub(super) fn parameter(&mut self, number: usize, at: usize) -> SqlResult<Typed> {
         if let Some(constant) = self.constants.get(number.wrapping_sub(1)) {
             return Ok(constant.clone());
         }

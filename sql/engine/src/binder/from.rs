@@ -18,7 +18,7 @@ use crate::{
     etcd_table::etcd_table,
     plan::{self, BoundIndex, Expand, Node, NodeKind, Scalar, TableSlots},
     schema::{Privilege, Relation, Table, undefined_relation},
-    system::{SystemRelation, find_relation, is_missing_relation},
+    system::{SystemRelation, is_missing_relation},
     topic_table::only_inserts,
 };
 
@@ -50,6 +50,12 @@ impl Binder<'_> {
     fn source(&mut self, item: &FromItem) -> SqlResult<Node> {
         self.stack.check()?;
         match item {
+            FromItem::Table { name, alias } if let Some(array) = self.array_in_from(name) => {
+                self.array_source(&array, alias.as_ref().map_or(&name.name, |alias| &alias.name), None)
+            }
+            FromItem::Function { call, alias: Some(alias), .. } if self.is_googlesql() => {
+                self.array_source(&call.arguments[0], &alias.name, alias.columns.first())
+            }
             FromItem::Table { name, alias } => self.named_source(name, alias.as_ref()),
             FromItem::Subquery { query, alias, is_lateral } => {
                 self.subquery_source(query, alias, *is_lateral)
@@ -71,11 +77,25 @@ impl Binder<'_> {
             return Ok(Readable::Table(Arc::new(etcd_table())));
         }
         for namespace in schema.namespaces_for(name, self.state.search_path()) {
-            if let Some(relation) = find_relation(namespace, &name.name) {
+            if let Some(relation) = self.system_relation(namespace, &name.name) {
                 return Ok(Readable::System(relation));
             }
             // The parser has left the name whole if it might have been that of a topic.
-            match schema.relation_in(namespace, &name.name[..name.name.floor_char_boundary(MAX_NAME_BYTES)]) {
+            let kept = if self.is_googlesql() {
+                name.name.len()
+            } else {
+                name.name.floor_char_boundary(MAX_NAME_BYTES)
+            };
+            match schema.relation_in(namespace, &name.name[..kept]) {
+                Some(Relation::Table(table))
+                    if table.change_stream.is_some() && !self.state.rights.is_node() =>
+                {
+                    return Err(error_at(
+                        SqlState::WRONG_OBJECT_TYPE,
+                        format!("\"{}\" is a change stream", name.name),
+                        name.position,
+                    ));
+                }
                 Some(Relation::Table(table) | Relation::View(table)) => {
                     return Ok(Readable::Table(table.clone()));
                 }
@@ -94,6 +114,14 @@ impl Binder<'_> {
                 None => {}
             }
         }
+        if self.is_googlesql() {
+            // Programs look for these words of Spanner.
+            return Err(error_at(
+                SqlState::UNDEFINED_TABLE,
+                format!("Table not found: {}", name.name),
+                name.position,
+            ));
+        }
         Err(undefined_relation(name))
     }
 
@@ -104,6 +132,7 @@ impl Binder<'_> {
         alias: &str,
     ) -> SqlResult<(TableSlots, NamedRelation)> {
         let first_slot = self.allocate(table.columns.len() + 1)?.start;
+        self.note_commit_timestamp_slots(&table, first_slot);
         let relation = table_relation(self.state, &table, alias, first_slot);
         let target = TableSlots { table, first_slot };
         Ok((target.clone(), NamedRelation { table: Some(target), ..relation }))
@@ -338,14 +367,16 @@ impl Binder<'_> {
         let mut columns = std::mem::take(&mut self.level().names.columns);
         let (mut merged, mut conditions) = (Vec::new(), Vec::new());
         for name in names {
-            let mut find = |columns: &[Output], side: &str| match find_column(columns, name, 0)? {
-                Some(column) => Ok(self.refer_to(column.clone(), 0)?.value),
-                None => {
-                    let message =
-                        format!("column \"{name}\" specified in USING clause does not exist in {side} table");
-                    Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message))
-                }
-            };
+            let mut find =
+                |columns: &[Output], side: &str| match find_column(&self.state.schema, columns, name, 0)? {
+                    Some(column) => Ok(self.refer_to(column.clone(), 0)?.value),
+                    None => {
+                        let message = format!(
+                            "column \"{name}\" specified in USING clause does not exist in {side} table"
+                        );
+                        Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message))
+                    }
+                };
             let (left, right) =
                 (find(&columns[..left_count], "left")?, find(&columns[left_count..], "right")?);
             let collation = match join.kind {
@@ -374,7 +405,7 @@ impl Binder<'_> {
                 origin: (0, 0),
             });
         }
-        columns.retain(|column| !names.contains(&column.name));
+        columns.retain(|column| !names.iter().any(|name| self.state.schema.is_same_name(name, &column.name)));
         merged.append(&mut columns);
         self.level().names.columns = merged;
         Ok(conditions)

@@ -21,9 +21,11 @@ impl Binder<'_> {
         self.count_work(list.len() * (list.len() + outputs.len()))?;
         let mut keys = Vec::new();
         for expr in list {
+            // In GoogleSQL, an alias hides a column.
+            let is_googlesql = self.is_googlesql();
             let inputs = &self.level().names.columns;
-            let is_input =
-                matches!(&expr.kind, ExprKind::Column(path) if inputs.iter().any(|c| c.name == path[0]));
+            let is_input = !is_googlesql
+                && matches!(&expr.kind, ExprKind::Column(path) if inputs.iter().any(|c| c.name == path[0]));
             let value = match if is_input { None } else { self.named_output(outputs, expr, "GROUP BY")? } {
                 Some(position) if outputs[position].value.scalar.reads(expanded) => {
                     return Err(

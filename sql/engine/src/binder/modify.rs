@@ -137,7 +137,7 @@ impl Binder<'_> {
                 let default = self.default_of(table, *position);
                 return self.count_work(default.size()).map(|()| default);
             }
-            self.expression(expr).and_then(|value| self.assign_column(table, *position, value))
+            self.assigned_value(expr).and_then(|value| self.assign_column(table, *position, value))
         };
         positions.iter().zip(row).map(value).collect()
     }
@@ -189,7 +189,7 @@ impl Binder<'_> {
                 let message = format!("column \"{name}\" can only be updated to DEFAULT");
                 return Err(SqlError::new(SqlState::GENERATED_ALWAYS, message));
             } else {
-                self.expression(value).and_then(|value| self.assign_column(table, position, value))?
+                self.assigned_value(value).and_then(|value| self.assign_column(table, position, value))?
             };
             assignments.push((position, value));
         }
@@ -225,9 +225,13 @@ impl Binder<'_> {
             &update.from,
             update.filter.as_ref(),
         )?;
-        let assignments = Some(self.assignments(&writable, &update.assignments)?);
+        let assignments = self.assignments(&writable, &update.assignments)?;
+        self.check_constant_key(&writable.table, &assignments)?;
         let (returning, columns) = self.returning(&update.returning, &writable, &target)?;
-        Ok((Action::Change(ChangePlan { target, source, assignments, returning }), columns))
+        Ok((
+            Action::Change(ChangePlan { target, source, assignments: Some(assignments), returning }),
+            columns,
+        ))
     }
 
     pub(super) fn delete(&mut self, delete: &Delete) -> SqlResult<Planned> {
@@ -340,6 +344,7 @@ fn conflict_indexes(
     };
     let (found, code, message) = match target {
         None => return Ok(matching(&|_| true)),
+        Some(ConflictTarget::PrimaryKey) => return Ok(matching(&|index| index.storage.is_none())),
         Some(ConflictTarget::Constraint(name)) => (
             matching(&|index| index.name == *name && index.kind != IndexKind::Unique),
             SqlState::UNDEFINED_OBJECT,

@@ -4,10 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sql_types::{MAX_NAME_BYTES, SqlType, quote_identifier};
+use sql_types::{MAX_NAME_BYTES, SqlType, quote_identifier, write_stored};
 
 use super::{Output, Typed, scope::NamedRelation};
-use crate::{plan::Scalar, stored_expression::Piece};
+use crate::{
+    plan::Scalar,
+    stored_expression::{Piece, StoredExpression},
+};
 
 #[derive(Default)]
 pub(super) struct Notes {
@@ -25,6 +28,8 @@ pub(super) struct Notes {
     pub(super) relations: BTreeMap<usize, NotedRelation>,
     /// The column of a relation in each slot. This key is no position.
     pub(super) slots: BTreeMap<usize, NotedColumn>,
+    /// The OIDs of the sequences that GoogleSQL names.
+    pub(super) sequences: BTreeSet<u32>,
     aliases: BTreeSet<String>,
 }
 
@@ -46,6 +51,28 @@ pub(super) struct NotedColumn {
 }
 
 impl Notes {
+    /// Returns the stored form of a text of GoogleSQL that has read these slots. With `is_of_table`, they are columns of its table.
+    pub(super) fn written(&self, text: &str, slots: &[usize], is_of_table: bool) -> StoredExpression {
+        let columns = BTreeSet::from_iter(slots).into_iter().filter_map(|slot| match self.slots.get(slot) {
+            Some(NotedColumn { name: piece @ Piece::ColumnOf(..), .. }) => Some(piece.clone()),
+            _ => is_of_table.then_some(Piece::Column(*slot)),
+        });
+        let relation = |oid| Piece::Relation { oid, alias: String::new(), is_qualified: false };
+        let sequence = |oid: &u32| {
+            let mut stored = Vec::new();
+            write_stored(&(*oid).into(), &mut stored);
+            Piece::Value(SqlType::REGCLASS, stored)
+        };
+        let objects = self
+            .relations
+            .values()
+            .filter_map(|found| found.oid.map(relation))
+            .chain(self.sequences.iter().map(sequence));
+        StoredExpression(
+            [Piece::Written(text.to_owned())].into_iter().chain(columns).chain(objects).collect(),
+        )
+    }
+
     /// Records an item of `FROM` with its columns, which have slots of their own.
     pub(super) fn add_relation(&mut self, relation: &NamedRelation, oid: Option<u32>, columns: &[Output]) {
         let NamedRelation { ref name, position, is_scalar, .. } = *relation;

@@ -11,7 +11,7 @@ use super::{
     error_at,
     scope::{CommonSource, CommonTable, in_slots, rename_columns},
 };
-use crate::plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, SortKey, Subplan};
+use crate::plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, Subplan};
 
 /// A query whose outputs may still have the type `unknown`, so that the context can decide their types.
 pub(super) struct BoundQuery {
@@ -97,8 +97,7 @@ impl Binder<'_> {
                 Some(position) => bound.outputs[position].value.clone(),
                 None => self.expression(&item.expr)?,
             };
-            let value = self.sort_value(value)?;
-            keys.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
+            keys.push(self.sort_key(value, item)?);
         }
         Ok(BoundQuery { node: bound.node.sorted(keys), ..bound })
     }
@@ -110,7 +109,7 @@ impl Binder<'_> {
         key: &Expr,
         clause: &str,
     ) -> SqlResult<Option<usize>> {
-        let found = output_position(outputs, key, clause)?;
+        let found = output_position(&self.state.schema, outputs, key, clause)?;
         if let Some((notes, place)) = self.notes.as_mut().zip(found) {
             notes.outputs.insert(key.position, place);
         }
@@ -188,7 +187,8 @@ impl Binder<'_> {
         let Some(with) = with else { return Ok(()) };
         self.count_work(with.tables.len().pow(2))?;
         for table in &with.tables {
-            if self.level().common_tables.iter().any(|other| other.name == table.name) {
+            let schema = &self.state.schema;
+            if self.level().common_tables.iter().any(|other| schema.is_same_name(&other.name, &table.name)) {
                 let message = format!("WITH query name \"{}\" specified more than once", table.name);
                 return Err(error_at(SqlState::DUPLICATE_ALIAS, message, table.position));
             }
@@ -314,7 +314,12 @@ pub(super) fn values_width(rows: &[Vec<Expr>]) -> SqlResult<usize> {
 }
 
 /// Returns the position of the output that `expr` names by its number or by its name.
-fn output_position(outputs: &[Output], expr: &Expr, clause: &str) -> SqlResult<Option<usize>> {
+fn output_position(
+    schema: &crate::schema::DatabaseSchema,
+    outputs: &[Output],
+    expr: &Expr,
+    clause: &str,
+) -> SqlResult<Option<usize>> {
     let error = |code, message: String| Err(error_at(code, message, expr.position));
     match &expr.kind {
         ExprKind::Literal(Literal::Integer(text)) => match text.parse::<usize>() {
@@ -326,7 +331,8 @@ fn output_position(outputs: &[Output], expr: &Expr, clause: &str) -> SqlResult<O
         },
         ExprKind::Literal(_) => error(SqlState::SYNTAX_ERROR, format!("non-integer constant in {clause}")),
         ExprKind::Column(path) if path.len() == 1 => {
-            let mut named = outputs.iter().enumerate().filter(|(_, output)| output.name == path[0]);
+            let mut named =
+                outputs.iter().enumerate().filter(|(_, output)| schema.is_same_name(&output.name, &path[0]));
             let Some((position, first)) = named.next() else { return Ok(None) };
             if named.any(|(_, other)| other.value.scalar != first.value.scalar) {
                 return error(SqlState::AMBIGUOUS_COLUMN, format!("{clause} \"{}\" is ambiguous", path[0]));

@@ -28,7 +28,7 @@ impl Binder<'_> {
         self.row_types.get(usize::try_from(modifier).ok()?)
     }
 
-    fn class_of(&self, modifier: i32) -> Option<usize> {
+    pub(super) fn class_of(&self, modifier: i32) -> Option<usize> {
         self.row_type(modifier)?.class
     }
 

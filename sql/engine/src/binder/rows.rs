@@ -131,7 +131,7 @@ impl Binder<'_> {
     /// Binds `(row).name`.
     pub(super) fn field(&mut self, row: &Expr, name: &str, at: usize) -> SqlResult<Typed> {
         let row = self.expression(row)?;
-        let Some(field) = find_column(&self.fields(&row)?, name, at)?.cloned() else {
+        let Some(field) = find_column(&self.state.schema, &self.fields(&row)?, name, at)?.cloned() else {
             let message = format!("could not identify column \"{name}\" in record data type");
             return Err(error_at(SqlState::UNDEFINED_COLUMN, message, at));
         };
@@ -139,7 +139,7 @@ impl Binder<'_> {
     }
 
     /// Describes the fields of a row. The slot of each is its position in the row.
-    fn fields(&self, row: &Typed) -> SqlResult<Vec<Output>> {
+    pub(super) fn fields(&self, row: &Typed) -> SqlResult<Vec<Output>> {
         let at = row.position;
         if row.sql_type != SqlType::RECORD {
             let message = format!("type {} is not composite", row.sql_type);
@@ -158,7 +158,7 @@ impl Binder<'_> {
     }
 
     /// Makes one of the [fields](Self::fields) of a row read its value.
-    fn select_field(&self, row: &Typed, mut field: Output) -> SqlResult<Output> {
+    pub(super) fn select_field(&self, row: &Typed, mut field: Output) -> SqlResult<Output> {
         let position = field.value.scalar.own_slots()[0];
         field.value.scalar = match &row.scalar {
             Scalar::Row(_, values) => values[position].clone(),

@@ -6,10 +6,21 @@ use sql_types::{SqlError, SqlResult, SqlType};
 
 use super::{Binder, bind_stored};
 use crate::{
-    plan::{Scalar, TableRules},
-    schema::{Column, ColumnDefault, Table},
+    plan::{Layout, Scalar, TableRules},
+    schema::{Column, ColumnDefault, Privilege, Table},
     system::SessionState,
 };
+
+/// Returns the layout for changes of tables that no statement describes. Each table comes with a privilege that is needed.
+pub(crate) fn bind_changed_tables(
+    state: &SessionState,
+    accesses: impl Iterator<Item = (Arc<Table>, Privilege)>,
+) -> SqlResult<Layout> {
+    let mut binder = Binder::new(state);
+    binder.layout.accesses = accesses.collect();
+    binder.layout.accesses.clone().iter().try_for_each(|(table, _)| binder.add_rules(table, true))?;
+    Ok(binder.layout)
+}
 
 impl Binder<'_> {
     /// Adds the rules of `table`. With `changes_rows`, also adds those of the tables that its foreign keys may change.

@@ -7,7 +7,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use super::{Binder, Output, Typed, collations::Derivation, error_at};
 use crate::{
     plan::{Aggregate, Call, Scalar, TableSlots, Window},
-    schema::Table,
+    schema::{DatabaseSchema, Table},
     system::SessionState,
 };
 
@@ -31,6 +31,8 @@ pub(super) struct Level {
     pub(super) windows: Option<Vec<Window>>,
     /// `true` where `names` must not be visible: in `LIMIT`, `OFFSET` and subqueries in `FROM` that are not lateral.
     pub(super) is_hidden: bool,
+    /// The outputs whose names `HAVING` and `ORDER BY` of GoogleSQL can use in expressions.
+    pub(super) aliases: Vec<Output>,
 }
 
 /// The relations and columns that items of a `FROM` clause provide.
@@ -51,6 +53,8 @@ pub(super) struct NamedRelation {
     pub(super) witness: Option<usize>,
     /// `true` for a function with one column, whose name stands for that column and not for a row.
     pub(super) is_scalar: bool,
+    /// The value that the name stands for, if the relation has the elements of an array of GoogleSQL.
+    pub(super) element: Option<Typed>,
     /// The position of the item of `FROM`.
     pub(super) position: usize,
 }
@@ -79,13 +83,14 @@ impl NamedRelation {
             table: None,
             witness: None,
             is_scalar: false,
+            element: None,
             position: 0,
         }
     }
 
-    fn is_named(&self, qualifier: &[String]) -> bool {
+    pub(super) fn is_named(&self, schema: &DatabaseSchema, qualifier: &[String]) -> bool {
         match qualifier {
-            [name] => self.name == *name,
+            [name] => schema.is_same_name(&self.name, name),
             [namespace, name] => self.name == *name && self.namespace.as_ref() == Some(namespace),
             _ => false,
         }
@@ -126,6 +131,7 @@ impl Binder<'_> {
     }
 
     pub(super) fn add_relation(&mut self, relation: NamedRelation) -> SqlResult<()> {
+        let schema = &self.state.schema;
         let names = &mut self.level().names;
         if names.relations.len() >= MAX_RELATIONS {
             let message = format!("a query can join at most {MAX_RELATIONS} relations");
@@ -133,7 +139,9 @@ impl Binder<'_> {
         }
         let is_same = |other: &NamedRelation| {
             let namespaces = other.namespace.as_ref().zip(relation.namespace.as_ref());
-            other.name == relation.name && namespaces.is_none_or(|(one, other)| one == other)
+            !other.name.is_empty()
+                && schema.is_same_name(&other.name, &relation.name)
+                && namespaces.is_none_or(|(one, other)| one == other)
         };
         if names.relations.iter().any(is_same) {
             let message = format!("table name \"{}\" specified more than once", relation.name);
@@ -151,7 +159,8 @@ impl Binder<'_> {
     pub(super) fn relation(&self, qualifier: &[String], position: usize) -> SqlResult<&NamedRelation> {
         let name = qualifier.last().map_or("", String::as_str);
         for names in self.visible_names() {
-            let mut found = names.relations.iter().filter(|relation| relation.is_named(qualifier));
+            let mut found =
+                names.relations.iter().filter(|relation| relation.is_named(&self.state.schema, qualifier));
             match (found.next(), found.next()) {
                 (Some(relation), None) => return Ok(relation),
                 (Some(_), Some(_)) => {
@@ -170,14 +179,19 @@ impl Binder<'_> {
 
     /// Returns the column with this name, from the innermost query that has one, or else the row of such a relation.
     pub(super) fn column(&mut self, path: &[String], position: usize) -> SqlResult<Output> {
+        if self.is_googlesql() {
+            return self.path(path, position);
+        }
         let Some((name, qualifier)) = path.split_last() else {
             return Err(SqlError::internal("a name is empty"));
         };
         let found = if qualifier.is_empty() {
-            let mut each = self.visible_names().map(|names| find_column(&names.columns, name, position));
+            let mut each = self
+                .visible_names()
+                .map(|names| find_column(&self.state.schema, &names.columns, name, position));
             each.find_map(Result::transpose).transpose()?
         } else {
-            find_column(&self.relation(qualifier, position)?.columns, name, position)?
+            find_column(&self.state.schema, &self.relation(qualifier, position)?.columns, name, position)?
         };
         match found.cloned() {
             Some(column) => {
@@ -222,17 +236,18 @@ impl Binder<'_> {
 
     pub(super) fn common_table(&self, name: &str) -> Option<&CommonTable> {
         let mut all = self.levels.iter().rev().flat_map(|level| level.common_tables.iter().rev());
-        all.find(|table| table.name == name)
+        all.find(|table| self.state.schema.is_same_name(&table.name, name))
     }
 }
 
 /// Returns the only column with this name.
 pub(super) fn find_column<'a>(
+    schema: &DatabaseSchema,
     columns: &'a [Output],
     name: &str,
     position: usize,
 ) -> SqlResult<Option<&'a Output>> {
-    let mut found = columns.iter().filter(|column| column.name == name);
+    let mut found = columns.iter().filter(|column| schema.is_same_name(&column.name, name));
     match (found.next(), found.next()) {
         (first, None) => Ok(first),
         _ => Err(error_at(

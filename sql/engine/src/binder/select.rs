@@ -2,7 +2,7 @@
 //! `DISTINCT`, locks.
 
 use kv::LockMode;
-use sql_syntax::ast::{Distinct, Expr, ExprKind, LockStrength, Query, Select, SelectItem};
+use sql_syntax::ast::{Distinct, Expr, ExprKind, GoogleSqlExpr, LockStrength, Query, Select, SelectItem};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -42,6 +42,7 @@ impl Binder<'_> {
         let calls = self.level().set_calls.take().unwrap_or_default();
         self.level().clause = "HAVING";
         clauses.having = select.having.as_ref().map(|having| self.condition("HAVING", having)).transpose()?;
+        self.level().aliases.clear();
         let aggregates = self.level().aggregates.take().unwrap_or_default();
 
         let expanded: Slots = calls.iter().map(|(_, slots)| slots.clone()).collect();
@@ -89,11 +90,24 @@ impl Binder<'_> {
     /// Binds the items of a select list or of `RETURNING`.
     pub(super) fn outputs(&mut self, items: &[SelectItem]) -> SqlResult<Vec<Output>> {
         let mut outputs = Vec::with_capacity(items.len());
+        let is_googlesql = self.is_googlesql();
         for SelectItem { expr, alias } in items {
-            let name = || alias.as_deref().unwrap_or_else(|| column_name(expr)).to_owned();
+            let name = || {
+                alias
+                    .as_deref()
+                    .unwrap_or_else(|| {
+                        if is_googlesql { super::googlesql::implicit_name(expr) } else { column_name(expr) }
+                    })
+                    .to_owned()
+            };
             match &expr.kind {
                 ExprKind::Star(_) | ExprKind::Field { name: None, .. } => {
                     outputs.extend(self.expansion(expr)?.into_iter().flatten())
+                }
+                ExprKind::GoogleSql(own)
+                    if let GoogleSqlExpr::Columns { row, excepted, replaced } = &**own =>
+                {
+                    outputs.extend(self.columns_of_star(row.as_ref(), excepted, replaced, expr.position)?)
                 }
                 ExprKind::Column(path) => {
                     outputs.push(Output { name: name(), ..self.column(path, expr.position)? })
@@ -110,6 +124,9 @@ impl Binder<'_> {
 
     fn clauses(&mut self, select: &Select, query: &Query) -> SqlResult<Clauses> {
         let outputs = self.outputs(&select.items)?;
+        if self.is_googlesql() && (select.having.is_some() || !query.order_by.is_empty()) {
+            self.level().aliases.clone_from(&outputs);
+        }
         // Each key is compared with the outputs, and with the keys of the other clauses.
         let comparisons = outputs.len() + query.order_by.len() + select.group_by.len();
         let mut key = |expr: &Expr, clause| {
@@ -177,6 +194,7 @@ impl Binder<'_> {
         node = node.computing(values);
         for (key, (collation, sql_type)) in order.iter_mut().zip(order_types) {
             key.value = collation.sort_key(std::mem::replace(&mut key.value, Scalar::NULL), sql_type)?;
+            *key = self.with_nan_first(key.clone(), sql_type)?;
         }
         if !order.is_empty() {
             node = node.sorted(order);

@@ -44,6 +44,9 @@ impl UpdatableView {
 impl Binder<'_> {
     /// Binds a view for a change of its rows. Returns `None` if these are not the rows of one table.
     pub(super) fn updatable_view(&mut self, view: &Arc<Table>) -> SqlResult<Option<UpdatableView>> {
+        if view.is_invoker || self.is_googlesql() {
+            return Ok(None);
+        }
         let references = self.references.len();
         let BoundQuery { mut node, outputs: mut columns } = self.view(view)?;
         self.references.truncate(references);

@@ -16,16 +16,21 @@ use crate::{
     system::SessionState,
 };
 
-/// Checks the query of a new view, and returns its stored form and its columns.
+/// Checks the query of a new view, and returns its stored form and its columns. GoogleSQL stores the `text`.
 pub(crate) fn store_query(
     state: &SessionState,
     query: &Query,
+    text: Option<&str>,
 ) -> SqlResult<(StoredExpression, Vec<ResultColumn>)> {
     let mut binder = Binder::new(state);
     binder.notes = Some(Default::default());
     let (_, columns) = binder.result(query, false)?;
     let notes = binder.notes.take().unwrap_or_default();
-    Ok((print_query(&binder, &notes, query)?, columns.unwrap_or_default()))
+    let stored = text.map_or_else(
+        || print_query(&binder, &notes, query),
+        |text| Ok(notes.written(text, &binder.references, false)),
+    )?;
+    Ok((stored, columns.unwrap_or_default()))
 }
 
 /// Fails unless the stored query of a view can be bound. Returns the positions of the columns that `UPDATE` can set, or
@@ -51,9 +56,9 @@ impl Binder<'_> {
         self.count_work(stored.0.len() + (text.len() + constant_bytes) / 128)?;
         let outer = (take(&mut self.levels), replace(&mut self.constants, constants), self.notes.take());
         self.views.push(view.oid);
-        let bound = parse_query(&text)
-            .and_then(|query| self.query(&query))
-            .and_then(|bound| self.with_known_types(bound));
+        let parse = if stored.written().is_some() { sql_syntax::googlesql::parse_query } else { parse_query };
+        let bound =
+            parse(&text).and_then(|query| self.query(&query)).and_then(|bound| self.with_known_types(bound));
         self.views.pop();
         (self.levels, self.constants, self.notes) = outer;
         let mut bound = bound.map_err(SqlError::without_position)?;
@@ -78,6 +83,8 @@ impl Binder<'_> {
 
     /// Returns whether the client needs no privileges here, because a view that others may grant is being bound.
     pub(super) fn is_in_permanent_view(&self) -> bool {
-        self.views.iter().any(|oid| !is_temporary(*oid))
+        self.views.iter().any(|oid| {
+            !is_temporary(*oid) && self.state.schema.tables.get(oid).is_none_or(|view| !view.is_invoker)
+        })
     }
 }

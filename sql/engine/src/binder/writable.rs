@@ -17,6 +17,7 @@ pub(super) struct Writable {
     pub(super) table: Arc<Table>,
     /// The view that the statement names instead of the table.
     pub(super) view: Option<UpdatableView>,
+    ignores_case: bool,
 }
 
 impl Writable {
@@ -24,7 +25,14 @@ impl Writable {
     pub(super) fn position(&self, column: &ColumnName) -> SqlResult<usize> {
         match &self.view {
             Some(view) => view.position(column),
-            None => self.table.column(&column.name).map_err(|error| error.at(column.position)),
+            None => match self
+                .table
+                .live_columns()
+                .find(|(_, own)| self.ignores_case && own.name.eq_ignore_ascii_case(&column.name))
+            {
+                Some((position, _)) => Ok(position),
+                None => self.table.column(&column.name).map_err(|error| error.at(column.position)),
+            },
         }
     }
 
@@ -64,7 +72,11 @@ impl Writable {
 impl Binder<'_> {
     pub(super) fn writable(&mut self, name: &QualifiedName, privileges: &[Privilege]) -> SqlResult<Writable> {
         if self.state.schema.names_topic(name) && privileges == [Privilege::Insert] {
-            return Ok(Writable { table: Arc::new(topic_table(&name.name)), view: None });
+            return Ok(Writable {
+                table: Arc::new(topic_table(&name.name)),
+                view: None,
+                ignores_case: self.is_googlesql(),
+            });
         }
         let Readable::Table(named) = self.readable(name)? else {
             let message = format!("permission denied: \"{}\" is a system catalog", name.name);
@@ -83,9 +95,9 @@ impl Binder<'_> {
                 .iter()
                 .filter(|oid| tables.get(oid).is_some_and(|inner| inner.is_view()));
             self.layout.changed_views = inner.copied().chain([named.oid]).collect();
-            Writable { table: view.target.table.clone(), view: Some(view) }
+            Writable { table: view.target.table.clone(), view: Some(view), ignores_case: self.is_googlesql() }
         } else {
-            Writable { table: named, view: None }
+            Writable { table: named, view: None, ignores_case: self.is_googlesql() }
         };
         self.layout
             .accesses

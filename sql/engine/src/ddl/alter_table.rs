@@ -13,6 +13,7 @@ use super::{
     identities::{add_identity, alter_identity, drop_identity},
     names::{ConstraintPlace, find_constraint, require_constraint},
     rename::{rename_column, rename_constraint},
+    spanner,
     table_rows::check_no_nulls,
 };
 use crate::{
@@ -91,6 +92,13 @@ pub(super) fn alter_table(
                 set_deferral(change, oid, constraint, deferral.map(Into::into))?
             }
             AlterTableAction::AddConstraint(constraint) => new_constraints.push(constraint),
+            AlterTableAction::SetRowDeletion { policy, has_one } => {
+                spanner::set_row_deletion(change, oid, policy.as_ref(), *has_one)?
+            }
+            AlterTableAction::SetParentAction(action) => spanner::set_parent_action(change, oid, *action)?,
+            AlterTableAction::AllowCommitTimestamp { column, is_allowed } => {
+                spanner::allow_commit_timestamp(change, oid, column, *is_allowed)?
+            }
         }
     }
     if !type_changes.is_empty() {
@@ -170,7 +178,9 @@ fn drop_not_null(change: &mut Change<'_, '_>, oid: u32, name: &str) -> SqlResult
     if matches!(table.columns[position].default, ColumnDefault::Identity { .. }) {
         return Err(wrong_column(table, name, "an identity"));
     }
-    if table.primary_key().is_some_and(|key| key.positions().any(|other| other == position)) {
+    if table.columns[position].is_not_null
+        && table.primary_key().is_some_and(|key| key.positions().any(|other| other == position))
+    {
         let message = format!("column \"{name}\" is in a primary key");
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }

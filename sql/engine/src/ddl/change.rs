@@ -15,8 +15,9 @@ use crate::{
     interruption::RunResult,
     keys::{Claim, claim_key},
     schema::{
-        Column, DatabaseSchema, INFORMATION_SCHEMA, Index, Namespace, PG_CATALOG, PG_TEMP, PG_TEMP_NAME,
-        Relation, Sequence, StorageId, Table, is_temporary, undefined_relation,
+        Column, DatabaseSchema, GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, Index, Namespace,
+        PG_CATALOG, PG_TEMP, PG_TEMP_NAME, Relation, Sequence, StorageId, Table, is_temporary,
+        undefined_relation,
     },
     schema_store::{oid_after, save_schema},
     system::{SessionState, find_relation},
@@ -144,12 +145,7 @@ impl<'a, 'e> Change<'a, 'e> {
     pub(super) fn creation_namespace(&mut self, name: &QualifiedName) -> SqlResult<u32> {
         if is_new_temporary(self.state, name) {
             let new = || {
-                Arc::new(Namespace {
-                    oid: PG_TEMP,
-                    name: PG_TEMP_NAME.to_owned(),
-                    comment: None,
-                    extensions: Vec::new(),
-                })
+                Arc::new(Namespace { oid: PG_TEMP, name: PG_TEMP_NAME.to_owned(), ..Namespace::default() })
             };
             return Ok(self.schema.namespaces.entry(PG_TEMP).or_insert_with(new).oid);
         }
@@ -164,7 +160,7 @@ impl<'a, 'e> Change<'a, 'e> {
             }
         };
         match found.map_err(|error| error.at(name.position))? {
-            oid @ (PG_CATALOG | INFORMATION_SCHEMA) => {
+            oid @ (PG_CATALOG | INFORMATION_SCHEMA | GOOGLESQL_INFORMATION_SCHEMA) => {
                 let namespace = self.schema.namespace_name(oid);
                 let message = format!("permission denied to create \"{namespace}.{}\"", name.name);
                 Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
@@ -205,6 +201,9 @@ impl<'a, 'e> Change<'a, 'e> {
                     self.executor.lock_after_failure(relation.definition(), self.mode);
                 }
                 return Ok(Some(match relation {
+                    Relation::Table(table) if table.change_stream.is_some() => {
+                        return Err(wrong_kind(name, RelationKind::Table));
+                    }
                     Relation::Table(table) => RelationId::Table(table.oid),
                     Relation::View(view) => RelationId::View(view.oid),
                     Relation::Index(table, index) => RelationId::Index { table: table.oid, index: index.oid },

@@ -43,7 +43,16 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
         let position = old.column(type_change.column)?;
         let (sql_type, modifier) = resolve_type(change.state, type_change.type_name)?;
         let collation = column_collation(sql_type, type_change.collation)?;
-        let column = Column { sql_type, modifier, collation, ..old.columns[position].clone() };
+        // In GoogleSQL, commit timestamps are an option that stays.
+        let is_commit_timestamp = super::columns::is_commit_timestamp(type_change.type_name)
+            || (change.schema.database.is_googlesql && old.columns[position].is_commit_timestamp);
+        super::spanner::check_new_type(&change.schema, &old, position, sql_type)?;
+        // A time in the future could collide with a later commit, and no row is checked here.
+        if is_commit_timestamp && !old.columns[position].is_commit_timestamp {
+            return Err(SqlError::unsupported("changing a column to spanner.commit_timestamp").into());
+        }
+        let column =
+            Column { sql_type, modifier, collation, is_commit_timestamp, ..old.columns[position].clone() };
         check_column_type(&column.name, sql_type)?;
         if conversions
             .insert(position, conversion(change, &old, position, &column, type_change.using)?)
@@ -74,7 +83,8 @@ fn conversion(
 ) -> SqlResult<Option<Scalar>> {
     let (old, name) = (&table.columns[position], &new.name);
     let column = Expr { kind: ExprKind::Column(vec![name.clone()]), position: 0 };
-    let expression = using.unwrap_or(&column);
+    let cast = super::googlesql::conversion(&change.schema, &column, [old, new]);
+    let expression = using.or(cast.as_ref()).unwrap_or(&column);
     // An expression may compute something else from the same value of another type, so its index must be built again.
     let is_computed = (old.sql_type, &old.collation) != (new.sql_type, &new.collation)
         && table.indexes.iter().any(|index| !index.is_plain() && index.uses(position));

@@ -2,7 +2,10 @@
 
 use sql_functions::Collation;
 use sql_syntax::{
-    ast::{ColumnDefinition, DefaultClause, Expr, ExprKind, Literal, SequenceOptions, TypeName},
+    ast::{
+        COMMIT_TIMESTAMP_TYPE, ColumnDefinition, DefaultClause, Expr, ExprKind, Literal, SequenceOptions,
+        TypeName,
+    },
     parse_object_name,
 };
 use sql_types::{
@@ -77,6 +80,7 @@ fn push_column(table: &mut Table, name: &str, (sql_type, modifier): (SqlType, i3
         is_not_null: false,
         is_dropped: false,
         default: ColumnDefault::Null,
+        is_commit_timestamp: false,
         missing_value: None,
         comment: None,
     });
@@ -94,6 +98,10 @@ pub(super) fn push_result_columns(
         table.columns[position].collation = column.collation.map(Collation::name);
     }
     Ok(())
+}
+
+pub(super) fn is_commit_timestamp(name: &TypeName) -> bool {
+    name.name == COMMIT_TIMESTAMP_TYPE && !name.is_array
 }
 
 fn serial_type(name: &TypeName) -> Option<SqlType> {
@@ -123,6 +131,7 @@ pub(super) fn define_columns(
             Some(sql_type) => (sql_type, sql_type.modifier(&name.modifiers)?),
             None => resolve_type(change.state, name)?,
         };
+        super::googlesql::check_new_column(&change.schema, &table, &definition.name)?;
         push_column(&mut table, &definition.name, column_type)?;
     }
     // An expression may use a later column or its sequence, so expressions are planned after this loop.
@@ -144,6 +153,7 @@ pub(super) fn define_columns(
         };
         let has_sequence = matches!(default, ColumnDefault::Sequence(_) | ColumnDefault::Identity { .. });
         table.columns[position].is_not_null = definition.is_not_null || has_sequence;
+        table.columns[position].is_commit_timestamp = is_commit_timestamp(&definition.type_name);
         table.columns[position].default = default;
         table.columns[position].collation =
             column_collation(table.columns[position].sql_type, definition.collation.as_deref())?;
@@ -262,7 +272,13 @@ pub(super) fn bind_generated(
     stored: &StoredExpression,
 ) -> SqlResult<Scalar> {
     let scalar = bind_value(change, table, column, stored)?;
-    for Column { name, default, .. } in stored.columns().into_iter().map(|position| &table.columns[position])
+    // GoogleSQL lets a generated column use the earlier ones, which are computed first.
+    let own = table.column(&column.name).ok().filter(|_| change.schema.database.is_googlesql).unwrap_or(0);
+    for Column { name, default, .. } in stored
+        .columns()
+        .into_iter()
+        .filter(|position| *position >= own)
+        .map(|position| &table.columns[position])
     {
         if matches!(default, ColumnDefault::Generated(_)) {
             let message = format!("cannot use generated column \"{name}\" in column generation expression");
@@ -307,6 +323,9 @@ pub(super) fn add_column(
 fn number_rows(change: &mut Change<'_, '_>, table: &Table, position: usize, sequence: u32) -> RunResult<()> {
     let (definition, Column { sql_type, modifier, .. }) =
         (change.sequence(sequence)?, &table.columns[position]);
+    if definition.is_bit_reversed {
+        return Err(SqlError::unsupported("adding a column with a bit-reversed identity").into());
+    }
     let is_new = !change.state.schema.sequences.contains_key(&sequence);
     let (mut advanced, next) = (Sequence::clone(&definition), Scalar::NextValue(definition));
     rewrite_with(change, table, |executor, mut row| {

@@ -25,6 +25,7 @@ pub(super) fn add_constraints(
     oid: u32,
     constraints: &[&TableConstraint],
 ) -> RunResult<()> {
+    super::googlesql::check_constraint_names(&change.schema, constraints)?;
     for constraint in constraints {
         if let TableConstraintKind::Check(source) = &constraint.kind {
             add_check(change, oid, constraint.name.as_deref(), source)?;
@@ -52,15 +53,19 @@ pub(super) fn add_constraints(
 fn keys<'a>(constraints: &[&'a TableConstraint], merges: bool) -> Vec<Key<'a>> {
     let mut keys = Vec::new();
     for constraint in constraints {
-        if let TableConstraintKind::PrimaryKey(columns) = &constraint.kind {
-            keys.push(Key {
-                name: constraint.name.as_deref(),
-                columns,
-                is_primary: true,
-                nulls_are_equal: false,
-                deferral: None,
-            });
-        }
+        let (columns, descending) = match &constraint.kind {
+            TableConstraintKind::PrimaryKey(columns) => (columns, None),
+            TableConstraintKind::OrderedKey { columns, descending } => (columns, Some(&descending[..])),
+            _ => continue,
+        };
+        keys.push(Key {
+            name: constraint.name.as_deref(),
+            columns,
+            descending,
+            is_primary: true,
+            nulls_are_equal: descending.is_some(),
+            deferral: None,
+        });
     }
     for constraint in constraints {
         if let TableConstraintKind::Unique { columns, nulls_are_equal } = &constraint.kind {
@@ -74,6 +79,7 @@ fn keys<'a>(constraints: &[&'a TableConstraint], merges: bool) -> Vec<Key<'a>> {
                 None => keys.push(Key {
                     name,
                     columns,
+                    descending: None,
                     is_primary: false,
                     nulls_are_equal: *nulls_are_equal,
                     deferral,

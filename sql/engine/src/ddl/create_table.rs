@@ -18,7 +18,8 @@ pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) ->
         return Ok(());
     };
     define_columns(change, oid, &create.columns)?;
-    add_constraints(change, oid, &create.constraints.iter().collect::<Vec<_>>())
+    add_constraints(change, oid, &create.constraints.iter().collect::<Vec<_>>())?;
+    Ok(super::spanner::set_row_deletion(change, oid, create.row_deletion.as_ref(), false)?)
 }
 
 /// Creates a table from a query. Returns the number of rows if the query has run.
@@ -69,6 +70,10 @@ pub(super) fn add_table(
         query: None,
         updatable_columns: None,
         on_commit: commit_action(namespace, on_commit)?,
+        is_invoker: false,
+        row_deletion: None,
+        change_stream: None,
+        watchers: Vec::new(),
         comment: None,
         grants: Default::default(),
     };

@@ -16,7 +16,7 @@ use crate::{
     },
 };
 
-pub(super) fn create_database(executor: &mut Executor<'_>, name: &str) -> RunResult<()> {
+pub(super) fn create_database(executor: &mut Executor<'_>, name: &str, is_googlesql: bool) -> RunResult<()> {
     // The permissions on `a/*` would otherwise cover the database `a/b`.
     if name.contains('/') {
         return Err(SqlError::unsupported("a slash in the name of a database").into());
@@ -26,7 +26,7 @@ pub(super) fn create_database(executor: &mut Executor<'_>, name: &str) -> RunRes
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message).into());
     }
     executor.lock(NEXT_DATABASE_OID.to_vec(), LockMode::Update);
-    add_database(executor.transaction, name, executor.tier)
+    add_database(executor.transaction, name, is_googlesql, executor.tier)
 }
 
 /// Drops a database even if other sessions use it. Their next statements fail.
@@ -69,6 +69,6 @@ pub(super) fn create_namespace(
     change
         .schema
         .namespaces
-        .insert(oid, Arc::new(Namespace { oid, name: name.into(), comment: None, extensions: Vec::new() }));
+        .insert(oid, Arc::new(Namespace { oid, name: name.into(), ..Namespace::default() }));
     Ok(())
 }

@@ -11,7 +11,9 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
-    schema::{ColumnDefault, INFORMATION_SCHEMA, Index, PG_CATALOG, is_temporary},
+    schema::{
+        ColumnDefault, GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, Index, PG_CATALOG, is_temporary,
+    },
 };
 
 pub(super) fn drop_namespaces(
@@ -24,7 +26,7 @@ pub(super) fn drop_namespaces(
     for name in names {
         match change.schema.namespace_oid(name).filter(|oid| !is_temporary(*oid)) {
             None => change.skip_or_fail(if_exists, undefined_namespace(name))?,
-            Some(PG_CATALOG | INFORMATION_SCHEMA) => {
+            Some(PG_CATALOG | INFORMATION_SCHEMA | GOOGLESQL_INFORMATION_SCHEMA) => {
                 let message =
                     format!("cannot drop schema {name} because it is required by the database system");
                 return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message).into());
@@ -96,6 +98,7 @@ fn droppable(change: &Change<'_, '_>, relation: RelationId) -> SqlResult<Object>
 /// Drops objects and their dependents. A table that loses its primary key is rewritten, because its rows need
 /// new keys.
 pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], cascade: bool) -> RunResult<()> {
+    targets.iter().try_for_each(|target| super::spanner::check_drop(&change.schema, *target))?;
     let objects = objects_to_drop(change, targets, cascade)?;
     let mut without_key = Vec::new();
     for object in &objects {

@@ -5,6 +5,7 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, RelationId},
+    googlesql::add_managed_index,
     indexes::MAX_KEY_COLUMNS,
     names::{NamedObject, check_constraint_name, default_name},
     table_rows::for_each_row,
@@ -31,8 +32,17 @@ pub(super) fn add_foreign_key(
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
     check_reference(oid, parent)?;
+    let columns = if clause.is_interleave {
+        interleaved_columns(&table, &*change.table(parent)?)?
+    } else {
+        positions(&table, &clause.columns)?
+    };
+    if change.schema.database.is_googlesql && !clause.is_interleave {
+        let referenced = positions(&*change.table(parent)?, &clause.referenced_columns)?;
+        add_managed_index(change, parent, &referenced, true)?;
+        add_managed_index(change, oid, &columns, false)?;
+    }
     let parent = change.table(parent)?;
-    let columns = positions(&table, &clause.columns)?;
     let (parent_index, parent_columns) = referenced_key(&parent, &clause.referenced_columns)?;
     if columns.iter().any(|position| matches!(table.columns[*position].default, ColumnDefault::Generated(_)))
     {
@@ -42,7 +52,7 @@ pub(super) fn add_foreign_key(
         let message = "number of referencing and referenced columns for foreign key disagree";
         return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message).into());
     }
-    let names: Vec<&str> = clause.columns.iter().map(String::as_str).collect();
+    let names: Vec<&str> = columns.iter().map(|position| table.columns[*position].name.as_str()).collect();
     let default = || default_name(&change.schema, &table, &names, NamedObject::ForeignKey);
     let key = ForeignKey {
         name: name.map_or_else(default, str::to_owned),
@@ -53,6 +63,7 @@ pub(super) fn add_foreign_key(
         parent_index,
         on_delete: action(clause.on_delete),
         on_update: action(clause.on_update),
+        is_interleave: clause.is_interleave,
         deferral,
         comment: None,
     };
@@ -62,7 +73,23 @@ pub(super) fn add_foreign_key(
     Ok(())
 }
 
-fn action(action: ReferentialAction) -> ForeignKeyAction {
+/// Returns the first columns of the primary key of an interleaved table. They must be named like those of its parent.
+fn interleaved_columns(table: &Table, parent: &Table) -> SqlResult<Vec<usize>> {
+    let key = |table: &Table| Vec::from_iter(table.primary_key().into_iter().flat_map(Index::positions));
+    let (mut own, parents) = (key(table), key(parent));
+    own.truncate(parents.len());
+    let names = own.iter().map(|at| &table.columns[*at].name);
+    if table.oid == parent.oid || !names.eq(parents.iter().map(|at| &parent.columns[*at].name)) {
+        let message = format!(
+            "the primary key of \"{}\" must begin with that of another table, its parent",
+            table.name
+        );
+        return Err(SqlError::new(SqlState::INVALID_FOREIGN_KEY, message));
+    }
+    Ok(own)
+}
+
+pub(super) fn action(action: ReferentialAction) -> ForeignKeyAction {
     match action {
         ReferentialAction::NoAction => ForeignKeyAction::NoAction,
         ReferentialAction::Restrict => ForeignKeyAction::Restrict,

@@ -60,15 +60,52 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
         name,
         kind,
         nulls_are_equal: create.nulls_are_equal,
-        deferral: None,
+        // Spanner checks a unique index at the end of a statement, or after all mutations.
+        deferral: (create.is_unique && change.schema.database.is_googlesql)
+            .then_some(Deferral::InitiallyImmediate),
         columns,
         included,
         predicate,
         storage,
         is_building,
+        parent: create
+            .parent
+            .as_ref()
+            .map(|parent| change.require_table(parent))
+            .transpose()?
+            .map(|parent| parent.oid),
+        is_managed: false,
         comment,
     };
+    super::googlesql::check_index(&change.schema, &table, &index)?;
     check_expressions(change, &table, &mut index)?;
+    add_secondary_index(change, oid, index)
+}
+
+/// Adds a column to those that the entries of an index have besides their keys, or removes one. It builds the index again.
+pub(super) fn set_stored_column(
+    change: &mut Change<'_, '_>,
+    name: &ast::QualifiedName,
+    column: &str,
+    is_stored: bool,
+) -> RunResult<()> {
+    let RelationId::Index { table: oid, index } = change.require(name)? else {
+        return Err(super::change::wrong_kind(name, ast::RelationKind::Index).into());
+    };
+    let (table, mut index) = (change.table(oid)?, change.index_mut(oid, index)?.clone());
+    let position = table.column(column)?;
+    if index.included.contains(&position) == is_stored || index.storage.is_none() || index.is_managed {
+        let message = format!(
+            "index \"{}\" cannot {} the column \"{column}\"",
+            index.name,
+            if is_stored { "add" } else { "drop" }
+        );
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
+    }
+    index.included.retain(|other| *other != position);
+    index.included.extend(is_stored.then_some(position));
+    super::googlesql::check_index(&change.schema, &table, &index)?;
+    change.table_mut(oid)?.indexes.retain(|other| other.oid != index.oid);
     add_secondary_index(change, oid, index)
 }
 
@@ -139,19 +176,24 @@ pub(super) fn end_build(change: &mut Change<'_, '_>, build: &IndexBuild, is_comp
 pub(super) struct Key<'a> {
     pub(super) name: Option<&'a str>,
     pub(super) columns: &'a [String],
+    /// The direction of each column, for a primary key of GoogleSQL.
+    pub(super) descending: Option<&'a [bool]>,
     pub(super) is_primary: bool,
     pub(super) nulls_are_equal: bool,
     pub(super) deferral: Option<Deferral>,
 }
 
 pub(super) fn add_key(change: &mut Change<'_, '_>, oid: u32, key: &Key<'_>) -> RunResult<()> {
-    let Key { name, columns: names, is_primary, nulls_are_equal, deferral } = *key;
+    let Key { name, columns: names, descending, is_primary, nulls_are_equal, deferral } = *key;
     let table = change.table(oid)?;
     if is_primary && table.primary_key().is_some() {
         let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
     }
-    let columns = key_columns(change, &table, names, is_primary)?;
+    let mut columns = key_columns(change, &table, names, is_primary)?;
+    for (column, is_descending) in columns.iter_mut().zip(descending.unwrap_or_default()) {
+        (column.is_descending, column.nulls_first) = (*is_descending, !is_descending);
+    }
     let name = match name {
         Some(name) => name.to_owned(),
         None if is_primary => default_name(&change.schema, &table, &[], NamedObject::PrimaryKey),
@@ -176,12 +218,15 @@ pub(super) fn add_key(change: &mut Change<'_, '_>, oid: u32, key: &Key<'_>) -> R
         predicate: None,
         storage: None,
         is_building: false,
+        parent: None,
+        is_managed: false,
         comment: None,
     };
+    super::googlesql::check_index(&change.schema, &table, &index)?;
     if !is_primary {
         return add_secondary_index(change, oid, index);
     }
-    for position in index.positions() {
+    for position in index.positions().filter(|_| !nulls_are_equal) {
         change.column_mut(oid, position)?.is_not_null = true;
     }
     change.table_mut(oid)?.indexes.push(index);
@@ -220,7 +265,7 @@ fn key_columns(
     Ok(columns)
 }
 
-fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: Index) -> RunResult<()> {
+pub(super) fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: Index) -> RunResult<()> {
     let index = Index { storage: Some(change.new_storage(oid)), ..index };
     change.table_mut(oid)?.indexes.push(index.clone());
     if index.is_building || change.is_new(oid) {

@@ -15,7 +15,7 @@ pub(super) enum ConstraintPlace {
     ForeignKey(usize),
 }
 
-fn constraints(table: &Table) -> impl Iterator<Item = (&str, ConstraintPlace)> {
+pub(super) fn constraints(table: &Table) -> impl Iterator<Item = (&str, ConstraintPlace)> {
     let indexes = table.indexes.iter().enumerate();
     let keys = indexes.filter(|(_, index)| index.is_constraint());
     let checks = table.checks.iter().enumerate();

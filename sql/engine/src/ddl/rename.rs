@@ -27,6 +27,7 @@ pub(super) fn rename_relation(
         Some(RelationId::Sequence(oid)) => rename_sequence(change, oid, new_name),
         Some(RelationId::Index { table, index }) => rename_index(change, table, index, new_name),
         Some(RelationId::Table(oid) | RelationId::View(oid)) => {
+            super::googlesql::refuse_if_read(&change.schema, oid)?;
             change.is_name_free(change.table(oid)?.namespace, new_name, false)?;
             change.check_type_name(change.table(oid)?.namespace, new_name)?;
             change.table_mut(oid)?.name = new_name.into();

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{QualifiedName, RelationKind, SequenceOptions};
+use sql_syntax::{
+    Dialect,
+    ast::{QualifiedName, RelationKind, SequenceOptions},
+};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -13,7 +16,7 @@ use crate::{
     binder::resolve_type,
     interruption::RunResult,
     keys::storage_prefix,
-    schema::{ColumnDefault, DatabaseSchema, Sequence, Table},
+    schema::{ColumnDefault, DEFAULT_SEQUENCE_KIND, DatabaseSchema, Sequence, Table},
 };
 
 pub(super) fn create_sequence(
@@ -64,6 +67,18 @@ fn add_sequence(
     sql_type: SqlType,
     options: &SequenceOptions,
 ) -> RunResult<u32> {
+    let has_default_kind = change.state.dialect != Dialect::Postgresql
+        && sql_type == SqlType::INT8
+        && (options.increment, options.min_value, options.max_value) == (None, None, None)
+        && change.schema.database_options().any(|(name, ..)| name == DEFAULT_SEQUENCE_KIND);
+    let is_bit_reversed = options.is_bit_reversed || has_default_kind;
+    if change.schema.database.is_googlesql && !is_bit_reversed {
+        return Err(SqlError::new(
+            SqlState::SYNTAX_ERROR,
+            "the sequence needs the kind bit_reversed_positive",
+        )
+        .into());
+    }
     let (lowest, highest) = type_range(sql_type)?;
     let increment = options.increment.unwrap_or(1);
     let min = options.min_value.flatten().unwrap_or(if increment < 0 { lowest } else { 1 });
@@ -83,6 +98,8 @@ fn add_sequence(
         max,
         cycles: options.cycle.unwrap_or(false),
         cache: options.cache,
+        is_bit_reversed,
+        skipped: skipped_numbers(options, None)?,
         owner: None,
         comment: None,
         grants: Default::default(),
@@ -170,6 +187,7 @@ pub(super) fn apply_options(
     sequence.start = options.start.unwrap_or(sequence.start);
     sequence.cycles = options.cycle.unwrap_or(sequence.cycles);
     sequence.cache = options.cache.or(sequence.cache);
+    sequence.skipped = skipped_numbers(options, sequence.skipped)?;
     if let Some(first) = options.restart {
         restart(change, oid, first)?;
     }
@@ -181,6 +199,15 @@ pub(super) fn apply_options(
 
 fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+}
+
+/// Returns the range that a sequence leaves out after a statement with these options.
+fn skipped_numbers(options: &SequenceOptions, old: Option<[i64; 2]>) -> SqlResult<Option<[i64; 2]>> {
+    match options.skipped {
+        [None, None] => Ok(old),
+        [Some(first), Some(last)] if first <= last => Ok((last > 0).then_some([first, last])),
+        _ => Err(invalid("a skip range needs its first and its last number, in this order")),
+    }
 }
 
 fn requested_type(change: &Change<'_, '_>, options: &SequenceOptions) -> SqlResult<Option<SqlType>> {
@@ -206,6 +233,9 @@ fn check_identity_type(sql_type: SqlType) -> SqlResult<()> {
 /// Fails unless the bounds fit the type, and the start and the `current` number lie within the bounds.
 fn validate(sequence: &Sequence, current: Option<i64>, options: &SequenceOptions) -> SqlResult<()> {
     let Sequence { min, max, sql_type, .. } = *sequence;
+    if sequence.is_bit_reversed && (sql_type != SqlType::INT8 || min < 1) {
+        return Err(invalid("a bit-reversed sequence needs a positive counter of 64 bits"));
+    }
     if sequence.increment == 0 {
         return Err(invalid("INCREMENT must not be zero"));
     }

@@ -36,6 +36,9 @@ pub(super) fn truncate(
         }
     }
     for oid in &tables {
+        if !change.table(*oid)?.watchers.is_empty() {
+            return Err(SqlError::unsupported("TRUNCATE of a table that a change stream watches"));
+        }
         replace_storage(change, *oid)?;
     }
     for sequence in change.state.schema.sequences.values() {

@@ -15,7 +15,7 @@ use crate::{
 };
 
 pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> RunResult<()> {
-    let (query, columns) = store_query(change.state, &create.query)?;
+    let (query, columns) = store_query(change.state, &create.query, create.text.as_deref())?;
     let name = &view_name(change, &create.name, query.objects().any(is_temporary))?;
     let namespace = change.creation_namespace(name)?;
     let oid = match change.schema.relation_in(namespace, &name.name).filter(|_| create.may_replace) {
@@ -36,11 +36,17 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
     let view = change.table_mut(oid)?;
     let old_columns = std::mem::take(&mut view.columns);
     push_result_columns(view, &create.columns, &columns)?;
-    keep_columns(view, old_columns)?;
-    view.query = Some(query);
+    match create.text {
+        None => keep_columns(view, old_columns)?,
+        Some(_) if columns.iter().any(|column| column.name.is_empty()) => {
+            return Err(SqlError::new(SqlState::SYNTAX_ERROR, "each column of a view needs a name").into());
+        }
+        Some(_) => {}
+    }
+    (view.query, view.is_invoker) = (Some(query), create.is_invoker);
     // The stored form is longer than the statement, and may exceed a limit. It also shows a view that reads itself.
     change.table_mut(oid)?.updatable_columns = updatable_columns(change.state, &change.table(oid)?)?;
-    Ok(())
+    Ok(super::googlesql::check_readers(change, oid)?)
 }
 
 /// Returns the name of a new view. A view that reads temporary relations goes into the temporary namespace.

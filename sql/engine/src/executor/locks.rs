@@ -21,6 +21,22 @@ impl Executor<'_> {
         self.effects.borrow_mut().locks.push((key, mode));
     }
 
+    /// Locks a key that the run reads, if its statement or its transaction does so.
+    ///
+    /// Such locks only prevent conflicts, so they end at [`MAX_ROW_LOCKS`].
+    pub(super) fn lock_read(&self, key: &[u8]) -> SqlResult<()> {
+        if self.attempts.is_exclusive {
+            self.check(ReadCheck::Key(key.to_vec()))?;
+        } else if !self.writer.locks_reads {
+            return Ok(());
+        }
+        if self.effects.borrow().locks.len() + self.transaction.lock_count() < MAX_ROW_LOCKS {
+            self.memory.borrow_mut().add(64 + key.len())?;
+            self.lock(key.to_vec(), LockMode::NoKeyUpdate);
+        }
+        Ok(())
+    }
+
     /// Counts a lock that a change of `table` asks for, and returns whether the run must take it (ADR 56).
     ///
     /// A statement that changes very many existing rows locks the table instead. A transaction with very many locks takes

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use kv::LockMode;
+use sql_syntax::Dialect;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck, deferred::DeferredCause, frame::Flow, modify::rules_of};
@@ -40,8 +41,9 @@ fn differ(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
     columns.iter().any(|position| old[*position] != new[*position])
 }
 
-fn has_null(columns: &[usize], row: &[Datum]) -> bool {
-    columns.iter().any(|position| row[*position].is_null())
+/// Returns whether a NULL among the `columns` keeps a row from having a parent or children. That of an interleaved table does not.
+fn has_null(key: &ForeignKey, columns: &[usize], row: &[Datum]) -> bool {
+    !key.is_interleave && columns.iter().any(|position| row[*position].is_null())
 }
 
 /// Returns the prefix of `index` for a row of the other table. `own` and `other` are the columns of the foreign key in
@@ -62,7 +64,7 @@ fn parent_key(parent: &Table, key: &ForeignKey, columns: &[usize], row: &[Datum]
 
 /// Returns the parent's unique key that a row of the child refers to. A row with a NULL refers to none.
 pub(crate) fn referenced_key(parent: &Table, key: &ForeignKey, row: &[Datum]) -> SqlResult<Option<Vec<u8>>> {
-    (!has_null(&key.columns, row)).then(|| parent_key(parent, key, &key.columns, row)).transpose()
+    (!has_null(key, &key.columns, row)).then(|| parent_key(parent, key, &key.columns, row)).transpose()
 }
 
 impl Executor<'_> {
@@ -92,7 +94,7 @@ impl Executor<'_> {
                 )?;
             }
         }
-        for key in table.foreign_keys.iter().filter(|key| !has_null(&key.columns, &new.values)) {
+        for key in table.foreign_keys.iter().filter(|key| !has_null(key, &key.columns, &new.values)) {
             // A task finds its row by key. So a row whose key changes needs a new task.
             if old
                 .as_ref()
@@ -127,6 +129,25 @@ impl Executor<'_> {
         Ok(())
     }
 
+    /// Follows the tasks in `queue` that change rows or concern an interleaved table, and moves the others to `checks`.
+    pub(super) fn follow_actions<'p>(
+        &mut self,
+        layout: &'p Layout,
+        queue: &mut ReferenceQueue<'p>,
+        checks: &mut ReferenceQueue<'p>,
+    ) -> RunResult<()> {
+        let (actions, later): (_, ReferenceQueue<'p>) = queue.drain(..).partition(|task| {
+            task.key.is_interleave
+                || match task.event {
+                    Event::ReferenceAdded => false,
+                    Event::ParentDeleted => !task.key.on_delete.only_checks(),
+                    Event::ParentUpdated(_) => !task.key.on_update.only_checks(),
+                }
+        });
+        checks.extend(later);
+        self.follow_references(layout, actions)
+    }
+
     pub(super) fn follow_references<'p>(
         &mut self,
         layout: &'p Layout,
@@ -144,7 +165,7 @@ impl Executor<'_> {
                     self.defer_reference(child, key, &row.values, DeferredCause::Reference(row.key.clone()))?
                 }
                 Event::ReferenceAdded => self.add_reference(child, key, parent, row)?,
-                _ if parent.has_disabled_triggers || has_null(&key.parent_columns, &row.values) => {}
+                _ if parent.has_disabled_triggers || has_null(key, &key.parent_columns, &row.values) => {}
                 _ => {
                     match if matches!(event, Event::ParentDeleted) { key.on_delete } else { key.on_update } {
                         ForeignKeyAction::NoAction if is_deferred => {
@@ -239,9 +260,15 @@ impl Executor<'_> {
         );
         let values = self.describe_key(child, key.columns.iter().copied(), &row.values);
         let detail = format!("{values} is not present in table \"{}\".", parent.name);
-        self.violation(SqlState::FOREIGN_KEY_VIOLATION, message, child)
-            .with_detail(detail)
-            .with_constraint(&key.name)
+        // Clients of Spanner expect NOT_FOUND for the parent of an interleaved table.
+        let is_not_found = key.is_interleave && self.state.dialect != Dialect::Postgresql;
+        self.violation(
+            if is_not_found { SqlState::NO_DATA } else { SqlState::FOREIGN_KEY_VIOLATION },
+            message,
+            child,
+        )
+        .with_detail(detail)
+        .with_constraint(&key.name)
     }
 
     /// Keeps others from adding references to the key of a parent's old row. Returns whether another row has that key now.

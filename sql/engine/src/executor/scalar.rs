@@ -13,7 +13,7 @@ use super::{
     frame::{Flow, Frame},
 };
 use crate::{
-    interruption::{RunResult, Wait},
+    interruption::{Interruption, RunResult, Wait},
     plan::{Comparison, ElementTest, Layout, Quantified, Scalar, SpecialFunction, Subquery, SubqueryKind},
 };
 
@@ -87,6 +87,12 @@ impl Executor<'_> {
                 }
                 let is_null = function.0.is_strict && values.iter().any(Datum::is_null);
                 Ok(if is_null { Datum::Null } else { (function.0.body)(self.state, &values)? })
+            }
+            Scalar::Special(SpecialFunction::Safe, list) if let [Scalar::Call(call)] = &list[..] => {
+                match self.call(&call.function, &self.values(&call.arguments, frame)?) {
+                    Err(Interruption::Error(error)) if error.code.0.starts_with(b"22") => Ok(Datum::Null),
+                    result => result,
+                }
             }
             Scalar::Special(function, arguments) => self.special(*function, self.values(arguments, frame)?),
             Scalar::Row(fields, list) => {
@@ -314,6 +320,7 @@ impl Executor<'_> {
     fn special(&self, function: SpecialFunction, values: Vec<Datum>) -> RunResult<Datum> {
         let known = |values: Vec<Datum>| values.into_iter().filter(|value| !value.is_null());
         Ok(match function {
+            SpecialFunction::CommitTimestamp => self.writer.placeholder(),
             SpecialFunction::Greatest => {
                 known(values).reduce(|best, next| next.max(best)).unwrap_or_default()
             }

@@ -31,6 +31,7 @@ impl Executor<'_> {
         } else if self.is_serializable() {
             self.check(ReadCheck::Key(key.to_vec()))?;
         }
+        self.lock_read(key)?;
         Ok(self.transaction.get(key, self.tier)?)
     }
 
@@ -54,6 +55,7 @@ impl Executor<'_> {
             if is_serializable {
                 last = key.clone();
             }
+            self.lock_read(&key)?;
             visit(key, value)
         });
         if is_serializable {
@@ -156,11 +158,12 @@ impl Executor<'_> {
                 let secondary = index.filter(|index| index.storage.is_some());
                 let row_id =
                     secondary.map_or(&key[STORAGE_PREFIX_BYTES..], |index| split_value(index, &value).0);
-                if seen
-                    .as_mut()
-                    .map(|seen| seen.insert(row_id))
-                    .transpose()?
-                    .is_some_and(|(_, is_new)| !is_new)
+                if self.state.partition.as_ref().is_some_and(|partition| !partition.contains(row_id))
+                    || seen
+                        .as_mut()
+                        .map(|seen| seen.insert(row_id))
+                        .transpose()?
+                        .is_some_and(|(_, is_new)| !is_new)
                 {
                     return Ok(Flow::Continue);
                 }
@@ -222,7 +225,11 @@ impl Executor<'_> {
         visit: RowVisitor<'_>,
     ) -> RunResult<Flow> {
         let Some(index) = path.index.map(|position| &table.indexes[position]) else {
-            return self.read_range(prefix_range(storage_prefix(table.storage)), path.direction, visit);
+            return self.read_range(
+                self.clip(table.storage, prefix_range(storage_prefix(table.storage))),
+                path.direction,
+                visit,
+            );
         };
         let is_lookup = path.is_lookup(index);
         let mut look_up = |values: &PathValues| {

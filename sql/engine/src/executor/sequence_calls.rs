@@ -16,6 +16,20 @@ use crate::{
 
 impl Executor<'_> {
     pub(super) fn next_value(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
+        let number = loop {
+            if let Some(number) = sequence.number_of(self.next_counter(sequence)?) {
+                break number;
+            }
+            self.count_row()?;
+        };
+        self.with_sequence_values(|values| {
+            values.by_oid.insert(sequence.oid, number);
+            values.last_oid = Some(sequence.oid);
+        });
+        Ok(number)
+    }
+
+    fn next_counter(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
         if self.state.variables.is_read_only() && !is_temporary(sequence.oid) {
             return Err(read_only_error("nextval()").into());
         }
@@ -40,14 +54,8 @@ impl Executor<'_> {
                     .ok_or_else(|| Interruption::NeedsNumbers(sequence.clone(), *used))?,
             );
         }
-        let number = drawn[*used];
         *used += 1;
-        drop(effects);
-        self.with_sequence_values(|values| {
-            values.by_oid.insert(sequence.oid, number);
-            values.last_oid = Some(sequence.oid);
-        });
-        Ok(number)
+        Ok(drawn[*used - 1])
     }
 
     fn with_sequence_values<T>(&self, body: impl FnOnce(&mut SequenceValues) -> T) -> T {

@@ -141,6 +141,16 @@ impl Executor<'_> {
             }
             after.map(|entry| self.add_entry(table, index, entry)).transpose()?;
         }
+        self.note_commit_timestamps(table, &key, values)?;
+        if let Some(old) = old.filter(|old| old.key != key) {
+            self.record_change(table, &old.key, Some(&old.values), None)?;
+        }
+        self.record_change(
+            table,
+            &key,
+            old.filter(|old| old.key == key).map(|old| &old.values[..]),
+            Some(values),
+        )?;
         self.write(key.clone(), Some(encode(values)?))?;
         self.count_changes(table, 1, old.is_none().into());
         Ok(key.into())
@@ -155,6 +165,7 @@ impl Executor<'_> {
     pub(super) fn remove_row(&mut self, table: &Table, row: &StoredRow) -> RunResult<()> {
         self.count_changes(table, 1, -1);
         self.remove_key(table, row.key.to_vec())?;
+        self.record_change(table, &row.key, Some(&row.values), None)?;
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
             if let Some(entry) = self.entry_of(table, index, &row.values, &row.key)? {
                 self.remove_entry(table, index, entry)?;

@@ -67,7 +67,7 @@ fn bytes_of(value: &Datum) -> Option<&[u8]> {
 }
 
 fn unix_millis(timestamp: &Datum) -> Option<i64> {
-    let Datum::Timestamp(micros) = timestamp else { return None };
+    let (Datum::Timestamp(micros) | Datum::PreciseTimestamp(micros, _)) = timestamp else { return None };
     Some(micros.div_euclid(1_000) - UNIX_EPOCH / 1_000)
 }
 

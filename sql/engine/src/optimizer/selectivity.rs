@@ -389,7 +389,10 @@ fn first_restriction(condition: &Scalar) -> Option<(usize, Restriction<'_>)> {
 /// Returns the place of a value on a line, for the types whose values have distances.
 fn position(value: &Datum) -> Option<f64> {
     match value {
-        Datum::Int(number) | Datum::Time(number) | Datum::Timestamp(number) => Some(*number as f64),
+        Datum::Int(number)
+        | Datum::Time(number)
+        | Datum::Timestamp(number)
+        | Datum::PreciseTimestamp(number, _) => Some(*number as f64),
         Datum::Date(days) => Some(f64::from(*days)),
         Datum::Float(number) => Some(*number).filter(|number| number.is_finite()),
         _ => None,

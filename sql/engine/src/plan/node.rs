@@ -320,13 +320,13 @@ impl Scan {
             .primary_key()
             .filter(|_| index.storage.is_some())
             .into_iter()
-            .flat_map(|key| key.positions());
-        let ascending = |column| SortKey {
-            value: Scalar::Slot(self.target.first_slot + column),
-            is_descending: false,
-            nulls_first: false,
+            .flat_map(|key| key.positions().zip(&key.columns));
+        let sort_key = |(position, column): (usize, &crate::schema::IndexedColumn)| SortKey {
+            value: Scalar::Slot(self.target.first_slot + position),
+            is_descending: column.is_descending,
+            nulls_first: column.nulls_first,
         };
-        own.chain(of_row.map(ascending)).collect()
+        own.chain(of_row.map(sort_key)).collect()
     }
 }
 

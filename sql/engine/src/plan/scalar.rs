@@ -141,7 +141,11 @@ pub(crate) enum SpecialFunction {
     RowIsNull {
         is_negated: bool,
     },
+    /// Takes a call, and gives NULL if its function fails for the values of the arguments.
+    Safe,
     Sleep,
+    /// Returns the placeholder for the commit timestamp of the transaction.
+    CommitTimestamp,
     NextValue,
     CurrentValue,
     LastValue,
@@ -413,7 +417,9 @@ impl Scalar {
 
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
-        use SpecialFunction::{Advisory, CurrentValue, LastValue, NextValue, SetValue, Sleep, Stored};
+        use SpecialFunction::{
+            Advisory, CommitTimestamp, CurrentValue, LastValue, NextValue, SetValue, Sleep, Stored,
+        };
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
             Scalar::NextValue(_) => true,
@@ -424,7 +430,14 @@ impl Scalar {
             Scalar::Special(function, _) => {
                 matches!(
                     function,
-                    Sleep | NextValue | CurrentValue | LastValue | SetValue | Advisory(_) | Stored(_)
+                    Sleep
+                        | CommitTimestamp
+                        | NextValue
+                        | CurrentValue
+                        | LastValue
+                        | SetValue
+                        | Advisory(_)
+                        | Stored(_)
                 )
             }
             _ => false,

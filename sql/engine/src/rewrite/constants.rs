@@ -38,7 +38,7 @@ fn mark(scalar: &mut Scalar, count: &mut usize) {
 
 /// Returns `true` if the whole expression is the same for all rows. Otherwise marks its largest parts that are.
 fn mark_parts(scalar: &mut Scalar, count: &mut usize) -> bool {
-    use SpecialFunction::{Array, Greatest, Least, Nest, Slice, Subscript};
+    use SpecialFunction::{Array, Greatest, Least, Nest, Safe, Slice, Subscript};
     let is_pure = match scalar {
         Scalar::Slot(_)
         | Scalar::Operand
@@ -47,7 +47,7 @@ fn mark_parts(scalar: &mut Scalar, count: &mut usize) -> bool {
         | Scalar::NextValue(_) => false,
         Scalar::Call(call) => !call.function.is_volatile,
         Scalar::Special(function, _) => {
-            matches!(function, Array | Greatest | Least | Nest | Slice | Subscript)
+            matches!(function, Array | Greatest | Least | Nest | Safe | Slice | Subscript)
         }
         _ => true,
     };

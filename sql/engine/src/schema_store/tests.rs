@@ -47,12 +47,12 @@ fn expressions_keep_their_stored_form() {
 
 #[test]
 fn databases_and_namespaces_keep_their_stored_form() {
-    assert_stored_as(&Database { oid: 7, name: "d".into() }, "82a3 oid 07a4 name a1 d");
+    assert_stored_as(&Database { oid: 7, name: "d".into(), is_googlesql: false }, "82a3 oid 07a4 name a1 d");
     assert_stored_as(
         &Header { version: 1, next_oid: 2, has_new_public: false },
         "82a7 version 01a8 next_oid 02",
     );
-    let namespace = Namespace { oid: 7, name: "n".into(), comment: Some("c".into()), extensions: Vec::new() };
+    let namespace = Namespace { oid: 7, name: "n".into(), comment: Some("c".into()), ..Namespace::default() };
     assert_stored_as(
         &Definition::Namespace(Cow::Owned(namespace)),
         "81a9 Namespace 83a3 oid 07a4 name a1 n a7 comment a1 c",
@@ -73,6 +73,8 @@ fn sequences_keep_their_stored_form() {
         min: 0,
         max: 6,
         cycles: true,
+        is_bit_reversed: false,
+        skipped: None,
         cache: None,
         owner: Some((7, 8)),
         comment: None,
@@ -101,11 +103,14 @@ fn tables_keep_their_stored_form() {
             is_not_null: true,
             is_dropped: false,
             default: ColumnDefault::Null,
+            is_commit_timestamp: false,
             missing_value: Some(vec![1, 2]),
             comment: None,
         }],
         indexes: vec![Index {
             is_building: false,
+            is_managed: false,
+            parent: None,
             oid: 4,
             name: "i".into(),
             kind: IndexKind::Unique,
@@ -125,6 +130,7 @@ fn tables_keep_their_stored_form() {
         }],
         checks: vec![Check { oid: 6, name: "c".into(), expression: text("e"), comment: None }],
         foreign_keys: vec![ForeignKey {
+            is_interleave: false,
             oid: 7,
             name: "f".into(),
             columns: vec![0],
@@ -137,6 +143,10 @@ fn tables_keep_their_stored_form() {
             comment: None,
         }],
         has_disabled_triggers: false,
+        is_invoker: false,
+        row_deletion: None,
+        change_stream: None,
+        watchers: Vec::new(),
         query: None,
         updatable_columns: None,
         on_commit: None,

@@ -169,7 +169,14 @@ impl SqlSession {
     }
 
     pub(super) async fn commit_block(&mut self) -> SqlResult<()> {
+        self.commit_with(false).await.map(drop)
+    }
+
+    /// Commits the transaction. With `is_timed`, it must have a fence, and the result is its timestamp.
+    pub(super) async fn commit_with(&mut self, is_timed: bool) -> SqlResult<Option<u64>> {
         let (has_temporary_changes, prepared) = (self.has_temporary_changes(), self.prepare_commit().await);
+        let prepared =
+            if prepared.is_ok() { self.timestamp_fields(is_timed).await } else { prepared.map(|()| None) };
         let open = self.block.as_mut().and_then(|block| block.open.take()).filter(|_| prepared.is_ok());
         self.has_committed_changes =
             open.as_ref().is_some_and(|open| open.transaction.has_changes() || has_temporary_changes);
@@ -177,15 +184,21 @@ impl SqlSession {
             Some(OpenTransaction { transaction, mut writer, .. }) => {
                 let (summaries, changes) =
                     (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
-                let result = match writer.etcd_reads.get_mut().0.conditions.is_empty() {
-                    true => transaction.commit().await.map_err(sql_error),
-                    false => Box::pin(self.commit_with_etcd(transaction, &mut writer)).await,
-                };
-                result.map(|()| {
+                let result =
+                    match (writer.etcd_reads.get_mut().0.conditions.is_empty(), prepared.ok().flatten()) {
+                        (true, None) => transaction.commit().await.map(|()| None).map_err(sql_error),
+                        (true, Some(fields)) => {
+                            Box::pin(transaction.commit_timed(fields)).await.map(Some).map_err(sql_error)
+                        }
+                        (false, _) => {
+                            Box::pin(self.commit_with_etcd(transaction, &mut writer)).await.map(|()| None)
+                        }
+                    };
+                result.inspect(|_| {
                     self.services.statistics.add_commit(&self.state.schema.database, summaries, changes)
                 })
             }
-            None => prepared,
+            None => prepared.map(|_| None),
         };
         if has_temporary_changes {
             self.temporary_memory.resize(self.client.private_bytes());
@@ -194,7 +207,7 @@ impl SqlSession {
         result
     }
 
-    fn end_block(&mut self, has_committed: bool) {
+    pub(super) fn end_block(&mut self, has_committed: bool) {
         let Some(block) = self.block.take() else { return };
         if !has_committed {
             self.state.variables = block.variables_at_start;

@@ -5,8 +5,11 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use core_types::MemoryReservation;
 use core_types::ReadTier;
 use runtime::sync::ConnectionMutex;
-use sql_syntax::{STEPS_PER_TEXT_BYTE, ast::Statement};
-use sql_types::{SqlError, SqlResult, SqlState, SqlType, count_steps};
+use sql_syntax::{
+    Dialect, STEPS_PER_TEXT_BYTE,
+    ast::{SchemaStatement, Statement},
+};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
 
 use super::{SqlSession, control::OpenTransaction, run::lost_error};
 use crate::{
@@ -38,6 +41,10 @@ pub struct ParsedStatement(Option<Arc<Parsed>>);
 #[derive(Debug)]
 struct Parsed {
     statement: Statement,
+    /// The names of the parameters, in GoogleSQL.
+    parameter_names: Vec<String>,
+    /// The change stream that the text reads. The statement then only computes the arguments.
+    change_stream: Option<String>,
     text_bytes: usize,
     shown_text: Arc<str>,
     plan: ConnectionMutex<Option<CachedPlan>>,
@@ -53,15 +60,56 @@ struct CachedPlan {
     made_at: Duration,
     assumptions: Arc<Assumptions>,
     search_path: Arc<[String]>,
-    declared_types: Option<Vec<Option<SqlType>>>,
+    declared_types: Option<Vec<Option<TypeTree>>>,
     /// Accounts for the parts of the plan that the estimate for its text does not cover.
     _memory: MemoryReservation,
+}
+
+/// The kinds of statements that Spanner's requests tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StatementKind {
+    /// A query.
+    Query,
+    /// `INSERT`, `UPDATE` or `DELETE`.
+    Change,
+    /// A change of the schema of the session's database that can run in a transaction.
+    Definition,
+    /// Any other statement.
+    Other,
 }
 
 impl ParsedStatement {
     /// Returns the statement of an empty text.
     pub fn empty() -> ParsedStatement {
         ParsedStatement(None)
+    }
+
+    /// Returns a statement that has no text. A name in it may be longer than the parser allows.
+    pub fn of_schema_change(change: SchemaStatement) -> ParsedStatement {
+        let shown = shown_text(crate::ddl::command_name(&change));
+        ParsedStatement::new(Statement::Schema(Box::new(change)), 0, shown)
+    }
+
+    /// Returns the name of each parameter in lower case, if the statement is GoogleSQL.
+    pub fn parameter_names(&self) -> &[String] {
+        self.0.as_ref().map_or(&[], |parsed| &parsed.parameter_names)
+    }
+
+    /// Returns the name of the change stream that the text reads. The statement then has one row with the four arguments.
+    pub fn change_stream(&self) -> Option<&str> {
+        self.0.as_ref()?.change_stream.as_deref()
+    }
+
+    /// Returns the kind of the statement.
+    pub fn kind(&self) -> StatementKind {
+        match self.0.as_ref().map(|parsed| &parsed.statement) {
+            Some(Statement::Query(_)) => StatementKind::Query,
+            Some(Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)) => StatementKind::Change,
+            Some(Statement::Schema(change)) if crate::ddl::must_run_alone(change).is_none() => {
+                StatementKind::Definition
+            }
+            _ => StatementKind::Other,
+        }
     }
 
     /// Returns the cursor and the number of rows if the statement is `MOVE`. The name may be that of a portal, which
@@ -74,8 +122,20 @@ impl ParsedStatement {
     }
 
     pub(super) fn new(statement: Statement, text_bytes: usize, shown_text: Arc<str>) -> ParsedStatement {
+        ParsedStatement::in_dialect(Dialect::Postgresql, statement, Vec::new(), text_bytes, shown_text)
+    }
+
+    fn in_dialect(
+        dialect: Dialect,
+        mut statement: Statement,
+        parameter_names: Vec<String>,
+        text_bytes: usize,
+        shown_text: Arc<str>,
+    ) -> ParsedStatement {
         ParsedStatement(Some(Arc::new(Parsed {
+            change_stream: sql_syntax::take_stream_query(dialect, &mut statement),
             statement,
+            parameter_names,
             text_bytes,
             shown_text,
             plan: ConnectionMutex::new(None),
@@ -88,7 +148,7 @@ impl ParsedStatement {
 pub struct PreparedSql {
     parsed: ParsedStatement,
     /// The types that the client has declared. `None` if the statement cannot have parameters.
-    declared_types: Option<Vec<Option<SqlType>>>,
+    declared_types: Option<Vec<Option<TypeTree>>>,
     parameter_types: Vec<SqlType>,
     pub(super) columns: Option<Arc<[ResultColumn]>>,
     /// Accounts for the statement as long as a name or a portal refers to it.
@@ -187,22 +247,29 @@ impl SqlSession {
             return Ok(statements.clone());
         }
         let (supervisor, cache) = (self.supervisor(), &mut self.statements);
-        let database = &self.state.schema.database.name;
+        let (database, dialect) = (&self.state.schema.database.name, self.state.dialect);
         cache.last_text.clear();
         let parse = || {
             cache.last_text.resize(estimated_memory(text.len()))?;
-            sql_syntax::parse(text, database)
+            match dialect {
+                Dialect::GoogleSql => {
+                    sql_syntax::googlesql::parse_statement(text).map(|(only, names)| (vec![only], names))
+                }
+                _ => sql_syntax::parse_in(dialect, text, database).map(|statements| (statements, Vec::new())),
+            }
         };
-        let statements = supervisor.run(parse).await?;
+        let (statements, names) = supervisor.run(parse).await?;
         // The statements for roles may have passwords.
         let role = statements
             .iter()
             .find_map(|one| if let Statement::Role { action, .. } = one { Some(action) } else { None });
         let shown = shown_text(role.map_or(text, |action| action.command_name()));
-        let statements: Vec<_> =
-            statements.into_iter().map(|one| ParsedStatement::new(one, text.len(), shown.clone())).collect();
+        let statements: Vec<_> = statements
+            .into_iter()
+            .map(|one| ParsedStatement::in_dialect(dialect, one, names.clone(), text.len(), shown.clone()))
+            .collect();
         // A text without parameters has its values inside, and rarely comes again.
-        if text.len() <= MAX_RECENT_BYTES / 4 && text.contains('$') {
+        if text.len() <= MAX_RECENT_BYTES / 4 && (text.contains('$') || !names.is_empty()) {
             if cache.recent_bytes + text.len() > MAX_RECENT_BYTES {
                 (cache.recent, cache.recent_bytes) = (BTreeMap::new(), 0);
             }
@@ -219,9 +286,19 @@ impl SqlSession {
         statement: ParsedStatement,
         parameter_types: &[Option<SqlType>],
     ) -> SqlResult<Arc<PreparedSql>> {
-        let declared: Vec<_> =
-            parameter_types.iter().map(|given| given.filter(|t| *t != SqlType::UNKNOWN)).collect();
-        let parameter_types = declared.iter().map(|given| given.unwrap_or(SqlType::TEXT)).collect();
+        let declared =
+            parameter_types.iter().map(|given| given.filter(|t| *t != SqlType::UNKNOWN).map(TypeTree::from));
+        self.prepare_with_fields(statement, declared.collect()).await
+    }
+
+    /// Works like [`SqlSession::prepare`], for parameters that may be structs.
+    pub async fn prepare_with_fields(
+        &mut self,
+        statement: ParsedStatement,
+        declared: Vec<Option<TypeTree>>,
+    ) -> SqlResult<Arc<PreparedSql>> {
+        let parameter_types =
+            declared.iter().map(|given| given.as_ref().map_or(SqlType::TEXT, |tree| tree.sql_type)).collect();
         let mut prepared = PreparedSql {
             parsed: statement,
             declared_types: Some(declared),
@@ -272,7 +349,13 @@ impl SqlSession {
     ) -> SqlResult<Arc<Plan>> {
         let mut plan = self.cached_plan(prepared, attempts).await?;
         if plan.parameter_types != prepared.parameter_types {
-            let declared_types = Some(prepared.parameter_types.iter().copied().map(Some).collect());
+            let declared = prepared.declared_types.iter().flatten().cloned().chain(std::iter::repeat(None));
+            let declared_types = Some(
+                declared
+                    .zip(&prepared.parameter_types)
+                    .map(|(tree, told)| tree.or(Some((*told).into())))
+                    .collect(),
+            );
             plan = self.cached_plan(&PreparedSql { declared_types, ..prepared.clone() }, attempts).await?;
         }
         if !matches!(prepared.statement(), Some(Statement::Explain(..))) {

@@ -19,15 +19,16 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
     PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction, host::StatementHost,
-    locks::EarlierLocks,
+    locks::EarlierLocks, streams::RowSource,
 };
 use crate::{
     ddl::{self, SchemaChangeOutcome},
     executor::{
-        Attempts, BuildStage, CommitStep, DeferredCheck, Effects, Executor, Host, IndexBuild, PlanOutput,
-        Services, WriterState, read_only_error,
+        Attempts, BoundRead, BuildStage, CommitStep, DeferredCheck, Effects, Executor, Host, IndexBuild,
+        PlanOutput, Services, WriterState, read_only_error,
     },
     interruption::{Interruption, RunResult, Wait, sql_error},
+    key_operations::{KeyRead, Mutations},
     keys::schema_key,
     plan::{Action, Plan},
     results::{CommandTag, Notice, ResultRows},
@@ -50,12 +51,15 @@ pub(super) enum Job {
     IndexBuild(IndexBuild),
     DeferredChecks(Arc<[DeferredCheck]>),
     BeforeCommit(CommitStep),
+    Read(Arc<BoundRead>),
+    Mutations(Arc<dyn Mutations>),
 }
 
 /// Selects what `run_until_valid` executes: a statement, or a fixed job.
-enum Work<'a> {
+pub(super) enum Work<'a> {
     /// Each run makes its job from the statement, because the schema may have changed.
     Statement(&'a PreparedSql),
+    Read(&'a Arc<KeyRead>),
     Job(Job),
 }
 
@@ -64,8 +68,9 @@ pub(super) enum JobOutput {
     IndexBuild(IndexBuild),
     Plan(Arc<Plan>, PlanOutput),
     SchemaChange(SchemaChangeOutcome),
-    DeferredChecks,
-    /// The rows of a query that may still be running.
+    /// The job has no result.
+    Done,
+    /// The rows of a read by keys, or of a query that may still be running.
     Stream(ResultRows),
 }
 
@@ -90,7 +95,11 @@ fn run_once(
                 ddl::end_index_build(&mut executor, build, is_complete).map(JobOutput::SchemaChange)
             }
         },
-        Job::DeferredChecks(checks) => executor.run_checks(checks).map(|()| JobOutput::DeferredChecks),
+        Job::DeferredChecks(checks) => executor.run_checks(checks).map(|()| JobOutput::Done),
+        Job::Mutations(mutations) => executor.apply_mutations(&**mutations).map(|()| JobOutput::Done),
+        Job::Read(read) => executor.run_read(read).map(|rows| {
+            JobOutput::Stream(ResultRows::new(read.columns.clone(), rows, CommandTag::Counted("SELECT")))
+        }),
         Job::BeforeCommit(step) => ddl::run_before_commit(&mut executor, step).map(JobOutput::SchemaChange),
         Job::SchemaChange(prepared) => match prepared.statement() {
             Some(Statement::Schema(change)) => ddl::run(&mut executor, change).map(JobOutput::SchemaChange),
@@ -118,7 +127,7 @@ impl SqlSession {
             }
             JobOutput::SchemaChange(SchemaChangeOutcome { tag, .. }) => StatementOutcome::Done { tag },
             JobOutput::Stream(rows) => StatementOutcome::Rows(rows),
-            JobOutput::IndexBuild(_) | JobOutput::DeferredChecks => {
+            JobOutput::IndexBuild(_) | JobOutput::Done => {
                 return Err(SqlError::internal("the statement is not complete"));
             }
         })
@@ -177,7 +186,7 @@ impl SqlSession {
         ddl::authorize(&self.state, change).map(|()| ReadTier::Disk)
     }
 
-    async fn run_until_valid(
+    pub(super) async fn run_until_valid(
         &mut self,
         work: Work<'_>,
         attempts: &mut Attempts,
@@ -185,7 +194,7 @@ impl SqlSession {
         self.take_snapshot().await?;
         let mut tier = match work {
             Work::Statement(prepared) => self.admit(prepared, attempts).await?,
-            Work::Job(_) => ReadTier::Memory,
+            Work::Read(_) | Work::Job(_) => ReadTier::Memory,
         };
         let (mut has_waited, mut place, mut fetches) = (false, None, 0);
         let mut earlier = EarlierLocks::new(self.transaction()?.savepoint());
@@ -193,6 +202,7 @@ impl SqlSession {
         loop {
             let job = match &work {
                 Work::Statement(prepared) => self.job(prepared, attempts).await?,
+                Work::Read(read) => Job::Read(Box::pin(self.bind_read(read)).await?),
                 Work::Job(job) => job.clone(),
             };
             self.state.deferred_settings.get_mut().clear();
@@ -203,13 +213,15 @@ impl SqlSession {
                 tier = ReadTier::Disk;
             }
             let is_long = tier == ReadTier::Disk || is_compute_thread();
-            if let Job::Plan(plan) = &job
-                && is_long
+            let locks_reads = attempts.is_exclusive
+                || self.block().open.as_ref().is_some_and(|open| open.writer.locks_reads);
+            if is_long
                 && !attempts.is_measured
-                && plan.is_plain_query()
+                && !locks_reads
+                && let Some(source) = RowSource::of(&job)
             {
                 let parameters = Attempts::with(std::mem::take(&mut attempts.parameters), Vec::new());
-                let rows = Box::pin(self.stream(plan.clone(), parameters)).await?;
+                let rows = Box::pin(self.stream(source, parameters)).await?;
                 return Ok((JobOutput::Stream(rows), Effects::default()));
             }
             let _pin = if is_long { Some(self.transaction()?.pin_snapshot()) } else { None };
@@ -435,7 +447,7 @@ impl SqlSession {
     }
 
     /// Applies the effects of a complete statement. Its locks are taken already.
-    async fn apply(&mut self, effects: Effects) -> SqlResult<()> {
+    pub(super) async fn apply(&mut self, effects: Effects) -> SqlResult<()> {
         if let Some(OpenTransaction { writer, .. }) = &mut self.block().open {
             effects
                 .row_changes

@@ -12,16 +12,20 @@ use runtime::{
     task::JoinHandle,
     time::timeout,
 };
-use sql_types::{SqlError, SqlResult};
+use sql_types::{Datum, SqlError, SqlResult};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::{SqlSession, Supervisor, host::at_once, run::lost_error};
+use super::{
+    SqlSession, Supervisor,
+    host::at_once,
+    run::{Job, lost_error},
+};
 use crate::{
-    executor::{Attempts, Effects, Executor, WriterState, refuse_waits},
+    executor::{Attempts, BoundRead, Effects, Executor, WriterState, refuse_waits},
     interruption::Interruption,
     limits::{Canceller, CloseOnDrop},
     plan::Plan,
-    results::{CommandTag, LaterRows, ResultRows},
+    results::{CommandTag, LaterRows, ResultColumn, ResultRows},
     row_queue::{BlockSender, QueueRoom, RowSender, row_queue},
     spill::RowBuffer,
     statement_threads::{spawn_on_thread, wait_on_thread},
@@ -37,9 +41,32 @@ pub(super) struct Stream {
     pub(super) is_held: bool,
 }
 
+/// A job that only produces rows.
+pub(super) enum RowSource {
+    Query(Arc<Plan>),
+    Read(Arc<BoundRead>),
+}
+
+impl RowSource {
+    pub(super) fn of(job: &Job) -> Option<RowSource> {
+        match job {
+            Job::Plan(plan) if plan.is_plain_query() => Some(RowSource::Query(plan.clone())),
+            Job::Read(read) => Some(RowSource::Read(read.clone())),
+            _ => None,
+        }
+    }
+
+    fn columns(&self) -> Arc<[ResultColumn]> {
+        match self {
+            RowSource::Query(plan) => plan.columns.clone().unwrap_or_default(),
+            RowSource::Read(read) => read.columns.clone(),
+        }
+    }
+}
+
 /// Holds all that the thread of a query needs.
 struct StreamedQuery {
-    plan: Arc<Plan>,
+    source: RowSource,
     attempts: Attempts,
     state: SessionState,
     supervisor: Supervisor,
@@ -51,7 +78,7 @@ struct StreamedQuery {
 impl StreamedQuery {
     /// Sends the rows and their end. Returns the read checks, which count even if the query was stopped.
     fn run(self, mut reader: KvTransaction, mut writer: WriterState, queue: RowSender) -> Effects {
-        let StreamedQuery { plan, attempts, state, supervisor, .. } = &self;
+        let StreamedQuery { source, attempts, state, supervisor, .. } = &self;
         let (services, mut effects) = (&*supervisor.services, Effects::default());
         let wait_for_room = |bytes| self.wait_for_room(&queue.room, bytes);
         let run = || {
@@ -59,7 +86,11 @@ impl StreamedQuery {
             let tier = ReadTier::Disk;
             let executor =
                 Executor::new(&mut reader, &mut writer, state, services, attempts, &refuse_waits, tier);
-            let outcome = executor.run_query(plan, &mut |row| Ok(sender.push(&row)?));
+            let sink = &mut |row: Vec<Datum>| Ok(sender.push(&row)?);
+            let outcome = match source {
+                RowSource::Query(plan) => executor.run_query(plan, sink),
+                RowSource::Read(read) => executor.read_by_keys(read, sink),
+            };
             effects = executor.into_effects();
             outcome.and_then(|()| Ok(sender.flush()?))
         };
@@ -86,20 +117,22 @@ impl StreamedQuery {
 
 impl SqlSession {
     /// Starts a query, and returns its result as soon as the first rows are there.
-    pub(super) async fn stream(&mut self, plan: Arc<Plan>, parameters: Attempts) -> SqlResult<ResultRows> {
+    pub(super) async fn stream(&mut self, source: RowSource, parameters: Attempts) -> SqlResult<ResultRows> {
         let (supervisor, services, canceller) =
             (self.supervisor(), self.services.clone(), Canceller::default());
-        let (reader, writer) =
+        let (reader, mut writer) =
             (self.transaction()?.reader(), WriterState::new(&self.state, &services.memory));
+        // The query must know which tables have placeholders, and not which rows.
+        let pending_tables = self.block().open.iter().flat_map(|open| open.writer.pending_rows.keys());
+        writer.pending_rows = pending_tables.map(|oid| (*oid, Default::default())).collect();
         let pin = reader.pin_snapshot();
         let permit = supervisor.wait_for(services.threads.acquire(services.user.as_deref()), None).await?;
         let (sender, receiver) = row_queue(canceller.clone());
-        let (columns, empty) =
-            (plan.columns.clone().unwrap_or_default(), RowBuffer::new(&services.spill).finish()?);
+        let (columns, empty) = (source.columns(), RowBuffer::new(&services.spill).finish()?);
         let mut rows = ResultRows::new(columns, empty, CommandTag::Counted("SELECT"));
         rows.later = LaterRows::Streamed(receiver);
         let query = StreamedQuery {
-            plan,
+            source,
             attempts: parameters,
             state: self.state.copy(),
             parked_threads: self.engine.parked_threads.clone(),

@@ -87,7 +87,7 @@ pub(super) fn action_names(action: ForeignKeyAction) -> (&'static str, &'static 
     }
 }
 
-fn column_list(table: &Table, positions: &[usize]) -> String {
+pub(super) fn column_list(table: &Table, positions: &[usize]) -> String {
     let names = positions.iter().map(|position| quote_identifier(&table.columns[*position].name));
     names.collect::<Vec<_>>().join(", ")
 }
@@ -123,6 +123,24 @@ fn nulls_clause(index: &Index) -> &'static str {
 }
 
 pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_pretty: bool) -> String {
+    let spell = if is_pretty { Names::shortest } else { Names::qualified };
+    index_text_on(
+        state,
+        table,
+        index,
+        is_pretty,
+        &(spell(state.names(), table.namespace, &table.name) + " USING btree"),
+    )
+}
+
+/// Spells an index with `target` between `ON` and its columns.
+pub(super) fn index_text_on(
+    state: &SessionState,
+    table: &Table,
+    index: &Index,
+    is_pretty: bool,
+    target: &str,
+) -> String {
     let columns = index.columns.iter().map(|column| {
         let order = order_text(column.is_descending, column.nulls_first);
         let class = column.operator_class.as_ref().map_or(String::new(), |name| format!(" {name}"));
@@ -132,12 +150,10 @@ pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_
             .map_or(String::new(), |name| format!(" COLLATE {}", quote_identifier(name)));
         state.index_column_text(table, column, is_pretty) + &collation + &class + order
     });
-    let spell = if is_pretty { Names::shortest } else { Names::qualified };
     let mut text = format!(
-        "CREATE {}INDEX {} ON {} USING btree ({})",
+        "CREATE {}INDEX {} ON {target} ({})",
         if index.kind == IndexKind::Plain { "" } else { "UNIQUE " },
         quote_identifier(&index.name),
-        spell(state.names(), table.namespace, &table.name),
         columns.collect::<Vec<_>>().join(", ")
     );
     if !index.included.is_empty() {

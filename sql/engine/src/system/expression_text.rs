@@ -41,6 +41,9 @@ impl SessionState {
         is_pretty: bool,
         mut constant: impl FnMut(SqlType, Datum) -> String,
     ) -> String {
+        if let Some(text) = expression.written() {
+            return text.to_owned();
+        }
         let (mut text, mut last_start) = (String::new(), 0);
         for piece in &expression.0 {
             let spelled = match piece {
@@ -61,7 +64,7 @@ impl SessionState {
     /// Spells a piece that is no value. A temporary view may name objects that another session has dropped.
     fn piece_text(&self, table: &Table, piece: &Piece) -> String {
         match piece {
-            Piece::Text(text) => text.clone(),
+            Piece::Text(text) | Piece::Written(text) => text.clone(),
             Piece::Optional(parenthesis) => parenthesis.to_string(),
             Piece::Column(position) => quote_identifier(&table.columns[*position].name),
             Piece::Type(sql_type, modifier) => self.cast_name(*sql_type, *modifier),

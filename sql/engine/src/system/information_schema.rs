@@ -13,10 +13,6 @@ use crate::schema::{Column, ColumnDefault, Deferral, IndexKind, PG_CATALOG, Tabl
 /// The modifier of `char` and `varchar` exceeds the length by this number.
 const LENGTH_OFFSET: i32 = 4;
 
-fn yes_or_no(is_true: bool) -> &'static str {
-    if is_true { "YES" } else { "NO" }
-}
-
 /// Sets the three columns that name an object: `PREFIX_catalog`, `PREFIX_schema` and `PREFIX_name`.
 fn set_name(row: &mut Row<'_>, state: &SessionState, prefix: &str, namespace: u32, name: &str) {
     row.set(&format!("{prefix}_catalog"), state.schema.database.name.as_str());
@@ -81,7 +77,7 @@ pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
         } else {
             "BASE TABLE"
         };
-        row.set("table_type", kind).set("is_insertable_into", yes_or_no(is_insertable(table)));
+        row.set("table_type", kind).set("is_insertable_into", is_insertable(table));
     }
     for layout in LAYOUTS.iter() {
         let mut row = add_named(rows, state, "table", layout.namespace, layout.name);
@@ -95,8 +91,8 @@ pub(super) fn views(state: &SessionState, rows: &mut Rows) {
     for view in state.schema.views_with(|_| true) {
         add_named(rows, state, "table", view.namespace, &view.name)
             .set("view_definition", state.view_text(view, false))
-            .set("is_updatable", yes_or_no(is_insertable(view)))
-            .set("is_insertable_into", yes_or_no(is_insertable(view)));
+            .set("is_updatable", is_insertable(view))
+            .set("is_insertable_into", is_insertable(view));
     }
 }
 
@@ -107,13 +103,10 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
             let mut row = add_named(rows, state, "table", table.namespace, &table.name);
             row.set("column_name", column.name.as_str()).set("ordinal_position", column_number(position));
             row.set("dtd_identifier", (position + 1).to_string())
-                .set("is_nullable", yes_or_no(!column.is_not_null))
+                .set("is_nullable", !column.is_not_null)
                 .set(
                     "is_updatable",
-                    yes_or_no(
-                        !table.is_view()
-                            || table.updatable_columns.iter().flatten().any(|own| *own == position),
-                    ),
+                    !table.is_view() || table.updatable_columns.iter().flatten().any(|own| *own == position),
                 );
             let (type_namespace, type_name) = state.names().type_entry(column.sql_type);
             set_name(&mut row, state, "udt", type_namespace, &type_name);
@@ -126,7 +119,7 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-fn set_type(row: &mut Row<'_>, sql_type: SqlType, modifier: i32) {
+pub(super) fn set_type(row: &mut Row<'_>, sql_type: SqlType, modifier: i32) {
     if sql_type.element().is_some() {
         row.set("data_type", "ARRAY");
         return;
@@ -181,7 +174,7 @@ fn set_default(row: &mut Row<'_>, state: &SessionState, table: &Table, column: &
                     .set("identity_increment", sequence.increment.to_string())
                     .set("identity_maximum", sequence.max.to_string())
                     .set("identity_minimum", sequence.min.to_string())
-                    .set("identity_cycle", yes_or_no(sequence.cycles));
+                    .set("identity_cycle", sequence.cycles);
             }
         }
         _ => {
@@ -199,7 +192,7 @@ pub(super) fn sequences(state: &SessionState, rows: &mut Rows) {
             .set("minimum_value", sequence.min.to_string())
             .set("maximum_value", sequence.max.to_string())
             .set("increment", sequence.increment.to_string())
-            .set("cycle_option", yes_or_no(sequence.cycles));
+            .set("cycle_option", sequence.cycles);
     }
 }
 
@@ -208,10 +201,10 @@ pub(super) fn table_constraints(state: &SessionState, rows: &mut Rows) {
         let (mut row, deferral) =
             (add_usage(rows, state, constraint, constraint.table), constraint.rule.deferral());
         row.set("constraint_type", constraint.rule.keyword())
-            .set("is_deferrable", yes_or_no(deferral.is_some()))
-            .set("initially_deferred", yes_or_no(deferral == Some(Deferral::InitiallyDeferred)));
+            .set("is_deferrable", deferral.is_some())
+            .set("initially_deferred", deferral == Some(Deferral::InitiallyDeferred));
         if let Rule::Unique(index) = constraint.rule {
-            row.set("nulls_distinct", yes_or_no(!index.nulls_are_equal));
+            row.set("nulls_distinct", !index.nulls_are_equal);
         }
     }
     for (table, _, name) in not_null_checks(state) {

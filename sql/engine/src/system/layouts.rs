@@ -4,7 +4,9 @@ use std::sync::LazyLock;
 
 use sql_types::{Datum, SqlType};
 
-use crate::schema::{INFORMATION_SCHEMA, PG_CATALOG};
+use crate::schema::{
+    GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, PG_CATALOG, SPANNER_INFORMATION_SCHEMA,
+};
 
 /// OID of the role that owns every object. Objects have no owners here, so it stands for the session's user.
 pub(super) const OWNER: u32 = 10;
@@ -26,15 +28,28 @@ pub(super) struct Layout {
 }
 
 pub(super) static LAYOUTS: LazyLock<Vec<Layout>> =
-    LazyLock::new(|| paragraphs().filter_map(parse_layout).collect());
+    LazyLock::new(|| parse_layouts(include_str!("layouts.txt")));
 
-fn paragraphs() -> impl Iterator<Item = &'static str> {
-    include_str!("layouts.txt").split("\n\n").filter(|paragraph| !paragraph.starts_with('#'))
+/// The information schemas of both dialects of Spanner.
+pub(super) static SPANNER_LAYOUTS: LazyLock<Vec<Layout>> =
+    LazyLock::new(|| parse_layouts(include_str!("spanner_layouts.txt")));
+
+fn paragraphs(text: &'static str) -> impl Iterator<Item = &'static str> {
+    text.split("\n\n").filter(|paragraph| !paragraph.starts_with('#'))
+}
+
+fn parse_layouts(text: &'static str) -> Vec<Layout> {
+    paragraphs(text).filter_map(parse_layout).collect()
 }
 
 fn parse_layout(paragraph: &'static str) -> Option<Layout> {
     let mut words = paragraph.split_ascii_whitespace();
-    let namespace = if words.next()? == "pg_catalog" { PG_CATALOG } else { INFORMATION_SCHEMA };
+    let namespace = match words.next()? {
+        "pg_catalog" => PG_CATALOG,
+        "information_schema" => INFORMATION_SCHEMA,
+        "spanner" => SPANNER_INFORMATION_SCHEMA,
+        _ => GOOGLESQL_INFORMATION_SCHEMA,
+    };
     let (name, oid, is_view) = (words.next()?, words.next()?.parse().ok()?, words.next()? == "view");
     let (columns, defaults) = words.map(parse_column).collect::<Option<_>>()?;
     Some(Layout { oid, namespace, name, is_view, columns, defaults })
@@ -82,11 +97,17 @@ pub(super) struct Row<'a> {
 }
 
 impl Row<'_> {
+    /// Sets a column, whose name may have any case. A column of text gets `YES` or `NO` for a boolean, as in the SQL standard.
     pub(super) fn set(&mut self, column: &str, value: impl Into<Datum>) -> &mut Self {
-        let position = self.layout.columns.iter().position(|(name, _)| *name == column);
+        let position = self.layout.columns.iter().position(|(name, _)| name.eq_ignore_ascii_case(column));
         debug_assert!(position.is_some(), "{} has no column {column}", self.layout.name);
         if let Some(position) = position {
-            self.values[position] = value.into();
+            self.values[position] = match value.into() {
+                Datum::Bool(is_so) if self.layout.columns[position].1 != SqlType::BOOL => {
+                    (if is_so { "YES" } else { "NO" }).into()
+                }
+                value => value,
+            };
         }
         self
     }
@@ -103,7 +124,10 @@ mod tests {
 
     #[test]
     fn every_paragraph_is_a_layout() {
-        for paragraph in paragraphs() {
+        for paragraph in [include_str!("layouts.txt"), include_str!("spanner_layouts.txt")]
+            .into_iter()
+            .flat_map(paragraphs)
+        {
             assert!(parse_layout(paragraph).is_some(), "{paragraph}");
         }
     }

@@ -6,16 +6,16 @@ use sql_types::{Datum, SqlType};
 
 use super::{
     information_schema,
-    layouts::{LAYOUTS, Layout, Rows},
+    layouts::{LAYOUTS, Layout, Rows, SPANNER_LAYOUTS},
     roles, schema_rows, server_rows,
     session_state::SessionState,
-    sessions,
+    sessions, spanner_schema,
     stored_rows::{self, StoredFacts},
     views,
 };
 use crate::{
     interruption::RunResult,
-    schema::{INFORMATION_SCHEMA, PG_CATALOG},
+    schema::{GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, PG_CATALOG, SPANNER_INFORMATION_SCHEMA},
 };
 
 /// A relation of `pg_catalog` or `information_schema`, whose rows are computed for each scan.
@@ -36,11 +36,14 @@ static RELATIONS: LazyLock<Vec<SystemRelation>> = LazyLock::new(|| {
         columns: &layout.columns,
         layout,
     };
-    LAYOUTS.iter().map(relation).collect()
+    LAYOUTS.iter().chain(&*SPANNER_LAYOUTS).map(relation).collect()
 });
 
 pub(crate) fn find_relation(namespace: u32, name: &str) -> Option<&'static SystemRelation> {
-    RELATIONS.iter().find(|relation| relation.namespace == namespace && relation.name == name)
+    let is_named = |own: &str| {
+        own == name || (namespace == GOOGLESQL_INFORMATION_SCHEMA && own.eq_ignore_ascii_case(name))
+    };
+    RELATIONS.iter().find(|relation| relation.namespace == namespace && is_named(relation.name))
 }
 
 /// Returns whether PostgreSQL has this system relation, which is missing here.
@@ -59,7 +62,9 @@ pub(crate) fn relation_names(namespace: u32, has_rows: bool) -> impl Iterator<It
 impl SystemRelation {
     pub(crate) fn rows(&self, state: &SessionState, facts: &dyn StoredFacts) -> RunResult<Vec<Vec<Datum>>> {
         let mut rows = Rows::new(self.layout);
-        if let Some(add_rows) = stored_source(self.name) {
+        if matches!(self.namespace, GOOGLESQL_INFORMATION_SCHEMA | SPANNER_INFORMATION_SCHEMA) {
+            spanner_schema::add_rows(&self.name.to_ascii_uppercase(), state, &mut rows);
+        } else if let Some(add_rows) = stored_source(self.name) {
             add_rows(state, facts, &mut rows)?;
         } else if let Some(add_rows) = row_source(self.name) {
             add_rows(state, &mut rows);

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use runtime::{Clock, Entropy, sync::ConnectionMutex};
+use sql_syntax::Dialect;
 use sql_types::{
     BaseType, Datum, Environment, IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, SqlType,
 };
 
 use super::names::Names;
 use crate::{
-    activity::Activity, constraint_modes::ConstraintModes, privileges::Rights, role_changes::RoleChanges,
-    schema::DatabaseSchema, variables::Variables,
+    activity::Activity, constraint_modes::ConstraintModes, key_operations::Partition, privileges::Rights,
+    role_changes::RoleChanges, schema::DatabaseSchema, variables::Variables,
 };
 
 /// The start of the year 2000, from which SQL's times count, in microseconds since 1970.
@@ -24,6 +25,9 @@ pub(super) fn sql_time(wall_micros: u64) -> i64 {
 /// The parts of a session that expressions depend on. Times are microseconds since 2000.
 pub(crate) struct SessionState {
     pub(crate) schema: Arc<DatabaseSchema>,
+    pub(crate) dialect: Dialect,
+    /// The only rows that statements and reads see. It is set only for those that read one table.
+    pub(crate) partition: Option<Arc<Partition>>,
     pub(crate) variables: Variables,
     pub(crate) constraint_modes: ConstraintModes,
     pub(crate) user: String,
@@ -46,6 +50,7 @@ impl SessionState {
     pub(crate) fn copy(&self) -> SessionState {
         SessionState {
             schema: self.schema.clone(),
+            partition: self.partition.clone(),
             variables: self.variables.clone(),
             user: self.user.clone(),
             rights: self.rights.clone(),
@@ -114,6 +119,10 @@ impl Environment for SessionState {
 
     fn escapes_bytes(&self) -> bool {
         self.variables.escapes_bytes()
+    }
+
+    fn is_googlesql(&self) -> bool {
+        self.schema.database.is_googlesql
     }
 
     fn interval_style(&self) -> IntervalStyle {

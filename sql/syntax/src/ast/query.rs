@@ -1,5 +1,7 @@
 //! Expressions, queries and the statements that change rows. They contain each other.
 
+use super::googlesql::GoogleSqlExpr;
+
 /// Names a table, an index, a sequence or a function. The parser checks and removes a leading database name.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QualifiedName {
@@ -126,6 +128,7 @@ pub enum ExprKind {
     },
     /// A call. `COALESCE`, `NULLIF`, `GREATEST`, `LEAST` and special forms such as `EXTRACT` are calls too.
     Call(Box<CallExpr>),
+    GoogleSql(Box<GoogleSqlExpr>),
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -206,7 +209,7 @@ pub enum QueryBody {
     Select(Box<Select>),
     /// Has at least one row. The rows may differ in length.
     Values(Vec<Vec<Expr>>),
-    /// A chain of set operations, which apply from left to right. `rest` is not empty.
+    /// A chain of set operations, which apply from left to right. `rest` is empty only if `first` has clauses of its own.
     SetOperations { first: Box<Query>, rest: Vec<SetOperation> },
 }
 
@@ -398,6 +401,7 @@ pub enum ConflictTarget {
         predicate: Option<Expr>,
     },
     Constraint(String),
+    PrimaryKey,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -6,10 +6,17 @@ use super::query::{Expr, QualifiedName, Query, TypeName};
 pub enum SchemaStatement {
     CreateDatabase {
         name: String,
+        /// `true` if only clients of Spanner can use the database, with GoogleSQL.
+        is_googlesql: bool,
     },
     DropDatabase {
         name: String,
         if_exists: bool,
+    },
+    /// `ALTER DATABASE` of Spanner. An option without a value gets its default.
+    SetDatabaseOptions {
+        name: String,
+        options: Vec<(String, Option<String>)>,
     },
     CreateSchema {
         name: String,
@@ -24,6 +31,12 @@ pub enum SchemaStatement {
     CreateTableAs(CreateTableAs),
     CreateView(CreateView),
     CreateIndex(CreateIndex),
+    /// `ALTER INDEX` of GoogleSQL with `ADD STORED COLUMN` or `DROP STORED COLUMN`.
+    SetStoredColumn {
+        index: QualifiedName,
+        column: String,
+        is_stored: bool,
+    },
     CreateSequence {
         name: QualifiedName,
         if_not_exists: bool,
@@ -100,6 +113,7 @@ pub enum SchemaStatement {
         cascade: bool,
     },
     Grant(GrantStatement),
+    ChangeStream(ChangeStreamStatement),
     /// `COMMENT ON`. A text of `None` removes the comment.
     Comment {
         target: CommentTarget,
@@ -121,6 +135,9 @@ pub const TEMPORARY_NAMESPACE: &str = "pg_temp";
 /// The namespace whose tables stand for the topics of Kafka. `INSERT` and `COPY` do not cut their names to 63 bytes.
 pub const TOPIC_NAMESPACE: &str = "kafka";
 
+/// The name of the type whose columns can get the timestamp of their commit.
+pub const COMMIT_TIMESTAMP_TYPE: &str = "spanner.commit_timestamp";
+
 /// Says what a commit does with a temporary table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OnCommit {
@@ -136,6 +153,10 @@ pub struct CreateView {
     pub may_replace: bool,
     pub columns: Vec<String>,
     pub query: Box<Query>,
+    /// `true` after `SQL SECURITY INVOKER`: readers also need privileges on what the view reads.
+    pub is_invoker: bool,
+    /// The text of the query, if it is GoogleSQL.
+    pub text: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -146,6 +167,14 @@ pub struct CreateTable {
     /// Holds the constraints of the columns and of the table, in the order of the text.
     pub constraints: Vec<TableConstraint>,
     pub on_commit: Option<OnCommit>,
+    pub row_deletion: Option<RowDeletion>,
+}
+
+/// A row deletion policy of Spanner: a row expires this number of days after the timestamp in a column.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RowDeletion {
+    pub column: String,
+    pub days: u32,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -199,6 +228,11 @@ pub enum Deferral {
 #[derive(Clone, Debug, PartialEq)]
 pub enum TableConstraintKind {
     PrimaryKey(Vec<String>),
+    /// A primary key of GoogleSQL, with a direction for each column. It may have NULL, which is the least value.
+    OrderedKey {
+        columns: Vec<String>,
+        descending: Vec<bool>,
+    },
     /// With `nulls_are_equal`, the constraint has `NULLS NOT DISTINCT`.
     Unique {
         columns: Vec<String>,
@@ -217,6 +251,8 @@ pub struct ForeignKeyClause {
     pub referenced_columns: Vec<String>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
+    /// Marks `INTERLEAVE IN PARENT`, which has no `columns`: the first ones of the primary key refer to the parent.
+    pub is_interleave: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -241,6 +277,8 @@ pub struct CreateIndex {
     /// The columns of `INCLUDE`.
     pub included: Vec<String>,
     pub predicate: Option<Box<Expr>>,
+    /// The table after `INTERLEAVE IN`.
+    pub parent: Option<QualifiedName>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -271,6 +309,10 @@ pub struct SequenceOptions {
     pub cycle: Option<bool>,
     /// Names a table and its column. `Some(None)` is `OWNED BY NONE`.
     pub owned_by: Option<Option<(QualifiedName, String)>>,
+    /// `BIT_REVERSED_POSITIVE` of Spanner.
+    pub is_bit_reversed: bool,
+    /// The first and the last number of `SKIP RANGE`.
+    pub skipped: [Option<i64>; 2],
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -329,6 +371,18 @@ pub enum AlterTableAction {
         are_enabled: bool,
     },
     AddConstraint(TableConstraint),
+    /// Adds, replaces or drops the row deletion policy. `has_one` says whether the table must have one before.
+    SetRowDeletion {
+        policy: Option<RowDeletion>,
+        has_one: bool,
+    },
+    /// `SET ON DELETE` of an interleaved table.
+    SetParentAction(ReferentialAction),
+    /// Sets the option `allow_commit_timestamp` of GoogleSQL.
+    AllowCommitTimestamp {
+        column: String,
+        is_allowed: bool,
+    },
     /// `ALTER CONSTRAINT`.
     SetDeferral {
         constraint: String,
@@ -378,4 +432,31 @@ pub enum Grantee {
     Public,
     CurrentUser,
     Role(String),
+}
+
+/// `CREATE`, `ALTER` or `DROP` of a change stream of Spanner.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChangeStreamStatement {
+    pub name: QualifiedName,
+    pub action: ChangeStreamAction,
+    /// `true` after `IF EXISTS` or `IF NOT EXISTS`.
+    pub may_skip: bool,
+    /// The `FOR` clause, if the statement sets or drops it.
+    pub watched: Option<Watched>,
+    /// The options by their names in lower case. `None` restores the default.
+    pub options: Vec<(String, Option<String>)>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeStreamAction {
+    Create,
+    Alter,
+    Drop,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Watched {
+    All,
+    /// Tables, each with its watched columns unless all are.
+    Tables(Vec<(QualifiedName, Option<Vec<String>>)>),
 }

@@ -87,6 +87,9 @@ impl Parser<'_> {
     }
 
     fn parse_table_action(&mut self, table: &str) -> SqlResult<AlterTableAction> {
+        if let Some(action) = self.parse_spanner_action()? {
+            return Ok(action);
+        }
         if self.is_at("enable trigger all") || self.is_at("disable trigger all") {
             let are_enabled = self.advance() == "enable";
             self.skip(2);

@@ -5,15 +5,15 @@ use crate::ast::{
     SelectItem, TypeName,
 };
 
-pub(super) fn build_literal(literal: Literal, position: usize) -> Expr {
+pub(crate) fn build_literal(literal: Literal, position: usize) -> Expr {
     Expr { kind: ExprKind::Literal(literal), position }
 }
 
-pub(super) fn build_cast(operand: Expr, type_name: TypeName, position: usize) -> Expr {
+pub(crate) fn build_cast(operand: Expr, type_name: TypeName, position: usize) -> Expr {
     Expr { kind: ExprKind::Cast { operand: Box::new(operand), type_name: Box::new(type_name) }, position }
 }
 
-pub(super) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box<CallExpr> {
+pub(crate) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box<CallExpr> {
     let order_by = Vec::new();
     Box::new(CallExpr {
         name,
@@ -27,12 +27,12 @@ pub(super) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box
 }
 
 /// Builds the call that a special syntax stands for.
-pub(super) fn build_call(name: &str, arguments: Vec<Expr>, position: usize) -> Expr {
+pub(crate) fn build_call(name: &str, arguments: Vec<Expr>, position: usize) -> Expr {
     let name = QualifiedName { schema: None, name: name.to_owned(), position };
     Expr { kind: ExprKind::Call(build_plain_call(name, arguments)), position }
 }
 
-pub(super) fn build_query(body: QueryBody) -> Box<Query> {
+pub(crate) fn build_query(body: QueryBody) -> Box<Query> {
     Box::new(Query { with: None, body, order_by: Vec::new(), limit: None, offset: None, locking: Vec::new() })
 }
 
@@ -48,4 +48,8 @@ pub(super) fn build_table_query(name: QualifiedName, columns: Vec<String>) -> Bo
     let select =
         Select { distinct: Distinct::No, items, from, filter: None, group_by: Vec::new(), having: None };
     build_query(QueryBody::Select(Box::new(select)))
+}
+
+pub(crate) fn build_binary(symbol: String, left: Expr, right: Expr) -> ExprKind {
+    ExprKind::Operator { symbol, left: Some(Box::new(left)), right: Box::new(right) }
 }

@@ -51,7 +51,7 @@ impl Parser<'_> {
         Ok(FromItem::Join(Box::new(Join { kind, left, right, condition })))
     }
 
-    fn parse_join_kind(&mut self) -> JoinKind {
+    pub(crate) fn parse_join_kind(&mut self) -> JoinKind {
         let kind = match self.peek() {
             "left" => JoinKind::Left,
             "right" => JoinKind::Right,

@@ -2,7 +2,7 @@
 
 use sql_types::{SqlError, SqlResult};
 
-use super::build::{build_call, build_cast};
+use super::build::{build_binary, build_call, build_cast};
 use crate::ast::{ChainLink, Expr, ExprKind, IsTest, Literal, Quantifier};
 use crate::lexer::TokenKind;
 use crate::parser::Parser;
@@ -52,10 +52,6 @@ fn classify_symbol(symbol: &str) -> Precedence {
         "^" => Precedence::Power,
         _ => Precedence::Other,
     }
-}
-
-fn build_binary(symbol: String, left: Expr, right: Expr) -> ExprKind {
-    ExprKind::Operator { symbol, left: Some(Box::new(left)), right: Box::new(right) }
 }
 
 /// Minimum number of consecutive operators that the parser flattens into an [`ExprKind::Chain`].

@@ -3,15 +3,13 @@
 use sql_types::{SqlError, SqlResult, needs_as};
 
 use super::build::{build_literal, build_query, build_table_query};
+use crate::Dialect;
 use crate::ast::{
     CommonTable, Distinct, Expr, ExprKind, Literal, LockStrength, LockWait, LockingClause, OrderItem, Query,
     QueryBody, Select, SelectItem, SetOperation, SetOperator, WithClause,
 };
 use crate::lexer::TokenKind;
-use crate::parser::{Parser, QUERY_LEVELS, invalid};
-
-/// A chain of set operations counts this much towards `MAX_DEPTH`.
-const SET_OPERATION_LEVELS: usize = 2;
+use crate::parser::{Parser, QUERY_LEVELS, SET_OPERATION_LEVELS, invalid};
 
 /// Returns true for the words that can follow a query in parentheses inside a larger query.
 fn continues_query(word: &str) -> bool {
@@ -23,9 +21,11 @@ fn repeated(clause: &str, position: usize) -> SqlError {
 }
 
 impl Parser<'_> {
-    pub(super) fn is_query_keyword_at(&self, ahead: usize) -> bool {
+    pub(crate) fn is_query_keyword_at(&self, ahead: usize) -> bool {
         match self.peek_at(ahead) {
-            "select" | "with" | "table" => true,
+            "select" | "with" => true,
+            _ if self.dialect == Dialect::GoogleSql => false,
+            "table" => true,
             "values" => self.peek_at(ahead + 1) == "(",
             _ => false,
         }
@@ -35,7 +35,7 @@ impl Parser<'_> {
     ///
     /// `((SELECT 1) UNION ..)` and `((SELECT 1) + 1)` differ only after the inner parentheses. Looking there
     /// avoids backtracking. `MAX_DEPTH` limits how often a token is looked at.
-    pub(super) fn is_at_enclosed_query(&self) -> bool {
+    pub(crate) fn is_at_enclosed_query(&self) -> bool {
         let mut leading = (0..).take_while(|ahead| self.peek_at(*ahead) == "(").count();
         if leading == 0 || !self.is_query_keyword_at(leading) {
             return false;

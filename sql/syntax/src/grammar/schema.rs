@@ -36,7 +36,7 @@ impl Parser<'_> {
         self.refuse_any(prefix, MISSING_OBJECTS).err().unwrap_or_else(|| self.syntax_error())
     }
 
-    pub(super) fn parse_if_not_exists(&mut self) -> SqlResult<bool> {
+    pub(crate) fn parse_if_not_exists(&mut self) -> SqlResult<bool> {
         let is_present = self.eat_phrase("if not");
         if is_present {
             self.expect("exists")?;
@@ -49,7 +49,7 @@ impl Parser<'_> {
         !self.eat("restrict") && self.eat("cascade")
     }
 
-    pub(super) fn parse_relation_kind(&mut self) -> Option<RelationKind> {
+    pub(crate) fn parse_relation_kind(&mut self) -> Option<RelationKind> {
         let kind = match self.peek() {
             "table" => RelationKind::Table,
             "view" => RelationKind::View,
@@ -109,10 +109,18 @@ impl Parser<'_> {
         self.expect("view")?;
         let (name, columns) = (self.parse_new_name(is_temporary)?, self.parse_optional_names()?);
         self.refuse("with", "an option of a view")?;
+        let is_invoker = self.parse_is_invoker()?;
         self.expect("as")?;
         let query = self.parse_query()?;
         self.refuse("with", "WITH CHECK OPTION")?;
-        Ok(SchemaStatement::CreateView(CreateView { name, may_replace, columns, query }))
+        Ok(SchemaStatement::CreateView(CreateView {
+            name,
+            may_replace,
+            columns,
+            query,
+            is_invoker,
+            text: None,
+        }))
     }
 
     fn parse_create_extension(&mut self) -> SqlResult<SchemaStatement> {
@@ -157,7 +165,7 @@ impl Parser<'_> {
                 }
             }
         }
-        Ok(SchemaStatement::CreateDatabase { name })
+        Ok(SchemaStatement::CreateDatabase { name, is_googlesql: false })
     }
 
     /// Refuses every encoding but UTF-8.
@@ -193,6 +201,9 @@ impl Parser<'_> {
         let nulls_are_equal = self.parse_nulls_are_equal()?;
         self.parse_storage_parameters()?;
         self.refuse("tablespace", "TABLESPACE")?;
+        let parent = (self.is_spanner() && self.eat_clause("interleave", "in")?)
+            .then(|| self.parse_object_name())
+            .transpose()?;
         let predicate = self.parse_expr_after("where")?.map(Box::new);
         let index = CreateIndex {
             name,
@@ -204,6 +215,7 @@ impl Parser<'_> {
             columns,
             included,
             predicate,
+            parent,
         };
         Ok(SchemaStatement::CreateIndex(index))
     }

@@ -18,6 +18,9 @@ impl Parser<'_> {
     }
 
     pub(super) fn parse_sequence_option(&mut self, options: &mut SequenceOptions) -> SqlResult<bool> {
+        if self.parse_spanner_sequence_option(options)? {
+            return Ok(true);
+        }
         let position = self.position();
         if self.eat_phrase("sequence name") {
             set_once(&mut options.name, self.parse_object_name()?, position)?;

@@ -39,6 +39,9 @@ impl Parser<'_> {
     }
 
     fn parse_statement(&mut self) -> SqlResult<Statement> {
+        if let Some(statement) = self.parse_spanner_definition()? {
+            return Ok(Statement::Schema(Box::new(statement)));
+        }
         match self.peek() {
             "select" | "insert" | "update" | "delete" | "with" | "values" | "table" | "(" | "merge" => {
                 self.parse_query_or_change()

@@ -59,7 +59,9 @@ impl Parser<'_> {
         self.expect(")")?;
         self.refuse_any("", &["inherits", "partition by"])?;
         let on_commit = self.parse_table_storage()?;
-        Ok(SchemaStatement::CreateTable(CreateTable { name, if_not_exists, columns, constraints, on_commit }))
+        let mut create =
+            CreateTable { name, if_not_exists, columns, constraints, on_commit, row_deletion: None };
+        self.finish_spanner_table(&mut create).map(|()| SchemaStatement::CreateTable(create))
     }
 
     fn parse_create_table_as(
@@ -326,7 +328,14 @@ impl Parser<'_> {
         }
         let [on_delete, on_update] =
             [on_delete, on_update].map(|action| action.unwrap_or(ReferentialAction::NoAction));
-        Ok(ForeignKeyClause { columns, table, referenced_columns, on_delete, on_update })
+        Ok(ForeignKeyClause {
+            columns,
+            table,
+            referenced_columns,
+            on_delete,
+            on_update,
+            is_interleave: false,
+        })
     }
 
     fn parse_referential_action(&mut self) -> SqlResult<ReferentialAction> {

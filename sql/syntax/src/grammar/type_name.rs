@@ -41,7 +41,7 @@ fn is_interval_field(word: &str) -> bool {
 
 impl Parser<'_> {
     pub(super) fn parse_type(&mut self) -> SqlResult<TypeName> {
-        refuse_missing(self.parse_any_type()?)
+        refuse_missing(self.parse_any_type().map(|type_name| self.widen_integer(type_name))?)
     }
 
     /// Parses a type's name, even if the type is not supported.

@@ -16,6 +16,19 @@ pub struct RecordField {
     pub modifier: i32,
 }
 
+/// A type with the names and types of its fields, if it is `record` or an array of it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct TypeTree {
+    pub sql_type: SqlType,
+    pub fields: Vec<(String, TypeTree)>,
+}
+
+impl From<SqlType> for TypeTree {
+    fn from(sql_type: SqlType) -> Self {
+        Self { sql_type, fields: Vec::new() }
+    }
+}
+
 /// Holds the values of a row. Its order is that of the values, in which NULL is last and equals NULL.
 #[derive(Debug)]
 pub struct SqlRecord {

@@ -33,6 +33,7 @@ mod postgresql;
 mod promises;
 mod robustness;
 mod s3;
+mod spanner;
 mod startup;
 mod tls;
 mod verify;

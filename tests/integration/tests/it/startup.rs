@@ -25,7 +25,20 @@ fn a_server_starts_on_an_empty_directory_and_prints_its_addresses() {
     let open: Vec<&str> = server.listeners().keys().map(String::as_str).collect();
     assert_eq!(
         open,
-        ["cql", "etcd", "gcs", "hdfs", "http", "kafka", "node", "postgresql", "s3", "webhdfs", "zookeeper"]
+        [
+            "cql",
+            "etcd",
+            "gcs",
+            "hdfs",
+            "http",
+            "kafka",
+            "node",
+            "postgresql",
+            "s3",
+            "spanner",
+            "webhdfs",
+            "zookeeper"
+        ]
     );
     let ports: std::collections::BTreeSet<u16> =
         server.listeners().values().map(|address| address.port()).collect();
@@ -117,9 +130,20 @@ fn a_killed_node_leaves_no_lock_behind() {
 
 #[test]
 fn a_port_in_use_is_rejected_with_the_name_of_the_listener() {
-    for listener in
-        ["cql", "zookeeper", "etcd", "http", "kafka", "postgresql", "s3", "gcs", "hdfs", "webhdfs", "node"]
-    {
+    for listener in [
+        "cql",
+        "zookeeper",
+        "etcd",
+        "http",
+        "kafka",
+        "postgresql",
+        "spanner",
+        "s3",
+        "gcs",
+        "hdfs",
+        "webhdfs",
+        "node",
+    ] {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken.local_addr().unwrap().to_string();
         let server_options = ServerOptions::new("start-taken").listen(listener, &address);
@@ -171,7 +195,10 @@ fn clients_of_etcd_get_the_host_name_that_a_node_advertises() {
 fn a_listener_can_be_disabled() {
     let server = ServerOptions::new("start-off").listen("zookeeper", "off").start();
     let open: Vec<&str> = server.listeners().keys().map(String::as_str).collect();
-    assert_eq!(open, ["cql", "etcd", "gcs", "hdfs", "http", "kafka", "node", "postgresql", "s3", "webhdfs"]);
+    assert_eq!(
+        open,
+        ["cql", "etcd", "gcs", "hdfs", "http", "kafka", "node", "postgresql", "s3", "spanner", "webhdfs"]
+    );
     assert!(!server.banner().lines().any(|line| line.starts_with("zookeeper")));
     let mut connection = RawCqlConnection::open(server.cql());
     std::io::Write::write_all(&mut connection.0, &frame(3, OPTIONS, &[])).unwrap();

@@ -4,7 +4,7 @@
 use std::{
     fs::File,
     io::{BufRead, BufReader, Write},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{ChildStdin, Command, Stdio},
     sync::mpsc::{Receiver, RecvTimeoutError, channel},
     time::{Duration, Instant},
@@ -18,14 +18,19 @@ const LIMIT: Duration = Duration::from_secs(400);
 /// Returns the Python interpreter that has the client libraries. If there is no such interpreter, marks the test as
 /// skipped and returns `None`, or panics in CI.
 pub(crate) fn interpreter() -> Option<PathBuf> {
-    let named = std::env::var_os("HOLDFAST_PYTHON").map(PathBuf::from);
-    let python = named.unwrap_or_else(|| root().join("target/python/bin/python"));
+    interpreter_of("HOLDFAST_PYTHON", "python")
+}
+
+/// Works like [`interpreter`], for the environment that `variable` names, or else the one in this folder of `target`.
+pub(crate) fn interpreter_of(variable: &str, folder: &str) -> Option<PathBuf> {
+    let named = std::env::var_os(variable).map(PathBuf::from);
+    let python = named.unwrap_or_else(|| root().join("target").join(folder).join("bin/python"));
     if python.exists() {
         return Some(python);
     }
     let ci = std::env::var("CI").is_ok_and(|value| value == "true" || value == "1");
     assert!(!ci, "there is no Python environment, which CI needs");
-    skip("no Python environment; `cargo xtask python` creates it");
+    skip("no Python environment; `cargo xtask test it` creates it");
     None
 }
 
@@ -60,6 +65,17 @@ impl Program {
     /// Starts a program as [`Program::start`] does, with additional environment variables.
     pub(crate) fn start_with(server: &Server, name: &str, args: &[&str], env: &[(&str, &str)]) -> Program {
         let python = interpreter().expect("the test calls `need_python!` first");
+        Program::start_in(&python, server, name, args, env)
+    }
+
+    /// Starts a program as [`Program::start_with`] does, with another interpreter.
+    pub(crate) fn start_in(
+        python: &Path,
+        server: &Server,
+        name: &str,
+        args: &[&str],
+        env: &[(&str, &str)],
+    ) -> Program {
         let path = [root().join("tests/integration/python").join(name), root().join("examples").join(name)];
         let path = path.iter().find(|path| path.exists()).unwrap_or_else(|| panic!("no program {name}"));
         let mut command = Command::new(python);

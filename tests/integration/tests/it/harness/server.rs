@@ -18,8 +18,8 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 /// Time limit for a clean stop.
 const STOP_LIMIT: Duration = Duration::from_secs(30);
 
-const LISTENERS: [&str; 10] =
-    ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3", "gcs", "hdfs", "webhdfs", "http"];
+const LISTENERS: [&str; 11] =
+    ["cql", "zookeeper", "etcd", "kafka", "postgresql", "spanner", "s3", "gcs", "hdfs", "webhdfs", "http"];
 /// The listener for other nodes. A server that runs in memory does not have this listener.
 const NODE: &str = "node";
 
@@ -117,7 +117,7 @@ impl ServerOptions {
     /// keep their free ports, because many machines run other servers there.
     pub(crate) fn default_ports(mut self) -> ServerOptions {
         self.listen.retain(|listener, _| {
-            ["postgresql", "s3", "gcs", "hdfs", "webhdfs"].contains(&listener.as_str())
+            ["postgresql", "spanner", "s3", "gcs", "hdfs", "webhdfs"].contains(&listener.as_str())
         });
         self
     }

@@ -1,0 +1,61 @@
+//! Holds what the calls of a node share, and describes a call in a session.
+
+use std::sync::Arc;
+
+use api::Store;
+use core_types::MemoryShares;
+use runtime::{Clock, Entropy};
+use sql::{ProtocolRecords, SqlEngine};
+
+use crate::{
+    caller::Caller,
+    failure::{Failure, Outcome, ResourceKind},
+    known_sessions::KnownSessions,
+    names::DatabaseName,
+    open_transactions::OpenTransactions,
+    session_pool::SessionPool,
+    tokens::SessionId,
+};
+
+pub(crate) struct Service {
+    pub(crate) engine: SqlEngine,
+    pub(crate) records: ProtocolRecords,
+    pub(crate) store: Store,
+    pub(crate) clock: Clock,
+    pub(crate) entropy: Entropy,
+    /// Memory for the open transactions and the results that they keep.
+    pub(crate) memory: MemoryShares,
+    pub(crate) pool: SessionPool,
+    pub(crate) sessions: KnownSessions,
+    pub(crate) transactions: OpenTransactions,
+    /// Lets one call at a time search the history for the outcome of a commit. That search may be long.
+    pub(crate) decision_turn: tokio::sync::Mutex<()>,
+}
+
+/// Fails unless a database exists. Returns whether its dialect is GoogleSQL.
+pub(crate) async fn require_database(service: &Service, database: &DatabaseName) -> Outcome<bool> {
+    let is_googlesql = service.records.is_googlesql(database.in_sql.clone()).await?;
+    is_googlesql.ok_or_else(|| Failure::not_found(ResourceKind::Database, &database.full))
+}
+
+/// A call in a session.
+#[derive(Clone)]
+pub(crate) struct SessionCall {
+    pub(crate) service: Arc<Service>,
+    pub(crate) caller: Caller,
+    pub(crate) database: DatabaseName,
+    pub(crate) session: SessionId,
+    /// See [`Caller::scope`].
+    pub(crate) scope: u64,
+}
+
+impl SessionCall {
+    /// Checks the name of a session. Fails with NOT_FOUND if it is another user's, or if this node has deleted it.
+    pub(crate) fn new(service: Arc<Service>, caller: Caller, name: &str) -> Outcome<SessionCall> {
+        let (database, id) = DatabaseName::of_session(name)?;
+        let scope = caller.scope(&database);
+        let session = SessionId::decode(id, scope).filter(|id| !service.sessions.is_deleted(*id));
+        let session = session.ok_or_else(|| Failure::not_found(ResourceKind::Session, name))?;
+        Ok(SessionCall { service, caller, database, session, scope })
+    }
+}

@@ -1,0 +1,240 @@
+//! Applies the rules for schema changes that only GoogleSQL has. In other databases, these functions do nothing.
+//!
+//! Nothing is dropped together with another object. A foreign key gets the indexes that it needs, and they go with it.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use sql_syntax::ast::{Expr, ExprKind, GoogleSqlExpr, TableConstraint};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
+
+use super::{
+    change::Change,
+    dependencies::Object,
+    indexes::add_secondary_index,
+    names::{NamedObject, constraints, default_name},
+};
+use crate::{
+    binder::updatable_columns,
+    interruption::RunResult,
+    schema::{Column, DatabaseSchema, Index, IndexKind, IndexValue, IndexedColumn, Table},
+    system::SessionState,
+};
+
+fn in_use(message: String) -> SqlResult<()> {
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message))
+}
+
+pub(super) fn check_new_column(schema: &DatabaseSchema, table: &Table, name: &str) -> SqlResult<()> {
+    match table
+        .live_columns()
+        .find(|(_, column)| column.name != name && schema.is_same_name(&column.name, name))
+    {
+        Some(_) => Err(super::columns::duplicate_column(table, name)),
+        None => Ok(()),
+    }
+}
+
+/// Fails if a new constraint has the name of another one in the database.
+pub(super) fn check_constraint_names(schema: &DatabaseSchema, new: &[&TableConstraint]) -> SqlResult<()> {
+    for name in new
+        .iter()
+        .filter_map(|constraint| constraint.name.as_deref())
+        .filter(|_| schema.database.is_googlesql)
+    {
+        sql_types::count_steps(schema.tables.len())?;
+        if schema
+            .tables
+            .values()
+            .flat_map(|table| constraints(table))
+            .any(|(other, _)| schema.is_same_name(other, name))
+        {
+            return Err(SqlError::new(
+                SqlState::DUPLICATE_OBJECT,
+                format!("constraint \"{name}\" already exists"),
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn key_of(table: &Table) -> impl Iterator<Item = usize> + Clone {
+    table.primary_key().into_iter().flat_map(Index::positions)
+}
+
+/// Checks the columns of a new index or primary key.
+pub(super) fn check_index(schema: &DatabaseSchema, table: &Table, index: &Index) -> SqlResult<()> {
+    let refuse =
+        |code, problem: &str| Err(SqlError::new(code, format!("index \"{}\" {problem}", index.name)));
+    if let Some(parent) = index.parent.map(|oid| schema.table(oid)).transpose()? {
+        let names =
+            index.positions().map(|position| &table.columns[position].name).take(key_of(parent).count());
+        if !names.eq(key_of(parent).map(|position| &parent.columns[position].name)) {
+            return refuse(
+                SqlState::INVALID_TABLE_DEFINITION,
+                "must begin with the primary key of its parent",
+            );
+        }
+    }
+    if !schema.database.is_googlesql {
+        Ok(())
+    } else if index.positions().any(|position| table.columns[position].sql_type.is_array) {
+        refuse(SqlState::INVALID_OBJECT_DEFINITION, "cannot have an array in its key")
+    } else if index.positions().chain(key_of(table)).any(|position| index.included.contains(&position)) {
+        refuse(SqlState::INVALID_TABLE_DEFINITION, "cannot store a column of its key, or of the primary key")
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns whether an index finds the rows with given values in these columns.
+fn begins_with(index: &Index, columns: &[usize]) -> bool {
+    index.is_plain()
+        && index.positions().take(columns.len()).collect::<BTreeSet<_>>() == columns.iter().copied().collect()
+}
+
+/// Gives a table an index on the columns of a foreign key, unless its primary key or another managed index is one.
+pub(super) fn add_managed_index(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    columns: &[usize],
+    is_unique: bool,
+) -> RunResult<()> {
+    let table = change.table(oid)?;
+    let is_lasting =
+        |index: &Index| index.storage.is_none() || (index.is_managed && index.is_unique() == is_unique);
+    let fits =
+        |index: &Index| begins_with(index, columns) && (!is_unique || index.columns.len() == columns.len());
+    if table.indexes.iter().any(|index| is_lasting(index) && fits(index)) {
+        return Ok(());
+    }
+    let column = |position: &usize| IndexedColumn {
+        value: IndexValue::Column(*position),
+        collation: None,
+        operator_class: None,
+        is_descending: false,
+        nulls_first: true,
+    };
+    let names = Vec::from_iter(columns.iter().map(|position| table.columns[*position].name.as_str()));
+    let index = Index {
+        name: default_name(&change.schema, &table, &names, NamedObject::Index),
+        oid: change.new_oid(oid)?,
+        kind: if is_unique { IndexKind::Unique } else { IndexKind::Plain },
+        nulls_are_equal: false,
+        deferral: None,
+        columns: columns.iter().map(column).collect(),
+        included: Vec::new(),
+        predicate: None,
+        storage: None,
+        is_building: false,
+        parent: None,
+        is_managed: true,
+        comment: None,
+    };
+    if columns
+        .iter()
+        .map(|position| table.columns[*position].sql_type)
+        .any(|key| key.is_array || !key.is_comparable())
+    {
+        return Err(
+            SqlError::new(SqlState::INVALID_FOREIGN_KEY, "a foreign key cannot have arrays or JSON").into()
+        );
+    }
+    add_secondary_index(change, oid, index)
+}
+
+/// Drops the managed indexes that no foreign key needs any more.
+pub(super) fn drop_unused_indexes(change: &mut Change<'_, '_>) -> SqlResult<()> {
+    if !change.schema.database.is_googlesql {
+        return Ok(());
+    }
+    let tables = Vec::from_iter(change.schema.tables.values().cloned());
+    let referenced =
+        BTreeSet::from_iter(tables.iter().flat_map(|table| &table.foreign_keys).map(|key| key.parent_index));
+    for table in tables {
+        let is_used = |index: &Index| {
+            let finds_children = || {
+                index.kind == IndexKind::Plain
+                    && table.foreign_keys.iter().any(|key| begins_with(index, &key.columns))
+            };
+            !index.is_managed || referenced.contains(&index.oid) || finds_children()
+        };
+        if !table.indexes.iter().all(is_used) {
+            change.table_mut(table.oid)?.indexes.retain(is_used);
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn check_drop(schema: &DatabaseSchema, object: Object) -> SqlResult<()> {
+    match object {
+        Object::Table(oid) => {
+            let table = schema.table(oid)?;
+            let own = table.indexes.iter().find(|index| index.storage.is_some() && !index.is_managed);
+            own.map_or(Ok(()), |index| {
+                in_use(format!("table \"{}\" still has the index \"{}\"", table.name, index.name))
+            })
+        }
+        Object::Index(oid, index)
+            if schema.table(oid)?.index(index).is_some_and(|index| index.is_managed) =>
+        {
+            in_use("a foreign key needs the index".to_owned())
+        }
+        Object::Constraint(oid, index) if schema.table(oid)?.index(index).is_some() => {
+            in_use("a table needs its primary key".to_owned())
+        }
+        Object::Column(oid, position) => check_drop_of_column(schema.table(oid)?, position),
+        _ => Ok(()),
+    }
+}
+
+fn check_drop_of_column(table: &Table, position: usize) -> SqlResult<()> {
+    let name = &table.columns[position].name;
+    if key_of(table).any(|own| own == position) {
+        return Err(SqlError::new(
+            SqlState::INVALID_OBJECT_DEFINITION,
+            format!("column \"{name}\" is in the primary key"),
+        ));
+    }
+    let indexes = table.indexes.iter().filter(|index| index.uses(position)).map(|index| &index.name);
+    let checks = table
+        .checks
+        .iter()
+        .filter(|check| check.expression.columns().contains(&position))
+        .map(|check| &check.name);
+    indexes.chain(checks).next().map_or(Ok(()), |user| in_use(format!("\"{user}\" uses column \"{name}\"")))
+}
+
+/// Fails if a view reads this relation by its name.
+pub(super) fn refuse_if_read(schema: &DatabaseSchema, oid: u32) -> SqlResult<()> {
+    let reader = schema
+        .views_with(|query| query.written().is_some() && query.objects().any(|read| read == oid))
+        .next();
+    reader.map_or(Ok(()), |view| in_use(format!("view \"{}\" reads the table", view.name)))
+}
+
+/// Fails if a view has new columns with which another view no longer works.
+pub(super) fn check_readers(change: &Change<'_, '_>, oid: u32) -> SqlResult<()> {
+    let mut readers = change
+        .schema
+        .views_with(|query| query.written().is_some() && query.objects().any(|read| read == oid))
+        .peekable();
+    if readers.peek().is_none() {
+        return Ok(());
+    }
+    let state = SessionState { schema: Arc::new(change.schema.clone()), ..change.state.copy() };
+    let broken = readers.find(|view| updatable_columns(&state, view).is_err());
+    broken.map_or(Ok(()), |view| in_use(format!("view \"{}\" would no longer work", view.name)))
+}
+
+/// Returns whether a column of one type may get the other one.
+pub(super) fn are_convertible(old: SqlType, new: SqlType) -> bool {
+    [old, new].iter().all(|own| matches!(own.base, BaseType::Text | BaseType::Bytea) && !own.is_array)
+}
+
+/// Returns the expression that converts a column from its old to its new type, if it needs a cast.
+pub(super) fn conversion(schema: &DatabaseSchema, column: &Expr, [old, new]: [&Column; 2]) -> Option<Expr> {
+    (schema.database.is_googlesql && old.sql_type != new.sql_type).then(|| {
+        let cast = GoogleSqlExpr::Cast { operand: column.clone(), to: new.sql_type.into(), is_safe: false };
+        Expr { kind: ExprKind::GoogleSql(Box::new(cast)), position: 0 }
+    })
+}

@@ -1,0 +1,65 @@
+//! Records the changes of watched tables in their change streams, as part of the same transaction.
+
+use sql_types::Datum;
+
+use super::Executor;
+use crate::{
+    change_records::{KEY_COLUMNS, NEW_VALUES, OLD_VALUES, describe, pack},
+    index_entries::index_prefix,
+    interruption::RunResult,
+    keys::STORAGE_PREFIX_BYTES,
+    rows::{StoredRow, encode},
+    schema::{PUBLIC, Table},
+};
+
+impl Executor<'_> {
+    /// Records that the row with this key has changed. A later change in the same transaction replaces the new values.
+    pub(super) fn record_change(
+        &mut self,
+        table: &Table,
+        key: &[u8],
+        old: Option<&[Datum]>,
+        new: Option<&[Datum]>,
+    ) -> RunResult<()> {
+        let schema = &self.state.schema;
+        for records in table.watchers.iter().filter_map(|oid| schema.tables.get(oid)) {
+            let Some((stream, index)) = records.change_stream.as_ref().zip(records.primary_key()) else {
+                continue;
+            };
+            let columns = stream.recorded_columns(table);
+            let name = match table.namespace {
+                PUBLIC => table.name.clone(),
+                namespace => format!("{}.{}", schema.namespace_name(namespace), table.name),
+            };
+            let mut row =
+                vec![self.writer.placeholder(), table.oid.into(), Datum::bytes(&key[STORAGE_PREFIX_BYTES..])];
+            row.extend(
+                describe(stream, name, table, &columns)
+                    .into_iter()
+                    .chain([old, new].map(|values| pack(values, &columns.0))),
+            );
+            let record_key = index_prefix(records, index, &row[..KEY_COLUMNS]);
+            let earlier = self.transaction.written_value(&record_key);
+            if let Some(earlier) = earlier {
+                row[OLD_VALUES] = StoredRow::decode(schema, records, Default::default(), earlier)?
+                    .values
+                    .swap_remove(OLD_VALUES);
+            }
+            let excluding_options: &[_] = match (row[OLD_VALUES].is_null(), row[NEW_VALUES].is_null()) {
+                (true, _) => &["exclude_insert"],
+                (_, true) if self.state.rights.is_node() => &["exclude_delete", "exclude_ttl_deletes"],
+                (_, true) => &["exclude_delete"],
+                _ => &["exclude_update"],
+            };
+            if row[OLD_VALUES] != row[NEW_VALUES]
+                && excluding_options.iter().all(|name| stream.option(name) != Some("true"))
+            {
+                self.note_commit_timestamps(records, &record_key, &row)?;
+                self.write(record_key, Some(encode(&row)?))?;
+            } else if earlier.is_some() {
+                self.write(record_key, None)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,55 @@
+//! Runs reads by keys and mutations like statements: with their locks, and again after a conflict.
+
+use std::sync::Arc;
+
+use sql_types::{SqlError, SqlResult};
+
+use super::{
+    SqlSession,
+    run::{Job, JobOutput, Work},
+};
+use crate::{
+    executor::{Attempts, BoundRead},
+    key_operations::{KeyRead, Mutations},
+    results::ResultRows,
+};
+
+impl SqlSession {
+    /// Reads rows by their keys, in the current transaction.
+    ///
+    /// # Errors
+    /// 42P01, 42703 or 42704 for an unknown table, column or index. Those of decoding the keys, and those of a query.
+    pub async fn read(&mut self, read: &Arc<KeyRead>) -> SqlResult<ResultRows> {
+        let mut attempts = Attempts::default();
+        attempts.is_exclusive = read.is_exclusive && !self.state.variables.is_read_only();
+        match self.run_operation(Work::Read(read), attempts).await? {
+            JobOutput::Stream(rows) => Ok(rows),
+            _ => Err(SqlError::internal("the read has returned no rows")),
+        }
+    }
+
+    /// Applies mutations in the current transaction, which must be one that may write.
+    ///
+    /// # Errors
+    /// Those of decoding the mutations, and those of statements that change rows. The caller must then roll back.
+    pub async fn apply_mutations(&mut self, mutations: Arc<dyn Mutations>) -> SqlResult<()> {
+        if self.state.variables.is_read_only() {
+            return Err(crate::executor::read_only_error("a mutation"));
+        }
+        self.run_operation(Work::Job(Job::Mutations(mutations)), Attempts::default()).await.map(drop)
+    }
+
+    async fn run_operation(&mut self, work: Work<'_>, mut attempts: Attempts) -> SqlResult<JobOutput> {
+        self.begin_work(false)?;
+        let result = self.run_until_valid(work, &mut attempts).await;
+        let block = self.block();
+        block.has_results |= block.open.is_some();
+        let (output, effects) = result?;
+        self.apply(effects).await.map(|()| output)
+    }
+
+    /// Resolves the names of a read in the schema of the current snapshot.
+    pub(super) async fn bind_read(&self, read: &Arc<KeyRead>) -> SqlResult<Arc<BoundRead>> {
+        self.supervisor().run(|| BoundRead::new(&self.state.schema, read.clone()).map(Arc::new)).await
+    }
+}

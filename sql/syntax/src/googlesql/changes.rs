@@ -1,0 +1,118 @@
+//! Parses `INSERT`, `UPDATE` and `DELETE` of GoogleSQL.
+
+use sql_types::SqlResult;
+
+use super::{
+    alias, object_name,
+    operators::expr,
+    queries::{query, select_item},
+};
+use crate::{
+    ast::{
+        Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, OnConflict,
+        QueryBody, SelectItem, Statement, Update,
+    },
+    grammar::build::build_query,
+    parser::{Parser, invalid},
+};
+
+fn column(parser: &mut Parser<'_>) -> SqlResult<ColumnName> {
+    Ok(ColumnName { position: parser.position(), name: parser.parse_name()? })
+}
+
+fn value(parser: &mut Parser<'_>) -> SqlResult<Expr> {
+    let position = parser.position();
+    if parser.eat("default") { Ok(Expr { kind: ExprKind::Default, position }) } else { expr(parser) }
+}
+
+fn returning(parser: &mut Parser<'_>) -> SqlResult<Vec<SelectItem>> {
+    if !parser.eat_clause("then", "return")? {
+        return Ok(Vec::new());
+    }
+    parser.refuse("with action", "THEN RETURN WITH ACTION")?;
+    parser.parse_list(select_item)
+}
+
+/// Returns the assignment with which `INSERT OR UPDATE` changes a column of a row that exists.
+fn overwrite(column: &ColumnName) -> Assignment {
+    let kind = ExprKind::Column(vec!["excluded".to_owned(), column.name.clone()]);
+    Assignment { column: column.clone(), value: Expr { kind, position: column.position } }
+}
+
+pub(super) fn insert(parser: &mut Parser<'_>) -> SqlResult<Statement> {
+    parser.skip(1);
+    let has_mode = parser.eat("or")
+        || parser.peek() == "ignore"
+        || (parser.peek() == "update" && parser.peek_at(1) != "(");
+    let updates =
+        if has_mode { Some(parser.eat("update") || parser.expect("ignore").map(|()| false)?) } else { None };
+    parser.eat("into");
+    let (table, columns) = (object_name(parser)?, parser.parse_enclosed_list(column)?);
+    let source = match parser.eat("values") {
+        true => {
+            build_query(QueryBody::Values(parser.parse_list(|parser| parser.parse_enclosed_list(value))?))
+        }
+        false => query(parser)?,
+    };
+    parser.refuse("on conflict", "ON CONFLICT")?;
+    let on_conflict = updates.map(|updates| OnConflict {
+        target: Some(ConflictTarget::PrimaryKey),
+        action: match updates {
+            true => {
+                ConflictAction::Update { assignments: columns.iter().map(overwrite).collect(), filter: None }
+            }
+            false => ConflictAction::Nothing,
+        },
+    });
+    let (source, returning) = (Some(source), returning(parser)?);
+    Ok(Statement::Insert(Box::new(Insert {
+        with: None,
+        table,
+        alias: None,
+        columns,
+        overriding: None,
+        source,
+        on_conflict,
+        returning,
+    })))
+}
+
+/// Parses the `WHERE` clause that `UPDATE` and `DELETE` must have.
+fn filter(parser: &mut Parser<'_>) -> SqlResult<Option<Expr>> {
+    if parser.eat("where") {
+        expr(parser).map(Some)
+    } else {
+        Err(invalid("the statement must have a WHERE clause", parser.position()))
+    }
+}
+
+pub(super) fn update(parser: &mut Parser<'_>) -> SqlResult<Statement> {
+    parser.skip(1);
+    let (table, alias) = (object_name(parser)?, alias(parser)?);
+    parser.expect("set")?;
+    let assignments = parser.parse_list(|parser| {
+        let mut target = column(parser)?;
+        if target.name.eq_ignore_ascii_case(alias.as_ref().unwrap_or(&table.name)) && parser.eat(".") {
+            target = column(parser)?;
+        }
+        Ok(Assignment { column: target, value: parser.expect("=").and_then(|()| value(parser))? })
+    })?;
+    let (filter, returning) = (filter(parser)?, returning(parser)?);
+    Ok(Statement::Update(Box::new(Update {
+        with: None,
+        table,
+        alias,
+        assignments,
+        from: Vec::new(),
+        filter,
+        returning,
+    })))
+}
+
+pub(super) fn delete(parser: &mut Parser<'_>) -> SqlResult<Statement> {
+    parser.skip(1);
+    parser.eat("from");
+    let (table, alias) = (object_name(parser)?, alias(parser)?);
+    let (filter, returning) = (filter(parser)?, returning(parser)?);
+    Ok(Statement::Delete(Box::new(Delete { with: None, table, alias, using: Vec::new(), filter, returning })))
+}

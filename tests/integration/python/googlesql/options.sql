@@ -1,0 +1,18 @@
+-- Options of functions, and fingerprints
+SELECT FLOAT64(JSON '18446744073709551615'), FLOAT64(JSON '9.8', wide_number_mode => 'exact')
+SELECT FLOAT64(JSON '18446744073709551615', wide_number_mode => 'exact')
+SELECT PARSE_JSON('[922337203685477580701]', wide_number_mode => 'round')
+SELECT PARSE_JSON('1', wide_number_mode => 'other')
+SELECT PARSE_JSON('1', 'round')
+SELECT ARRAY(SELECT FARM_FINGERPRINT(REPEAT('aü', n)) FROM UNNEST([0, 1, 2, 3, 6, 11, 21, 22, 43, 100, 1000]) n ORDER BY n), FARM_FINGERPRINT(b'\xff')
+-- Options of the database
+CREATE SEQUENCE Plain
+ALTER DATABASE googlesql SET OPTIONS (default_sequence_kind = 'bit_reversed_positive')
+CREATE SEQUENCE Plain
+SELECT OPTION_NAME, OPTION_TYPE, OPTION_VALUE FROM INFORMATION_SCHEMA.DATABASE_OPTIONS ORDER BY 1
+SHOW DDL
+ALTER DATABASE googlesql SET OPTIONS (default_sequence_kind = 'other')
+ALTER DATABASE other SET OPTIONS (default_sequence_kind = NULL)
+CREATE TABLE Watched (Id INT64, A INT64, B INT64) PRIMARY KEY (Id)
+CREATE CHANGE STREAM Changes FOR Watched(B)
+SELECT * FROM INFORMATION_SCHEMA.CHANGE_STREAM_COLUMNS
