@@ -27,7 +27,11 @@ def value_of(number, size):
 
 def connections_to(ports):
     """Returns the established TCP connections of this process to these ports."""
-    own = {os.path.realpath(link).rsplit("/", 1)[1] for link in pathlib.Path("/proc/self/fd").iterdir()}
+    own = set()
+    for link in pathlib.Path("/proc/self/fd").iterdir():
+        # Another thread may have closed the file since the folder was listed.
+        with contextlib.suppress(FileNotFoundError):
+            own.add(os.readlink(link))
     lines = [line.split() for file in pathlib.Path("/proc/self/net").glob("tcp*") for line in file.read_text().splitlines()[1:]]
     return own & {f"socket:[{line[9]}]" for line in lines if line[3] == "01" and int(line[2][-4:], 16) in ports}
 
