@@ -62,6 +62,7 @@ final class Checks {
         } catch (Exception why) {
           (isCommitting.get() ? unknown : errors).incrementAndGet();
           System.out.println((isCommitting.get() ? "unknown outcome: " : "error before the commit: ") + why);
+          why.printStackTrace();
         }
       }
     };

@@ -21,10 +21,11 @@ public final class JdbcDriver {
 
   public static void main(String[] args) throws Exception {
     isPostgresql = args[1].endsWith("postgresql.sql");
-    // With `autoConfigEmulator`, the driver creates the instance and the database.
-    url = "jdbc:cloudspanner://%s/projects/test/instances/%s/databases/music;autoConfigEmulator=true;dialect=%s"
+    // With `autoConfigEmulator`, the driver creates the instance and the database. It tries that for each connection,
+    // and does not repeat all of these calls when a node dies. So only the first connection has the option.
+    url = "jdbc:cloudspanner://%s/projects/test/instances/%s/databases/music;usePlainText=true;dialect=%s"
         .formatted(System.getenv("SPANNER_EMULATOR_HOST"), args[0], isPostgresql ? "POSTGRESQL" : "GOOGLE_STANDARD_SQL");
-    try (Connection first = DriverManager.getConnection(url)) {
+    try (Connection first = DriverManager.getConnection(url + ";autoConfigEmulator=true")) {
       batch(first, Checks.statements(args[1]));
     }
     step("mutations", JdbcDriver::mutations);
