@@ -10,7 +10,7 @@ from google.cloud.spanner_admin_database_v1 import DatabaseDialect
 from google.cloud.spanner_v1 import KeySet, param_types
 from google.rpc.error_details_pb2 import ResourceInfo
 
-from checks import expect, refused, say
+from checks import expect, expect_in, refused, say
 from spanner_checks import NOW, connect, mutate, new_database, psql, query, read
 
 DEFINITIONS = [
@@ -112,6 +112,17 @@ def information_schema():
     expect(options.ddl_statements[0], "ALTER DATABASE options SET spanner.default_sequence_kind = 'bit_reversed_positive'")
     with psql("api") as db:
         expect(db.execute("SELECT udt_name FROM information_schema.columns WHERE column_name = 'Note'").fetchall(), [("varchar",)])
+
+
+def spanner_functions():
+    shard = "shard bigint GENERATED ALWAYS AS (spanner.farm_fingerprint(name)) STORED"
+    own = new_database("functions", f"CREATE TABLE t (id varchar(36) DEFAULT spanner.generate_uuid() PRIMARY KEY, name varchar(9), {shard})")
+    with psql("functions") as db:
+        db.execute("INSERT INTO t (name) VALUES (''), ('')")
+    rows = query(own, "SELECT count(DISTINCT id), min(shard), spanner.bit_reverse(1, true) FROM t")
+    expect(rows, [[2, -7286425919675154353, 1 << 62]])
+    own.reload()
+    expect_in(own.ddl_statements[0], "DEFAULT spanner.generate_uuid()")
 
 
 def sessions():
@@ -231,7 +242,8 @@ def idle_transaction():
 
 with ThreadPoolExecutor(1) as background:
     idle = background.submit(idle_transaction)
-    for check in administration, information_schema, sessions, bounds, commit_timestamps, nanoseconds, repetitions, bad_input, costly_googlesql:
+    checks = administration, information_schema, spanner_functions, sessions, bounds, commit_timestamps, nanoseconds, repetitions
+    for check in *checks, bad_input, costly_googlesql:
         check()
     idle.result()
 with psql("api") as db:

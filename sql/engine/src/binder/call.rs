@@ -10,6 +10,7 @@ use super::{
     collations::{Derivation, chooses_key, distinct_order, order_arguments, text_of_key},
     error_at,
     from::column_in_slot,
+    spanner::{is_shared_function, refuse_commit_timestamp},
     types_of,
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
@@ -123,6 +124,7 @@ impl Binder<'_> {
             ("enum_range" | "enum_first" | "enum_last", 1) if arguments[0].sql_type.category() == b'E' => {
                 self.enum_labels(name, arguments[0].sql_type, at)
             }
+            _ if is_shared_function(call) => self.shared_function(name, arguments, at),
             ("nullif", 2) => self.null_if(arguments, at),
             ("pg_typeof", 1) => {
                 Ok(Typed::new(Scalar::Constant(arguments[0].sql_type.oid().into()), SqlType::REGTYPE, at))
@@ -372,9 +374,13 @@ impl Binder<'_> {
 
 /// Fails if a call names the wrong schema, or has a clause that its function does not accept.
 pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
-    super::spanner::refuse_commit_timestamp(call, at)?;
+    refuse_commit_timestamp(call, at)?;
     let name = &call.name.name;
-    let home = if name == "_pg_expandarray" { "information_schema" } else { "pg_catalog" };
+    let home = match name.as_str() {
+        "_pg_expandarray" => "information_schema",
+        _ if is_shared_function(call) => "spanner",
+        _ => "pg_catalog",
+    };
     // The functions of `uuid-ossp` are in whichever namespace has the extension.
     if let Some(namespace) =
         call.name.schema.as_ref().filter(|namespace| *namespace != home && !name.starts_with("uuid_"))

@@ -452,7 +452,8 @@ impl Printer<'_> {
                 } else {
                     ""
                 };
-                self.arguments(&format!("{}({start}", quote_identifier(name)), list, "")?;
+                let schema = if super::spanner::is_shared_function(call) { "spanner." } else { "" };
+                self.arguments(&format!("{schema}{}({start}", quote_identifier(name)), list, "")?;
                 self.call_clauses(call)
             }
         }

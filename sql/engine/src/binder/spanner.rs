@@ -1,6 +1,6 @@
 //! Binds what differs in Spanner's dialect of PostgreSQL: integers of 64 bits, constant keys, and the commit timestamp.
 
-use sql_functions::ResolvedFunction;
+use sql_functions::{ResolvedFunction, googlesql};
 use sql_syntax::{
     Dialect,
     ast::{CallExpr, Expr, ExprKind},
@@ -20,6 +20,12 @@ fn is_pending_commit_timestamp(call: &CallExpr) -> bool {
         && call.arguments.is_empty()
 }
 
+/// Returns whether a call names a function of the schema `spanner` that works like the one of GoogleSQL.
+pub(super) fn is_shared_function(call: &CallExpr) -> bool {
+    call.name.schema.as_deref() == Some("spanner")
+        && matches!(&*call.name.name, "bit_reverse" | "farm_fingerprint" | "generate_uuid")
+}
+
 /// Fails for a call of `spanner.pending_commit_timestamp()`, which only [`Binder::assigned_value`] accepts.
 pub(super) fn refuse_commit_timestamp(call: &CallExpr, at: usize) -> SqlResult<()> {
     if is_pending_commit_timestamp(call) {
@@ -37,6 +43,22 @@ impl Binder<'_> {
     /// Returns whether the expression is that of a definition, which sessions of both dialects must bind alike.
     fn is_in_definition(&self) -> bool {
         self.without_subqueries.is_some() || self.notes.is_some() || !self.views.is_empty()
+    }
+
+    /// Binds a call for which [`is_shared_function`] holds. Sessions of PostgreSQL can do so too, because defaults may have one.
+    pub(super) fn shared_function(
+        &mut self,
+        name: &str,
+        arguments: Vec<Typed>,
+        at: usize,
+    ) -> SqlResult<Typed> {
+        let types = Vec::from_iter(arguments.iter().map(|argument| match argument.sql_type {
+            SqlType::VARCHAR => SqlType::TEXT,
+            SqlType::INT4 => SqlType::INT8,
+            other => other,
+        }));
+        let function = googlesql::resolve_function(name, &types).map_err(|error| error.at(at))?;
+        self.scalar_call(function, arguments, at)
     }
 
     /// Finds a system relation. For clients of Spanner, its information schema hides the views of PostgreSQL with the same names.
