@@ -44,7 +44,7 @@ const MAX_FALSE_CONFLICTS: u32 = 8;
 
 /// Maximum size of the writes of a commit with timestamp fields, in bytes. Such a commit is never prepared in parts.
 const MAX_FILLED_BYTES: usize = 8 << 20;
-/// Maximum number of its writes.
+/// Maximum number of the writes of a commit with timestamp fields.
 const MAX_FILLED_KEYS: usize = 80_000;
 
 /// The keys and values of one `Load` entry, and their size including the first key that is left for the next entry.

@@ -25,7 +25,7 @@ pub(crate) struct Commit<'a> {
     pub(crate) not_deleted: Vec<Span<&'a [u8]>>,
     /// Changes in ascending order of their keys, except those under `created`.
     pub(crate) writes: Vec<Write<'a>>,
-    /// The places in `writes` that get the timestamp of the commit, each after its key. They ascend.
+    /// Pairs of a key in `writes` and a field that gets the commit timestamp, in ascending order.
     pub(crate) fields: Vec<(&'a [u8], TimestampField)>,
     /// New prefixes, each with the number of its `Load` entries.
     pub(crate) created: Vec<(&'a [u8], u64)>,

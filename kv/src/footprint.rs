@@ -30,7 +30,7 @@ pub(crate) struct Footprint {
     pub(crate) checks: Checks,
     /// The request for the deciding group, if that group decides.
     pub(crate) request: Option<Bytes>,
-    /// The places that get the timestamp of the commit, each after its key. They ascend.
+    /// Pairs of a written key and a field that gets the commit timestamp, in ascending order.
     pub(crate) fields: Vec<(Vec<u8>, TimestampField)>,
 }
 

@@ -36,7 +36,7 @@ pub(crate) struct Prepared {
     writes: Vec<(Bytes, Option<Bytes>)>,
     /// Set if `writes` have timestamp fields. It keeps the result of [`Prepared::filled`].
     filled: Option<OnceLock<Arc<Prepared>>>,
-    /// The keys that those with timestamp fields may become.
+    /// The spans in which the keys with timestamp fields can lie once the commit has filled them.
     possible_keys: Arc<[Span<Bytes>]>,
     unchanged: Arc<[Span<Bytes>]>,
     not_deleted: Arc<[Span<Bytes>]>,

@@ -24,7 +24,7 @@ pub struct TimestampField {
     pub is_inverted: bool,
 }
 
-/// Fields, each after the key of its write. They ascend.
+/// Pairs of a written key and one of its timestamp fields, in ascending order.
 pub(crate) type Fields<'a> = [(&'a [u8], TimestampField)];
 
 impl TimestampField {

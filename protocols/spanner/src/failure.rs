@@ -75,7 +75,7 @@ impl Failure {
         matches!(self.code, Code::Aborted | Code::Unavailable | Code::Internal)
     }
 
-    /// Returns the detail on which clients act, after the name of the trailer that also has it.
+    /// Returns the name of a gRPC trailer, and the error detail that client libraries read from it.
     fn detail(&self) -> Option<(&'static str, Any)> {
         if self.code == Code::Aborted {
             let retry = RetryInfo { retry_delay: Timestamp::of_micros(RETRY_DELAY_US) };

@@ -34,7 +34,7 @@ fn message(fields: &[(u32, &[u8])]) -> Vec<u8> {
     out
 }
 
-/// Returns 1 for GoogleSQL, the number of a type, and a commit. Its table has a column of this type, and an array of it.
+/// Returns the samples. Each has a byte for the dialect, a byte for the type of the columns, and an encoded commit.
 fn commits() -> Vec<Vec<u8>> {
     let commit = |number: usize| {
         let value = VALUES[number].1.encode();

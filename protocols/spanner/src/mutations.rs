@@ -32,7 +32,7 @@ const ALL: u32 = 3;
 /// The mutations in an encoded message, and the number of their field.
 pub(crate) struct CommitMutations(pub(crate) Bytes, pub(crate) u32);
 
-/// Returns what an encoded `Mutation` does with rows, which is `None` for a deletion, and its `Write` or `Delete`.
+/// Returns the kind of write of an encoded `Mutation`, or `None` for a deletion, and its `Write` or `Delete` message.
 fn operation(mutation: &[u8]) -> SqlResult<(Option<RowWrite>, &[u8])> {
     const WRITES: [RowWrite; 4] =
         [RowWrite::Insert, RowWrite::Update, RowWrite::InsertOrUpdate, RowWrite::Replace];

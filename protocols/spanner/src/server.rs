@@ -32,7 +32,7 @@ use crate::{
 
 /// Maximum size of a request, in bytes, as in Spanner.
 const MAX_REQUEST_BYTES: usize = 100 << 20;
-/// Size up to which a request with wrong credentials is read, so that its client gets the error for them.
+/// Maximum size of a request with wrong credentials that the server still reads, so that the client gets the error.
 const MAX_REFUSED_BYTES: usize = 256 << 10;
 
 /// The protocol, as the server sees it. It needs the protocol `postgresql`, which has the engine.

@@ -12,7 +12,7 @@ use crate::{
 
 /// Maximum number of unused sessions of a node.
 const MAX_IDLE_SESSIONS: usize = 128;
-/// A session of the engine, with what it was opened for.
+/// A session of the engine, with its user and its database.
 pub(crate) struct PooledSession {
     pub(crate) sql: Box<SqlSession>,
     pub(crate) principal: Principal,

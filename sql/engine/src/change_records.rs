@@ -44,7 +44,7 @@ pub struct ChangedColumn {
     pub is_key: bool,
 }
 
-/// What one transaction has done to one row.
+/// The change of one row by one transaction.
 #[derive(Clone, Debug)]
 pub struct ChangedRow {
     /// The commit timestamp, in microseconds since 2000.

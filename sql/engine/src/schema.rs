@@ -82,7 +82,7 @@ pub(crate) struct Namespace {
 /// The option of a database that makes new sequences bit-reversed.
 pub(crate) const DEFAULT_SEQUENCE_KIND: &str = "default_sequence_kind";
 
-/// Returns the type of an option of Spanner's `ALTER DATABASE`, if it is accepted. Only the first one has an effect.
+/// Returns the type of an option of Spanner's `ALTER DATABASE`, if it is accepted. Only `default_sequence_kind` has an effect.
 pub(crate) fn database_option_type(name: &str) -> Option<SqlType> {
     match name {
         DEFAULT_SEQUENCE_KIND | "default_leader" | "optimizer_statistics_package" => Some(SqlType::TEXT),
@@ -294,7 +294,7 @@ pub(crate) struct ForeignKey {
     pub(crate) parent_index: u32,
     pub(crate) on_delete: ForeignKeyAction,
     pub(crate) on_update: ForeignKeyAction,
-    /// `true` if the key stands for `INTERLEAVE IN PARENT`.
+    /// `true` if the clause `INTERLEAVE IN PARENT` has created this foreign key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_interleave: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -377,7 +377,7 @@ impl SqlSession {
         ))
     }
 
-    /// Works like [`SqlSession::begin_statement`]. With `ends_failure`, it accepts a transaction that has failed.
+    /// Begins a statement, a read by keys or a list of mutations. Refuses a failed transaction, unless `ends_failure` is set.
     fn begin_work(&mut self, ends_failure: bool) -> SqlResult<()> {
         if self.status() == TransactionStatus::Failed && !ends_failure {
             let message = "current transaction is aborted, commands ignored until end of transaction block";

@@ -74,7 +74,7 @@ async fn arguments(session: &mut SqlSession, statement: &Statement) -> Outcome<O
     }))
 }
 
-/// Returns the query of a change stream that a statement is, if it is one.
+/// Returns the arguments of a statement that reads a change stream, and `None` for any other statement.
 pub(super) async fn recognize(call: &SessionCall, statement: &Statement) -> Outcome<Option<StreamQuery>> {
     let (own, statement) = (call.clone(), statement.clone());
     let run = async move {

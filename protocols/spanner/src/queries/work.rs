@@ -44,7 +44,7 @@ const EXCLUSIVE: i32 = 2;
 const MESSAGE_BYTES: usize = 128;
 
 pub(super) enum Work {
-    /// Has the `query_mode`.
+    /// A statement, and the `query_mode` of its request.
     Statement(Statement, i32),
     Batch(Bytes),
     Read(Arc<KeyRead>),
@@ -65,7 +65,7 @@ pub(crate) struct Request {
     pub(super) work: Work,
 }
 
-/// Says what surrounds the rows of a result.
+/// Holds the metadata of a result, and the inputs of its resume tokens.
 #[derive(Default)]
 pub(super) struct Framing {
     pub(super) is_stream: bool,
@@ -196,7 +196,7 @@ impl Request {
     }
 
     /// Turns a request that was decoded from a `PartitionQueryRequest` or a `PartitionReadRequest` into one for its partitions.
-    /// Those messages have their options in the field in which the others have their resume token.
+    /// Their field `partition_options` has the number of `resume_token`, so the decoder has put the options there.
     pub(crate) fn for_partitions(mut self) -> Outcome<Request> {
         self.partition_options = Some(std::mem::take(&mut self.resume_token));
         match &self.selector {

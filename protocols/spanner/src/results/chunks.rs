@@ -23,7 +23,7 @@ pub(super) fn split_value(value: Vec<u8>, piece_bytes: usize) -> SqlResult<Vec<V
     }
 }
 
-/// Returns at least one piece.
+/// Splits a text between characters. An empty text gives one empty piece.
 fn split_text(text: &str, piece_bytes: usize) -> impl Iterator<Item = &str> {
     let mut rest = Some(text);
     std::iter::from_fn(move || {

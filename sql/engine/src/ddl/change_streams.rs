@@ -51,7 +51,7 @@ pub(super) fn run(change: &mut Change<'_, '_>, statement: &ChangeStreamStatement
     let mut stream = change.table(oid)?.change_stream.clone().unwrap_or(new);
     match watched {
         Some(Watched::All) => {
-            // Storing the namespaces again lets a transaction conflict that creates a table without knowing the stream.
+            // Storing the namespaces again makes a concurrent `CREATE TABLE` conflict, which would otherwise miss the stream.
             change.schema.namespaces.values_mut().for_each(|own| *own = Arc::new(Namespace::clone(own)));
             stream.tables = None;
         }

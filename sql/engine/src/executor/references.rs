@@ -41,7 +41,7 @@ fn differ(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
     columns.iter().any(|position| old[*position] != new[*position])
 }
 
-/// Returns whether a NULL among the `columns` keeps a row from having a parent or children. That of an interleaved table does not.
+/// Returns whether a NULL among the `columns` keeps a row from having a parent or children. In an interleaved table, NULL matches NULL.
 fn has_null(key: &ForeignKey, columns: &[usize], row: &[Datum]) -> bool {
     !key.is_interleave && columns.iter().any(|position| row[*position].is_null())
 }

@@ -95,7 +95,7 @@ impl ParsedStatement {
         self.0.as_ref().map_or(&[], |parsed| &parsed.parameter_names)
     }
 
-    /// Returns the name of the change stream that the text reads. The statement then has one row with the four arguments.
+    /// Returns the name of the change stream that the text reads. Executing the statement only computes that call's arguments.
     pub fn change_stream(&self) -> Option<&str> {
         self.0.as_ref()?.change_stream.as_deref()
     }

@@ -53,7 +53,7 @@ impl SqlSession {
         Ok(timestamp)
     }
 
-    /// Begins a transaction that ends with [`SqlSession::commit_timed`] or [`SqlSession::reset`].
+    /// Begins a read-write transaction. [`SqlSession::commit_timed`] commits it, and [`SqlSession::reset`] rolls it back.
     ///
     /// # Errors
     /// 57P03 without a majority, and 3D000 if the database was dropped.
@@ -96,7 +96,7 @@ impl SqlSession {
         Ok(self.block())
     }
 
-    /// Executes a statement in such a transaction. After an error, the statement has changed nothing.
+    /// Executes a statement in the open transaction. After an error, the statement has changed nothing.
     pub async fn execute_alone(
         &mut self,
         prepared: &PreparedSql,

@@ -68,7 +68,7 @@ fn key_name(table: &Table, index: &Index) -> String {
 
 enum Rule<'a> {
     Key(&'a Index),
-    /// Has the condition.
+    /// A check constraint, with the text of its condition.
     Check(String),
     ForeignKey(&'a ForeignKey),
 }
@@ -114,7 +114,7 @@ struct View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// Adds a row that names a table.
+    /// Adds a row to the view, and sets its columns `TABLE_SCHEMA` and `TABLE_NAME`.
     fn row(&mut self, table: &Table) -> Row<'_> {
         let mut row = self.rows.add();
         row.set("TABLE_SCHEMA", schema_name(self.schema, table.namespace)).set("TABLE_NAME", &*table.name);

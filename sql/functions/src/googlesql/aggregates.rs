@@ -1,4 +1,4 @@
-//! The aggregates. They skip NULL, except for `ARRAY_AGG`.
+//! Implements the aggregates of GoogleSQL. They skip NULL, except for `ARRAY_AGG`.
 
 use sql_types::{Datum, Numeric, SqlResult};
 

@@ -1,4 +1,4 @@
-//! The explicit casts.
+//! Implements the explicit casts of GoogleSQL.
 
 use sql_types::{Datum, Numeric, SqlError, SqlResult, SqlState, SqlType, cast, to_text};
 

@@ -71,7 +71,7 @@ fn padded<'a>(elements: &[&'a str], length: usize) -> SqlResult<impl Iterator<It
     Ok(elements.iter().copied().chain(repeat_n(NULL, missing)))
 }
 
-/// Is a path and a value among the arguments of a call.
+/// A path and a value among the arguments of a call.
 struct Pair<'a> {
     call: &'a FunctionCall<'a>,
     path: Vec<Step>,

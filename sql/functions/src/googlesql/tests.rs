@@ -1,4 +1,4 @@
-//! Checks the choice of overloads and the formats of texts. The integration tests compare all functions with Spanner.
+//! Checks the choice of overloads and the formats of texts. The integration tests compare functions with Google's emulator.
 
 #![allow(clippy::unwrap_used)]
 

@@ -37,7 +37,7 @@ pub(super) fn column(stream: &str, is_googlesql: bool) -> SqlResult<StructField>
 
 /// A row of the result. Times are microseconds since 2000.
 pub(super) enum Record {
-    /// Rows of one table that a transaction has changed in the same way, and the record's place among a number of records.
+    /// Rows of one table with the same kind of change, and the record's position among those of its transaction.
     Changes(Vec<ChangedRow>, [usize; 2]),
     Heartbeat(i64),
     /// A partition, with its start and its token.
@@ -191,7 +191,7 @@ impl Part {
     }
 }
 
-/// Returns the fields of a `data_change_record`. All rows have the same columns.
+/// Returns the fields of a `data_change_record`. The changed rows must all have the same columns.
 fn changes(
     rows: &[ChangedRow],
     [place, count]: [usize; 2],

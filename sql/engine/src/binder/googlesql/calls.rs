@@ -14,7 +14,7 @@ use crate::{
     schema::{Relation, undefined_relation},
 };
 
-/// Chooses an overload. Literals may have another type than their own: first NUMERIC beside a NUMERIC, and last any.
+/// Chooses an overload. It first tries float literals as NUMERIC beside a NUMERIC, then the given types, then untyped literals.
 fn resolve_with(
     arguments: &[Typed],
     at: usize,
