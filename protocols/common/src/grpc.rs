@@ -5,6 +5,7 @@
 //! some clients compare them.
 
 mod messages;
+mod response_stream;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -22,6 +23,7 @@ use status::trailers;
 
 pub(crate) use messages::MESSAGE_PREFIX_BYTES;
 pub use messages::{Disconnected, Requests, Responses, message_prefix, take_message};
+pub use response_stream::ResponseStream;
 pub use status::{Code, Status};
 
 static GRPC_ENCODING: HeaderName = HeaderName::from_static("grpc-encoding");

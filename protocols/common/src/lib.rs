@@ -27,8 +27,8 @@
 //! certificate if the client presented one.
 //!
 //! Protocols over HTTP call [`serve_http`] with an [`HttpService`] instead. This function applies the same limits, and
-//! serves HTTP/1.1 and HTTP/2 on one port. The module [`grpc`] adds calls of gRPC, and [`accept_websocket`] opens
-//! WebSockets.
+//! serves HTTP/1.1 and HTTP/2 on one port. The module [`grpc`] adds calls of gRPC, and [`protobuf_json`] translates
+//! their messages to JSON. [`accept_websocket`] opens WebSockets.
 
 #![warn(missing_docs)]
 
@@ -50,6 +50,7 @@ mod memory_budget;
 mod memory_wait;
 mod object_server;
 mod outbox;
+pub mod protobuf_json;
 mod protocol;
 mod request_task;
 mod revocation;

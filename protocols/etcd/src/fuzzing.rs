@@ -22,6 +22,7 @@ use prost::Message;
 use protocol_common::{
     ConnectionLimits,
     grpc::{Call, Code, MethodKind, Requests, Responses, Status, message_prefix},
+    protobuf_json::MessageType,
 };
 use runtime::{Clock, Entropy, fuzz_inputs::FuzzTarget};
 use tokio::{
@@ -34,8 +35,8 @@ use crate::{
     entry::{Command, Condition, Decide, DecisionRequest, Entry, JumpAhead, Outcome, RemoveObsolete},
     messages::{
         ALL, AlarmRequest, AlarmType, AuthRoleGrantPermissionRequest, CampaignRequest, CompactionRequest,
-        Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, MessageType, Permission,
-        PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest, WatchRequest,
+        Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, Permission, PutRequest,
+        RangeRequest, RequestOp, TxnRequest, WatchCreateRequest, WatchRequest,
         alarm_request::AlarmAction,
         compare::{CompareTarget, TargetUnion},
         request_op::Request,
@@ -303,7 +304,7 @@ fn unless_nested<T>(result: Result<T, impl Display>) -> Option<T> {
 fn typed_requests() -> impl Iterator<Item = (usize, &'static MessageType, Vec<u8>)> {
     requests().into_iter().map(|(operation, request)| {
         let message_type = operation.request;
-        let row = ALL.iter().position(|(other, _)| other.name() == message_type.name());
+        let row = ALL.iter().position(|(other, _)| other.name == message_type.name);
         (row.unwrap_or_default(), message_type, request)
     })
 }
@@ -315,7 +316,7 @@ fn messages() -> Vec<Vec<u8>> {
 fn json_texts() -> Vec<Vec<u8>> {
     let text = |(row, message_type, request): (usize, &MessageType, Vec<u8>)| {
         let json = message_type.to_json(&request).expect("the message is valid");
-        after_row(row, json.to_string().as_bytes())
+        after_row(row, json.as_bytes())
     };
     typed_requests().map(text).collect()
 }
@@ -326,7 +327,7 @@ fn message(bytes: &[u8]) -> bool {
     let (message_type, reencode) = ALL[usize::from(row) % ALL.len()];
     let Ok(message) = reencode(message) else { return false };
     if let Some(json) = unless_nested(message_type.to_json(&message))
-        && let Some(again) = unless_nested(message_type.from_json(json.to_string().as_bytes()))
+        && let Some(again) = unless_nested(message_type.from_json(json.as_bytes()))
     {
         assert_eq!(reencode(&again), Ok(message), "{json}");
     }

@@ -1,7 +1,7 @@
 //! Answers requests in JSON, as the gateway of etcd does. Each operation has a path, to which clients send its request
 //! with POST.
 //!
-//! Requests are translated to Protocol Buffers, and responses back (`messages/json.rs`), so operations do not know that
+//! Requests are translated to Protocol Buffers, and responses back (`protocol_common::protobuf_json`), so operations do not know that
 //! the client speaks JSON. If an operation has several responses, each of them is a line `{"result":...}`. A request of
 //! such an operation may consist of several JSON objects.
 //!
@@ -21,15 +21,14 @@ use http::{
 };
 use protocol_common::{
     HttpClient, HttpRequest, HttpResponse, ResponseBody,
-    grpc::{Call, Code, MethodKind, Requests, Status},
+    grpc::{Call, Code, MethodKind, Requests, ResponseStream, Status},
     is_websocket_handshake,
 };
 use serde::de::IgnoredAny;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::{
     operations::{OPERATIONS, Operation},
-    response_stream::ResponseStream,
     service::EtcdService,
 };
 
@@ -58,7 +57,7 @@ pub(crate) async fn handle_json(
         None => ResponseBody::full(text),
     };
     let mut response = HttpResponse::new(body);
-    let status = StatusCode::from_u16(http_status(code));
+    let status = StatusCode::from_u16(code.http_status());
     *response.status_mut() = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     if code == Code::Unauthenticated {
@@ -107,7 +106,7 @@ async fn call_unary(
 ) -> Result<Answer, Status> {
     let request = operation.request.from_json(object).map_err(invalid)?;
     let response = service.unary(operation, call, request.into()).await?;
-    Ok(Answer { code: Code::Ok, text: to_json(operation, &response)?.to_string(), rest: None })
+    Ok(Answer { code: Code::Ok, text: to_json(operation, &response)?, rest: None })
 }
 
 /// Calls an operation that has several responses. The status of the answer depends on the first one, so this function
@@ -169,7 +168,7 @@ fn invalid(error: impl Display) -> Status {
     Status::new(Code::InvalidArgument, error.to_string())
 }
 
-fn to_json(operation: &Operation, response: &[u8]) -> Result<Value, Status> {
+fn to_json(operation: &Operation, response: &[u8]) -> Result<String, Status> {
     operation.response.to_json(response).map_err(|error| Status::new(Code::Internal, error.to_string()))
 }
 
@@ -183,7 +182,7 @@ impl JsonLines {
     async fn next(&mut self) -> Option<Result<String, Status>> {
         let response = self.responses.next().await?;
         let result = response.and_then(|response| to_json(self.operation, &response));
-        Some(result.map(|result| json!({ "result": result }).to_string() + "\n"))
+        Some(result.map(|result| format!("{{\"result\":{result}}}\n")))
     }
 
     /// Returns the next line, which may describe an error.
@@ -219,7 +218,7 @@ fn error_text(status: &Status) -> String {
 /// Describes the error that ends an operation with several responses. Clients of etcd before version 3.6 read the
 /// fields `grpc_code`, `http_code` and `http_status`, and newer ones the field `code`.
 fn error_line(status: &Status) -> String {
-    let (code, http) = (status.code as u32, http_status(status.code));
+    let (code, http) = (status.code as u32, status.code.http_status());
     let reason = StatusCode::from_u16(http).ok().and_then(|status| status.canonical_reason());
     let error = json!({
         "code": code,
@@ -229,22 +228,4 @@ fn error_line(status: &Status) -> String {
         "message": status.message,
     });
     json!({ "error": error }).to_string() + "\n"
-}
-
-/// Returns the HTTP status that stands for a code of gRPC.
-fn http_status(code: Code) -> u16 {
-    match code {
-        Code::Ok => 200,
-        Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => 400,
-        Code::Unauthenticated => 401,
-        Code::PermissionDenied => 403,
-        Code::NotFound => 404,
-        Code::AlreadyExists | Code::Aborted => 409,
-        Code::ResourceExhausted => 429,
-        Code::Cancelled => 499,
-        Code::Unknown | Code::Internal | Code::DataLoss => 500,
-        Code::Unimplemented => 501,
-        Code::Unavailable => 503,
-        Code::DeadlineExceeded => 504,
-    }
 }

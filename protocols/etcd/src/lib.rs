@@ -21,7 +21,6 @@ mod lease_expiry;
 mod messages;
 mod operations;
 mod proposal_counters;
-mod response_stream;
 mod restore;
 #[cfg(any(test, feature = "script"))]
 pub mod script;

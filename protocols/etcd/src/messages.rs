@@ -2,27 +2,19 @@
 //!
 //! The list below has the syntax of etcd's .proto files. Names in Rust are those that `prost-build` would generate. If
 //! a .proto file spells a name differently, its spelling follows in quotes. Each message becomes a struct, which
-//! [`prost`] encodes and decodes, and a descriptor for the translation to and from [JSON](json).
+//! [`prost`] encodes and decodes, and a descriptor for the translation to and from [JSON](protocol_common::protobuf_json).
 
 #[macro_use]
 mod macros;
-mod descriptors;
-mod json;
 mod nested;
 #[cfg(test)]
 mod tests;
 
 use bytes::Bytes;
+use protocol_common::protobuf_json::{Described, FieldType, JsonStyle, Kind, MessageType, type_of};
 
-use self::{
-    compare::TargetUnion,
-    descriptors::{FieldType, Kind, type_of},
-    request_op::Request,
-    response_op::Response,
-    watch_request::RequestUnion,
-};
+use self::{compare::TargetUnion, request_op::Request, response_op::Response, watch_request::RequestUnion};
 
-pub(crate) use self::descriptors::{Described, MessageType};
 pub use self::nested::{
     AlarmType, alarm_request, compare, downgrade_request, event, health_check_response, permission,
     range_request, request_op, response_op, watch_create_request, watch_request,
@@ -30,7 +22,7 @@ pub use self::nested::{
 
 /// Decodes a message, and encodes it again.
 #[cfg(any(test, feature = "fuzzing"))]
-fn reencode<M: Described>(message: &[u8]) -> Result<Vec<u8>, prost::DecodeError> {
+fn reencode<M: prost::Message + Default>(message: &[u8]) -> Result<Vec<u8>, prost::DecodeError> {
     M::decode(message).map(|message| message.encode_to_vec())
 }
 

@@ -23,12 +23,13 @@ use prost::Message;
 use protocol_common::{
     BoxFuture,
     grpc::{Code, MethodKind, Requests, Responses},
+    protobuf_json::{Described, MessageType},
 };
 
 use crate::{
     call_counters::CallLabels,
     errors::EtcdError,
-    messages::{self, Described, MessageType},
+    messages,
     service::{Caller, EtcdService},
 };
 

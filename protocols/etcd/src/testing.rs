@@ -14,7 +14,9 @@ use api::{
 };
 use prost::Message;
 use protocol_common::{
-    Authenticator, HttpClient, ProtocolHost, ProtocolServer, ShutdownTrigger, grpc::Requests, shutdown,
+    Authenticator, HttpClient, ProtocolHost, ProtocolServer, ShutdownTrigger,
+    grpc::{Requests, ResponseStream},
+    shutdown,
 };
 use replicated_state::testing::{NoLogs, NoTables, RoleCatalog, TestGroup};
 use runtime::{Clock, Entropy};
@@ -28,7 +30,6 @@ use crate::{
     errors::EtcdError,
     messages::SnapshotResponse,
     operations::{UnaryHandler, maintenance::snapshot},
-    response_stream::ResponseStream,
     server::EtcdServer,
     service::{Caller, EtcdService},
 };

@@ -27,6 +27,8 @@ pub(crate) struct Failure {
     pub(crate) code: Code,
     pub(crate) message: String,
     missing: Option<(ResourceKind, String)>,
+    /// `true` if a statement or a transaction has exceeded a limit, so that one with fewer rows may succeed.
+    pub(crate) is_too_large: bool,
 }
 
 pub(crate) type Outcome<T> = Result<T, Failure>;
@@ -35,7 +37,7 @@ impl Failure {
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Failure {
         let mut message = message.into();
         message.truncate(message.floor_char_boundary(MAX_MESSAGE_BYTES));
-        Failure { code, message, missing: None }
+        Failure { code, message, missing: None, is_too_large: false }
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Failure {
@@ -121,7 +123,8 @@ impl From<Disconnected> for Failure {
 impl From<SqlError> for Failure {
     fn from(error: SqlError) -> Failure {
         let detail = error.detail.as_ref().map_or(String::new(), |detail| format!(": {detail}"));
-        Failure::new(code_of(&error), format!("{}{detail}", error.message))
+        let is_too_large = matches!(error.code, SqlState::PROGRAM_LIMIT_EXCEEDED | SqlState::OUT_OF_MEMORY);
+        Failure { is_too_large, ..Failure::new(code_of(&error), format!("{}{detail}", error.message)) }
     }
 }
 

@@ -1,18 +1,23 @@
-//! Defines the fuzz target for the parts of requests that this crate decodes itself: mutations, sets of keys and values.
+//! Defines the fuzz targets for what this crate decodes itself: mutations, sets of keys, values, and requests in JSON.
 
 use bytes::Bytes;
 use runtime::fuzz_inputs::FuzzTarget;
+use serde_json::Value;
 use sql::{Mutations, PENDING_COMMIT_TIMESTAMP, RowChange, fuzzing::within_steps};
 use sql_types::{Environment, SqlResult, SqlType};
 
 use crate::{
+    methods::Method,
     mutations::{CommitMutations, MUTATIONS},
+    rest::routes::ROUTES,
     values::{ELEMENTS, WireValue, encode},
     wire::put_bytes,
 };
 
-pub const TARGETS: [FuzzTarget; 1] =
-    [FuzzTarget { name: "spanner_mutations", samples: commits, read: commit }];
+pub const TARGETS: [FuzzTarget; 2] = [
+    FuzzTarget { name: "spanner_mutations", samples: commits, read: commit },
+    FuzzTarget { name: "spanner_json", samples: json_requests, read: json_request },
+];
 
 /// Lists types, each with a value.
 const VALUES: [(SqlType, WireValue<'static>); 10] = [
@@ -84,10 +89,50 @@ fn decode(mutations: &CommitMutations, types: &[SqlType], environment: &dyn Envi
     Ok(())
 }
 
+/// Returns the samples. Each has a byte for the route, and the body.
+fn json_requests() -> Vec<Vec<u8>> {
+    let samples = [
+        (
+            Method::UpdateInstance,
+            r#"{"instance":{"labels":{"a":"b"},"nodeCount":2,"edition":"STANDARD"},"fieldMask":"nodeCount"}"#,
+        ),
+        (
+            Method::Read,
+            r#"{"transaction":{"singleUse":{"readOnly":{"maxStaleness":"1.5s"}}},"keySet":{"keys":[["1",null]]}}"#,
+        ),
+        (Method::BeginTransaction, r#"{"options":{"readOnly":{"readTimestamp":"2020-02-29T01:02:03.5Z"}}}"#),
+        (
+            Method::ExecuteSql,
+            r#"{"params":{"a":[1e3,true,{"b":""}]},"paramTypes":{"a":{"code":8}},"resumeToken":"AAE="}"#,
+        ),
+    ];
+    let row = |method| ROUTES.iter().take_while(|route| route.method != method).count() as u8;
+    samples.map(|(method, body)| [&[row(method)], body.as_bytes()].concat()).into()
+}
+
+/// Translates a request. Its JSON must translate to a message with the same JSON.
+fn json_request(bytes: &[u8]) -> bool {
+    let [row, body @ ..] = bytes else { return false };
+    let message_type = ROUTES[usize::from(*row) % ROUTES.len()].request;
+    let Ok(message) = message_type.from_json(body) else { return false };
+    assert!(message.len() <= 6 * body.len());
+    if let Ok(json) = message_type.to_json(&message)
+        && let Ok(again) = message_type.from_json(json.as_bytes())
+    {
+        assert_eq!(
+            message_type.to_json(&again).map(|json| json.parse::<Value>().ok()).ok(),
+            Some(json.parse().ok())
+        );
+    }
+    true
+}
+
 #[cfg(test)]
 mod tests {
     #[test]
-    fn damaged_mutations_cause_no_panic() {
-        super::TARGETS[0].run(9, 20_000);
+    fn damaged_requests_cause_no_panic() {
+        for target in super::TARGETS {
+            target.run(9, 20_000);
+        }
     }
 }

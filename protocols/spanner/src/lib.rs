@@ -1,6 +1,6 @@
-//! Implements the gRPC API of Google Cloud Spanner. The crate `sql` has the data, and executes the statements.
+//! Implements the API of Google Cloud Spanner. The crate `sql` has the data, and executes the statements.
 //!
-//! - `server` accepts calls, and `methods` lists them. `service` holds what they share.
+//! - `front` accepts calls, `rest` translates those in JSON, and `methods` lists them. `service` holds what they share.
 //! - `admin` has instances, databases and their long-running operations. `sessions` has sessions, which are only names.
 //! - `queries` runs statements, reads, partitions and the queries of change streams. `transactions` begins transactions,
 //!   `open_transactions` holds them, and `commits` ends them. `sql_sessions` and `session_pool` provide sessions of the engine.
@@ -15,6 +15,7 @@ mod caller;
 mod commits;
 mod expiry;
 mod failure;
+mod front;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
@@ -25,6 +26,7 @@ mod mutations;
 mod names;
 mod open_transactions;
 mod queries;
+mod rest;
 mod results;
 mod server;
 mod service;

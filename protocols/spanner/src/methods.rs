@@ -65,11 +65,21 @@ methods! {
 pub(crate) fn find(path: &str) -> Option<(usize, MethodKind)> {
     let (service, name) = path.strip_prefix('/')?.split_once('/')?;
     let position = METHODS.iter().position(|method| (method.1, method.0) == (name, service))?;
-    let is_stream = matches!(
-        METHODS[position].2,
-        Ok(Method::ExecuteStreamingSql | Method::StreamingRead | Method::BatchWrite)
-    );
-    Some((position, if is_stream { MethodKind::Streaming } else { MethodKind::Unary }))
+    Some((position, METHODS[position].2.map_or(MethodKind::Unary, Method::kind)))
+}
+
+/// Returns the position of a method in [`METHODS`].
+pub(crate) fn position_of(method: Method) -> usize {
+    METHODS.iter().position(|own| own.2 == Ok(method)).expect("the macro lists each method")
+}
+
+impl Method {
+    pub(crate) fn kind(self) -> MethodKind {
+        match self {
+            Method::ExecuteStreamingSql | Method::StreamingRead | Method::BatchWrite => MethodKind::Streaming,
+            _ => MethodKind::Unary,
+        }
+    }
 }
 
 fn encoded(response: Outcome<impl Message>) -> Outcome<Bytes> {

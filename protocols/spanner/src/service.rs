@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api::Store;
-use core_types::MemoryShares;
-use runtime::{Clock, Entropy};
+use core_types::{MemoryReservation, MemoryShares};
+use runtime::{Clock, Entropy, compute::ComputeQueue};
 use sql::{ProtocolRecords, SqlEngine};
 
 use crate::{
@@ -15,6 +15,7 @@ use crate::{
     open_transactions::OpenTransactions,
     session_pool::SessionPool,
     tokens::SessionId,
+    transactions::out_of_memory,
 };
 
 pub(crate) struct Service {
@@ -23,13 +24,22 @@ pub(crate) struct Service {
     pub(crate) store: Store,
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
-    /// Memory for the open transactions and the results that they keep.
+    /// Memory for the open transactions, the results that they keep, and the requests of REST.
     pub(crate) memory: MemoryShares,
     pub(crate) pool: SessionPool,
     pub(crate) sessions: KnownSessions,
     pub(crate) transactions: OpenTransactions,
     /// Lets one call at a time search the history for the outcome of a commit. That search may be long.
     pub(crate) decision_turn: tokio::sync::Mutex<()>,
+    /// The threads that translate large messages to and from JSON.
+    pub(crate) translations: ComputeQueue,
+}
+
+impl Service {
+    /// Reserves memory from the share of a caller.
+    pub(crate) fn reserve(&self, caller: &Caller, bytes: usize) -> Outcome<MemoryReservation> {
+        self.memory.of(caller.principal.user_name()).try_reserve(bytes).ok_or_else(out_of_memory)
+    }
 }
 
 /// Fails unless a database exists. Returns whether its dialect is GoogleSQL.

@@ -138,7 +138,7 @@ impl SessionCall {
 
     /// Reserves memory from the share of the caller.
     pub(crate) fn reserve(&self, bytes: usize) -> Outcome<MemoryReservation> {
-        self.service.memory.of(self.caller.principal.user_name()).try_reserve(bytes).ok_or_else(out_of_memory)
+        self.service.reserve(&self.caller, bytes)
     }
 
     /// Returns the token that clients of a multiplexed session send with their commit. This server does not need it.
@@ -211,7 +211,7 @@ impl SessionCall {
 }
 
 pub(crate) fn out_of_memory() -> Failure {
-    let message = "the open transactions and their results exceed spanner.transaction_memory_bytes; read large results in a read-only transaction";
+    let message = "the open transactions, their results and the requests of REST exceed spanner.transaction_memory_bytes; read large results in a read-only transaction";
     Failure::new(Code::ResourceExhausted, message)
 }
 

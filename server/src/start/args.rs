@@ -20,8 +20,8 @@ pub(crate) struct StartArgs {
     pub(crate) in_memory: bool,
     /// Address on which a protocol listens. This option can be given several times.
     ///
-    /// The protocols are `cql`, `zookeeper`, `etcd`, `kafka`, `postgresql`, `http`, and `node` for communication
-    /// between nodes. Port 0 selects a free port. `PROTOCOL=off` disables a protocol.
+    /// The banner names the protocols. `node` is that for communication between nodes.
+    /// Port 0 selects a free port. `PROTOCOL=off` disables a protocol.
     #[arg(long, value_name = "PROTOCOL=IP:PORT")]
     pub(crate) listen: Vec<ListenAddress>,
     /// Address at which clients or other nodes reach a protocol, if it differs from the listen address.

@@ -91,6 +91,8 @@ struct Binder<'a> {
     unread_witnesses: BTreeSet<usize>,
     /// The slots of the columns with commit timestamps so far, each with the OID of its table.
     commit_timestamp_slots: Vec<(usize, u32)>,
+    /// The slots of the columns so far that `*` leaves out.
+    hidden_slots: BTreeSet<usize>,
     /// The part of [`MAX_WORK`] that is used.
     work: Cell<usize>,
     stack: StackLimit,
@@ -218,6 +220,7 @@ impl<'a> Binder<'a> {
             row_types: Vec::new(),
             unread_witnesses: BTreeSet::new(),
             commit_timestamp_slots: Vec::new(),
+            hidden_slots: BTreeSet::new(),
             work: Cell::new(0),
             stack: StackLimit::here(),
         }

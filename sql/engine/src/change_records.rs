@@ -7,11 +7,11 @@ use sql_types::{Datum, SqlError, SqlResult, SqlType, read_stored, write_stored};
 
 use crate::{
     key_operations::FIRST_PLACEHOLDER,
-    schema::{ChangeStream, ColumnDefault, Index, Table},
+    schema::{ChangeStream, ColumnDefault, Table},
 };
 
 /// The columns of the table. The first three are its primary key.
-pub(crate) const COLUMNS: [(&str, SqlType); 10] = [
+pub(crate) const COLUMNS: [(&str, SqlType); 11] = [
     ("commit_timestamp", SqlType::TIMESTAMPTZ),
     ("table_oid", SqlType::INT8),
     ("row_key", SqlType::BYTEA),
@@ -22,10 +22,14 @@ pub(crate) const COLUMNS: [(&str, SqlType); 10] = [
     ("column_facts", SqlType::INT8.array()),
     ("old_values", SqlType::BYTEA),
     ("new_values", SqlType::BYTEA),
+    ("written", SqlType::BOOL.array()),
 ];
 pub(crate) const KEY_COLUMNS: usize = 3;
+/// The column is NULL in a record that an option excludes. The commit removes such a record.
+pub(crate) const TABLE_NAME: usize = 3;
 pub(crate) const OLD_VALUES: usize = 8;
 pub(crate) const NEW_VALUES: usize = 9;
+pub(crate) const WRITTEN: usize = 10;
 
 /// The values of the option `value_capture_type`. The first one is the default.
 pub(crate) const CAPTURE_TYPES: [&str; 4] =
@@ -42,6 +46,8 @@ pub struct ChangedColumn {
     pub number: i64,
     /// `true` if it is in the primary key.
     pub is_key: bool,
+    /// `true` if the transaction has assigned a value, which may be the old one.
+    pub is_written: bool,
 }
 
 /// The change of one row by one transaction.
@@ -78,7 +84,7 @@ impl ChangeStream {
 
     /// Returns the positions of the columns of a table that the records have, and the number of those of its key.
     pub(crate) fn recorded_columns(&self, table: &Table) -> (Vec<usize>, usize) {
-        let key = Vec::from_iter(table.primary_key().into_iter().flat_map(Index::positions));
+        let key = Vec::from_iter(table.key_positions());
         let listed = self.tables.as_ref().and_then(|tables| tables.get(&table.oid)?.as_ref());
         let others = table.live_columns().filter(|(position, column)| {
             let is_watched = listed
@@ -141,6 +147,7 @@ impl ChangedRow {
             Datum::Array(facts),
             old,
             new,
+            Datum::Array(written),
         ] = row
         else {
             return Err(damaged());
@@ -152,6 +159,7 @@ impl ChangedRow {
                 sql_type,
                 number: number.as_int()?,
                 is_key: place < *key_count,
+                is_written: written.get(place as usize)?.as_bool()?,
             })
         };
         let columns: Vec<_> = (0..)

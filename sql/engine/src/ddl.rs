@@ -143,6 +143,7 @@ pub(crate) fn run(
         SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
     }
     googlesql::drop_unused_indexes(&mut change)?;
+    spanner::check_row_deletions(&change.schema)?;
     change_streams::update_watchers(&mut change)?;
     finish(change, tag)
 }

@@ -133,6 +133,9 @@ pub(crate) struct Table {
     /// `true` if the readers of this view also need privileges on what it reads.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_invoker: bool,
+    /// `true` if the conditions of this view's readers must not see the rows that it hides.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_barrier: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) row_deletion: Option<RowDeletionPolicy>,
     /// Set if the rows are the records of a change stream. No statement of a client can name such a table.
@@ -183,6 +186,9 @@ pub(crate) struct Column {
     /// `true` if the type is `spanner.commit_timestamp`: a `timestamptz` that can get the timestamp of its commit.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_commit_timestamp: bool,
+    /// `true` if `*` and an `INSERT` without names leave the column out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_hidden: bool,
     pub(crate) is_dropped: bool,
     pub(crate) default: ColumnDefault,
     /// The stored form of the value in rows that are older than the column. `None` means NULL.
@@ -450,6 +456,11 @@ impl Table {
 
     pub(crate) fn primary_key(&self) -> Option<&Index> {
         self.indexes.iter().find(|index| matches!(index.kind, IndexKind::PrimaryKey(_)))
+    }
+
+    /// Returns the positions of the columns of the primary key.
+    pub(crate) fn key_positions(&self) -> impl Iterator<Item = usize> + Clone {
+        self.primary_key().into_iter().flat_map(Index::positions)
     }
 
     pub(crate) fn index(&self, oid: u32) -> Option<&Index> {

@@ -31,6 +31,7 @@ pub(crate) fn table_of(namespace: u32, name: &str, columns: &[(&str, SqlType)]) 
         is_dropped: false,
         default: ColumnDefault::Null,
         is_commit_timestamp: false,
+        is_hidden: false,
         missing_value: None,
         comment: None,
     };
@@ -48,6 +49,7 @@ pub(crate) fn table_of(namespace: u32, name: &str, columns: &[(&str, SqlType)]) 
         updatable_columns: None,
         on_commit: None,
         is_invoker: false,
+        is_barrier: false,
         row_deletion: None,
         change_stream: None,
         watchers: Vec::new(),

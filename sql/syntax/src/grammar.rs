@@ -21,3 +21,5 @@ mod spanner;
 mod statement;
 mod table;
 mod type_name;
+
+pub(crate) use self::spanner::{NO_SKIP_RANGE, row_id_column};

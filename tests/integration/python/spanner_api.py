@@ -93,6 +93,7 @@ def information_schema():
 
     expect(view("database_options", "option_value", "option_name = 'database_dialect' AND schema_name = 'public'"), [["POSTGRESQL"]])
     expect(view("tables", "table_name, on_delete_action", "parent_table_name = 'counters'"), [["events", "CASCADE"]])
+    expect(view("tables", "DISTINCT table_catalog"), view("information_schema_catalog_name", "'api'", "catalog_name = 'api'"))
     expect(
         view("columns", "column_name, data_type, spanner_type, character_maximum_length, is_nullable", "table_name = 'events'"),
         [
@@ -108,8 +109,18 @@ def information_schema():
     expect(columns, [["again", 1, "DESC"], ["at", None, None]])
     options = new_database("options", "ALTER DATABASE options SET spanner.default_sequence_kind TO 'bit_reversed_positive'", "CREATE SEQUENCE s")
     expect(query(options, "SELECT sequence_kind FROM information_schema.sequences"), [["bit_reversed_positive"]])
+    options.update_ddl([
+        "ALTER DATABASE db SET spanner.optimizer_version = 7",
+        "CREATE TABLE tags (names varchar(5)[])",
+        "CREATE VIEW later SQL SECURITY INVOKER AS SELECT 1 AS one",
+        "CREATE VIEW earlier SQL SECURITY INVOKER AS SELECT 1 AS one",
+        "CREATE OR REPLACE VIEW later SQL SECURITY INVOKER AS SELECT one FROM earlier",
+    ]).result()
+    options.run_in_transaction(lambda transaction: transaction.execute_update("INSERT INTO tags VALUES (ARRAY['a'])"))
+    expect(query(options, "SELECT *, rowid > 0 FROM tags WHERE names @> ARRAY['a']::text[]"), [[["a"], True]])
     options.reload()
     expect(options.ddl_statements[0], "ALTER DATABASE options SET spanner.default_sequence_kind = 'bit_reversed_positive'")
+    new_database("options-copy", *options.ddl_statements)
     with psql("api") as db:
         expect(db.execute("SELECT udt_name FROM information_schema.columns WHERE column_name = 'Note'").fetchall(), [("varchar",)])
 
@@ -230,6 +241,27 @@ def costly_googlesql():
         refused(lambda: query(google, f"SELECT {large}"), exceptions.OutOfRange)
 
 
+def mutations_of_odd_tables():
+    odd = new_database(
+        "odd",
+        "CREATE TABLE Parents (Id INT64 DEFAULT (1), Value INT64) PRIMARY KEY (Id)",
+        "CREATE TABLE Children (Id INT64, Parent INT64, FOREIGN KEY (Parent) REFERENCES Parents (Id) ON DELETE CASCADE) PRIMARY KEY (Id)",
+        dialect=DatabaseDialect.GOOGLE_STANDARD_SQL,
+    )
+    mutate(odd, ("insert", "Parents", ["Value"], [[1]]), ("insert", "Children", ["Id", "Parent"], [[1, 1]]))
+    for kind, value in ("insert_or_update", 2), ("replace", 3):
+        mutate(odd, (kind, "Parents", ["Value"], [[value]]))
+        expect(query(odd, "SELECT Value FROM Parents JOIN Children ON Parent = Parents.Id"), [[value]], kind)
+
+    def change_a_row_that_is_newer_than_the_snapshot(transaction):
+        list(transaction.execute_sql("SELECT * FROM Children WHERE Id = 1"))
+        mutate(odd, ("insert", "Parents", ["Id"], [[2]]))
+        transaction.update("Parents", ["Id", "Value"], [[2, 4]])
+
+    odd.run_in_transaction(change_a_row_that_is_newer_than_the_snapshot)
+    expect(query(odd, "SELECT Value FROM Parents WHERE Id = 2"), [[4]])
+
+
 def idle_transaction():
     """Holds a lock without further requests. A writer gets it after ten seconds."""
     transaction, began = begin(), time.monotonic()
@@ -243,7 +275,7 @@ def idle_transaction():
 with ThreadPoolExecutor(1) as background:
     idle = background.submit(idle_transaction)
     checks = administration, information_schema, spanner_functions, sessions, bounds, commit_timestamps, nanoseconds, repetitions
-    for check in *checks, bad_input, costly_googlesql:
+    for check in *checks, mutations_of_odd_tables, bad_input, costly_googlesql:
         check()
     idle.result()
 with psql("api") as db:

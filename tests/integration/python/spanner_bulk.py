@@ -138,6 +138,38 @@ def a_new_stream_watches_a_table_that_is_created_at_the_same_time():
     expect(sum("data_change_record" in record for record in change_records(database, "everything", at, at)), 1)
 
 
+def a_stream_has_only_committed_states_and_all_written_columns():
+    database = new_database(
+        "exclusions",
+        "CREATE TABLE items (id bigint PRIMARY KEY, a bigint, b bigint)",
+        "CREATE CHANGE STREAM changes FOR items WITH (exclude_insert = true)",
+    )
+    start = mutate(database, ("insert", "items", ["id", "a"], [[1, 1], [2, 2]]), ("update", "items", ["id", "a"], [[1, 5]]), ("delete", "items", KeySet([[2]])))
+
+    def write_beside_a_schema_change(transaction):
+        list(transaction.execute_sql("SELECT 1"))
+        database.update_ddl(["DROP CHANGE STREAM IF EXISTS other"]).result()
+        transaction.update("items", ["id", "a"], [[1, 5]])
+
+    database.update_ddl(["CREATE CHANGE STREAM other FOR items"]).result()
+    database.run_in_transaction(write_beside_a_schema_change)
+    end = mutate(database, ("insert", "items", ["id"], [[3]]))
+    changes = [record["data_change_record"] for record in change_records(database, "changes", start, end) if "data_change_record" in record]
+    expect([(change["mod_type"], change["mods"]) for change in changes], [("UPDATE", [{"keys": {"id": "1"}, "new_values": {"a": "5"}, "old_values": {"a": "5"}}])])
+
+
+def partitions_shrink_until_their_cascades_fit_into_a_commit():
+    database = new_database(
+        "cascades",
+        "CREATE TABLE parents (id bigint PRIMARY KEY)",
+        "CREATE TABLE children (id bigint PRIMARY KEY, value text) INTERLEAVE IN PARENT parents ON DELETE CASCADE",
+    )
+    with psql("cascades") as db:
+        db.execute("INSERT INTO parents SELECT generate_series(1, 100); INSERT INTO children SELECT id, repeat('x', 100000) FROM parents")
+    database.update_ddl(["CREATE CHANGE STREAM everything FOR ALL"]).result()
+    expect(database.execute_partitioned_dml("DELETE FROM parents"), 100)
+
+
 def rows_of_googlesql_expire(database):
     database.update_ddl(["ALTER TABLE Items ADD ROW DELETION POLICY (OLDER_THAN(Seen, INTERVAL 0 DAY))"]).result()
     mutate(database, ("update", "Items", ["Id", "Seen"], [[100, NOW]]))
@@ -160,4 +192,6 @@ if __name__ == "__main__":
     rows_of_googlesql_expire(bulk)
     a_stream_has_the_changes_of_psql_and_of_expiry()
     a_new_stream_watches_a_table_that_is_created_at_the_same_time()
+    a_stream_has_only_committed_states_and_all_written_columns()
+    partitions_shrink_until_their_cascades_fit_into_a_commit()
     say("done")

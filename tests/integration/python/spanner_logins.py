@@ -4,6 +4,7 @@ import os
 import sys
 
 import grpc
+import requests
 from google.api_core import exceptions
 from google.cloud.spanner_admin_database_v1 import DatabaseAdminClient
 from google.cloud.spanner_admin_instance_v1 import InstanceAdminClient
@@ -42,6 +43,11 @@ for method, request in (data.execute_sql, {"sql": "SELECT id FROM secrets"}), (d
     refused(lambda: call("stranger", method, session=sessions["stranger"], **request), exceptions.PermissionDenied)
     refused(lambda: call("stranger", method, session=sessions[ADMIN], **request), exceptions.NotFound)
     refused(lambda: call("stranger", method, session=sessions["stranger"], transaction={"id": transaction}, **request), exceptions.InvalidArgument)
+
+for user, status in (None, 401), ("nobody", 401), ("stranger", 403), ("reader", 200):
+    url = f"http://{os.environ['HOLDFAST_SPANNER']}/v1/{sessions.get(user, sessions[ADMIN])}:executeSql"
+    response = requests.post(url, json={"sql": "SELECT id FROM secrets"}, headers={"authorization": user and f"Bearer {user}:{PASSWORD}"})
+    expect(response.status_code, status, f"REST for {user}")
 
 for_admin_only(databases.drop_database, database=DATABASE)
 for_admin_only(instances.delete_instance, name=INSTANCE)

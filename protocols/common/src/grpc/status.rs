@@ -38,6 +38,33 @@ pub enum Code {
     Unauthenticated = 16,
 }
 
+impl Code {
+    /// Returns the name in gRPC's specification.
+    pub fn name(self) -> &'static str {
+        const NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS PERMISSION_DENIED \
+            RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
+        NAMES.split(' ').nth(self as usize).unwrap_or_default()
+    }
+
+    /// Returns the HTTP status that stands for this code.
+    pub fn http_status(self) -> u16 {
+        match self {
+            Code::Ok => 200,
+            Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => 400,
+            Code::Unauthenticated => 401,
+            Code::PermissionDenied => 403,
+            Code::NotFound => 404,
+            Code::AlreadyExists | Code::Aborted => 409,
+            Code::ResourceExhausted => 429,
+            Code::Cancelled => 499,
+            Code::Unknown | Code::Internal | Code::DataLoss => 500,
+            Code::Unimplemented => 501,
+            Code::Unavailable => 503,
+            Code::DeadlineExceeded => 504,
+        }
+    }
+}
+
 impl From<u32> for Code {
     /// Returns the code with this number, or `Unknown` if gRPC does not define it.
     fn from(number: u32) -> Code {

@@ -27,7 +27,9 @@ macro_rules! define {
 
         impl Described for $name {
             const TYPE: &'static MessageType =
-                &MessageType { name: stringify!($name), fields: &[$($descriptors)*], oneof: $oneof };
+                &MessageType {
+                    name: stringify!($name), style: JsonStyle::Etcd, fields: &[$($descriptors)*], oneof: $oneof
+                };
         }
     };
     ([oneof $name:ident {$($fields:tt)*} {$($descriptors:tt)*}]) => {

@@ -24,8 +24,7 @@ pub mod range_request {
 
 pub mod request_op {
     use crate::messages::{
-        DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
-        descriptors::{FieldType, Kind, type_of},
+        DeleteRangeRequest, FieldType, Kind, PutRequest, RangeRequest, TxnRequest, type_of,
     };
 
     oneof! {
@@ -40,8 +39,7 @@ pub mod request_op {
 
 pub mod response_op {
     use crate::messages::{
-        DeleteRangeResponse, PutResponse, RangeResponse, TxnResponse,
-        descriptors::{FieldType, Kind, type_of},
+        DeleteRangeResponse, FieldType, Kind, PutResponse, RangeResponse, TxnResponse, type_of,
     };
 
     oneof! {
@@ -57,7 +55,7 @@ pub mod response_op {
 pub mod compare {
     use bytes::Bytes;
 
-    use crate::messages::descriptors::{FieldType, Kind};
+    use crate::messages::{FieldType, Kind};
 
     enumeration! {
         CompareResult { Equal "EQUAL" = 0, Greater "GREATER" = 1, Less "LESS" = 2, NotEqual "NOT_EQUAL" = 3 }
@@ -80,8 +78,7 @@ pub mod compare {
 
 pub mod watch_request {
     use crate::messages::{
-        WatchCancelRequest, WatchCreateRequest, WatchProgressRequest,
-        descriptors::{FieldType, Kind, type_of},
+        FieldType, Kind, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, type_of,
     };
 
     oneof! {

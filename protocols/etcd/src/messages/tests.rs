@@ -59,8 +59,8 @@ fn fields_have_the_numbers_and_types_of_the_proto_files() {
     check_bytes(&response, b"\x10\x01\x5a\x09\x08\x01\x12\x05\x0a\x01a\x18\x03");
 }
 
-fn check_json<M: Described + PartialEq + Debug>(message: &M, json: Value) {
-    assert_eq!(M::TYPE.to_json(&message.encode_to_vec()).unwrap(), json);
+fn check_json<M: Described + Message + Default + PartialEq + Debug>(message: &M, json: Value) {
+    assert_eq!(M::TYPE.to_json(&message.encode_to_vec()).unwrap().parse::<Value>().unwrap(), json);
     let bytes = M::TYPE.from_json(json.to_string().as_bytes()).unwrap();
     assert_eq!(M::decode(&bytes[..]).unwrap(), *message);
 }
@@ -228,6 +228,7 @@ fn any_value(kind: Kind, choices: &mut dyn Iterator<Item = u8>) -> Value {
         Kind::Enum(values) => values[1 + usize::from(number) % (values.len() - 1)].0.into(),
         Kind::Message(message_type) => any_message(message_type(), choices),
         Kind::List(element) => (0..=number % 3).map(|_| any_value(*element, choices)).collect(),
+        _ => unreachable!("etcd has no {kind:?}"),
     }
 }
 
@@ -237,7 +238,7 @@ proptest! {
         for (message_type, reencode) in ALL {
             let json = any_message(message_type, &mut choices.iter().copied());
             let message = reencode(&message_type.from_json(json.to_string().as_bytes()).unwrap()).unwrap();
-            prop_assert_eq!(message_type.to_json(&message).unwrap(), json, "{}", message_type.name());
+            prop_assert_eq!(message_type.to_json(&message).unwrap().parse::<Value>().unwrap(), json, "{}", message_type.name);
         }
     }
 

@@ -180,6 +180,8 @@ pub(crate) async fn update(
                 "config" => instance.config.clone_from(&given.config),
                 "display_name" => instance.display_name.clone_from(&given.display_name),
                 "labels" => instance.labels.clone_from(&given.labels),
+                // `gcloud` names it with each new size.
+                "autoscaling_config" => {}
                 "edition" => instance.edition = given.edition,
                 "node_count" => set_size(&mut instance, 0, given.node_count),
                 "processing_units" => set_size(&mut instance, given.processing_units, given.node_count),

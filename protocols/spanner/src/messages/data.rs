@@ -227,7 +227,21 @@ pub(crate) struct ResultSetMetadata {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct QueryPlan {
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) plan_nodes: Vec<PlanNode>,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
+pub(crate) struct PlanNode {
+    #[prost(string, tag = "3")]
+    pub(crate) display_name: String,
+}
+
+#[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct ResultSetStats {
+    #[prost(message, optional, tag = "1")]
+    pub(crate) query_plan: Option<QueryPlan>,
     #[prost(bytes = "bytes", optional, tag = "2")]
     pub(crate) query_stats: Option<Bytes>,
     #[prost(int64, optional, tag = "3")]

@@ -23,7 +23,7 @@ use crate::{
 const READ_BYTES: usize = 16 << 20;
 /// Maximum number of the partitions of a read or a query.
 const MAX_PARTITIONS: usize = 1_000;
-/// Size of the rows that one transaction of partitioned DML reads, in bytes.
+/// Maximum size of the rows that one transaction of partitioned DML reads, in bytes.
 const CHANGE_BYTES: usize = 256 << 10;
 
 /// Returns how the options split a table, and the maximum number of partitions.
@@ -83,20 +83,24 @@ pub(crate) async fn change_all(
     statement: Statement,
 ) -> Outcome<u64> {
     let (statement, mut next, mut total, mut is_repeated) = (Arc::new(statement), Some(Vec::new()), 0, false);
+    let mut bytes = CHANGE_BYTES;
     while let Some(from) = next.clone() {
         let (own, caller, database, statement) =
             (service.clone(), caller.clone(), database.clone(), statement.clone());
         let mode = ReadWriteMode { is_serializable: true, locks_reads: is_repeated, is_used_at_once: true };
         let run = async move {
             let (mut session, _) = own.begin_read_write(&caller, &database, mode).await?;
-            let outcome = change_one(&mut session.sql, &statement, from).await;
+            let outcome = change_one(&mut session.sql, &statement, Splitting { from, bytes, count: 1 }).await;
             session.sql.reset().await;
             Ok((session, outcome))
         };
         let (session, outcome) = on_threads(run).await?;
         service.pool.put(session);
         is_repeated = outcome.as_ref().is_err_and(|failure| failure.code == Code::Aborted);
-        if !is_repeated {
+        if outcome.as_ref().is_err_and(|failure| failure.is_too_large) && bytes > 1 {
+            // Cascades, indexes and change streams may multiply the rows.
+            bytes /= 4;
+        } else if !is_repeated {
             let (changed, end) = outcome?;
             (total, next) = (total + changed, end);
         }
@@ -104,11 +108,11 @@ pub(crate) async fn change_all(
     Ok(total)
 }
 
-/// Changes the partition that begins at `from`. Returns the number of changed rows, and the beginning of the next partition.
+/// Changes the first partition of a splitting. Returns the number of changed rows, and the beginning of the next partition.
 async fn change_one(
     session: &mut SqlSession,
     statement: &Statement,
-    from: Vec<u8>,
+    splitting: Splitting,
 ) -> Outcome<(u64, Option<Vec<u8>>)> {
     let refusal = || {
         Failure::invalid(
@@ -120,8 +124,7 @@ async fn change_one(
     if prepared.sql.columns().is_some() {
         return Err(refusal());
     }
-    let partitions =
-        session.split_statement(&prepared.sql, &Splitting { from, bytes: CHANGE_BYTES, count: 1 }).await?;
+    let partitions = session.split_statement(&prepared.sql, &splitting).await?;
     let partition = partitions.and_then(|mut all| all.pop()).ok_or_else(refusal)?;
     session.restrict_to(partition.clone())?;
     let parameters = statement.parameters(session, &prepared).await?;

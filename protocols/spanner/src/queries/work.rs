@@ -16,9 +16,9 @@ use super::{
 use crate::{
     failure::{Failure, Outcome},
     messages::{
-        ExecuteBatchDmlRequest, ExecuteSqlRequest, PartitionResponse, PartitionToken, PrecommitToken,
-        ReadRequest, ResultSetMetadata, ResultSetStats, RpcStatus, StructField, StructType, Transaction,
-        TransactionSelector,
+        ExecuteBatchDmlRequest, ExecuteSqlRequest, PartitionResponse, PartitionToken, PlanNode,
+        PrecommitToken, QueryPlan, ReadRequest, ResultSetMetadata, ResultSetStats, RpcStatus, StructField,
+        StructType, Transaction, TransactionSelector,
     },
     mutations::{KeySet, MAX_COLUMNS},
     open_transactions::KeptResult,
@@ -350,8 +350,12 @@ async fn execute_statement(
         };
     }
     let query_stats = (mode != NORMAL).then(|| query_stats(encoder.rows()));
+    // Tools expect a plan with at least one node.
+    let query_plan = (mode != NORMAL)
+        .then(|| QueryPlan { plan_nodes: vec![PlanNode { display_name: "No query plan".into() }] });
     let row_count_exact = is_dml.then_some(changed.cast_signed());
     encoder.finish((is_dml || mode != NORMAL).then_some(ResultSetStats {
+        query_plan,
         query_stats,
         row_count_exact,
         row_count_lower_bound: None,

@@ -30,7 +30,9 @@ impl<'a> Binder<'a> {
         binder.push_level(clause);
         if let Some(table) = table {
             let first_slot = binder.allocate(table.columns.len())?.start;
-            binder.add_relation(table_relation(state, table, &table.name, first_slot))?;
+            // GoogleSQL stores the text, in which the name of the table would outlast a renaming, and hide a column.
+            let name = if state.schema.database.is_googlesql { "" } else { &table.name };
+            binder.add_relation(table_relation(state, table, name, first_slot))?;
         }
         Ok(binder)
     }

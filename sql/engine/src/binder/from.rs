@@ -133,6 +133,8 @@ impl Binder<'_> {
     ) -> SqlResult<(TableSlots, NamedRelation)> {
         let first_slot = self.allocate(table.columns.len() + 1)?.start;
         self.note_commit_timestamp_slots(&table, first_slot);
+        let hidden = table.live_columns().filter(|(_, column)| column.is_hidden);
+        self.hidden_slots.extend(hidden.map(|(position, _)| first_slot + position));
         let relation = table_relation(self.state, &table, alias, first_slot);
         let target = TableSlots { table, first_slot };
         Ok((target.clone(), NamedRelation { table: Some(target), ..relation }))

@@ -162,6 +162,10 @@ impl Binder<'_> {
         let excluded = self.allocate(table.columns.len())?;
         let column_count = self.level().names.columns.len();
         self.add_relation(table_relation(self.state, table, "excluded", excluded.start))?;
+        if self.is_googlesql() {
+            // There, a column without a qualifier is that of the table.
+            self.level().names.columns.truncate(column_count);
+        }
         let assignments = self.assignments(writable, assignments)?;
         let condition = filter.as_ref().map(|filter| self.condition("WHERE", filter)).transpose()?;
         let names = &mut self.level().names;
@@ -336,7 +340,11 @@ fn conflict_indexes(
     table: &Table,
     target: Option<&ConflictTarget>,
 ) -> SqlResult<Vec<usize>> {
-    let is_usable = |index: &Index| index.is_unique() && !index.is_building;
+    // All unique indexes of GoogleSQL are deferrable.
+    let is_unique = |index: &Index| {
+        index.is_unique() || (state.schema.database.is_googlesql && index.kind == IndexKind::Unique)
+    };
+    let is_usable = |index: &Index| is_unique(index) && !index.is_building;
     let matching = |test: &dyn Fn(&Index) -> bool| -> Vec<usize> {
         (0..table.indexes.len())
             .filter(|at| is_usable(&table.indexes[*at]) && test(&table.indexes[*at]))
@@ -346,7 +354,10 @@ fn conflict_indexes(
         None => return Ok(matching(&|_| true)),
         Some(ConflictTarget::PrimaryKey) => return Ok(matching(&|index| index.storage.is_none())),
         Some(ConflictTarget::Constraint(name)) => (
-            matching(&|index| index.name == *name && index.kind != IndexKind::Unique),
+            matching(&|index| {
+                state.schema.is_same_name(&index.name, name)
+                    && (index.kind != IndexKind::Unique || state.schema.database.is_googlesql)
+            }),
             SqlState::UNDEFINED_OBJECT,
             format!("constraint \"{name}\" for table \"{}\" does not exist", table.name),
         ),

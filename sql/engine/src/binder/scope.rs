@@ -212,7 +212,7 @@ impl Binder<'_> {
 
     /// Returns the columns of `*` or `qualifier.*`.
     pub(super) fn star(&mut self, qualifier: &[String], position: usize) -> SqlResult<Vec<Output>> {
-        let columns = if !qualifier.is_empty() {
+        let mut columns = if !qualifier.is_empty() {
             self.relation(qualifier, position)?.columns.clone()
         } else if self.level().names.relations.is_empty() {
             return Err(error_at(
@@ -223,6 +223,9 @@ impl Binder<'_> {
         } else {
             self.level().names.columns.clone()
         };
+        columns.retain(
+            |column| !matches!(column.value.scalar, Scalar::Slot(slot) if self.hidden_slots.contains(&slot)),
+        );
         columns.into_iter().map(|column| self.refer_to(column, position)).collect()
     }
 

@@ -1,5 +1,7 @@
 //! Binds what differs in Spanner's dialect of PostgreSQL: integers of 64 bits, constant keys, and the commit timestamp.
 
+use std::collections::BTreeSet;
+
 use sql_functions::{ResolvedFunction, googlesql};
 use sql_syntax::{
     Dialect,
@@ -10,7 +12,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 use super::{Binder, Typed, error_at, types_of};
 use crate::{
     plan::{Scalar, SpecialFunction},
-    schema::{INFORMATION_SCHEMA, SPANNER_INFORMATION_SCHEMA, Table},
+    schema::{ColumnDefault, INFORMATION_SCHEMA, SPANNER_INFORMATION_SCHEMA, Table},
     system::{SystemRelation, find_relation},
 };
 
@@ -71,6 +73,7 @@ impl Binder<'_> {
     }
 
     /// Resolves a function or an operator. In Spanner, all integers have 64 bits, also where PostgreSQL has only 32.
+    /// It also has only one type for arrays of strings.
     pub(super) fn resolve_with_integers(
         &mut self,
         arguments: &mut [Typed],
@@ -86,7 +89,12 @@ impl Binder<'_> {
         {
             return Ok(wide);
         }
-        resolve(&types).or_else(|error| {
+        let of_texts = || {
+            is_spanner
+                .then(|| resolve(&replaced(SqlType::VARCHAR.array(), SqlType::TEXT.array())).ok())
+                .flatten()
+        };
+        resolve(&types).or_else(|error| of_texts().ok_or(error)).or_else(|error| {
             let narrow = replaced(SqlType::INT8, SqlType::INT4);
             let function = is_spanner.then(|| resolve(&narrow).ok()).flatten().ok_or(error)?;
             for value in arguments.iter_mut().filter(|value| value.sql_type == SqlType::INT8) {
@@ -108,10 +116,18 @@ impl Binder<'_> {
         }
     }
 
-    /// Fails if `UPDATE` of Spanner sets a column of the primary key.
+    /// Fails if `UPDATE` of Spanner sets a column of the primary key, or one from which such a column is generated.
     pub(super) fn check_constant_key(&self, table: &Table, assignments: &[(usize, Scalar)]) -> SqlResult<()> {
-        let key = table.primary_key().filter(|_| self.is_spanner());
-        match assignments.iter().find(|(position, _)| key.is_some_and(|key| key.uses(*position))) {
+        let mut constant = BTreeSet::from_iter(table.key_positions().filter(|_| self.is_spanner()));
+        // A generated column can only read earlier generated ones.
+        for (position, column) in table.columns.iter().enumerate().rev() {
+            if let ColumnDefault::Generated(source) = &column.default
+                && constant.contains(&position)
+            {
+                constant.extend(source.columns());
+            }
+        }
+        match assignments.iter().find(|(position, _)| constant.contains(position)) {
             None => Ok(()),
             Some((position, _)) => {
                 let message = format!(

@@ -78,6 +78,9 @@ impl Binder<'_> {
         {
             (*name, *origin) = (column.name.clone(), (view.oid, number));
         }
+        if view.is_barrier {
+            bound.node = bound.node.behind_barrier();
+        }
         Ok(bound)
     }
 

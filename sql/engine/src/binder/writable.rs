@@ -49,7 +49,10 @@ impl Writable {
         }
         match &self.view {
             _ if !columns.is_empty() => {}
-            None => positions.extend(self.table.live_columns().map(|(position, _)| position)),
+            None => {
+                let visible = self.table.live_columns().filter(|(_, column)| !column.is_hidden);
+                positions.extend(visible.map(|(position, _)| position))
+            }
             Some(view) => {
                 for position in view.columns.iter().map_while(|column| view.table_position(column)) {
                     if positions.contains(&position) {

@@ -178,9 +178,7 @@ fn drop_not_null(change: &mut Change<'_, '_>, oid: u32, name: &str) -> SqlResult
     if matches!(table.columns[position].default, ColumnDefault::Identity { .. }) {
         return Err(wrong_column(table, name, "an identity"));
     }
-    if table.columns[position].is_not_null
-        && table.primary_key().is_some_and(|key| key.positions().any(|other| other == position))
-    {
+    if table.columns[position].is_not_null && table.key_positions().any(|other| other == position) {
         let message = format!("column \"{name}\" is in a primary key");
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }

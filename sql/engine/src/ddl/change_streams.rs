@@ -14,6 +14,7 @@ use super::{
     create_table::add_table,
     dependencies::Object,
     indexes::{Key, add_key},
+    spanner::invalid,
 };
 use crate::{
     change_records::{CAPTURE_TYPES, COLUMNS, KEY_COLUMNS},
@@ -26,10 +27,6 @@ use crate::{
 
 /// Maximum number of the change streams of a database, as in Spanner.
 const MAX_STREAMS: usize = 10;
-
-fn invalid(message: String) -> SqlError {
-    SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)
-}
 
 pub(super) fn run(change: &mut Change<'_, '_>, statement: &ChangeStreamStatement) -> RunResult<()> {
     let ChangeStreamStatement { name, action, may_skip, watched, options } = statement;
@@ -105,6 +102,7 @@ fn create(change: &mut Change<'_, '_>, name: &QualifiedName, if_not_exists: bool
             type_name,
             collation: None,
             is_not_null: false,
+            is_hidden: false,
             default: None,
         }
     });

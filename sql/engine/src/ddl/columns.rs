@@ -24,7 +24,7 @@ use crate::{
     interruption::RunResult,
     plan::Scalar,
     results::ResultColumn,
-    schema::{Column, ColumnDefault, Sequence, Table, is_temporary},
+    schema::{Column, ColumnDefault, DatabaseSchema, Sequence, Table, is_temporary},
     stored_expression::StoredExpression,
 };
 
@@ -33,8 +33,8 @@ const MAX_COLUMNS: usize = 1600;
 const SYSTEM_COLUMNS: [&str; 6] = ["tableoid", "cmax", "xmax", "cmin", "xmin", "ctid"];
 
 /// Fails if PostgreSQL reserves the name for a system column.
-pub(super) fn check_column_name(name: &str) -> SqlResult<()> {
-    if SYSTEM_COLUMNS.contains(&name) {
+pub(super) fn check_column_name(schema: &DatabaseSchema, name: &str) -> SqlResult<()> {
+    if SYSTEM_COLUMNS.contains(&name) && !schema.database.is_googlesql {
         let message = format!("column name \"{name}\" conflicts with a system column name");
         return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
     }
@@ -70,7 +70,6 @@ fn push_column(table: &mut Table, name: &str, (sql_type, modifier): (SqlType, i3
         let message = format!("column \"{name}\" specified more than once");
         return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
     }
-    check_column_name(name)?;
     check_column_type(name, sql_type)?;
     table.columns.push(Column {
         name: name.into(),
@@ -81,6 +80,7 @@ fn push_column(table: &mut Table, name: &str, (sql_type, modifier): (SqlType, i3
         is_dropped: false,
         default: ColumnDefault::Null,
         is_commit_timestamp: false,
+        is_hidden: false,
         missing_value: None,
         comment: None,
     });
@@ -131,6 +131,7 @@ pub(super) fn define_columns(
             Some(sql_type) => (sql_type, sql_type.modifier(&name.modifiers)?),
             None => resolve_type(change.state, name)?,
         };
+        check_column_name(&change.schema, &definition.name)?;
         super::googlesql::check_new_column(&change.schema, &table, &definition.name)?;
         push_column(&mut table, &definition.name, column_type)?;
     }
@@ -154,6 +155,7 @@ pub(super) fn define_columns(
         let has_sequence = matches!(default, ColumnDefault::Sequence(_) | ColumnDefault::Identity { .. });
         table.columns[position].is_not_null = definition.is_not_null || has_sequence;
         table.columns[position].is_commit_timestamp = is_commit_timestamp(&definition.type_name);
+        table.columns[position].is_hidden = definition.is_hidden;
         table.columns[position].default = default;
         table.columns[position].collation =
             column_collation(table.columns[position].sql_type, definition.collation.as_deref())?;
@@ -301,6 +303,7 @@ pub(super) fn add_column(
 ) -> RunResult<()> {
     let position = change.table(oid)?.columns.len();
     define_columns(change, oid, std::slice::from_ref(definition))?;
+    super::googlesql::check_unread_column(change, oid, position)?;
     let table = change.table(oid)?;
     let column = &table.columns[position];
     let scalar = match &column.default {

@@ -7,7 +7,7 @@ use sql_types::{SqlError, SqlState};
 
 use super::{
     change::Change,
-    columns::{define_columns, push_result_columns},
+    columns::{check_column_name, define_columns, push_result_columns},
     constraints::add_constraints,
     temporary::commit_action,
 };
@@ -33,6 +33,11 @@ pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableA
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified").into());
     }
     push_result_columns(change.table_mut(oid)?, &create.columns, &columns)?;
+    change
+        .table(oid)?
+        .columns
+        .iter()
+        .try_for_each(|column| check_column_name(&change.schema, &column.name))?;
     if !create.with_data {
         return Ok(None);
     }
@@ -71,6 +76,7 @@ pub(super) fn add_table(
         updatable_columns: None,
         on_commit: commit_action(namespace, on_commit)?,
         is_invoker: false,
+        is_barrier: false,
         row_deletion: None,
         change_stream: None,
         watchers: Vec::new(),

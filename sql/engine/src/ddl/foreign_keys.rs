@@ -75,8 +75,7 @@ pub(super) fn add_foreign_key(
 
 /// Returns the first columns of the primary key of an interleaved table. They must be named like those of its parent.
 fn interleaved_columns(table: &Table, parent: &Table) -> SqlResult<Vec<usize>> {
-    let key = |table: &Table| Vec::from_iter(table.primary_key().into_iter().flat_map(Index::positions));
-    let (mut own, parents) = (key(table), key(parent));
+    let [mut own, parents] = [table, parent].map(|table| Vec::from_iter(table.key_positions()));
     own.truncate(parents.len());
     let names = own.iter().map(|at| &table.columns[*at].name);
     if table.oid == parent.oid || !names.eq(parents.iter().map(|at| &parent.columns[*at].name)) {

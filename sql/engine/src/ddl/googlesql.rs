@@ -4,7 +4,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use sql_syntax::ast::{Expr, ExprKind, GoogleSqlExpr, TableConstraint};
+use sql_syntax::{
+    ast::{Expr, ExprKind, GoogleSqlExpr, TableConstraint},
+    googlesql::parse_query,
+};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -14,9 +17,10 @@ use super::{
     names::{NamedObject, constraints, default_name},
 };
 use crate::{
-    binder::updatable_columns,
+    binder::{store_query, updatable_columns},
     interruption::RunResult,
     schema::{Column, DatabaseSchema, Index, IndexKind, IndexValue, IndexedColumn, Table},
+    stored_expression::StoredExpression,
     system::SessionState,
 };
 
@@ -57,18 +61,16 @@ pub(super) fn check_constraint_names(schema: &DatabaseSchema, new: &[&TableConst
     Ok(())
 }
 
-fn key_of(table: &Table) -> impl Iterator<Item = usize> + Clone {
-    table.primary_key().into_iter().flat_map(Index::positions)
-}
-
 /// Checks the columns of a new index or primary key.
 pub(super) fn check_index(schema: &DatabaseSchema, table: &Table, index: &Index) -> SqlResult<()> {
     let refuse =
         |code, problem: &str| Err(SqlError::new(code, format!("index \"{}\" {problem}", index.name)));
     if let Some(parent) = index.parent.map(|oid| schema.table(oid)).transpose()? {
-        let names =
-            index.positions().map(|position| &table.columns[position].name).take(key_of(parent).count());
-        if !names.eq(key_of(parent).map(|position| &parent.columns[position].name)) {
+        let names = index
+            .positions()
+            .map(|position| &table.columns[position].name)
+            .take(parent.key_positions().count());
+        if !names.eq(parent.key_positions().map(|position| &parent.columns[position].name)) {
             return refuse(
                 SqlState::INVALID_TABLE_DEFINITION,
                 "must begin with the primary key of its parent",
@@ -79,7 +81,11 @@ pub(super) fn check_index(schema: &DatabaseSchema, table: &Table, index: &Index)
         Ok(())
     } else if index.positions().any(|position| table.columns[position].sql_type.is_array) {
         refuse(SqlState::INVALID_OBJECT_DEFINITION, "cannot have an array in its key")
-    } else if index.positions().chain(key_of(table)).any(|position| index.included.contains(&position)) {
+    } else if index
+        .positions()
+        .chain(table.key_positions())
+        .any(|position| index.included.contains(&position))
+    {
         refuse(SqlState::INVALID_TABLE_DEFINITION, "cannot store a column of its key, or of the primary key")
     } else {
         Ok(())
@@ -189,7 +195,7 @@ pub(super) fn check_drop(schema: &DatabaseSchema, object: Object) -> SqlResult<(
 
 fn check_drop_of_column(table: &Table, position: usize) -> SqlResult<()> {
     let name = &table.columns[position].name;
-    if key_of(table).any(|own| own == position) {
+    if table.key_positions().any(|own| own == position) {
         return Err(SqlError::new(
             SqlState::INVALID_OBJECT_DEFINITION,
             format!("column \"{name}\" is in the primary key"),
@@ -204,26 +210,45 @@ fn check_drop_of_column(table: &Table, position: usize) -> SqlResult<()> {
     indexes.chain(checks).next().map_or(Ok(()), |user| in_use(format!("\"{user}\" uses column \"{name}\"")))
 }
 
+/// Returns the views of GoogleSQL that read a relation. They name it and its columns in their text.
+fn readers(schema: &DatabaseSchema, oid: u32) -> impl Iterator<Item = &Arc<Table>> {
+    schema.views_with(move |query| query.written().is_some() && query.objects().any(|read| read == oid))
+}
+
 /// Fails if a view reads this relation by its name.
 pub(super) fn refuse_if_read(schema: &DatabaseSchema, oid: u32) -> SqlResult<()> {
-    let reader = schema
-        .views_with(|query| query.written().is_some() && query.objects().any(|read| read == oid))
-        .next();
-    reader.map_or(Ok(()), |view| in_use(format!("view \"{}\" reads the table", view.name)))
+    readers(schema, oid)
+        .next()
+        .map_or(Ok(()), |view| in_use(format!("view \"{}\" reads the table", view.name)))
 }
 
 /// Fails if a view has new columns with which another view no longer works.
 pub(super) fn check_readers(change: &Change<'_, '_>, oid: u32) -> SqlResult<()> {
-    let mut readers = change
-        .schema
-        .views_with(|query| query.written().is_some() && query.objects().any(|read| read == oid))
-        .peekable();
+    require_of_readers(change, oid, |state, view| updatable_columns(state, view).is_ok())
+}
+
+/// Fails if a name in a view would now mean the new column at this position, or be ambiguous.
+pub(super) fn check_unread_column(change: &Change<'_, '_>, oid: u32, position: usize) -> SqlResult<()> {
+    require_of_readers(change, oid, |state, view| {
+        let text = view.query.as_ref().and_then(StoredExpression::written).unwrap_or_default();
+        let stored = parse_query(text).and_then(|query| store_query(state, &query, Some(text)));
+        stored.is_ok_and(|(stored, _)| stored.read_columns().all(|read| read != (oid, position)))
+    })
+}
+
+/// Fails unless all readers of a relation pass a test with the changed schema.
+fn require_of_readers(
+    change: &Change<'_, '_>,
+    oid: u32,
+    works: impl Fn(&SessionState, &Arc<Table>) -> bool,
+) -> SqlResult<()> {
+    let mut readers = readers(&change.schema, oid).peekable();
     if readers.peek().is_none() {
         return Ok(());
     }
     let state = SessionState { schema: Arc::new(change.schema.clone()), ..change.state.copy() };
-    let broken = readers.find(|view| updatable_columns(&state, view).is_err());
-    broken.map_or(Ok(()), |view| in_use(format!("view \"{}\" would no longer work", view.name)))
+    let broken = readers.find(|view| !works(&state, view));
+    broken.map_or(Ok(()), |view| in_use(format!("view \"{}\" would no longer work as before", view.name)))
 }
 
 /// Returns whether a column of one type may get the other one.

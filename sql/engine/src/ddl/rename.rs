@@ -60,11 +60,11 @@ pub(super) fn rename_column(
     name: &str,
     new_name: &str,
 ) -> SqlResult<()> {
+    check_column_name(&change.schema, new_name)?;
     let table = change.table_mut(oid)?;
     let position = table
         .column(name)
         .map_err(|error| SqlError::new(error.code, format!("column \"{name}\" does not exist")))?;
-    check_column_name(new_name)?;
     if table.column(new_name).is_ok() {
         return Err(duplicate_column(table, new_name));
     }

@@ -1,9 +1,9 @@
 //! Runs the schema changes that both dialects of Spanner add, and protects what those depend on.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use sql_syntax::ast::{ReferentialAction, RowDeletion};
-use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType, count_steps};
 
 use super::{
     change::{Change, undefined_namespace},
@@ -14,13 +14,16 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
-    schema::{DEFAULT_SEQUENCE_KIND, DatabaseSchema, PUBLIC, RowDeletionPolicy, Table, database_option_type},
+    schema::{
+        DEFAULT_SEQUENCE_KIND, DatabaseSchema, ForeignKeyAction, PUBLIC, RowDeletionPolicy, Table,
+        database_option_type,
+    },
 };
 
 /// Maximum length of the value of a database's option, in bytes.
 const MAX_OPTION_BYTES: usize = 128;
 
-fn invalid(message: String) -> SqlError {
+pub(super) fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)
 }
 
@@ -51,6 +54,28 @@ pub(super) fn set_row_deletion(
         }
         _ => Ok(()),
     }
+}
+
+/// Fails if a foreign key could keep an expired row from being deleted. It would keep the row's neighbors too.
+pub(super) fn check_row_deletions(schema: &DatabaseSchema) -> SqlResult<()> {
+    let expiring = schema.tables.values().filter(|table| table.row_deletion.is_some());
+    let mut waiting = Vec::from_iter(expiring.map(|table| (table.oid, &table.name)));
+    let mut seen = BTreeSet::new();
+    while let Some((oid, name)) = waiting.pop() {
+        count_steps(schema.tables.len())?;
+        for (child, key) in schema.references_to(oid) {
+            if key.on_delete.only_checks() {
+                let message = format!(
+                    "table \"{}\" needs ON DELETE CASCADE, because table \"{name}\" has a row deletion policy",
+                    child.name
+                );
+                return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+            } else if key.on_delete == ForeignKeyAction::Cascade && seen.insert(child.oid) {
+                waiting.push((child.oid, name));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Says what happens to the rows of an interleaved table when their parent is deleted.
@@ -134,7 +159,8 @@ pub(super) fn set_database_options(
     options: &[(String, Option<String>)],
 ) -> SqlResult<()> {
     let refused = |message: String| SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
-    if database != change.schema.spanner_id() {
+    // In the other dialect, programs such as GORM rely on it that Spanner ignores the name.
+    if change.schema.database.is_googlesql && database != change.schema.spanner_id() {
         return Err(refused(format!(
             "the statement must name this database, which is {}",
             change.schema.spanner_id()

@@ -33,6 +33,7 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
         )
         .into());
     }
+    let is_spanner = change.state.dialect != sql_syntax::Dialect::Postgresql;
     let view = change.table_mut(oid)?;
     let old_columns = std::mem::take(&mut view.columns);
     push_result_columns(view, &create.columns, &columns)?;
@@ -44,6 +45,7 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
         Some(_) => {}
     }
     (view.query, view.is_invoker) = (Some(query), create.is_invoker);
+    view.is_barrier = is_spanner && !create.is_invoker;
     // The stored form is longer than the statement, and may exceed a limit. It also shows a view that reads itself.
     change.table_mut(oid)?.updatable_columns = updatable_columns(change.state, &change.table(oid)?)?;
     Ok(super::googlesql::check_readers(change, oid)?)

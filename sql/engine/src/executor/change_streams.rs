@@ -4,7 +4,7 @@ use sql_types::Datum;
 
 use super::Executor;
 use crate::{
-    change_records::{KEY_COLUMNS, NEW_VALUES, OLD_VALUES, describe, pack},
+    change_records::{KEY_COLUMNS, NEW_VALUES, OLD_VALUES, TABLE_NAME, WRITTEN, describe, pack},
     index_entries::index_prefix,
     interruption::RunResult,
     keys::STORAGE_PREFIX_BYTES,
@@ -14,12 +14,14 @@ use crate::{
 
 impl Executor<'_> {
     /// Records that the row with this key has changed. A later change in the same transaction replaces the new values.
+    /// The `assigned` columns count as modified even if they keep their values.
     pub(super) fn record_change(
         &mut self,
         table: &Table,
         key: &[u8],
         old: Option<&[Datum]>,
         new: Option<&[Datum]>,
+        assigned: &[usize],
     ) -> RunResult<()> {
         let schema = &self.state.schema;
         for records in table.watchers.iter().filter_map(|oid| schema.tables.get(oid)) {
@@ -38,22 +40,32 @@ impl Executor<'_> {
                     .into_iter()
                     .chain([old, new].map(|values| pack(values, &columns.0))),
             );
+            let is_written = |position| old.is_none() || assigned.contains(position);
+            let mut written = Vec::from_iter(columns.0.iter().map(is_written));
             let record_key = index_prefix(records, index, &row[..KEY_COLUMNS]);
             let earlier = self.transaction.written_value(&record_key);
             if let Some(earlier) = earlier {
-                row[OLD_VALUES] = StoredRow::decode(schema, records, Default::default(), earlier)?
-                    .values
-                    .swap_remove(OLD_VALUES);
+                let mut earlier = StoredRow::decode(schema, records, Default::default(), earlier)?.values;
+                let flags = earlier[WRITTEN].as_array().unwrap_or_default();
+                written
+                    .iter_mut()
+                    .zip(flags)
+                    .for_each(|(own, earlier)| *own |= earlier.as_bool() == Some(true));
+                row[OLD_VALUES] = earlier.swap_remove(OLD_VALUES);
             }
+            let is_rewritten = !row[NEW_VALUES].is_null() && written[columns.1..].contains(&true);
+            row.push(Datum::array(written.into_iter().map(Datum::Bool).collect()));
             let excluding_options: &[_] = match (row[OLD_VALUES].is_null(), row[NEW_VALUES].is_null()) {
                 (true, _) => &["exclude_insert"],
                 (_, true) if self.state.rights.is_node() => &["exclude_delete", "exclude_ttl_deletes"],
                 (_, true) => &["exclude_delete"],
                 _ => &["exclude_update"],
             };
-            if row[OLD_VALUES] != row[NEW_VALUES]
-                && excluding_options.iter().all(|name| stream.option(name) != Some("true"))
-            {
+            // A later change of the row still needs the old values of an excluded record.
+            if excluding_options.iter().any(|name| stream.option(name) == Some("true")) {
+                row[TABLE_NAME] = Datum::Null;
+            }
+            if row[OLD_VALUES] != row[NEW_VALUES] || is_rewritten {
                 self.note_commit_timestamps(records, &record_key, &row)?;
                 self.write(record_key, Some(encode(&row)?))?;
             } else if earlier.is_some() {

@@ -10,6 +10,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, calendar::UNIX_EPOCH, time
 
 use super::{Executor, WriterState};
 use crate::{
+    change_records::TABLE_NAME,
     index_entries::unique_key,
     interruption::RunResult,
     key_operations::FIRST_PLACEHOLDER,
@@ -19,6 +20,15 @@ use crate::{
 
 /// The lowest bit of the first byte of an encoded timestamp. Changing it shows where an encoding has the timestamp.
 const PROBE_BIT: i64 = 1 << 56;
+
+/// What a commit must do about the rows with placeholders.
+#[derive(Default)]
+pub(crate) struct PendingWork {
+    /// The places of the placeholders, each after its key.
+    pub(crate) fields: Vec<(Vec<u8>, TimestampField)>,
+    /// The keys of the change records that the options of their streams exclude.
+    pub(crate) excluded_records: Vec<Vec<u8>>,
+}
 
 fn refusal(message: String) -> SqlError {
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
@@ -96,21 +106,25 @@ impl Executor<'_> {
         )))
     }
 
-    /// Returns the places of all placeholders that the transaction has written, each after its key.
-    pub(crate) fn timestamp_fields(&self) -> RunResult<Vec<(Vec<u8>, TimestampField)>> {
-        let mut fields = Vec::new();
+    /// Returns what the commit must do about the rows with placeholders.
+    pub(crate) fn pending_work(&self) -> RunResult<PendingWork> {
+        let mut work = PendingWork::default();
         for (oid, keys) in &self.writer.pending_rows {
-            let table = self.state.schema.table(*oid)?;
-            // The transaction may have deleted a row since.
+            // The transaction may have deleted a row since, or an earlier run of a statement has written it.
             for (key, stored) in
                 keys.iter().filter_map(|key| Some((key, self.transaction.written_value(key)?)))
             {
                 self.count_row()?;
+                let table = self.state.schema.table(*oid)?;
                 let row = StoredRow::decode(&self.state.schema, table, key.clone().into(), stored)?;
-                self.add_fields(table, &row, &mut fields)?;
+                if table.change_stream.is_some() && row.values[TABLE_NAME].is_null() {
+                    work.excluded_records.push(key.clone());
+                } else {
+                    self.add_fields(table, &row, &mut work.fields)?;
+                }
             }
         }
-        Ok(fields)
+        Ok(work)
     }
 
     /// Adds the places of the placeholders in a row and its index entries.

@@ -14,6 +14,7 @@ use super::{
 use crate::{
     index_entries::index_prefix,
     interruption::RunResult,
+    keys::prefix_range,
     plan::{ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Layout, Scalar, TableRules, TableSlots},
     rows::StoredRow,
     schema::Table,
@@ -24,6 +25,10 @@ pub(super) fn rules_of(layout: &Layout, table: u32) -> SqlResult<&TableRules> {
         .rules
         .get(&table)
         .ok_or_else(|| SqlError::internal(format!("the plan lacks the rules of table {table}")))
+}
+
+fn positions(assignments: Option<&Vec<(usize, Scalar)>>) -> Vec<usize> {
+    assignments.into_iter().flatten().map(|(position, _)| *position).collect()
 }
 
 impl Executor<'_> {
@@ -43,7 +48,8 @@ impl Executor<'_> {
             return Err(SqlError::unsupported(feature).into());
         }
         let (mut queue, mut count) = (ReferenceQueue::new(), 0);
-        let mut written = BTreeSet::new();
+        let update = plan.on_conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
+        let (mut written, assigned) = (BTreeSet::new(), positions(update.map(|update| &update.assignments)));
         for row in rows.drain() {
             let mut row = row?;
             self.complete_row(rules, &mut row)?;
@@ -52,7 +58,6 @@ impl Executor<'_> {
                 .map(|conflict| self.find_conflict(&rules.table, conflict, &row))
                 .transpose()?
                 .flatten();
-            let update = conflict.and_then(|conflict| conflict.update.as_ref());
             if let Some(old) = &old {
                 let Some(update) = update else { continue };
                 if written.contains(&old.key) {
@@ -65,7 +70,7 @@ impl Executor<'_> {
                 row = updated;
             }
             self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, returned)?;
-            let key = self.write_row(rules, old, row, &mut queue)?;
+            let key = self.write_row(rules, old, row, &assigned, &mut queue)?;
             if update.is_some() {
                 written.insert(key);
             }
@@ -86,7 +91,16 @@ impl Executor<'_> {
             let values =
                 self.index_values(table, index, row)?.filter(|values| index.forbids_duplicates_of(values));
             let Some(key) = values.map(|values| index_prefix(table, index, &values)) else { continue };
-            if let Some((row_key, stored)) = self.find_unique(table, index, key.clone())? {
+            let mut found = None;
+            if index.is_unique() {
+                found = self.find_unique(table, index, key.clone())?;
+            } else {
+                self.visit_rows(table, Some(index), prefix_range(key.clone()), &mut |row_key, stored| {
+                    found = Some((row_key, stored));
+                    Ok(Flow::Stop)
+                })?;
+            }
+            if let Some((row_key, stored)) = found {
                 match conflict.update {
                     Some(_) => self.lock_in(table, &row_key, LockMode::NoKeyUpdate)?,
                     None => self.lock_in(table, &key, LockMode::Presence)?,
@@ -175,9 +189,10 @@ impl Executor<'_> {
         })?;
         let (rules, mut queue, count) =
             (rules_of(layout, target.table.oid)?, ReferenceQueue::new(), changes.len());
+        let assigned = positions(plan.assignments.as_ref());
         for (old, new) in changes {
             match new {
-                Some(new) => self.write_row(rules, Some(old), new, &mut queue).map(drop)?,
+                Some(new) => self.write_row(rules, Some(old), new, &assigned, &mut queue).map(drop)?,
                 None => self.delete_row(rules, old, &mut queue)?,
             }
         }

@@ -83,15 +83,18 @@ impl Executor<'_> {
             let types =
                 Vec::from_iter(positions.iter().map(|position| rules.table.columns[*position].sql_type));
             for values in rows.decode(&types, state) {
-                let given = self.given_values(&rules.table, &positions, values?)?;
+                let mut given = self.given_values(&rules.table, &positions, values?)?;
+                if matches!(kind, RowWrite::InsertOrUpdate | RowWrite::Replace) {
+                    self.add_key_defaults(rules, &mut given)?;
+                }
                 let mut old =
                     if kind == RowWrite::Insert { None } else { self.find_row(rules, &given, kind)? };
                 if let Some(replaced) = old.take_if(|_| kind == RowWrite::Replace) {
-                    self.delete_row(rules, replaced, &mut queue)?;
+                    self.replace_parent(rules, replaced, &mut queue)?;
                     self.follow_actions(&layout, &mut queue, &mut checks)?;
                 }
                 let row = self.new_row(rules, old.as_ref(), given)?;
-                self.write_row(rules, old, row, &mut queue)?;
+                self.write_row(rules, old, row, &positions, &mut queue)?;
             }
             self.follow_actions(&layout, &mut queue, &mut checks)?;
         }
@@ -115,6 +118,16 @@ impl Executor<'_> {
             });
         }
         Ok(given)
+    }
+
+    /// Gives the columns of the key that a mutation does not name their defaults, so that it finds the row with that key.
+    fn add_key_defaults(&self, rules: &TableRules, given: &mut [Option<Datum>]) -> RunResult<()> {
+        for position in rules.table.key_positions() {
+            if given[position].is_none() {
+                given[position] = Some(self.evaluate(&rules.defaults[position], &[])?);
+            }
+        }
+        Ok(())
     }
 
     /// Returns the row with the key that is among the `given` values. An update fails without one.

@@ -33,6 +33,8 @@ pub(super) struct ReferenceTask<'p> {
 enum Event {
     ReferenceAdded,
     ParentDeleted,
+    /// A mutation has deleted the parent, and inserts it again. That causes no action.
+    ParentReplaced,
     /// Has the parent's new row.
     ParentUpdated(Vec<Datum>),
 }
@@ -74,10 +76,11 @@ impl Executor<'_> {
         rules: &'p TableRules,
         old: Option<StoredRow>,
         values: Vec<Datum>,
+        assigned: &[usize],
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<Bytes> {
         let table = &*rules.table;
-        let new = StoredRow { key: self.replace_row(table, old.as_ref(), &values)?, values };
+        let new = StoredRow { key: self.replace_row(table, old.as_ref(), &values, assigned)?, values };
         for (child, position) in &rules.children {
             let key = &child.foreign_keys[*position];
             if let Some(old) =
@@ -123,6 +126,20 @@ impl Executor<'_> {
         Ok(())
     }
 
+    /// Deletes a row that a mutation replaces. Its interleaved rows go with it, but other rows keep their references.
+    pub(super) fn replace_parent<'p>(
+        &mut self,
+        rules: &'p TableRules,
+        row: StoredRow,
+        queue: &mut ReferenceQueue<'p>,
+    ) -> RunResult<()> {
+        let earlier = queue.len();
+        self.delete_row(rules, row, queue)?;
+        let references = queue.range_mut(earlier..).filter(|task| !task.key.is_interleave);
+        references.for_each(|task| task.event = Event::ParentReplaced);
+        Ok(())
+    }
+
     fn enqueue<'p>(&self, task: ReferenceTask<'p>, queue: &mut ReferenceQueue<'p>) -> RunResult<()> {
         self.keep(&task.row)?;
         queue.push_back(task);
@@ -139,7 +156,7 @@ impl Executor<'_> {
         let (actions, later): (_, ReferenceQueue<'p>) = queue.drain(..).partition(|task| {
             task.key.is_interleave
                 || match task.event {
-                    Event::ReferenceAdded => false,
+                    Event::ReferenceAdded | Event::ParentReplaced => false,
                     Event::ParentDeleted => !task.key.on_delete.only_checks(),
                     Event::ParentUpdated(_) => !task.key.on_update.only_checks(),
                 }
@@ -167,7 +184,12 @@ impl Executor<'_> {
                 Event::ReferenceAdded => self.add_reference(child, key, parent, row)?,
                 _ if parent.has_disabled_triggers || has_null(key, &key.parent_columns, &row.values) => {}
                 _ => {
-                    match if matches!(event, Event::ParentDeleted) { key.on_delete } else { key.on_update } {
+                    let action = match event {
+                        Event::ParentDeleted => key.on_delete,
+                        Event::ParentReplaced => ForeignKeyAction::NoAction,
+                        _ => key.on_update,
+                    };
+                    match action {
                         ForeignKeyAction::NoAction if is_deferred => {
                             self.defer_reference(child, key, &row.values, DeferredCause::Removal)?
                         }
@@ -331,7 +353,7 @@ impl Executor<'_> {
                 return Err(self.still_referenced(child, key, parent, &row.values).into());
             }
             self.complete_row(rules, &mut new)?;
-            self.write_row(rules, Some(old), new, queue)?;
+            self.write_row(rules, Some(old), new, &key.columns, queue)?;
         }
         Ok(())
     }

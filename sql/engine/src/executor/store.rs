@@ -89,12 +89,13 @@ impl Executor<'_> {
         self.services.memory.check_free(bytes)
     }
 
-    /// Writes a row in place of `old`, and returns its key.
+    /// Writes a row in place of `old`, and returns its key. `assigned` has the positions of the columns that an update sets.
     pub(super) fn replace_row(
         &mut self,
         table: &Table,
         old: Option<&StoredRow>,
         values: &[Datum],
+        assigned: &[usize],
     ) -> RunResult<Bytes> {
         let primary = table.primary_key().and_then(|index| Some((index, unique_key(table, index, values)?)));
         let key = match (primary, old) {
@@ -143,13 +144,14 @@ impl Executor<'_> {
         }
         self.note_commit_timestamps(table, &key, values)?;
         if let Some(old) = old.filter(|old| old.key != key) {
-            self.record_change(table, &old.key, Some(&old.values), None)?;
+            self.record_change(table, &old.key, Some(&old.values), None, &[])?;
         }
         self.record_change(
             table,
             &key,
             old.filter(|old| old.key == key).map(|old| &old.values[..]),
             Some(values),
+            assigned,
         )?;
         self.write(key.clone(), Some(encode(values)?))?;
         self.count_changes(table, 1, old.is_none().into());
@@ -165,7 +167,7 @@ impl Executor<'_> {
     pub(super) fn remove_row(&mut self, table: &Table, row: &StoredRow) -> RunResult<()> {
         self.count_changes(table, 1, -1);
         self.remove_key(table, row.key.to_vec())?;
-        self.record_change(table, &row.key, Some(&row.values), None)?;
+        self.record_change(table, &row.key, Some(&row.values), None, &[])?;
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
             if let Some(entry) = self.entry_of(table, index, &row.values, &row.key)? {
                 self.remove_entry(table, index, entry)?;

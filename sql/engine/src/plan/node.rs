@@ -362,6 +362,11 @@ impl Node {
             .into()
     }
 
+    /// Adds a limit that takes all rows. Only conditions that [cannot fail](Scalar::is_leakproof) move below it.
+    pub(crate) fn behind_barrier(self) -> Node {
+        NodeKind::Limit { input: Box::new(self), offset: None, count: None }.into()
+    }
+
     pub(crate) fn sorted(self, keys: Vec<SortKey>) -> Node {
         NodeKind::Sort(Box::new(Sort { input: self, kept: Vec::new(), keys, presorted_keys: 0 })).into()
     }

@@ -415,6 +415,16 @@ impl Scalar {
         if let Scalar::Compare(Comparison::Equal, pair) = self { Some(pair) } else { None }
     }
 
+    /// Returns whether the expression only compares values. It then has no error and no effect that could reveal them.
+    pub(crate) fn is_leakproof(&self) -> bool {
+        use Scalar::*;
+        !self.any(&mut |part| match part {
+            Compare(..) | IsDistinct(_) | IsNull(_) | Not(_) | And(_) | Or(_) => false,
+            Quantified(quantified) => matches!(quantified.test, ElementTest::Operator(_)),
+            _ => !part.is_simple(),
+        })
+    }
+
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
         use SpecialFunction::{

@@ -67,6 +67,9 @@ pub(crate) fn push_filters(
             passing
         }
         NodeKind::Sort(_) | NodeKind::Lock { .. } => std::mem::take(&mut conditions),
+        NodeKind::Limit { offset: None, count: None, .. } => {
+            conditions.extract_if(.., |condition| condition.is_leakproof()).collect()
+        }
         NodeKind::Expand(_) => {
             let own: Slots = node.own_slots().into_iter().collect();
             conditions.extract_if(.., |condition| !condition.reads(&own)).collect()

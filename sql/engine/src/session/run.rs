@@ -14,7 +14,7 @@ use std::{sync::Arc, time::Duration};
 use core_types::ReadTier;
 use kv::{KvError, KvTransaction, LockMode};
 use runtime::{compute::is_compute_thread, request_memory::unmeasured};
-use sql_syntax::ast::Statement;
+use sql_syntax::{Dialect, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -196,7 +196,7 @@ impl SqlSession {
             Work::Statement(prepared) => self.admit(prepared, attempts).await?,
             Work::Read(_) | Work::Job(_) => ReadTier::Memory,
         };
-        let (mut has_waited, mut place, mut fetches) = (false, None, 0);
+        let (mut has_waited, mut has_newest_rows, mut place, mut fetches) = (false, false, None, 0);
         let mut earlier = EarlierLocks::new(self.transaction()?.savepoint());
         let advisory_start = self.services.advisory_locks.lock().position();
         loop {
@@ -241,6 +241,14 @@ impl SqlSession {
                 effects.optional_locks.clear();
             }
             let has_conflict = match output {
+                Err(Interruption::Error(error)) if !has_newest_rows && self.needs_newest_rows(&error) => {
+                    has_newest_rows = true;
+                    self.supervisor()
+                        .wait_for(self.transaction()?.barrier(), None)
+                        .await?
+                        .map_err(sql_error)?;
+                    true
+                }
                 Err(Interruption::Error(error)) if !may_depend_on_others(&error, &job) => {
                     return Err(self.state.schema.name_types(error));
                 }
@@ -294,6 +302,13 @@ impl SqlSession {
                 self.refresh().await?;
             }
         }
+    }
+
+    /// Returns whether a row that is newer than the snapshot may mend an error. Spanner writes on top of the newest rows.
+    fn needs_newest_rows(&self, error: &SqlError) -> bool {
+        matches!(error.code, SqlState::NO_DATA | SqlState::FOREIGN_KEY_VIOLATION)
+            && self.state.dialect != Dialect::Postgresql
+            && self.state.variables.isolation() == Isolation::Serializable
     }
 
     /// Gets what the last run has lacked from another node. Returns `false` if it has lacked nothing of this kind.

@@ -139,9 +139,13 @@ impl SqlSession {
                 .map_err(sql_error)?;
         }
         let find = |executor: &crate::executor::Executor<'_>| {
-            executor.timestamp_fields().map_err(Interruption::into_error)
+            executor.pending_work().map_err(Interruption::into_error)
         };
-        Box::pin(self.with_executor(&mut Attempts::default(), find)).await.map(Some)
+        let work = Box::pin(self.with_executor(&mut Attempts::default(), find)).await?;
+        for key in work.excluded_records {
+            self.transaction()?.delete(key).map_err(sql_error)?;
+        }
+        Ok(Some(work.fields))
     }
 
     /// Rolls the transaction back, and undoes what functions have done to the session. Another client of the same user can

@@ -6,7 +6,10 @@ use sql_functions::googlesql::type_name;
 use sql_syntax::googlesql::quote_name;
 use sql_types::{BaseType, SqlResult, count_steps};
 
-use super::spanner_definitions::{change_stream_text, option_texts};
+use super::{
+    definitions::action_names,
+    spanner_definitions::{change_stream_text, option_texts},
+};
 use crate::{
     schema::{
         Column, ColumnDefault, DatabaseSchema, ForeignKey, ForeignKeyAction, Index, IndexKind, PUBLIC,
@@ -65,7 +68,7 @@ pub(crate) fn googlesql_definitions(schema: &DatabaseSchema) -> SqlResult<Vec<St
 }
 
 /// Returns each view after those that it reads. `CREATE OR REPLACE` can let a view read a later one.
-fn views_in_order(schema: &DatabaseSchema) -> SqlResult<Vec<&Table>> {
+pub(super) fn views_in_order(schema: &DatabaseSchema) -> SqlResult<Vec<&Table>> {
     let (mut waiting, mut ordered) =
         (BTreeSet::from_iter(schema.views_with(|_| true).map(|view| view.oid)), Vec::new());
     while !waiting.is_empty() {
@@ -90,10 +93,6 @@ fn written(expression: &StoredExpression) -> &str {
 
 pub(super) fn security_type(view: &Table) -> &'static str {
     if view.is_invoker { "INVOKER" } else { "DEFINER" }
-}
-
-fn delete_action(key: &ForeignKey) -> &'static str {
-    if key.on_delete == ForeignKeyAction::Cascade { "CASCADE" } else { "NO ACTION" }
 }
 
 /// Returns a type such as `ARRAY<STRING(10)>`.
@@ -173,10 +172,11 @@ fn column_text(schema: &DatabaseSchema, column: &Column) -> String {
     let options =
         if column.is_commit_timestamp { " OPTIONS (\n    allow_commit_timestamp = true\n  )" } else { "" };
     format!(
-        "{} {}{}{source}{options}",
+        "{} {}{}{source}{}{options}",
         quote_name(&column.name),
         column_type(column),
-        if column.is_not_null { " NOT NULL" } else { "" }
+        if column.is_not_null { " NOT NULL" } else { "" },
+        if column.is_hidden { " HIDDEN" } else { "" }
     )
 }
 
@@ -201,7 +201,7 @@ fn table_text(schema: &DatabaseSchema, table: &Table) -> SqlResult<String> {
                 clauses += &format!(
                     ",\n  INTERLEAVE IN PARENT {} ON DELETE {}",
                     name_of(schema, schema.table(key.parent)?),
-                    delete_action(key)
+                    action_names(key.on_delete).1
                 )
             }
             false => lines.push(foreign_key_text(schema, table, key)?),

@@ -1,6 +1,6 @@
 //! The names, OIDs and columns of the system relations, and a builder for their rows.
 
-use std::sync::LazyLock;
+use std::{borrow::Cow, sync::LazyLock};
 
 use sql_types::{Datum, SqlType};
 
@@ -75,18 +75,29 @@ pub(super) fn find_layout(namespace: u32, name: &str) -> Option<&'static Layout>
 /// Collects the rows of one system relation.
 pub(super) struct Rows {
     layout: &'static Layout,
+    /// The values with which each new row starts.
+    defaults: Cow<'static, [Datum]>,
     pub(super) rows: Vec<Vec<Datum>>,
 }
 
 impl Rows {
     pub(super) fn new(layout: &'static Layout) -> Rows {
-        Rows { layout, rows: Vec::new() }
+        Rows { layout, defaults: Cow::from(&layout.defaults), rows: Vec::new() }
+    }
+
+    /// Gives the columns for a catalog this default in place of the empty text.
+    pub(super) fn name_catalog(&mut self, catalog: &str) {
+        for (default, (name, _)) in self.defaults.to_mut().iter_mut().zip(&self.layout.columns) {
+            if name.contains("catalog") && !default.is_null() {
+                *default = catalog.into();
+            }
+        }
     }
 
     /// Adds a row that has the default values, and returns it so that the caller sets the others.
     pub(super) fn add(&mut self) -> Row<'_> {
         let position = self.rows.len();
-        self.rows.push(self.layout.defaults.clone());
+        self.rows.push(self.defaults.to_vec());
         Row { layout: self.layout, values: &mut self.rows[position] }
     }
 }

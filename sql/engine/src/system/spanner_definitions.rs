@@ -10,6 +10,7 @@ use super::{
         Constraint, Rule, action_names, column_list, constraint_text, constraints, default_text,
         index_text_on,
     },
+    googlesql_definitions::{security_type, views_in_order},
     session_state::SessionState,
 };
 use crate::schema::{Column, ColumnDefault, DatabaseSchema, ForeignKeyAction, PUBLIC, Sequence, Table};
@@ -67,12 +68,14 @@ pub(crate) fn spanner_definitions(state: &SessionState) -> SqlResult<Vec<String>
         let table = names.shortest(constraint.table.namespace, &constraint.table.name);
         format!("ALTER TABLE {table} ADD {}", named_constraint(state, constraint))
     }));
-    for (view, query) in schema.tables.values().filter_map(|view| Some((view, view.query.as_ref()?))) {
+    for (view, query) in
+        views_in_order(schema)?.into_iter().filter_map(|view| Some((view, view.query.as_ref()?)))
+    {
         let (name, query) =
             (names.shortest(view.namespace, &view.name), state.expression_text(view, query, true));
         statements.push(format!(
             "CREATE VIEW {name} SQL SECURITY {} AS {}",
-            if view.is_invoker { "INVOKER" } else { "DEFINER" },
+            security_type(view),
             query.trim().trim_end_matches(';')
         ));
     }
@@ -210,8 +213,9 @@ fn column_text(state: &SessionState, table: &Table, column: &Column) -> String {
         (_, text) => text.map_or(String::new(), |text| format!(" DEFAULT {text}")),
     };
     format!(
-        "{} {type_name}{collation}{default}{}",
+        "{} {type_name}{collation}{default}{}{}",
         quote_identifier(&column.name),
-        if column.is_not_null { " NOT NULL" } else { "" }
+        if column.is_not_null { " NOT NULL" } else { "" },
+        if column.is_hidden { " HIDDEN" } else { "" }
     )
 }

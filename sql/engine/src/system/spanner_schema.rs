@@ -19,9 +19,13 @@ use crate::schema::{
 /// Adds the rows of the view with this name in upper case.
 pub(super) fn add_rows(name: &str, state: &SessionState, rows: &mut Rows) {
     let schema = &*state.schema;
+    if !schema.database.is_googlesql {
+        rows.name_catalog(schema.spanner_id());
+    }
     let mut view = View { state, schema, is_googlesql: schema.database.is_googlesql, rows };
     match name {
         "SCHEMATA" => view.schemata(),
+        "INFORMATION_SCHEMA_CATALOG_NAME" => _ = view.rows.add(),
         "DATABASE_OPTIONS" => {
             let dialect = if view.is_googlesql { "GOOGLE_STANDARD_SQL" } else { "POSTGRESQL" };
             for (name, sql_type, value) in

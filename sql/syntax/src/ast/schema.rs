@@ -195,6 +195,8 @@ pub struct ColumnDefinition {
     pub collation: Option<String>,
     /// Is set by an explicit `NOT NULL` only, and not by a primary key, an identity or a serial type.
     pub is_not_null: bool,
+    /// `true` after `HIDDEN` of Spanner.
+    pub is_hidden: bool,
     pub default: Option<DefaultClause>,
 }
 

@@ -54,16 +54,19 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> SqlResult<Statement> {
         }
         false => query(parser)?,
     };
-    parser.refuse("on conflict", "ON CONFLICT")?;
-    let on_conflict = updates.map(|updates| OnConflict {
-        target: Some(ConflictTarget::PrimaryKey),
-        action: match updates {
-            true => {
-                ConflictAction::Update { assignments: columns.iter().map(overwrite).collect(), filter: None }
-            }
-            false => ConflictAction::Nothing,
-        },
-    });
+    let on_conflict = match updates {
+        Some(updates) => Some(OnConflict {
+            target: Some(ConflictTarget::PrimaryKey),
+            action: match updates {
+                true => ConflictAction::Update {
+                    assignments: columns.iter().map(overwrite).collect(),
+                    filter: None,
+                },
+                false => ConflictAction::Nothing,
+            },
+        }),
+        None => parser.eat_clause("on", "conflict")?.then(|| on_conflict(parser, &table.name)).transpose()?,
+    };
     let (source, returning) = (Some(source), returning(parser)?);
     Ok(Statement::Insert(Box::new(Insert {
         with: None,
@@ -75,6 +78,40 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> SqlResult<Statement> {
         on_conflict,
         returning,
     })))
+}
+
+/// Parses what follows `ON CONFLICT`.
+fn on_conflict(parser: &mut Parser<'_>, table: &str) -> SqlResult<OnConflict> {
+    let target = if parser.eat_clause("on", "unique constraint")? {
+        Some(ConflictTarget::Constraint(parser.parse_name()?))
+    } else if parser.peek() == "(" {
+        let key = |ColumnName { name, position }| Expr { kind: ExprKind::Column(vec![name]), position };
+        let keys = parser.parse_enclosed_list(|parser| column(parser).map(key))?;
+        Some(ConflictTarget::Index { keys, predicate: None })
+    } else {
+        None
+    };
+    parser.expect("do")?;
+    if parser.eat("nothing") {
+        return Ok(OnConflict { target, action: ConflictAction::Nothing });
+    } else if target.is_none() {
+        return Err(invalid("ON CONFLICT DO UPDATE needs columns or a constraint", parser.position()));
+    }
+    let assignments = parser.expect("update").and_then(|()| assignments(parser, table))?;
+    let filter = parser.eat("where").then(|| expr(parser)).transpose()?;
+    Ok(OnConflict { target, action: ConflictAction::Update { assignments, filter } })
+}
+
+/// Parses `SET`. A column may follow the name by which the statement calls its table.
+fn assignments(parser: &mut Parser<'_>, table: &str) -> SqlResult<Vec<Assignment>> {
+    parser.expect("set")?;
+    parser.parse_list(|parser| {
+        let mut target = column(parser)?;
+        if target.name.eq_ignore_ascii_case(table) && parser.eat(".") {
+            target = column(parser)?;
+        }
+        Ok(Assignment { column: target, value: parser.expect("=").and_then(|()| value(parser))? })
+    })
 }
 
 /// Parses the `WHERE` clause that `UPDATE` and `DELETE` must have.
@@ -89,14 +126,7 @@ fn filter(parser: &mut Parser<'_>) -> SqlResult<Option<Expr>> {
 pub(super) fn update(parser: &mut Parser<'_>) -> SqlResult<Statement> {
     parser.skip(1);
     let (table, alias) = (object_name(parser)?, alias(parser)?);
-    parser.expect("set")?;
-    let assignments = parser.parse_list(|parser| {
-        let mut target = column(parser)?;
-        if target.name.eq_ignore_ascii_case(alias.as_ref().unwrap_or(&table.name)) && parser.eat(".") {
-            target = column(parser)?;
-        }
-        Ok(Assignment { column: target, value: parser.expect("=").and_then(|()| value(parser))? })
-    })?;
+    let assignments = assignments(parser, alias.as_ref().unwrap_or(&table.name))?;
     let (filter, returning) = (filter(parser)?, returning(parser)?);
     Ok(Statement::Update(Box::new(Update {
         with: None,

@@ -13,6 +13,7 @@ use crate::{
         SchemaStatement, SequenceOptions,
     },
     googlesql_lexer::{MAX_NAME_BYTES, is_word},
+    grammar::NO_SKIP_RANGE,
     parser::{Parser, invalid},
 };
 
@@ -175,7 +176,8 @@ fn sequence_options(parser: &mut Parser<'_>, sequence: &mut SequenceOptions) -> 
     }
     options(parser, |parser, name| {
         match name {
-            "start_with_counter" | "skip_range_min" | "skip_range_max" if parser.eat("null") => {}
+            "start_with_counter" if parser.eat("null") => {}
+            "skip_range_min" | "skip_range_max" if parser.eat("null") => sequence.skipped = NO_SKIP_RANGE,
             "start_with_counter" => sequence.start = Some(parser.parse_counter()?),
             "skip_range_min" => sequence.skipped[0] = Some(parser.parse_counter()?),
             "skip_range_max" => sequence.skipped[1] = Some(parser.parse_counter()?),

@@ -15,6 +15,7 @@ use crate::{
         ForeignKeyClause, GoogleSqlExpr, QualifiedName, ReferentialAction, RelationKind, RowDeletion,
         SchemaStatement, SequenceOptions, TableConstraint, TableConstraintKind,
     },
+    grammar::row_id_column,
     parser::{Parser, invalid},
 };
 
@@ -39,6 +40,8 @@ pub(super) fn create_table(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement
         parser.refuse("synonym (", "a synonym")?;
         if is_at_constraint(parser) {
             constraints.push(constraint(parser)?);
+        } else if key.is_none() && parser.eat_phrase("primary key") {
+            key = Some(key_columns(parser)?);
         } else {
             columns.push(column(parser)?);
             if key.is_none() && parser.eat_clause("primary", "key")? {
@@ -49,8 +52,16 @@ pub(super) fn create_table(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement
             parser.expect(",")?;
         }
     }
-    let key =
-        key.map_or_else(|| parser.expect_phrase("primary key").and_then(|()| key_columns(parser)), Ok)?;
+    let key = match key {
+        Some(key) => key,
+        None if parser.eat_clause("primary", "key")? => key_columns(parser)?,
+        None => {
+            let column = row_id_column(name.position);
+            let key = vec![(column.name.clone(), false)];
+            columns.push(column);
+            key
+        }
+    };
     let (columns_of_key, descending) = key.into_iter().unzip();
     constraints.push(unnamed(
         TableConstraintKind::OrderedKey { columns: columns_of_key, descending },
@@ -143,7 +154,8 @@ fn allows_commit_timestamp(parser: &mut Parser<'_>) -> SqlResult<bool> {
 fn column(parser: &mut Parser<'_>) -> SqlResult<ColumnDefinition> {
     let (name, mut type_name) = (new_name(parser)?, column_type(parser)?);
     let (is_not_null, default) = (parser.eat_clause("not", "null")?, default_clause(parser)?);
-    parser.refuse_any("a column with ", &["hidden", "placement key", "on update"])?;
+    let is_hidden = parser.eat("hidden");
+    parser.refuse_any("a column with ", &["placement key", "on update"])?;
     if parser.eat("options") && allows_commit_timestamp(parser)? {
         if type_name.name != SqlType::TIMESTAMPTZ.name() || type_name.is_array {
             let message = format!("column \"{name}\" must be a TIMESTAMP to allow commit timestamps");
@@ -151,7 +163,7 @@ fn column(parser: &mut Parser<'_>) -> SqlResult<ColumnDefinition> {
         }
         COMMIT_TIMESTAMP_TYPE.clone_into(&mut type_name.name);
     }
-    Ok(ColumnDefinition { name, type_name, collation: None, is_not_null, default })
+    Ok(ColumnDefinition { name, type_name, collation: None, is_not_null, is_hidden, default })
 }
 
 /// Parses the new name of a table.

@@ -1,16 +1,32 @@
 //! Parses what Spanner adds to the SQL of PostgreSQL. GoogleSQL shares some of these rules.
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult};
 
 use crate::{
     Dialect,
     ast::{
-        AlterTableAction, CreateTable, ForeignKeyClause, QualifiedName, ReferentialAction, RowDeletion,
-        SchemaStatement, SequenceOptions, TEMPORARY_NAMESPACE, TableConstraint, TableConstraintKind,
-        TypeName,
+        AlterTableAction, ColumnDefinition, CreateTable, DefaultClause, ForeignKeyClause, QualifiedName,
+        ReferentialAction, RowDeletion, SchemaStatement, SequenceOptions, TEMPORARY_NAMESPACE,
+        TableConstraint, TableConstraintKind, TypeName,
     },
     parser::{Parser, invalid},
 };
+
+/// A range that leaves no number of a sequence out, because none is negative.
+pub(crate) const NO_SKIP_RANGE: [Option<i64>; 2] = [Some(-1); 2];
+
+/// Returns the column that is the key of a table whose definition has none.
+pub(crate) fn row_id_column(position: usize) -> ColumnDefinition {
+    let options = Box::new(SequenceOptions { is_bit_reversed: true, ..SequenceOptions::default() });
+    ColumnDefinition {
+        name: "rowid".to_owned(),
+        type_name: TypeName { name: "int8".to_owned(), modifiers: Vec::new(), is_array: false, position },
+        collation: None,
+        is_not_null: true,
+        is_hidden: true,
+        default: Some(DefaultClause::Identity { is_always: false, options }),
+    }
+}
 
 impl Parser<'_> {
     pub(super) fn is_spanner(&self) -> bool {
@@ -67,7 +83,7 @@ impl Parser<'_> {
         type_name
     }
 
-    /// Parses the clauses at the end of `CREATE TABLE`, and checks that Spanner could have the table.
+    /// Parses the clauses at the end of `CREATE TABLE`, and gives a table of Spanner a key if it has none.
     pub(super) fn finish_spanner_table(&mut self, create: &mut CreateTable) -> SqlResult<()> {
         if !self.is_spanner() {
             return Ok(());
@@ -86,8 +102,10 @@ impl Parser<'_> {
             .iter()
             .any(|constraint| matches!(constraint.kind, TableConstraintKind::PrimaryKey(_)))
         {
-            let message = format!("table \"{}\" needs a primary key", create.name.name);
-            return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+            let column = row_id_column(position);
+            let kind = TableConstraintKind::PrimaryKey(vec![column.name.clone()]);
+            create.constraints.push(TableConstraint { name: None, kind, deferral: None, position });
+            create.columns.push(column);
         }
         Ok(())
     }
@@ -164,8 +182,7 @@ impl Parser<'_> {
             self.eat(",");
             options.skipped = [Some(first), Some(self.parse_counter()?)];
         } else if self.eat_phrase("no skip range") {
-            // No number is negative.
-            options.skipped = [Some(-1); 2];
+            options.skipped = NO_SKIP_RANGE;
         } else if self.is_at("start counter") || self.is_at("restart counter") {
             let is_restart = self.advance() == "restart";
             self.skip(1);

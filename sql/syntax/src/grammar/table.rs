@@ -139,7 +139,7 @@ impl Parser<'_> {
         let conflict = |problem: &str, position| {
             invalid(format!("{problem} for column \"{name}\" of table \"{table}\""), position)
         };
-        let (mut is_not_null, mut default, mut collation) = (None, None, None);
+        let (mut is_not_null, mut default, mut collation, mut is_hidden) = (None, None, None, false);
         loop {
             let position = self.position();
             let constraint = if self.eat("constraint") { Some(self.parse_name()?) } else { None };
@@ -163,13 +163,21 @@ impl Parser<'_> {
                 }
                 _ if constraint.is_some() => return Err(self.syntax_error()),
                 "collate" => collation = Some(self.parse_collation()?),
+                "hidden" if self.is_spanner() => is_hidden = self.eat("hidden"),
                 _ => break,
             }
             if is_not_null == Some(false) && matches!(default, Some(DefaultClause::Identity { .. })) {
                 return Err(conflict("conflicting NULL/NOT NULL declarations", position));
             }
         }
-        Ok(ColumnDefinition { name, type_name, collation, is_not_null: is_not_null == Some(true), default })
+        Ok(ColumnDefinition {
+            name,
+            type_name,
+            collation,
+            is_not_null: is_not_null == Some(true),
+            is_hidden,
+            default,
+        })
     }
 
     pub(super) fn parse_default_clause(&mut self) -> SqlResult<DefaultClause> {

@@ -52,3 +52,38 @@ SELECT ADDDATE(DATE '2020-01-31', INTERVAL 1 MONTH), SUBDATE(DATE '2020-01-01', 
 ALTER DATABASE googlesql SET OPTIONS (optimizer_version = 5, enable_key_visualizer = TRUE)
 SHOW DDL
 SELECT SAFE_TO_JSON([1, 2]), FLOAT32(JSON '16777217')
+-- Keys inside the parentheses, hidden columns, and tables without a key
+CREATE TABLE Pairs (A INT64 NOT NULL, B INT64, Note STRING(MAX) HIDDEN, PRIMARY KEY (A DESC))
+CREATE TABLE Keyless (xmin INT64)
+INSERT Keyless (xmin) VALUES (1), (1) THEN RETURN *
+SELECT *, rowid > 0 FROM Keyless
+-- ON CONFLICT
+CREATE UNIQUE INDEX ByB ON Pairs (B)
+INSERT Pairs (A, B, Note) VALUES (1, 1, 'a'), (2, 2, 'b')
+INSERT Pairs (A, B) VALUES (1, 7), (3, 2), (4, 4) ON CONFLICT DO NOTHING
+INSERT Pairs (A, B) VALUES (1, 10), (2, 20) ON CONFLICT (a) DO UPDATE SET B = B + excluded.B WHERE Pairs.Note = 'a'
+INSERT Pairs (A, B) VALUES (9, 4) ON CONFLICT ON UNIQUE CONSTRAINT byb DO UPDATE SET Note = 'c'
+INSERT Pairs (A, B) VALUES (9, 4) ON CONFLICT (Note) DO NOTHING
+SELECT *, Note FROM Pairs ORDER BY A
+-- A definition does not see the name of its table
+CREATE TABLE Tag (Id INT64, Tag STRING(MAX), Lower STRING(MAX) AS (LOWER(Tag)) STORED, CHECK (Tag != '')) PRIMARY KEY (Id)
+CREATE INDEX ByTag ON Tag (Tag)
+ALTER TABLE Pairs ADD CHECK (Pairs.B > 0)
+-- The source of a generated key is constant
+CREATE TABLE Sharded (Id INT64, Shard INT64 AS (MOD(Id, 4)) STORED, Value INT64) PRIMARY KEY (Shard)
+UPDATE Sharded SET Id = Id + 1 WHERE true
+-- A new column must not change a view
+CREATE VIEW Tagged SQL SECURITY DEFINER AS SELECT A, Note FROM Pairs WHERE EXISTS (SELECT 1 FROM Tag WHERE Id = B)
+ALTER TABLE Tag ADD COLUMN B INT64
+ALTER TABLE Tag ADD COLUMN C INT64
+-- A view with the rights of its definer shows no hidden row in an error
+INSERT Tag (Id, Tag) VALUES (4, 'x')
+UPDATE Pairs SET Note = '5' WHERE A = 4
+SELECT A FROM Tagged WHERE CAST(Note AS INT64) = 5
+-- No foreign key may keep an expired row
+CREATE TABLE Expiring (Id INT64, Seen TIMESTAMP) PRIMARY KEY (Id), ROW DELETION POLICY (OLDER_THAN(Seen, INTERVAL 1 DAY))
+CREATE TABLE Keeping (Id INT64) PRIMARY KEY (Id), INTERLEAVE IN PARENT Expiring
+-- NULL removes the range of a sequence
+CREATE SEQUENCE Numbers OPTIONS (sequence_kind = 'bit_reversed_positive', skip_range_min = 1, skip_range_max = 9)
+ALTER SEQUENCE Numbers SET OPTIONS (skip_range_min = NULL, skip_range_max = NULL)
+SHOW DDL

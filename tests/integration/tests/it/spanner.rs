@@ -60,6 +60,11 @@ fn the_python_client_uses_the_operations_and_bad_input_is_refused() {
 }
 
 #[test]
+fn the_rest_api_has_all_methods() {
+    run(&Server::start("spanner-rest"), "spanner_rest.py", &[]);
+}
+
+#[test]
 fn results_are_exact_although_their_connection_is_cut() {
     run(&Server::start("spanner-streams"), "spanner_streams.py", &[]);
 }

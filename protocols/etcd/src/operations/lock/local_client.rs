@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message;
-use protocol_common::grpc::{Code, Requests};
+use protocol_common::grpc::{Code, Requests, ResponseStream};
 
 use crate::{
     errors::{self, EtcdError},
@@ -16,7 +16,6 @@ use crate::{
         watch_request::RequestUnion,
     },
     operations::{UnaryHandler, decode, kv, watch},
-    response_stream::ResponseStream,
     service::{Caller, EtcdService},
 };
 

@@ -54,8 +54,8 @@ fn mod_type(row: &ChangedRow) -> &'static str {
 
 /// Returns whether the new and the old values of a record have the column at this place, which is not in the key.
 fn captured(row: &ChangedRow, place: usize) -> [bool; 2] {
-    let is_modified =
-        row.old.as_ref().zip(row.new.as_ref()).is_none_or(|(old, new)| old[place] != new[place]);
+    let is_modified = row.columns[place].is_written
+        || row.old.as_ref().zip(row.new.as_ref()).is_none_or(|(old, new)| old[place] != new[place]);
     let kind = row.capture_type.as_str();
     [
         row.new.is_some() && (is_modified || kind.starts_with("NEW_ROW")),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use protocol_common::ConnectionLimits;
+use protocol_common::{ConnectionLimits, grpc::ResponseStream};
 
 use super::*;
 use crate::{
@@ -11,7 +11,6 @@ use crate::{
     bbolt::checker::{Entries, read_database},
     entry::Command,
     messages::{CompactionRequest, DeleteRangeRequest, KeyValue, LeaseGrantRequest, PutRequest},
-    response_stream::ResponseStream,
     testing::{block_on, caller, test_service, test_service_with},
 };
 

@@ -1,0 +1,157 @@
+//! Accepts the calls of gRPC and of REST, and checks their logins.
+
+use std::sync::Arc;
+
+use api::Principal;
+use bytes::Bytes;
+use http::header::AUTHORIZATION;
+use metrics::Counter;
+use protocol_common::{
+    Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService,
+    grpc::{self, Call, Code, GrpcService, MethodKind, Requests, Responses, Status},
+    request_counter,
+};
+use runtime::panics;
+
+use crate::{
+    NAME,
+    caller::Caller,
+    failure::{Failure, Outcome},
+    methods::{self, METHODS},
+    rest,
+    service::Service,
+};
+
+/// Maximum size of a request, in bytes, as in Spanner.
+const MAX_REQUEST_BYTES: usize = 100 << 20;
+/// Maximum size of a request with wrong credentials that the server still reads, so that the client gets the error.
+const MAX_REFUSED_BYTES: usize = 256 << 10;
+
+/// Answers requests of HTTP. Each call has a copy with the result of its login.
+#[derive(Clone)]
+pub(crate) struct Front {
+    pub(crate) service: Arc<Service>,
+    authenticator: Arc<Authenticator>,
+    host_names: Arc<[String]>,
+    /// The counter of each of [`METHODS`] that is not refused.
+    counters: Arc<[Option<Counter>]>,
+    principal: Option<Principal>,
+}
+
+impl Front {
+    pub(crate) fn new(
+        service: Arc<Service>,
+        authenticator: Arc<Authenticator>,
+        host_names: &[String],
+    ) -> Front {
+        let counters =
+            METHODS.iter().map(|(_, name, method)| method.is_ok().then(|| request_counter(NAME, name)));
+        Front {
+            service,
+            authenticator,
+            host_names: host_names.into(),
+            counters: counters.collect(),
+            principal: None,
+        }
+    }
+
+    /// Returns the client of a request, or `None` if its credentials are missing or wrong.
+    async fn log_in(&self, client: &HttpClient, header: Option<&str>) -> Option<Principal> {
+        match header {
+            _ if !self.authenticator.is_required() => Some(Principal::Anonymous),
+            Some(header) => {
+                client.log_in_with_header(&self.service.clock, &self.authenticator, NAME, header).await.ok()
+            }
+            None => client.certificate_login(NAME, &self.authenticator),
+        }
+    }
+
+    pub(crate) fn user_name(&self) -> Option<&str> {
+        self.principal.as_ref()?.user_name()
+    }
+
+    /// Returns the maximum size of this request, given the one after a login.
+    pub(crate) fn max_bytes(&self, after_login: usize) -> usize {
+        if self.principal.is_some() { after_login } else { MAX_REFUSED_BYTES }
+    }
+
+    /// Returns the caller. Fails with UNAUTHENTICATED unless the login has succeeded.
+    pub(crate) fn caller(&self, client: &HttpClient) -> Outcome<Caller> {
+        let message =
+            "the call needs the header `authorization` with `Bearer TOKEN`, or a known client certificate";
+        let principal = self.principal.clone().ok_or_else(|| Failure::new(Code::Unauthenticated, message))?;
+        client.confirm_login(&principal);
+        Ok(Caller { principal, address: client.peer })
+    }
+
+    /// Answers a call of the method at this position in [`METHODS`].
+    pub(crate) async fn answer(
+        self,
+        position: usize,
+        caller: Caller,
+        request: Bytes,
+        responses: Option<Responses>,
+    ) -> Outcome<Bytes> {
+        panics::inject("spanner handler");
+        let (_, name, method) = METHODS[position];
+        let method = method.map_err(|feature| {
+            Failure::new(Code::Unimplemented, format!("{name} is not supported: Holdfast lacks {feature}"))
+        })?;
+        self.counters[position].iter().for_each(|counter| counter.increment(1));
+        sql::await_majority(&self.service.store).await?;
+        methods::call(self.service, caller, method, request, responses).await
+    }
+}
+
+impl HttpService for Front {
+    fn host_names(&self) -> &[String] {
+        &self.host_names
+    }
+
+    fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
+        let mut front = self.clone();
+        Box::pin(async move {
+            panics::inject("spanner decoder");
+            let header =
+                request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok()).map(str::to_owned);
+            front.principal = front.log_in(&client, header.as_deref()).await;
+            if !grpc::is_grpc(&request) {
+                return Box::pin(rest::handle(front, client, request)).await;
+            }
+            let max_bytes = front.max_bytes(MAX_REQUEST_BYTES);
+            grpc::handle(&front, client, request, max_bytes).await
+        })
+    }
+}
+
+impl GrpcService for Front {
+    type Method = usize;
+
+    fn find_method(&self, path: &str) -> Option<(usize, MethodKind)> {
+        methods::find(path)
+    }
+
+    fn unary(&self, position: usize, call: Call, request: Bytes) -> BoxFuture<Result<Bytes, Status>> {
+        let front = self.clone();
+        Box::pin(async move {
+            let caller = front.caller(&call.client)?;
+            Ok(front.answer(position, caller, request, None).await?)
+        })
+    }
+
+    fn streaming(
+        &self,
+        position: usize,
+        call: Call,
+        mut requests: Requests,
+        responses: Responses,
+    ) -> BoxFuture<Result<(), Status>> {
+        let front = self.clone();
+        Box::pin(async move {
+            let request =
+                requests.next().await?.ok_or(Status::new(Code::Internal, "the call has no request"))?;
+            let caller = front.caller(&call.client)?;
+            Ok(front.answer(position, caller, request, Some(responses)).await.map(drop)?)
+        })
+    }
+}
