@@ -20,6 +20,7 @@ mod rules;
 mod scope;
 mod select;
 mod spanner;
+mod system_columns;
 mod view_changes;
 mod views;
 mod window;
@@ -93,6 +94,10 @@ struct Binder<'a> {
     commit_timestamp_slots: Vec<(usize, u32)>,
     /// The slots of the columns so far that `*` leaves out.
     hidden_slots: BTreeSet<usize>,
+    /// The key slot of the table whose new rows are visible. These have no key yet.
+    written_key_slot: Option<usize>,
+    /// `true` in `RETURNING` of an `INSERT`, where that slot is 1 for an updated row, and otherwise 0.
+    is_insert: bool,
     /// The part of [`MAX_WORK`] that is used.
     work: Cell<usize>,
     stack: StackLimit,
@@ -221,6 +226,8 @@ impl<'a> Binder<'a> {
             unread_witnesses: BTreeSet::new(),
             commit_timestamp_slots: Vec::new(),
             hidden_slots: BTreeSet::new(),
+            written_key_slot: None,
+            is_insert: false,
             work: Cell::new(0),
             stack: StackLimit::here(),
         }

@@ -61,10 +61,8 @@ impl SqlEngine {
         store.authorizer.check(principal, Permission::Read, &resource(KeyInterval::all()))?;
         let mut transaction =
             self.client(store, group).begin().await.map_err(sql_error).map_err(incomplete)?;
-        let (variables, database) = (
-            Variables::new("", false, &[]).map_err(incomplete)?,
-            Database { oid: 0, name: String::new(), is_googlesql: false },
-        );
+        let (variables, database) =
+            (Variables::new("", false, &[]).map_err(incomplete)?, Database::default());
         let (services, mut state) =
             self.session_parts(store, principal.clone(), Default::default(), variables, database);
         let _guard = CloseOnDrop(services.canceller.clone());
@@ -196,7 +194,7 @@ impl Snapshot<'_> {
         if !table.primary_key().is_none_or(is_own_key) {
             checked.add_fault("row", &row.key, format_args!("is not stored under its primary key"));
         }
-        for key in &table.foreign_keys {
+        for key in table.foreign_keys.iter().filter(|key| !key.is_not_valid) {
             let Some(parent) = referenced_key(schema.table(key.parent)?, key, &row.values)? else { continue };
             checked.references += 1;
             // If the key is an index entry, the check of the parent's table proves that its row exists.

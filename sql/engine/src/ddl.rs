@@ -10,6 +10,7 @@ mod column_types;
 mod columns;
 mod comments;
 mod constraints;
+mod copied_rows;
 mod create_table;
 mod databases;
 mod dependencies;
@@ -24,6 +25,7 @@ mod identities;
 mod indexes;
 mod locks;
 mod names;
+mod owners;
 mod rename;
 mod sequences;
 mod spanner;
@@ -32,10 +34,14 @@ mod temporary;
 mod truncate;
 mod views;
 
-use sql_syntax::ast::{RelationKind, SchemaStatement};
+use sql_syntax::{
+    Dialect,
+    ast::{GrantStatement, GrantTarget, ObjectName, RelationKind, SchemaStatement},
+};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use self::change::Change;
+pub(crate) use self::copied_rows::{can_load, load_rows};
 use crate::{
     executor::{CommitStep, Executor, IndexBuild},
     interruption::RunResult,
@@ -51,18 +57,15 @@ pub(crate) struct SchemaChangeOutcome {
     pub(crate) last_oid: Option<u32>,
 }
 
-/// Fails unless the client may run the statement.
+/// Fails if the client may not run the statement, whatever it names. The owners of objects are checked as it finds them.
 pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> SqlResult<()> {
-    let refusal = match statement {
-        SchemaStatement::CreateDatabase { .. } => "permission denied to create database".to_owned(),
-        SchemaStatement::DropDatabase { name, .. } => format!("must be owner of database {name}"),
-        _ if temporary::changes_only_temporary(state, statement) => return Ok(()),
-        _ => return state.rights.require_schema_change(&state.schema),
-    };
-    if state.rights.is_superuser() {
-        Ok(())
-    } else {
-        Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, refusal))
+    match statement {
+        SchemaStatement::CreateDatabase { .. } if !state.rights.is_superuser() => {
+            Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to create database"))
+        }
+        // Spanner has no owners.
+        _ if state.dialect != Dialect::Postgresql => state.rights.require_schema_change(&state.schema),
+        _ => Ok(()),
     }
 }
 
@@ -75,8 +78,8 @@ pub(crate) fn run(
     let mut tag = command_name(statement).to_owned();
     let mut change = Change::new(executor, locks::mode_of(statement));
     match statement {
-        SchemaStatement::CreateDatabase { name, is_googlesql } => {
-            databases::create_database(change.executor, name, *is_googlesql)?
+        SchemaStatement::CreateDatabase { name, is_googlesql, owner } => {
+            databases::create_database(&mut change, name, *is_googlesql, owner.as_ref())?
         }
         SchemaStatement::DropDatabase { name, if_exists } => {
             databases::drop_database(change.executor, name, *if_exists)?;
@@ -84,8 +87,17 @@ pub(crate) fn run(
         SchemaStatement::SetDatabaseOptions { name, options } => {
             spanner::set_database_options(&mut change, name, options)?
         }
-        SchemaStatement::CreateSchema { name, if_not_exists } => {
-            databases::create_namespace(&mut change, name, *if_not_exists)?;
+        SchemaStatement::CreateSchema { name, if_not_exists, owner } => {
+            databases::create_namespace(&mut change, name.as_deref(), *if_not_exists, owner.as_ref())?;
+        }
+        SchemaStatement::RenameSchema { name, new_name } => {
+            databases::rename_namespace(&mut change, name, new_name)?
+        }
+        SchemaStatement::SetOwner { object, if_exists, owner } => {
+            owners::set_owner(&mut change, object, *if_exists, owner)?
+        }
+        SchemaStatement::SetSchema { object, if_exists, schema } => {
+            rename::set_namespace(&mut change, object, *if_exists, schema)?
         }
         SchemaStatement::DropSchema { names, if_exists, cascade } => {
             drop::drop_namespaces(&mut change, names, *if_exists, *cascade)?;
@@ -152,11 +164,8 @@ pub(crate) fn run(
 fn finish(mut change: Change<'_, '_>, tag: String) -> RunResult<SchemaChangeOutcome> {
     let changed = change.save()?;
     locks::lock_changes(&mut change, &changed)?;
-    Ok(SchemaChangeOutcome {
-        tag,
-        last_oid: change.last_oid,
-        schema: (!changed.is_empty()).then_some(change.schema),
-    })
+    let is_changed = !changed.is_empty() || change.schema.database != change.state.schema.database;
+    Ok(SchemaChangeOutcome { tag, last_oid: change.last_oid, schema: is_changed.then_some(change.schema) })
 }
 
 /// Runs a schema change that a commit causes.
@@ -236,6 +245,21 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::Drop { kind: Index, .. } => "DROP INDEX",
         SchemaStatement::Drop { kind: Sequence, .. } => "DROP SEQUENCE",
         SchemaStatement::Truncate { .. } => "TRUNCATE TABLE",
+        SchemaStatement::RenameSchema { .. } => "ALTER SCHEMA",
+        SchemaStatement::SetOwner { object, .. } | SchemaStatement::SetSchema { object, .. } => {
+            match object {
+                ObjectName::Database(_) => "ALTER DATABASE",
+                ObjectName::Schema(_) => "ALTER SCHEMA",
+                ObjectName::Relation(Table, _) => "ALTER TABLE",
+                ObjectName::Relation(View, _) => "ALTER VIEW",
+                ObjectName::Relation(Index, _) => "ALTER INDEX",
+                ObjectName::Relation(Sequence, _) => "ALTER SEQUENCE",
+                ObjectName::Type(_) => "ALTER TYPE",
+            }
+        }
+        SchemaStatement::Grant(GrantStatement { target: GrantTarget::Later { .. }, .. }) => {
+            "ALTER DEFAULT PRIVILEGES"
+        }
         SchemaStatement::Grant(grant) if grant.is_revoke => "REVOKE",
         SchemaStatement::Grant(_) => "GRANT",
         SchemaStatement::ChangeStream(_) => "CHANGE STREAM",

@@ -12,6 +12,7 @@ use runtime::{Clock, Disk, Entropy, compute::ComputeQueue, sync::Mutex};
 use crate::{
     activity::Activity,
     advisory::AdvisoryLocks,
+    exported_snapshots::ExportedSnapshots,
     keys::{DEFINITIONS_END, STORAGES},
     privileges::resource,
     schema::DatabaseSchema,
@@ -85,6 +86,7 @@ pub struct SqlEngine {
     /// Time after its start at which a query stops waiting for its client, because it must not outlast its snapshot.
     pub(crate) max_parked_time: Duration,
     pub(crate) sequences: Arc<Sequences>,
+    pub(crate) exported_snapshots: ExportedSnapshots,
     pub(crate) statistics: Arc<Statistics>,
     pub(crate) threads: Arc<ComputeQueue>,
     pub(crate) waiting_threads: Arc<ComputeQueue>,
@@ -123,6 +125,7 @@ impl SqlEngine {
             entropy,
             memory: MemoryShares::new(MemoryPool::new(settings.query_memory_bytes)),
             sequences: Arc::default(),
+            exported_snapshots: ExportedSnapshots::default(),
             threads: Arc::new(ComputeQueue::new(MAX_THREADS)),
             schemas: Arc::default(),
         }

@@ -56,6 +56,7 @@ pub(crate) fn etcd_table() -> Table {
         is_building: false,
         parent: None,
         is_managed: false,
+        constraint_comment: None,
         comment: None,
     });
     table

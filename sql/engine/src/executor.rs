@@ -6,6 +6,7 @@
 
 mod change_streams;
 mod commit_timestamps;
+mod copied_rows;
 mod deferred;
 mod duplicates;
 mod etcd_rows;
@@ -53,6 +54,7 @@ use sql_types::{
 };
 
 pub(crate) use self::{
+    copied_rows::CopyStep,
     deferred::DeferredCheck,
     index_build::{BuildStage, IndexBuild},
     key_reads::BoundRead,
@@ -69,9 +71,10 @@ use self::{
 };
 use crate::{
     advisory::SessionLocks,
+    exported_snapshots::{Export, ExportedSnapshots},
     interruption::{Interruption, LockName, RunResult, Wait},
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
-    plan::{Action, BoundIndex, Layout, Measurements, Plan, Scalar},
+    plan::{Action, BoundIndex, Layout, Measurements, Plan, Scalar, ViewAccess},
     privileges::Protected,
     rows::StoredRow,
     schema::{Sequence, StorageId, is_temporary},
@@ -89,6 +92,7 @@ pub(crate) struct Services {
     pub(crate) memory: QueryMemory,
     pub(crate) spill: SpillSpace,
     pub(crate) sequences: Arc<Sequences>,
+    pub(crate) exported_snapshots: ExportedSnapshots,
     pub(crate) statistics: Arc<Statistics>,
     pub(crate) canceller: Canceller,
     pub(crate) clock: Clock,
@@ -128,6 +132,8 @@ pub(crate) struct WriterState {
     pub(crate) pending_rows: BTreeMap<u32, BTreeSet<Vec<u8>>>,
     /// `true` if the transaction locks the keys that it reads.
     pub(crate) locks_reads: bool,
+    /// The snapshot that the transaction has exported last, with its timestamp.
+    export: Mutex<Option<(u64, Export)>>,
     /// Accounts for the transaction's changes.
     memory: Reservation,
 }
@@ -143,6 +149,7 @@ impl WriterState {
             summaries: BTreeMap::new(),
             pending_rows: BTreeMap::new(),
             locks_reads: false,
+            export: Mutex::default(),
             etcd_reads: Mutex::new((EtcdReads::default(), memory.reservation())),
             memory: memory.reservation(),
         }
@@ -435,9 +442,22 @@ impl<'a> Executor<'a> {
         for (table, privilege) in layout.accesses.iter().filter(|(table, _)| !table.is_etcd()) {
             self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
         }
+        for ViewAccess { owner, table, privilege, .. } in &layout.view_accesses {
+            let (schema, rights) =
+                (&self.state.schema, self.state.rights.of_owner(&self.state.schema.database, *owner));
+            // Whoever may change all definitions could also grant the privilege.
+            if !rights.may_change_all(&schema.database) {
+                rights.require(schema, Protected::table(table), *privilege)?;
+            }
+        }
         self.check_no_placeholders(&layout.read_commit_timestamps)?;
         if self.is_serializable() {
-            for oid in layout.accesses.iter().map(|(table, _)| &table.oid).chain(&layout.tables_of_views) {
+            for oid in layout
+                .accesses
+                .iter()
+                .map(|(table, _)| &table.oid)
+                .chain(layout.view_accesses.iter().map(|access| &access.table.oid))
+            {
                 self.check(ReadCheck::Key(self.definition_key(*oid)))?;
             }
         }

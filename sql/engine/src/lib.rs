@@ -15,6 +15,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_types, clippy::unwrap_used))]
 
+mod access;
 mod activity;
 mod advisory;
 mod binder;
@@ -25,6 +26,7 @@ mod ddl;
 mod engine;
 mod etcd_table;
 mod executor;
+mod exported_snapshots;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;

@@ -30,8 +30,9 @@ pub(crate) use self::{
     slots::Slots,
 };
 use crate::{
+    access::{Holder, Privilege},
     results::ResultColumn,
-    schema::{Privilege, Table},
+    schema::Table,
 };
 
 /// Plans with a higher estimated cost start on a statement thread. A worker thread gives up after about half as many rows.
@@ -57,8 +58,7 @@ pub(crate) struct Layout {
     pub(crate) subplans: Vec<Subplan>,
     /// The tables that the statement names, each with a privilege that it needs.
     pub(crate) accesses: Vec<(Arc<Table>, Privilege)>,
-    /// The OIDs of the tables and views that the statement reads through views. They need no privileges.
-    pub(crate) tables_of_views: Vec<u32>,
+    pub(crate) view_accesses: Vec<ViewAccess>,
     /// The OIDs of the view through which the statement changes rows, and of the views that it reads.
     pub(crate) changed_views: Vec<u32>,
     /// The rules of each table that the statement may change, by OID.
@@ -67,6 +67,16 @@ pub(crate) struct Layout {
     pub(crate) locked_tables: BTreeSet<u32>,
     /// The OIDs of the tables from which the statement reads a column of commit timestamps.
     pub(crate) read_commit_timestamps: BTreeSet<u32>,
+}
+
+/// A table or a view that a statement uses through a view. The owner of that view needs the privilege, and not the client.
+#[derive(Clone, Debug)]
+pub(crate) struct ViewAccess {
+    pub(crate) owner: Holder,
+    pub(crate) table: Arc<Table>,
+    pub(crate) privilege: Privilege,
+    /// The slots of the table, or of everything that the view reads.
+    pub(crate) slots: Range<usize>,
 }
 
 #[derive(Debug, Default)]

@@ -1,78 +1,110 @@
 //! Decides what the client of a session may do.
 //!
-//! There are two sources of privileges, and one is enough. `GRANT` stores them in the definition of a table or a
-//! sequence. An operator grants the store's permissions on names: `data:postgresql:DATABASE/SCHEMA/TABLE`.
+//! There are two sources of privileges, and one is enough. Each definition has an owner and grants (`access.rs`). An
+//! operator grants the store's permissions on names: `data:postgresql:DATABASE/SCHEMA/TABLE`.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use api::{AccessRules, DecidingKeys, KeyInterval, Permission, Principal, ResourceName, Role, Store, Topic};
+use sql_syntax::ast::ObjectKind;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use crate::schema::{DatabaseSchema, Grant, Privilege, Sequence, Table, is_temporary};
+use crate::{
+    access::{Access, Holder, Privilege, kind_names},
+    schema::{Database, DatabaseSchema, EnumType, Namespace, Sequence, Table, is_temporary},
+};
 
 /// Returns the resource on which operators grant permissions for these names.
 pub(crate) fn resource(names: KeyInterval) -> ResourceName {
     ResourceName::Data("postgresql".to_owned(), names)
 }
 
-fn whole_database(schema: &DatabaseSchema) -> ResourceName {
-    resource(KeyInterval::prefix(format!("{}/", schema.database.name).as_bytes()))
+fn whole_database(database: &Database) -> ResourceName {
+    resource(KeyInterval::prefix(format!("{}/", database.name).as_bytes()))
 }
 
-impl Privilege {
-    pub(crate) const OF_TABLES: &[Privilege] =
-        &[Privilege::Insert, Privilege::Select, Privilege::Update, Privilege::Delete];
-    pub(crate) const OF_SEQUENCES: &[Privilege] = &[Privilege::Select, Privilege::Update, Privilege::Usage];
-
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Privilege::Insert => "INSERT",
-            Privilege::Select => "SELECT",
-            Privilege::Update => "UPDATE",
-            Privilege::Delete => "DELETE",
-            Privilege::Usage => "USAGE",
-        }
-    }
-
-    /// Finds the privilege with this name among `known`, in upper or lower case.
-    pub(crate) fn named(name: &str, known: &[Privilege]) -> SqlResult<Option<Privilege>> {
-        let name = name.to_ascii_uppercase();
-        if ["TRUNCATE", "REFERENCES", "TRIGGER"].contains(&name.as_str()) || name.ends_with(" GRANT OPTION") {
-            return Err(SqlError::unsupported(format_args!("the privilege {name}")));
-        }
-        Ok(known.iter().copied().find(|privilege| privilege.name() == name))
-    }
-
-    /// Returns the store's permission that includes this privilege.
-    fn permission(self) -> Permission {
-        if self == Privilege::Select { Permission::Read } else { Permission::Write }
-    }
+/// Returns the store's permission that includes a privilege.
+fn permission(privilege: Privilege) -> Permission {
+    if privilege == Privilege::Select { Permission::Read } else { Permission::Write }
 }
 
-/// A table or a sequence, as far as privileges concern it.
+/// An object, as far as privileges concern it.
 #[derive(Clone, Copy)]
 pub(crate) struct Protected<'a> {
-    kind: &'static str,
-    namespace: u32,
-    name: &'a str,
-    grants: &'a BTreeSet<Grant>,
+    pub(crate) kind: ObjectKind,
+    /// The word by which errors call the object.
+    noun: &'static str,
+    /// The OID of the namespace that has the object, or that is the object.
+    pub(crate) namespace: u32,
+    pub(crate) name: &'a str,
+    pub(crate) access: &'a Access,
 }
 
 impl<'a> Protected<'a> {
+    fn new(kind: ObjectKind, namespace: u32, name: &'a str, access: &'a Access) -> Self {
+        Protected { kind, noun: kind_names(kind).0, namespace, name, access }
+    }
+
     pub(crate) fn table(table: &'a Table) -> Self {
-        let kind = if table.is_view() { "view" } else { "table" };
-        Protected { kind, namespace: table.namespace, name: &table.name, grants: &table.grants }
+        let noun = if table.is_view() { "view" } else { "table" };
+        Protected { noun, ..Protected::new(ObjectKind::Table, table.namespace, &table.name, &table.access) }
     }
 
     pub(crate) fn sequence(sequence: &'a Sequence) -> Self {
-        let Sequence { namespace, name, grants, .. } = sequence;
-        Protected { kind: "sequence", namespace: *namespace, name, grants }
+        Protected::new(ObjectKind::Sequence, sequence.namespace, &sequence.name, &sequence.access)
     }
 
-    fn resource(self, schema: &DatabaseSchema) -> ResourceName {
+    pub(crate) fn user_type(found: &'a EnumType) -> Self {
+        Protected::new(ObjectKind::Type, found.namespace, &found.name, &found.access)
+    }
+
+    pub(crate) fn namespace(namespace: &'a Namespace) -> Self {
+        Protected::new(ObjectKind::Schema, namespace.oid, &namespace.name, &namespace.access)
+    }
+
+    /// Returns the definition with this OID.
+    pub(crate) fn definition(schema: &'a DatabaseSchema, oid: u32) -> Option<Self> {
+        (schema.tables.get(&oid).map(|own| Protected::table(own)))
+            .or_else(|| schema.sequences.get(&oid).map(|own| Protected::sequence(own)))
+            .or_else(|| schema.enums.get(&oid).map(|own| Protected::user_type(own)))
+            .or_else(|| schema.namespaces.get(&oid).map(|own| Protected::namespace(own)))
+    }
+
+    /// Returns the resource of the store whose permission includes a privilege on the object.
+    fn resource(self, schema: &DatabaseSchema, privilege: Privilege) -> ResourceName {
+        let is_relation = matches!(self.kind, ObjectKind::Table | ObjectKind::Sequence);
+        if !is_relation
+            || matches!(privilege, Privilege::Truncate | Privilege::References | Privilege::Trigger)
+        {
+            return whole_database(&schema.database);
+        }
         let name =
             format!("{}/{}/{}", schema.database.name, schema.namespace_name(self.namespace), self.name);
         resource(KeyInterval::single(name.as_bytes()))
+    }
+}
+
+/// The roles whose privileges a client has.
+struct Memberships<'a> {
+    roles: Vec<&'a Arc<Role>>,
+    database: &'a Database,
+}
+
+impl<'a> Memberships<'a> {
+    fn new(roles: &'a AccessRules, name: &'a str, database: &'a Database) -> Self {
+        Memberships { roles: roles.with_memberships(name), database }
+    }
+
+    fn contains(&self, holder: Holder) -> bool {
+        match if holder == Holder::DatabaseOwner { self.database.access.owner } else { holder } {
+            Holder::Public => true,
+            Holder::Role(id) => self.roles.iter().any(|role| role.id == id),
+            Holder::Unnamed | Holder::DatabaseOwner => false,
+        }
+    }
+
+    fn allow(&self, object: Protected<'_>, privilege: Privilege) -> bool {
+        object.access.allows(object.kind, privilege, |holder| self.contains(holder))
     }
 }
 
@@ -83,11 +115,21 @@ pub(crate) struct Rights {
     pub(crate) principal: Principal,
     /// The role of `SET ROLE`, whose privileges replace those of the client.
     pub(crate) role: Option<Arc<str>>,
+    /// Set if these are the rights of an object's owner, of whose role the client need not be a member.
+    owner: Option<Holder>,
 }
 
 impl Rights {
     pub(crate) fn new(store: &Store, principal: Principal) -> Rights {
-        Rights { store: store.clone(), principal, role: None }
+        Rights { store: store.clone(), principal, role: None, owner: None }
+    }
+
+    /// Returns the rights with which a view of this owner reads its tables. A dropped owner has none.
+    pub(crate) fn of_owner(&self, database: &Database, owner: Holder) -> Rights {
+        let owner = if owner == Holder::DatabaseOwner { database.access.owner } else { owner };
+        let roles = self.roles();
+        let role = roles.roles.values().find(|role| Holder::Role(role.id) == owner);
+        Rights { role: role.map(|role| role.name.as_str().into()), owner: Some(owner), ..self.clone() }
     }
 
     pub(crate) fn roles(&self) -> Arc<AccessRules> {
@@ -104,9 +146,10 @@ impl Rights {
     }
 
     pub(crate) fn is_superuser(&self) -> bool {
-        match &self.role {
-            None => self.store.authorizer.is_superuser(&self.principal),
-            Some(role) => self.may_become(&self.roles(), role) && self.roles().is_superuser(role),
+        match (&self.role, self.owner) {
+            (None, None) => self.store.authorizer.is_superuser(&self.principal),
+            (_, Some(Holder::Unnamed)) => true,
+            _ => self.own_name(&self.roles()).is_some_and(|name| self.roles().is_superuser(name)),
         }
     }
 
@@ -120,9 +163,12 @@ impl Rights {
 
     /// Returns the name of the role whose privileges apply, if the client still has them.
     fn own_name(&self, roles: &AccessRules) -> Option<&str> {
-        match &self.role {
-            None => self.login_name(roles),
-            Some(role) => self.may_become(roles, role).then_some(role),
+        match (self.role.as_deref(), self.owner) {
+            (role, Some(owner)) => {
+                role.filter(|name| roles.roles.get(*name).is_some_and(|role| Holder::Role(role.id) == owner))
+            }
+            (None, None) => self.login_name(roles),
+            (Some(role), None) => self.may_become(roles, role).then_some(role),
         }
     }
 
@@ -140,10 +186,13 @@ impl Rights {
         }
         let roles = self.roles();
         let Some(name) = self.own_name(&roles) else { return false };
-        let is_granted = |role| object.grants.contains(&Grant { role, privilege });
-        is_granted(None)
-            || roles.with_memberships(name).iter().any(|role| is_granted(Some(role.id)))
-            || roles.permissions(name, &object.resource(schema)).contains(privilege.permission())
+        let own = Memberships::new(&roles, name, &schema.database);
+        let namespace =
+            schema.namespaces.get(&object.namespace).filter(|_| object.kind != ObjectKind::Schema);
+        let may_enter =
+            namespace.is_none_or(|found| own.allow(Protected::namespace(found), Privilege::Usage));
+        (may_enter && own.allow(object, privilege))
+            || roles.permissions(name, &object.resource(schema, privilege)).contains(permission(privilege))
     }
 
     pub(crate) fn require(
@@ -155,7 +204,55 @@ impl Rights {
         if self.has(schema, object, privilege) {
             return Ok(());
         }
-        self.check(privilege.permission(), &object.resource(schema), object.kind, object.name)
+        let closed = schema.namespaces.get(&object.namespace).map(|found| Protected::namespace(found));
+        let named = closed.filter(|found| !self.has(schema, *found, Privilege::Usage)).unwrap_or(object);
+        let message = format!("permission denied for {} {}", named.noun, named.name);
+        self.check(permission(privilege), &object.resource(schema, privilege), message)
+    }
+
+    /// Returns whether the client has a privilege on a database.
+    pub(crate) fn has_on_database(&self, database: &Database, privilege: Privilege) -> bool {
+        let (roles, object) =
+            (self.roles(), Protected::new(ObjectKind::Database, 0, &database.name, &database.access));
+        let is_granted = |name| Memberships::new(&roles, name, database).allow(object, privilege);
+        database.access.allows(object.kind, privilege, |holder| holder == Holder::Public)
+            || self.own_name(&roles).is_some_and(is_granted)
+            || self.may_change_all(database)
+    }
+
+    pub(crate) fn require_on_database(&self, database: &Database, privilege: Privilege) -> SqlResult<()> {
+        if self.has_on_database(database, privilege) {
+            return Ok(());
+        }
+        self.check(
+            Permission::Write,
+            &whole_database(database),
+            format!("permission denied for database {}", database.name),
+        )
+    }
+
+    /// Returns whether the client is a superuser, or has the privileges of `holder`.
+    pub(crate) fn is_member(&self, database: &Database, holder: Holder) -> bool {
+        let roles = self.roles();
+        self.is_superuser()
+            || self
+                .own_name(&roles)
+                .is_some_and(|name| Memberships::new(&roles, name, database).contains(holder))
+    }
+
+    /// Fails unless the client owns the object, or may change the whole database.
+    pub(crate) fn require_owner(&self, database: &Database, object: Protected<'_>) -> SqlResult<()> {
+        if is_temporary(object.namespace)
+            || self.is_member(database, object.access.owner)
+            || self.may_change_all(database)
+        {
+            return Ok(());
+        }
+        self.check(
+            Permission::Write,
+            &whole_database(database),
+            format!("must be owner of {} {}", object.noun, object.name),
+        )
     }
 
     /// Fails unless the client may add records to a topic. The grants are those that apply to producers of Kafka.
@@ -165,7 +262,7 @@ impl Rights {
         if self.is_superuser() || self.own_name(&roles).is_some_and(may_write) {
             return Ok(());
         }
-        self.check(Permission::Write, &resource, "topic", topic)
+        self.check(Permission::Write, &resource, format!("permission denied for topic {topic}"))
     }
 
     /// Returns the keys of etcd.
@@ -190,41 +287,45 @@ impl Rights {
         let has =
             |name| self.roles().permissions(name, &ResourceName::Keys(keys.clone())).contains(permission);
         let is_granted =
-            self.role.is_none() || self.is_superuser() || self.own_name(&self.roles()).is_some_and(has);
+            self.is_of_login() || self.is_superuser() || self.own_name(&self.roles()).is_some_and(has);
         if is_granted { Ok(()) } else { Err(refusal()) }
     }
 
-    /// Returns whether the client may change the schema. A refusal does not reach the audit log.
-    pub(crate) fn may_change_schema(&self, schema: &DatabaseSchema) -> bool {
+    /// Returns whether the client may change every definition of a database. A refusal does not reach the audit log.
+    pub(crate) fn may_change_all(&self, database: &Database) -> bool {
         let roles = self.roles();
-        let may_write = |name| roles.permissions(name, &whole_database(schema)).contains(Permission::Write);
+        let may_write = |name| roles.permissions(name, &whole_database(database)).contains(Permission::Write);
         self.is_superuser() || self.own_name(&roles).is_some_and(may_write)
     }
 
-    pub(crate) fn require_schema_change(&self, schema: &DatabaseSchema) -> SqlResult<()> {
-        if self.may_change_schema(schema) {
+    pub(crate) fn require_schema_change(
+        &self,
+        DatabaseSchema { database, .. }: &DatabaseSchema,
+    ) -> SqlResult<()> {
+        if self.may_change_all(database) {
             return Ok(());
         }
-        self.check(Permission::Write, &whole_database(schema), "database", &schema.database.name)
+        self.check(
+            Permission::Write,
+            &whole_database(database),
+            format!("permission denied for database {}", database.name),
+        )
+    }
+
+    /// Returns whether these are the rights of the user who has logged in.
+    fn is_of_login(&self) -> bool {
+        self.role.is_none() && self.owner.is_none()
     }
 
     /// Asks the authorizer, which records a refusal in the audit log.
-    fn check(
-        &self,
-        permission: Permission,
-        resource: &ResourceName,
-        kind: &str,
-        name: &str,
-    ) -> SqlResult<()> {
-        let refusal = || {
-            SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("permission denied for {kind} {name}"))
-        };
+    fn check(&self, permission: Permission, resource: &ResourceName, message: String) -> SqlResult<()> {
+        let refusal = || SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, &message);
         self.store
             .authorizer
             .check(&self.principal, permission, resource)
             .map_err(|cause| refusal().with_detail(cause.to_string()))?;
         // The authorizer knows only the client, and not the role that it has set.
-        self.role.as_ref().map_or(Ok(()), |_| Err(refusal()))
+        if self.is_of_login() { Ok(()) } else { Err(refusal()) }
     }
 
     /// Returns the roles that the catalog may show: the client's own, and those that it may describe.

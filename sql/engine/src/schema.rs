@@ -3,17 +3,16 @@
 //! A [`DatabaseSchema`] is an immutable copy of the definitions at one version. A schema change copies it, replaces
 //! some definitions, and stores those in its transaction (`schema_store.rs`). SQL calls a namespace a "schema".
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
-use core_types::RoleId;
 use serde::{Deserialize, Serialize};
 use sql_syntax::ast::{self, QualifiedName};
 use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlState, SqlType};
 
-use crate::stored_expression::StoredExpression;
+use crate::{
+    access::{Access, DefaultGrants},
+    stored_expression::StoredExpression,
+};
 
 /// OID of the namespace `pg_catalog`, as in PostgreSQL.
 pub(crate) const PG_CATALOG: u32 = 11;
@@ -58,13 +57,19 @@ pub(crate) struct StorageId {
     pub(crate) number: u64,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Database {
     pub(crate) oid: u32,
     pub(crate) name: String,
     /// `true` if the dialect is GoogleSQL. Names then match without their case.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_googlesql: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) comment: Option<String>,
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub(crate) access: Access,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) default_grants: Vec<DefaultGrants>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -77,6 +82,10 @@ pub(crate) struct Namespace {
     /// The options of Spanner's `ALTER DATABASE`. Only the namespace [`PUBLIC`] has them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) database_options: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub(crate) access: Access,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) default_grants: Vec<DefaultGrants>,
 }
 
 /// The option of a database that makes new sequences bit-reversed.
@@ -97,13 +106,16 @@ pub(crate) fn database_option_type(name: &str) -> Option<SqlType> {
 pub(crate) struct Extension {
     pub(crate) oid: u32,
     pub(crate) name: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) comment: Option<String>,
 }
 
-/// The names and versions of the built-in extensions.
-pub(crate) const EXTENSIONS: [(&str, &str); 1] = [("uuid-ossp", "1.1")];
+/// The name, the version and the comment of each built-in extension.
+pub(crate) const EXTENSIONS: [(&str, &str, &str); 1] =
+    [("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)")];
 
-pub(crate) fn find_extension(name: &str) -> Option<(&'static str, &'static str)> {
-    EXTENSIONS.into_iter().find(|(own, _)| *own == name)
+pub(crate) fn find_extension(name: &str) -> Option<(&'static str, &'static str, &'static str)> {
+    EXTENSIONS.into_iter().find(|(own, ..)| *own == name)
 }
 
 /// A table or a view.
@@ -145,8 +157,8 @@ pub(crate) struct Table {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) watchers: Vec<u32>,
     pub(crate) comment: Option<String>,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) grants: BTreeSet<Grant>,
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub(crate) access: Access,
 }
 
 /// The definition of a change stream of Spanner.
@@ -244,6 +256,8 @@ pub(crate) struct Index {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_managed: bool,
     pub(crate) comment: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) constraint_comment: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -284,6 +298,10 @@ pub(crate) struct Check {
     pub(crate) oid: u32,
     pub(crate) name: String,
     pub(crate) expression: StoredExpression,
+    /// `true` if older rows may violate the constraint.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_not_valid: bool,
+
     pub(crate) comment: Option<String>,
 }
 
@@ -303,6 +321,9 @@ pub(crate) struct ForeignKey {
     /// `true` if the clause `INTERLEAVE IN PARENT` has created this foreign key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_interleave: bool,
+    /// `true` if older rows may violate the constraint.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_not_valid: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deferral: Option<Deferral>,
     pub(crate) comment: Option<String>,
@@ -368,8 +389,8 @@ pub(crate) struct Sequence {
     /// The table's OID and the column's position, if the sequence is dropped with a column.
     pub(crate) owner: Option<(u32, usize)>,
     pub(crate) comment: Option<String>,
-    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub(crate) grants: BTreeSet<Grant>,
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub(crate) access: Access,
 }
 
 /// An enum type. Its OID is even, and the next one belongs to its array type.
@@ -380,6 +401,10 @@ pub(crate) struct EnumType {
     pub(crate) name: String,
     /// In the order of their ranks.
     pub(crate) labels: Vec<EnumLabel>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) comment: Option<String>,
+    #[serde(default, skip_serializing_if = "Access::is_default")]
+    pub(crate) access: Access,
 }
 
 /// A label of an enum type. Rows and keys hold its rank, which therefore never changes.
@@ -406,25 +431,6 @@ impl EnumType {
     pub(crate) fn sql_type(&self) -> SqlType {
         BaseType::Enum(self.oid).into()
     }
-}
-
-/// A privilege that `GRANT` has given on a table or a sequence. Ids of roles are never used again, so the grants of a
-/// dropped role have no effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Grant {
-    /// `None` stands for `PUBLIC`.
-    pub(crate) role: Option<RoleId>,
-    pub(crate) privilege: Privilege,
-}
-
-/// A privilege on a table or a sequence. The variants have the order in which `relacl` lists them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Privilege {
-    Insert,
-    Select,
-    Update,
-    Delete,
-    Usage,
 }
 
 impl Table {
@@ -581,7 +587,13 @@ impl DatabaseSchema {
     /// Creates the schema of a new database, which has only the namespace `public`.
     pub(crate) fn new(database: Database) -> DatabaseSchema {
         let comment = Some("standard public schema".to_owned());
-        let public = Namespace { oid: PUBLIC, name: "public".into(), comment, ..Namespace::default() };
+        let public = Namespace {
+            oid: PUBLIC,
+            name: "public".into(),
+            comment,
+            access: Access::of_public(),
+            ..Namespace::default()
+        };
         DatabaseSchema {
             database,
             version: 0,
@@ -772,6 +784,17 @@ impl DatabaseSchema {
             }
         }
         error
+    }
+
+    /// Lists the OID and the access of each definition.
+    pub(crate) fn accesses(&self) -> impl Iterator<Item = (u32, &Access)> {
+        let namespaces = self.namespaces.iter().map(|(oid, own)| (*oid, &own.access));
+        let tables = self.tables.iter().map(|(oid, own)| (*oid, &own.access));
+        let sequences = self.sequences.iter().map(|(oid, own)| (*oid, &own.access));
+        namespaces
+            .chain(tables)
+            .chain(sequences)
+            .chain(self.enums.iter().map(|(oid, own)| (*oid, &own.access)))
     }
 
     /// Returns the table with this OID, which another definition names.

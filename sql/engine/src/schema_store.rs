@@ -26,7 +26,7 @@ use crate::{
     },
 };
 
-/// OID of the database `postgres`, as in PostgreSQL. This database exists without any key.
+/// OID of the database `postgres`, as in PostgreSQL. This database exists even without any key.
 pub(crate) const DEFAULT_DATABASE_OID: u32 = 5;
 const DEFAULT_DATABASE_NAME: &str = "postgres";
 
@@ -74,7 +74,7 @@ pub(crate) fn read<T: DeserializeOwned>(
 }
 
 fn default_database() -> Database {
-    Database { oid: DEFAULT_DATABASE_OID, name: DEFAULT_DATABASE_NAME.into(), is_googlesql: false }
+    Database { oid: DEFAULT_DATABASE_OID, name: DEFAULT_DATABASE_NAME.into(), ..Database::default() }
 }
 
 /// Returns the error for a database that does not exist.
@@ -87,10 +87,8 @@ pub(crate) fn find_database(
     name: &str,
     tier: ReadTier,
 ) -> RunResult<Option<Database>> {
-    if name == DEFAULT_DATABASE_NAME {
-        return Ok(Some(default_database()));
-    }
-    read(transaction, &database_key(name), tier)
+    let stored = read(transaction, &database_key(name), tier)?;
+    Ok(stored.or_else(|| (name == DEFAULT_DATABASE_NAME).then(default_database)))
 }
 
 /// Returns `postgres`, and then the other databases in the order of their names.
@@ -98,7 +96,10 @@ pub(crate) fn databases(transaction: &KvTransaction, tier: ReadTier) -> RunResul
     let (from, to) = prefix_range(DATABASES.to_vec());
     let mut databases = vec![default_database()];
     for entry in transaction.scan(&from, &to, tier)? {
-        databases.push(decode(&entry?.1)?);
+        match decode::<Database>(&entry?.1)? {
+            database if database.oid == DEFAULT_DATABASE_OID => databases[0] = database,
+            database => databases.push(database),
+        }
     }
     Ok(databases)
 }
@@ -106,15 +107,27 @@ pub(crate) fn databases(transaction: &KvTransaction, tier: ReadTier) -> RunResul
 /// Stores an empty database under a name that is free, with an OID that no database has had.
 pub(crate) fn add_database(
     transaction: &mut KvTransaction,
-    name: &str,
-    is_googlesql: bool,
+    database: Database,
     tier: ReadTier,
 ) -> RunResult<()> {
     let oid = read(transaction, &NEXT_DATABASE_OID, tier)?.unwrap_or(FIRST_USER_OID);
     transaction.put(NEXT_DATABASE_OID.to_vec(), encode(&oid_after(oid, u32::MAX)?)?)?;
-    transaction.put(database_key(name), encode(&Database { oid, name: name.into(), is_googlesql })?)?;
+    transaction.put(database_key(&database.name), encode(&Database { oid, ..database })?)?;
     transaction.put(schema_key(oid), encode(&NEW_HEADER)?)?;
     Ok(())
+}
+
+/// Stores the new properties of a database other than the session's, and gives its schema this version. Returns the written keys.
+pub(crate) fn replace_database(
+    transaction: &mut KvTransaction,
+    database: &Database,
+    version: u64,
+    tier: ReadTier,
+) -> RunResult<[Vec<u8>; 2]> {
+    let header = Header { version, ..committed_header(transaction, database, tier)? };
+    transaction.put(database_key(&database.name), encode(database)?)?;
+    transaction.put(schema_key(database.oid), encode(&header)?)?;
+    Ok([database_key(&database.name), schema_key(database.oid)])
 }
 
 /// Deletes a database and its definitions, but not its rows. Returns the deleted keys.
@@ -216,7 +229,9 @@ pub(crate) fn load_schema(
     tier: ReadTier,
 ) -> RunResult<DatabaseSchema> {
     let Header { version, next_oid, has_new_public } = read_header(transaction, database, tier)?;
-    let mut schema = DatabaseSchema { version, next_oid, ..DatabaseSchema::new(database.clone()) };
+    let current = find_database(transaction, &database.name, tier)?
+        .ok_or_else(|| undefined_database(&database.name))?;
+    let mut schema = DatabaseSchema { version, next_oid, ..DatabaseSchema::new(current) };
     if !has_new_public {
         schema.namespaces.clear();
     }
@@ -298,7 +313,10 @@ pub(crate) fn save_schema(
             Header { version: temporary_version, next_oid: new.next_temporary_oid, has_new_public: false };
         transaction.put(TEMPORARY_SCHEMA.to_vec(), encode(&header)?)?;
     }
-    if !oids.iter().all(|oid| is_temporary(*oid)) {
+    if old.database != new.database {
+        transaction.put(database_key(&new.database.name), encode(&new.database)?)?;
+    }
+    if old.database != new.database || !oids.iter().all(|oid| is_temporary(*oid)) {
         let version = random ^ committed_header(transaction, &old.database, tier)?.version;
         let own = Header { version, next_oid: new.next_oid, ..header };
         transaction.put(uncommitted_header_key(new.database.oid, transaction.id()), encode(&own)?)?;

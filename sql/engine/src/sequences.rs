@@ -48,6 +48,11 @@ pub(crate) fn generation_of(stored: Option<&[u8]>) -> SqlResult<u64> {
     stored.map_or(Ok(0), |stored| Ok(Position::decode(stored)?.generation))
 }
 
+/// Returns the next number of a sequence with this stored state, which has given none since it was created or set.
+pub(crate) fn unused_number(sequence: &Sequence, stored: Option<&[u8]>) -> SqlResult<i64> {
+    stored.map_or(Ok(sequence.first), |stored| Ok(Position::decode(stored)?.number))
+}
+
 struct Reserved {
     definition: Arc<Sequence>,
     generation: u64,

@@ -10,6 +10,7 @@ mod bulk;
 mod commands;
 mod constraints;
 mod control;
+mod copy;
 mod cursor_locks;
 mod etcd_commit;
 mod host;
@@ -22,6 +23,7 @@ mod ranges;
 mod result_reads;
 mod roles;
 mod run;
+mod snapshots;
 mod streams;
 mod supervisor;
 mod temporary;
@@ -46,11 +48,13 @@ use tokio::sync::Notify;
 
 use self::{control::Block, cursor_locks::CursorLocks, prepared::StatementCache};
 pub use self::{
+    copy::CopyTarget,
     prepared::{ParsedStatement, PreparedSql, StatementKind},
     supervisor::Supervisor,
     timed::{ReadWriteMode, TimedTransaction},
 };
 use crate::{
+    access::Privilege,
     activity::{Registration, SessionActivity},
     engine::SqlEngine,
     executor::{Attempts, SequenceValues, Services},
@@ -128,16 +132,6 @@ impl StatementOutcome {
     }
 }
 
-/// A running `COPY FROM STDIN`.
-#[derive(Debug)]
-pub struct CopyTarget {
-    /// The columns that each row must have.
-    pub columns: Arc<[ResultColumn]>,
-    /// The format of the rows.
-    pub options: CopyOptions,
-    statement: PreparedSql,
-}
-
 /// An open cursor.
 struct Cursor {
     /// Counts the cursors and portals of the session from 0.
@@ -211,6 +205,7 @@ impl SqlEngine {
             },
             memory,
             sequences: self.sequences.clone(),
+            exported_snapshots: self.exported_snapshots.clone(),
             statistics: self.statistics.clone(),
             canceller: Canceller::default(),
             clock: self.clock.clone(),
@@ -243,7 +238,7 @@ impl SqlEngine {
     /// Opens a session.
     ///
     /// # Errors
-    /// 3D000 if the database does not exist, 57P03 without a majority, and the errors of `SET` for the parameters.
+    /// 3D000 if the database does not exist, 42501 without `CONNECT`, 57P03 without a majority, and the errors of `SET` for the parameters.
     pub async fn open_session(
         &self,
         store: &Store,
@@ -277,6 +272,7 @@ impl SqlEngine {
         let (services, mut state) =
             self.session_parts(store, principal, (user, process_id), variables, database);
         state.dialect = dialect;
+        state.rights.require_on_database(&state.schema.database, Privilege::Connect)?;
         roles::authorize_variables(&state.rights, None, &state.variables)?;
         let activity = SessionActivity {
             process_id,
@@ -360,13 +356,6 @@ impl SqlSession {
             // The future is large, and most statements do not need it.
             Box::pin(lock.release(&self.client)).await;
         }
-    }
-
-    /// Inserts a batch of the rows of `COPY FROM STDIN`.
-    pub async fn copy_rows(&mut self, copy: &CopyTarget, rows: Vec<Vec<Datum>>) -> SqlResult<()> {
-        let outcome = self.run_statement(&copy.statement, Attempts::with(Vec::new(), rows), false).await;
-        self.release_advisory_locks().await;
-        outcome.map(drop)
     }
 
     /// Starts the clock of a statement, and begins an implicit transaction if there is none.

@@ -12,7 +12,7 @@ use sql_types::SqlResult;
 
 use self::files::TemporaryFile;
 pub(crate) use self::{
-    blocks::{BLOCK_BYTES, RowWriter, read_row, write_row},
+    blocks::{BLOCK_BYTES, RowWriter, read_row, read_rows, write_row},
     files::{Extent, FileQuota, TemporaryFolder},
     row_buffer::{KeptRows, RowBuffer},
     sorted_file::{SortedFile, SortedFileWriter},

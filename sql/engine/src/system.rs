@@ -4,12 +4,14 @@
 
 mod comments;
 mod definitions;
+mod dependencies;
 mod expression_text;
 mod functions;
 mod googlesql_definitions;
 mod information_schema;
 mod layouts;
 mod names;
+mod privilege_functions;
 mod relations;
 mod roles;
 mod schema_rows;

@@ -35,7 +35,8 @@ impl TestEngine {
 
     /// Creates a database with the dialect GoogleSQL, and returns a session in it.
     pub(crate) async fn googlesql_session(&self) -> SqlSession {
-        let creation = SchemaStatement::CreateDatabase { name: "google".to_owned(), is_googlesql: true };
+        let creation =
+            SchemaStatement::CreateDatabase { name: "google".to_owned(), is_googlesql: true, owner: None };
         let mut first = self.session().await;
         first.begin_request();
         first

@@ -1,7 +1,5 @@
 //! Defines the table `kafka."TOPIC"`, whose inserted rows become records of a topic at the commit (ADR 53).
 
-use std::collections::BTreeSet;
-
 use sql_types::{SqlError, SqlType};
 
 use crate::schema::{Column, ColumnDefault, StorageId, TOPICS, Table};
@@ -54,7 +52,7 @@ pub(crate) fn table_of(namespace: u32, name: &str, columns: &[(&str, SqlType)]) 
         change_stream: None,
         watchers: Vec::new(),
         comment: None,
-        grants: BTreeSet::new(),
+        access: Default::default(),
     }
 }
 

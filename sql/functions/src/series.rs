@@ -1,4 +1,4 @@
-//! `generate_series`, which computes each row only when it is read, and a set that is always empty.
+//! `generate_series`, which computes each row only when it is read, and two sets that tools read for the catalog.
 
 use std::cmp::Ordering;
 use std::iter::successors;
@@ -17,6 +17,14 @@ pub(crate) fn declare(table: &mut Signatures) {
         .set("pg_partition_ancestors", &[relation], relation, |_| Ok(Box::new(std::iter::empty())))
         .columns(&[("relid", SqlType::REGCLASS)])
         .stable();
+    table
+        .set(
+            "pg_options_to_table",
+            &[Declared::Type(SqlType::TEXT.array())],
+            Declared::Type(SqlType::RECORD),
+            options,
+        )
+        .columns(&[("option_name", SqlType::TEXT), ("option_value", SqlType::TEXT)]);
     for count in 2..=3 {
         table.set("generate_series", &[INT4; 3][..count], INT4, integers);
         table.set("generate_series", &[INT8; 3][..count], INT8, integers);
@@ -64,4 +72,14 @@ fn timestamps(call: &FunctionCall<'_>) -> SqlResult<Rows> {
     let (step, zone) = (call.interval(2)?, call.zone_of(0).cloned());
     let next = move |value: &i64| add_interval(*value, step, zone.as_ref()).ok();
     series((call.timestamp(0)?, call.timestamp(1)?), step.total_micros().cmp(&0), next, Datum::Timestamp)
+}
+
+/// Splits each text of the form `name=value`.
+fn options(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+    let split = |text: &str| match text.split_once('=') {
+        Some((name, value)) => vec![name.into(), value.into()],
+        None => vec![text.into(), Datum::Null],
+    };
+    let texts = call.values[0].as_array().unwrap_or_default().to_vec();
+    Ok(Box::new(texts.into_iter().filter_map(move |text| text.as_str().map(split))))
 }

@@ -22,11 +22,12 @@ const BATCH_BYTES: usize = 1 << 20;
 const COPY_DATA: u8 = b'd';
 
 /// Receives rows until CopyDone, and returns their number.
-pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Result<u64, Failure> {
+pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> Result<u64, Failure> {
     let is_binary = target.options.format == CopyFormat::Binary;
     backend::copy_response(&mut client.output.buffer, CopyResponse::In, is_binary, target.columns.len());
     client.output.send().await;
-    let mut reader = CopyReader::new(&target.options, target.columns.len());
+    let options = target.options.clone();
+    let mut reader = CopyReader::new(&options, target.columns.len());
     let mut reservation = client.budget.pool().reserve(0);
     let (mut rows, mut batch_bytes, mut count, mut is_done) = (Vec::new(), 0, 0, false);
     while !is_done {
@@ -53,20 +54,18 @@ pub(super) async fn receive(client: &mut Client<'_>, target: &CopyTarget) -> Res
                 return Err(Failure::violation(message));
             }
         }
-        while let Some(row) = next_row(client, &mut reader, is_done, target).await? {
+        while let Some(row) = next_row(client, &mut reader, is_done, &target).await? {
             batch_bytes += size_of::<Vec<Datum>>() + row.iter().map(Datum::memory_bytes).sum::<usize>();
             count += 1;
             rows.push(row);
             if batch_bytes >= BATCH_BYTES {
                 resize_reservation(&mut reservation, reader.unread_bytes() + batch_bytes)?;
-                client.session.copy_rows(target, mem::take(&mut rows)).await?;
+                client.session.copy_rows(&mut target, mem::take(&mut rows), false).await?;
                 batch_bytes = 0;
             }
         }
     }
-    if !rows.is_empty() {
-        client.session.copy_rows(target, rows).await?;
-    }
+    client.session.copy_rows(&mut target, rows, true).await?;
     client.put_notices();
     Ok(count)
 }

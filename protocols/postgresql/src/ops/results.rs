@@ -40,7 +40,7 @@ pub(super) async fn complete_or_rows(
             format!("COPY {}", Box::pin(copy::send(client, rows, &options)).await?)
         }
         StatementOutcome::CopyIn(target) => {
-            let count = Box::pin(copy::receive(client, &target)).await?;
+            let count = Box::pin(copy::receive(client, target)).await?;
             if is_last {
                 client.session.sync().await?;
             }

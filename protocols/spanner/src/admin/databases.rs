@@ -120,6 +120,7 @@ pub(crate) async fn create(
         SchemaStatement::CreateDatabase {
             name: database.in_sql.clone(),
             is_googlesql: request.database_dialect != POSTGRESQL,
+            owner: None,
         },
     )
     .await?;

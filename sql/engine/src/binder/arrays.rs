@@ -1,6 +1,6 @@
 //! Binds the constructors of arrays, subscripts and slices.
 
-use sql_syntax::ast::{Expr, ExprKind, Query, Subscript};
+use sql_syntax::ast::{Expr, ExprKind, Literal, Query, Subscript};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, check_dimension_count};
 
 use super::{Binder, Typed, collations::Derivation, error_at};
@@ -62,7 +62,19 @@ impl Binder<'_> {
         subscripts: &[Subscript],
         at: usize,
     ) -> SqlResult<Typed> {
-        let Typed { scalar, sql_type, modifier, collation, .. } = self.expression(array)?;
+        let value = self.expression(array)?;
+        // Tools read the first byte of a name in this way.
+        if let (
+            SqlType::NAME,
+            [Subscript::Index(Expr { kind: ExprKind::Literal(Literal::Integer(index)), .. })],
+        ) = (value.sql_type, subscripts)
+            && index == "0"
+        {
+            return self
+                .cast(value, (SqlType::TEXT, -1), at)
+                .and_then(|text| self.cast(text, (SqlType::CHAR, -1), at));
+        }
+        let Typed { scalar, sql_type, modifier, collation, .. } = value;
         let Some(element) = sql_type.element() else {
             if sql_type == SqlType::JSONB {
                 return Err(SqlError::unsupported("a subscript of jsonb").at(at));

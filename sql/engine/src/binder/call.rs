@@ -20,7 +20,14 @@ use crate::{
 };
 
 /// Name, arguments and result of the functions that have effects on the session, or read stored data.
-const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 13] = [
+const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 15] = [
+    (
+        "shobj_description",
+        SpecialFunction::Stored(StoredFunction::DatabaseComment),
+        &[SqlType::OID, SqlType::NAME],
+        SqlType::TEXT,
+    ),
+    ("pg_export_snapshot", SpecialFunction::ExportSnapshot, &[], SqlType::TEXT),
     ("nextval", SpecialFunction::NextValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("currval", SpecialFunction::CurrentValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("lastval", SpecialFunction::LastValue, &[], SqlType::INT8),

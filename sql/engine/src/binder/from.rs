@@ -15,9 +15,13 @@ use super::{
     scope::{CommonSource, NamedRelation, find_column, in_slots, rename_columns, table_relation},
 };
 use crate::{
+    access::Privilege,
     etcd_table::etcd_table,
-    plan::{self, BoundIndex, Expand, Node, NodeKind, Scalar, TableSlots},
-    schema::{Privilege, Relation, Table, undefined_relation},
+    plan::{
+        self, BoundIndex, Expand, Node, NodeKind, Scalar, SpecialFunction, StoredFunction, TableSlots,
+        ViewAccess,
+    },
+    schema::{Relation, Table, undefined_relation},
     system::{SystemRelation, is_missing_relation},
     topic_table::only_inserts,
 };
@@ -27,6 +31,8 @@ pub(super) enum Readable {
     /// A table or a view.
     Table(Arc<Table>),
     System(&'static SystemRelation),
+    /// The sequence with this OID.
+    Sequence(u32),
 }
 
 pub(super) fn column_in_slot(name: &str, sql_type: SqlType, slot: usize) -> Output {
@@ -103,9 +109,12 @@ impl Binder<'_> {
                     let message = format!("\"{}\" is an index", name.name);
                     return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, name.position));
                 }
-                Some(Relation::Sequence(_)) => {
-                    return Err(SqlError::unsupported("a sequence as a table").at(name.position));
+                Some(Relation::Sequence(_)) if self.notes.is_some() || self.is_googlesql() => {
+                    return Err(
+                        SqlError::unsupported("a sequence as a table in this place").at(name.position)
+                    );
                 }
+                Some(Relation::Sequence(sequence)) => return Ok(Readable::Sequence(sequence.oid)),
                 None if is_missing_relation(namespace, &name.name) => {
                     return Err(
                         SqlError::unsupported(format!("the system relation {}", name.name)).at(name.position)
@@ -137,7 +146,7 @@ impl Binder<'_> {
         self.hidden_slots.extend(hidden.map(|(position, _)| first_slot + position));
         let relation = table_relation(self.state, &table, alias, first_slot);
         let target = TableSlots { table, first_slot };
-        Ok((target.clone(), NamedRelation { table: Some(target), ..relation }))
+        Ok((target.clone(), NamedRelation { oid: Some(target.table.oid), table: Some(target), ..relation }))
     }
 
     /// Returns a scan of a whole table, which knows the expressions of the table's indexes.
@@ -210,27 +219,54 @@ impl Binder<'_> {
         }
         let (oid, node, relation) = match self.readable(name)? {
             Readable::Table(table) => {
-                match self.is_in_permanent_view() {
-                    true => self.layout.tables_of_views.push(table.oid),
-                    false => self.layout.accesses.push((table.clone(), Privilege::Select)),
-                }
                 self.read_tables.push(table.oid);
-                if table.is_view() {
+                let (node, relation) = if table.is_view() {
                     let (node, relation) =
                         self.view(&table).and_then(|bound| self.query_relation(bound, &name.name))?;
                     let namespace = Some(self.state.schema.namespace_name(table.namespace).to_owned());
-                    (table.oid, node, NamedRelation { namespace, ..relation })
+                    (node, NamedRelation { namespace, ..relation })
                 } else {
-                    let (target, relation) = self.table_slots(table, &name.name)?;
-                    (target.table.oid, self.scan(target)?, relation)
+                    let (target, relation) = self.table_slots(table.clone(), &name.name)?;
+                    (self.scan(target)?, relation)
+                };
+                let (oid, privilege, slots) = (table.oid, Privilege::Select, first_slot..self.next_slot());
+                match self.view_owner() {
+                    Some(owner) => {
+                        self.layout.view_accesses.push(ViewAccess { owner, table, privilege, slots })
+                    }
+                    None => self.layout.accesses.push((table, privilege)),
                 }
+                (oid, node, relation)
+            }
+            Readable::Sequence(oid) => {
+                let slots = self.allocate(3)?;
+                let call = |function| {
+                    Scalar::Special(SpecialFunction::Stored(function), vec![Scalar::Constant(oid.into())])
+                };
+                let is_called = Scalar::IsNull(Box::new(call(StoredFunction::LastValue))).negated();
+                let rows = vec![vec![call(StoredFunction::Position), Scalar::Constant(0.into()), is_called]];
+                let columns =
+                    [("last_value", SqlType::INT8), ("log_cnt", SqlType::INT8), ("is_called", SqlType::BOOL)];
+                let columns = columns
+                    .into_iter()
+                    .zip(slots.clone())
+                    .map(|((name, sql_type), slot)| column_in_slot(name, sql_type, slot));
+                (
+                    oid,
+                    NodeKind::Values { rows, slots }.into(),
+                    NamedRelation::new(&name.name, columns.collect()),
+                )
             }
             Readable::System(relation) => {
                 let slots = self.allocate(relation.columns.len())?;
                 let columns = relation.columns.iter().zip(slots.clone());
                 let columns = columns.map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot));
                 let namespace = Some(self.state.schema.namespace_name(relation.namespace).to_owned());
-                let named = NamedRelation { namespace, ..NamedRelation::new(&name.name, columns.collect()) };
+                let named = NamedRelation {
+                    namespace,
+                    oid: Some(relation.oid).filter(|_| !relation.is_view()),
+                    ..NamedRelation::new(&name.name, columns.collect())
+                };
                 (relation.oid, NodeKind::System { relation, slots }.into(), named)
             }
         };

@@ -13,12 +13,13 @@ use super::{
     writable::Writable,
 };
 use crate::{
+    access::Privilege,
     plan::{
         Action, ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Node, NodeKind, Rows, Scalar,
         TableSlots,
     },
     results::ResultColumn,
-    schema::{Column, ColumnDefault, Index, IndexKind, Privilege, Table},
+    schema::{Column, ColumnDefault, Index, IndexKind, Table},
     system::SessionState,
 };
 
@@ -45,7 +46,7 @@ impl Binder<'_> {
             .flat_map(|view| &view.columns)
             .any(|column| !column.value.scalar.reads_slots());
         let reads_target =
-            has_other_columns || self.references.iter().any(|slot| target.columns().contains(slot));
+            has_other_columns || self.references.iter().any(|slot| target.all().contains(slot));
         if reads_target && !target.table.is_topic() {
             self.layout.accesses.push((writable.protected().clone(), Privilege::Select));
         }
@@ -111,12 +112,14 @@ impl Binder<'_> {
         };
         let target = self.add_target(&writable, insert.alias.as_deref())?;
         self.read_tables.truncate(common_reads);
+        self.written_key_slot = Some(target.key_slot());
         let subplans = self.layout.subplans.len();
         let on_conflict = insert
             .on_conflict
             .as_ref()
             .map(|clause| self.on_conflict(clause, &writable, &target))
             .transpose()?;
+        self.is_insert = true;
         let (returning, columns) = self.returning(&insert.returning, &writable, &target)?;
         let has_subqueries = returning.iter().flatten().any(Scalar::has_subquery);
         let reads_target = (writable.view.is_some() && has_subqueries)
@@ -231,6 +234,7 @@ impl Binder<'_> {
         )?;
         let assignments = self.assignments(&writable, &update.assignments)?;
         self.check_constant_key(&writable.table, &assignments)?;
+        self.written_key_slot = Some(target.key_slot());
         let (returning, columns) = self.returning(&update.returning, &writable, &target)?;
         Ok((
             Action::Change(ChangePlan { target, source, assignments: Some(assignments), returning }),

@@ -6,8 +6,9 @@ use sql_types::{SqlError, SqlResult, SqlType};
 
 use super::{Binder, bind_stored};
 use crate::{
+    access::Privilege,
     plan::{Layout, Scalar, TableRules},
-    schema::{Column, ColumnDefault, Privilege, Table},
+    schema::{Column, ColumnDefault, Table},
     system::SessionState,
 };
 

@@ -49,6 +49,8 @@ pub(super) struct NamedRelation {
     pub(super) namespace: Option<String>,
     pub(super) columns: Vec<Output>,
     pub(super) table: Option<TableSlots>,
+    /// The OID of a table or a system table, which have system columns.
+    pub(super) oid: Option<u32>,
     /// A slot that is NULL where an outer join has replaced the relation's row with NULLs. `None` if no join does so.
     pub(super) witness: Option<usize>,
     /// `true` for a function with one column, whose name stands for that column and not for a row.
@@ -81,6 +83,7 @@ impl NamedRelation {
             namespace: None,
             columns,
             table: None,
+            oid: None,
             witness: None,
             is_scalar: false,
             element: None,
@@ -152,7 +155,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    fn visible_names(&self) -> impl Iterator<Item = &Names> {
+    pub(super) fn visible_names(&self) -> impl Iterator<Item = &Names> {
         self.levels.iter().rev().filter(|level| !level.is_hidden).map(|level| &level.names)
     }
 
@@ -199,6 +202,9 @@ impl Binder<'_> {
                     notes.columns.insert(position, column.value.clone());
                 }
                 self.refer_to(column, position)
+            }
+            None if let Some(value) = self.system_column(qualifier, name, position)? => {
+                Ok(Output { name: name.clone(), value, origin: (0, 0) })
             }
             None if qualifier.is_empty() && self.relation(path, position).is_ok() => {
                 Ok(Output { name: name.clone(), value: self.whole_row(path, position)?, origin: (0, 0) })

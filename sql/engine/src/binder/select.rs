@@ -9,8 +9,8 @@ use super::{
     Binder, Output, Typed, collations::Derivation, error_at, expression::column_name, query::BoundQuery,
 };
 use crate::{
+    access::Privilege,
     plan::{Expand, Node, NodeKind, RowLock, Scalar, Slots, SortKey, Window},
-    schema::Privilege,
 };
 
 /// Maximum number of columns of a result, as in PostgreSQL.

@@ -10,6 +10,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Binder, Output, definitions::with_parameters, printer::print_query, query::BoundQuery};
 use crate::{
+    access::Holder,
     results::ResultColumn,
     schema::{Table, is_temporary},
     stored_expression::StoredExpression,
@@ -84,10 +85,9 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// Returns whether the client needs no privileges here, because a view that others may grant is being bound.
-    pub(super) fn is_in_permanent_view(&self) -> bool {
-        self.views.iter().any(|oid| {
-            !is_temporary(*oid) && self.state.schema.tables.get(oid).is_none_or(|view| !view.is_invoker)
-        })
+    /// Returns the owner whose privileges apply instead of the client's, because a view that others may grant is being bound.
+    pub(super) fn view_owner(&self) -> Option<Holder> {
+        let mut views = self.views.iter().rev().filter_map(|oid| self.state.schema.tables.get(oid));
+        views.find(|view| !is_temporary(view.oid) && !view.is_invoker).map(|view| view.access.owner)
     }
 }

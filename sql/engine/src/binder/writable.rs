@@ -7,8 +7,9 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Binder, error_at, from::Readable, scope::NamedRelation, view_changes::UpdatableView};
 use crate::{
-    plan::TableSlots,
-    schema::{Privilege, Table, is_temporary},
+    access::Privilege,
+    plan::{TableSlots, ViewAccess},
+    schema::{Table, is_temporary},
     topic_table::topic_table,
 };
 
@@ -81,9 +82,18 @@ impl Binder<'_> {
                 ignores_case: self.is_googlesql(),
             });
         }
-        let Readable::Table(named) = self.readable(name)? else {
-            let message = format!("permission denied: \"{}\" is a system catalog", name.name);
-            return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
+        let named = match self.readable(name)? {
+            Readable::Table(named) => named,
+            Readable::Sequence(_) => {
+                return Err(SqlError::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("cannot change sequence \"{}\"", name.name),
+                ));
+            }
+            Readable::System(_) => {
+                let message = format!("permission denied: \"{}\" is a system catalog", name.name);
+                return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
+            }
         };
         let writable = if named.is_view() {
             let view = self.updatable_view(&named)?.ok_or_else(|| {
@@ -91,13 +101,15 @@ impl Binder<'_> {
                 SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
                     .with_detail("Only views whose rows are rows of one table are updatable.")
             })?;
-            let tables = &self.state.schema.tables;
-            let inner = self
-                .layout
-                .tables_of_views
-                .iter()
-                .filter(|oid| tables.get(oid).is_some_and(|inner| inner.is_view()));
-            self.layout.changed_views = inner.copied().chain([named.oid]).collect();
+            let accesses = &mut self.layout.view_accesses;
+            let inner = accesses.iter().map(|access| &access.table).filter(|inner| inner.is_view());
+            self.layout.changed_views = inner.chain([&named]).map(|view| view.oid).collect();
+            for access in
+                accesses.clone().iter().filter(|access| access.slots.contains(&view.target.first_slot))
+            {
+                accesses
+                    .extend(privileges.iter().map(|&privilege| ViewAccess { privilege, ..access.clone() }));
+            }
             Writable { table: view.target.table.clone(), view: Some(view), ignores_case: self.is_googlesql() }
         } else {
             Writable { table: named, view: None, ignores_case: self.is_googlesql() }

@@ -7,7 +7,7 @@ use super::{
     change::{Change, RelationId, wrong_kind},
     column_types::{TypeChange, set_types},
     columns::{add_column, column_default, duplicate_column},
-    constraints::add_constraints,
+    constraints::{add_constraints, validate_constraint},
     dependencies::Object,
     drop::drop_objects,
     identities::{add_identity, alter_identity, drop_identity},
@@ -43,6 +43,7 @@ pub(super) fn alter_table(
     let mut new_identities = Vec::new();
     let mut identity_changes = Vec::new();
     let mut new_constraints = Vec::new();
+    let mut validated = Vec::new();
     for action in actions {
         match action {
             AlterTableAction::RenameColumn { name, new_name } => rename_column(change, oid, name, new_name)?,
@@ -92,6 +93,7 @@ pub(super) fn alter_table(
                 set_deferral(change, oid, constraint, deferral.map(Into::into))?
             }
             AlterTableAction::AddConstraint(constraint) => new_constraints.push(constraint),
+            AlterTableAction::ValidateConstraint(name) => validated.push(name),
             AlterTableAction::SetRowDeletion { policy, has_one } => {
                 spanner::set_row_deletion(change, oid, policy.as_ref(), *has_one)?
             }
@@ -126,7 +128,8 @@ pub(super) fn alter_table(
     for (column, is_always, options) in identity_changes {
         alter_identity(change, oid, column, is_always, options)?;
     }
-    add_constraints(change, oid, &[column_constraints, new_constraints].concat())
+    add_constraints(change, oid, &[column_constraints, new_constraints].concat())?;
+    validated.into_iter().try_for_each(|name| validate_constraint(change, oid, name))
 }
 
 fn constraint(table: &Table, name: &str) -> SqlResult<Object> {

@@ -11,9 +11,11 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::temporary::is_new_temporary;
 use crate::{
+    access::{Access, Privilege},
     executor::Executor,
     interruption::RunResult,
     keys::{Claim, claim_key},
+    privileges::Protected,
     schema::{
         Column, DatabaseSchema, GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, Index, Namespace,
         PG_CATALOG, PG_TEMP, PG_TEMP_NAME, Relation, Sequence, StorageId, Table, is_temporary,
@@ -33,6 +35,15 @@ pub(super) enum RelationId {
 }
 
 impl RelationId {
+    /// Returns the OID of the definition that has the relation.
+    pub(super) fn definition(self) -> u32 {
+        let (RelationId::Table(oid)
+        | RelationId::View(oid)
+        | RelationId::Index { table: oid, .. }
+        | RelationId::Sequence(oid)) = self;
+        oid
+    }
+
     pub(super) fn kind(self) -> RelationKind {
         match self {
             RelationId::Table(_) => RelationKind::Table,
@@ -123,6 +134,24 @@ impl<'a, 'e> Change<'a, 'e> {
         self.schema.sequences.get_mut(&oid).map(Arc::make_mut).ok_or_else(|| lacks(oid))
     }
 
+    pub(super) fn namespace_mut(&mut self, oid: u32) -> SqlResult<&mut Namespace> {
+        self.schema.namespaces.get_mut(&oid).map(Arc::make_mut).ok_or_else(|| lacks(oid))
+    }
+
+    /// Returns the parts that every kind of definition has.
+    pub(super) fn common_mut(&mut self, oid: u32) -> SqlResult<(&mut Access, &mut Option<String>)> {
+        let DatabaseSchema { namespaces, tables, sequences, enums, .. } = &mut self.schema;
+        (tables.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment)))
+            .or_else(|| {
+                sequences.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment))
+            })
+            .or_else(|| enums.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment)))
+            .or_else(|| {
+                namespaces.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment))
+            })
+            .ok_or_else(|| lacks(oid))
+    }
+
     /// Sends a notice that reports no problem.
     pub(super) fn inform(&self, message: String) {
         self.executor.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
@@ -141,9 +170,10 @@ impl<'a, 'e> Change<'a, 'e> {
         Ok(())
     }
 
-    /// Returns the namespace in which a relation with this name is created.
+    /// Returns the namespace in which an object with this name is created. The client must have the privilege for that.
     pub(super) fn creation_namespace(&mut self, name: &QualifiedName) -> SqlResult<u32> {
         if is_new_temporary(self.state, name) {
+            self.state.rights.require_on_database(&self.schema.database, Privilege::Temporary)?;
             let new = || {
                 Arc::new(Namespace { oid: PG_TEMP, name: PG_TEMP_NAME.to_owned(), ..Namespace::default() })
             };
@@ -166,7 +196,7 @@ impl<'a, 'e> Change<'a, 'e> {
                 Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
                     .with_detail("System catalog modifications are currently disallowed."))
             }
-            oid => Ok(oid),
+            oid => self.require_privilege(oid, Privilege::Create).map(|()| oid),
         }
     }
 
@@ -189,17 +219,13 @@ impl<'a, 'e> Change<'a, 'e> {
 
     /// Searches a relation along the search path. It fails for system relations, which no statement may
     /// change.
-    pub(super) fn find(&self, name: &QualifiedName) -> SqlResult<Option<RelationId>> {
+    pub(super) fn look_up(&self, name: &QualifiedName) -> SqlResult<Option<RelationId>> {
         for namespace in self.schema.namespaces_for(name, self.state.search_path()) {
             if find_relation(namespace, &name.name).is_some() {
                 let message = format!("permission denied: \"{}\" is a system catalog", name.name);
                 return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
             }
             if let Some(relation) = self.schema.relation_in(namespace, &name.name) {
-                // A user who may create only temporary tables must not keep writers from other tables.
-                if self.state.rights.may_change_schema(&self.schema) {
-                    self.executor.lock_after_failure(relation.definition(), self.mode);
-                }
                 return Ok(Some(match relation {
                     Relation::Table(table) if table.change_stream.is_some() => {
                         return Err(wrong_kind(name, RelationKind::Table));
@@ -214,6 +240,41 @@ impl<'a, 'e> Change<'a, 'e> {
         Ok(None)
     }
 
+    /// Works like [`Change::look_up`], for a relation that the client must own.
+    pub(super) fn find(&self, name: &QualifiedName) -> SqlResult<Option<RelationId>> {
+        self.look_up(name)?.map(|found| self.require_owner(found.definition()).map(|()| found)).transpose()
+    }
+
+    /// Returns the definition with this OID, as far as privileges concern it.
+    pub(super) fn protected(&self, oid: u32) -> SqlResult<Protected<'_>> {
+        Protected::definition(&self.schema, oid).ok_or_else(|| lacks(oid))
+    }
+
+    /// Fails unless the client owns a definition. Only an owner may keep writers waiting while the statement fails.
+    pub(super) fn require_owner(&self, oid: u32) -> SqlResult<()> {
+        self.state.rights.require_owner(&self.schema.database, self.protected(oid)?)?;
+        self.executor.lock_after_failure(oid, self.mode);
+        Ok(())
+    }
+
+    pub(super) fn require_privilege(&self, oid: u32, privilege: Privilege) -> SqlResult<()> {
+        self.state.rights.require(&self.schema, self.protected(oid)?, privilege)
+    }
+
+    /// Finds a relation that the client need not own. If it is a table, the client needs a privilege on it.
+    pub(super) fn require_with(&self, name: &QualifiedName, privilege: Privilege) -> SqlResult<RelationId> {
+        let found = self.look_up(name)?.ok_or_else(|| self.missing_relation(name))?;
+        if let RelationId::Table(oid) = found {
+            self.require_privilege(oid, privilege)?;
+            self.executor.lock_after_failure(oid, self.mode);
+        }
+        Ok(found)
+    }
+
+    fn missing_relation(&self, name: &QualifiedName) -> SqlError {
+        self.missing_namespace(name).unwrap_or_else(|| undefined_relation(name).without_position())
+    }
+
     /// Returns the error for a name whose namespace does not exist.
     pub(super) fn missing_namespace(&self, name: &QualifiedName) -> Option<SqlError> {
         let namespace = name.schema.as_deref()?;
@@ -221,9 +282,7 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 
     pub(super) fn require(&self, name: &QualifiedName) -> SqlResult<RelationId> {
-        self.find(name)?.ok_or_else(|| {
-            self.missing_namespace(name).unwrap_or_else(|| undefined_relation(name).without_position())
-        })
+        self.find(name)?.ok_or_else(|| self.missing_relation(name))
     }
 
     pub(super) fn require_table(&self, name: &QualifiedName) -> SqlResult<Arc<Table>> {
@@ -249,7 +308,8 @@ impl<'a, 'e> Change<'a, 'e> {
     /// Stores the changed definitions, and drops the storage that no definition uses any more. Returns their OIDs.
     pub(super) fn save(&mut self) -> RunResult<Vec<u32>> {
         let old = &*self.state.schema;
-        if is_shared(&old.namespaces, &self.schema.namespaces)
+        if old.database == self.schema.database
+            && is_shared(&old.namespaces, &self.schema.namespaces)
             && is_shared(&old.tables, &self.schema.tables)
             && is_shared(&old.sequences, &self.schema.sequences)
             && is_shared(&old.enums, &self.schema.enums)

@@ -20,6 +20,7 @@ use super::{
     table_rows::{check_no_nulls, rewrite, rewrite_with},
 };
 use crate::{
+    access::Privilege,
     binder::{bind_stored, resolve_collation, resolve_type, store_expression},
     interruption::RunResult,
     plan::Scalar,
@@ -203,7 +204,8 @@ pub(super) fn column_default(
     if let Some(name) = nextval_argument(source)
         && let Some(sequence) = find_sequence(change, name)
         && is_assignable(SqlType::INT8, column.sql_type)
-        // Any user may create a temporary table, so the call must check the privileges on another sequence.
+        // Otherwise each call checks the privileges of the client that inserts.
+&& change.require_privilege(sequence, Privilege::Usage).is_ok()
         && is_temporary(sequence) == is_temporary(table.oid)
     {
         return Ok(ColumnDefault::Sequence(sequence));
@@ -228,7 +230,7 @@ pub(super) fn column_default(
 
 /// Returns the OID of the sequence that an argument of `nextval` names.
 fn find_sequence(change: &Change<'_, '_>, name: &str) -> Option<u32> {
-    match change.find(&parse_object_name(name, &change.schema.database.name).ok()?) {
+    match change.look_up(&parse_object_name(name, &change.schema.database.name).ok()?) {
         Ok(Some(RelationId::Sequence(oid))) => Some(oid),
         _ => None,
     }

@@ -1,35 +1,37 @@
 //! Runs `COMMENT ON`.
 
-use std::sync::Arc;
-
-use sql_syntax::ast::CommentTarget;
-use sql_types::{SqlError, SqlResult};
+use sql_syntax::ast::{CommentTarget, ObjectName};
 
 use super::{
-    change::{Change, RelationId, undefined_namespace, wrong_kind},
+    change::{Change, RelationId, wrong_kind},
+    databases::change_database,
+    extensions::owned_extension,
     names::{ConstraintPlace, require_constraint},
+    owners::owned_definition,
 };
+use crate::interruption::RunResult;
 
-/// Sets a comment. No text and the empty text remove the comment. A key shares its comment with its index.
+/// Sets a comment, or removes it if there is no text.
 pub(super) fn comment(
     change: &mut Change<'_, '_>,
     target: &CommentTarget,
     text: Option<&str>,
-) -> SqlResult<()> {
+) -> RunResult<()> {
+    let text = text.map(str::to_owned);
     let comment = match target {
-        CommentTarget::Database(_) => return Err(SqlError::unsupported("COMMENT ON DATABASE")),
-        CommentTarget::Schema(name) => {
-            let oid = change.schema.namespace_oid(name).ok_or_else(|| undefined_namespace(name))?;
-            let namespace = change.schema.namespaces.get_mut(&oid);
-            let namespace = namespace.ok_or_else(|| SqlError::unsupported("a comment on a system schema"))?;
-            &mut Arc::make_mut(namespace).comment
+        CommentTarget::Object(ObjectName::Database(name)) => {
+            return change_database(change, name, |database| database.comment = text);
         }
-        CommentTarget::Relation(kind, name) => match change.require(name)? {
-            relation if relation.kind() != *kind => return Err(wrong_kind(name, *kind)),
-            RelationId::Table(oid) | RelationId::View(oid) => &mut change.table_mut(oid)?.comment,
+        CommentTarget::Object(ObjectName::Relation(kind, name)) => match change.require(name)? {
+            relation if relation.kind() != *kind => return Err(wrong_kind(name, *kind).into()),
             RelationId::Index { table, index } => &mut change.index_mut(table, index)?.comment,
-            RelationId::Sequence(oid) => &mut change.sequence_mut(oid)?.comment,
+            relation => change.common_mut(relation.definition())?.1,
         },
+        CommentTarget::Object(object) => change.common_mut(owned_definition(change, object)?)?.1,
+        CommentTarget::Extension(name) => {
+            let (namespace, position) = owned_extension(change, name)?;
+            &mut change.namespace_mut(namespace)?.extensions[position].comment
+        }
         CommentTarget::Column { table, column } => {
             let table = match change.require(table)? {
                 RelationId::View(oid) => change.table(oid)?,
@@ -40,12 +42,12 @@ pub(super) fn comment(
         CommentTarget::Constraint { table, constraint } => {
             let table = change.table_mut(change.require_table(table)?.oid)?;
             match require_constraint(table, constraint)? {
-                ConstraintPlace::Key(place) => &mut table.indexes[place].comment,
+                ConstraintPlace::Key(place) => &mut table.indexes[place].constraint_comment,
                 ConstraintPlace::Check(place) => &mut table.checks[place].comment,
                 ConstraintPlace::ForeignKey(place) => &mut table.foreign_keys[place].comment,
             }
         }
     };
-    *comment = text.filter(|text| !text.is_empty()).map(str::to_owned);
+    *comment = text;
     Ok(())
 }

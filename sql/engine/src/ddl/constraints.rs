@@ -6,9 +6,9 @@ use sql_types::{SqlError, SqlState};
 use super::{
     change::Change,
     expressions::{CONDITION, condition_error},
-    foreign_keys::add_foreign_key,
+    foreign_keys::{add_foreign_key, check_parents_exist},
     indexes::{Key, add_key},
-    names::{NamedObject, check_constraint_name, default_name},
+    names::{ConstraintPlace, NamedObject, check_constraint_name, default_name, require_constraint},
     table_rows::for_each_row,
 };
 use crate::{
@@ -28,7 +28,7 @@ pub(super) fn add_constraints(
     super::googlesql::check_constraint_names(&change.schema, constraints)?;
     for constraint in constraints {
         if let TableConstraintKind::Check(source) = &constraint.kind {
-            add_check(change, oid, constraint.name.as_deref(), source)?;
+            add_check(change, oid, constraint, source)?;
         }
     }
     for key in keys(constraints, change.is_new(oid)) {
@@ -36,13 +36,7 @@ pub(super) fn add_constraints(
     }
     for constraint in constraints {
         if let TableConstraintKind::ForeignKey(clause) = &constraint.kind {
-            add_foreign_key(
-                change,
-                oid,
-                constraint.name.as_deref(),
-                clause,
-                constraint.deferral.map(Into::into),
-            )?;
+            add_foreign_key(change, oid, constraint, clause)?;
         }
     }
     Ok(())
@@ -90,11 +84,16 @@ fn keys<'a>(constraints: &[&'a TableConstraint], merges: bool) -> Vec<Key<'a>> {
     keys
 }
 
-fn add_check(change: &mut Change<'_, '_>, oid: u32, name: Option<&str>, source: &Expr) -> RunResult<()> {
+fn add_check(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    constraint: &TableConstraint,
+    source: &Expr,
+) -> RunResult<()> {
     let table = change.table(oid)?;
     let expression = store_expression(change.state, &table, source, CONDITION, CLAUSE)
         .map_err(|error| condition_error(error, "CHECK", CLAUSE))?;
-    let name = match (name, &expression.columns()[..]) {
+    let name = match (constraint.name.as_deref(), &expression.columns()[..]) {
         (Some(name), _) => name.to_owned(),
         (None, &[only]) => {
             default_name(&change.schema, &table, &[&table.columns[only].name], NamedObject::Check)
@@ -107,16 +106,20 @@ fn add_check(change: &mut Change<'_, '_>, oid: u32, name: Option<&str>, source: 
         }
         error
     })?;
-    let check = Check { oid: change.new_oid(oid)?, name, expression, comment: None };
+    let is_not_valid = constraint.is_not_valid && !change.is_new(oid);
+    let check = Check { oid: change.new_oid(oid)?, name, expression, is_not_valid, comment: None };
     validate_check(change, &table, &check)?;
     change.table_mut(oid)?.checks.push(check);
     Ok(())
 }
 
-/// Fails if the condition does not fit the table's columns, or is false for a row.
+/// Fails if the condition does not fit the table's columns, or is false for a row. With `NOT VALID`, it reads no rows.
 pub(super) fn validate_check(change: &Change<'_, '_>, table: &Table, check: &Check) -> RunResult<()> {
     let (condition, _) = bind_stored(change.state, table, &check.expression, CONDITION)
         .map_err(|error| condition_error(error, "CHECK", CLAUSE))?;
+    if check.is_not_valid {
+        return Ok(());
+    }
     for_each_row(change, table, |row| {
         if change.executor.evaluate(&condition, &row.values)?.as_bool() == Some(false) {
             let message = format!(
@@ -130,4 +133,27 @@ pub(super) fn validate_check(change: &Change<'_, '_>, table: &Table, check: &Che
         }
         Ok(())
     })
+}
+
+/// Runs `VALIDATE CONSTRAINT`.
+pub(super) fn validate_constraint(change: &mut Change<'_, '_>, oid: u32, name: &str) -> RunResult<()> {
+    let table = change.table(oid)?;
+    match require_constraint(&table, name)? {
+        ConstraintPlace::Check(place) if table.checks[place].is_not_valid => {
+            change.table_mut(oid)?.checks[place].is_not_valid = false;
+            validate_check(change, &table, &change.table(oid)?.checks[place])
+        }
+        ConstraintPlace::ForeignKey(place) if table.foreign_keys[place].is_not_valid => {
+            change.table_mut(oid)?.foreign_keys[place].is_not_valid = false;
+            check_parents_exist(change, &table, &change.table(oid)?.foreign_keys[place])
+        }
+        ConstraintPlace::Key(_) => {
+            let message = format!(
+                "constraint \"{name}\" of relation \"{}\" is not a foreign key or check constraint",
+                table.name
+            );
+            Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into())
+        }
+        _ => Ok(()),
+    }
 }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{CreateTable, CreateTableAs, OnCommit, QualifiedName};
+use sql_syntax::ast::{CreateTable, CreateTableAs, ObjectKind, OnCommit, QualifiedName};
 use sql_types::{SqlError, SqlState};
 
 use super::{
     change::Change,
     columns::{check_column_name, define_columns, push_result_columns},
     constraints::add_constraints,
+    owners::new_access,
     temporary::commit_action,
 };
 use crate::{binder::bind_query, interruption::RunResult, planner::complete_plan, schema::Table};
@@ -81,7 +82,7 @@ pub(super) fn add_table(
         change_stream: None,
         watchers: Vec::new(),
         comment: None,
-        grants: Default::default(),
+        access: new_access(change, ObjectKind::Table, namespace)?,
     };
     change.schema.tables.insert(oid, Arc::new(table));
     Ok(Some(oid))

@@ -1,22 +1,35 @@
-//! Creates and drops databases, and creates their namespaces.
+//! Creates, changes and drops databases, and creates and renames their namespaces.
 
 use std::sync::Arc;
 
 use kv::LockMode;
-use sql_types::{SqlError, SqlState};
+use sql_syntax::ast::{ObjectKind, ObjectName, RoleName};
+use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::change::{Change, storages};
+use super::{
+    change::{Change, storages},
+    owners::{access_of, new_owner, owned_definition},
+};
 use crate::{
+    access::{Access, Privilege},
     executor::Executor,
     interruption::RunResult,
     keys::NEXT_DATABASE_OID,
-    schema::{Namespace, PUBLIC},
+    schema::{Database, Namespace, PUBLIC},
     schema_store::{
-        DEFAULT_DATABASE_OID, add_database, find_database, load_schema, remove_database, undefined_database,
+        DEFAULT_DATABASE_OID, add_database, find_database, load_schema, remove_database, replace_database,
+        undefined_database,
     },
 };
 
-pub(super) fn create_database(executor: &mut Executor<'_>, name: &str, is_googlesql: bool) -> RunResult<()> {
+pub(super) fn create_database(
+    change: &mut Change<'_, '_>,
+    name: &str,
+    is_googlesql: bool,
+    owner: Option<&RoleName>,
+) -> RunResult<()> {
+    let (access, executor) =
+        (Access { owner: new_owner(change.state, owner)?, grants: None }, &mut *change.executor);
     // The permissions on `a/*` would otherwise cover the database `a/b`.
     if name.contains('/') {
         return Err(SqlError::unsupported("a slash in the name of a database").into());
@@ -26,7 +39,55 @@ pub(super) fn create_database(executor: &mut Executor<'_>, name: &str, is_google
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message).into());
     }
     executor.lock(NEXT_DATABASE_OID.to_vec(), LockMode::Update);
-    add_database(executor.transaction, name, is_googlesql, executor.tier)
+    add_database(
+        executor.transaction,
+        Database { name: name.into(), is_googlesql, access, ..Database::default() },
+        executor.tier,
+    )
+}
+
+/// Changes the properties of any database that the client owns.
+pub(super) fn change_database(
+    change: &mut Change<'_, '_>,
+    name: &str,
+    edit: impl FnOnce(&mut Database),
+) -> RunResult<()> {
+    let found = if name == change.schema.database.name {
+        Some(change.schema.database.clone())
+    } else {
+        find_database(change.executor.transaction, name, change.executor.tier)?
+    };
+    let mut database = found.ok_or_else(|| undefined_database(name))?;
+    require_database_owner(change.executor, &database)?;
+    edit(&mut database);
+    store_database(change, database)
+}
+
+pub(super) fn store_database(change: &mut Change<'_, '_>, database: Database) -> RunResult<()> {
+    if database.oid == change.schema.database.oid {
+        change.schema.database = database;
+        return Ok(());
+    }
+    for key in replace_database(
+        change.executor.transaction,
+        &database,
+        change.state.entropy.u64(),
+        change.executor.tier,
+    )? {
+        change.executor.lock(key, LockMode::AccessExclusive);
+    }
+    Ok(())
+}
+
+/// Fails unless the client owns a database. The store's permission on its tables is not enough.
+fn require_database_owner(executor: &Executor<'_>, database: &Database) -> SqlResult<()> {
+    if executor.state.rights.is_member(database, database.access.owner) {
+        return Ok(());
+    }
+    Err(SqlError::new(
+        SqlState::INSUFFICIENT_PRIVILEGE,
+        format!("must be owner of database {}", database.name),
+    ))
 }
 
 /// Drops a database even if other sessions use it. Their next statements fail.
@@ -35,6 +96,7 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
         return Ok(Change::new(executor, LockMode::AccessExclusive)
             .skip_or_fail(if_exists, undefined_database(name))?);
     };
+    require_database_owner(executor, &database)?;
     if database.oid == executor.state.schema.database.oid {
         return Err(SqlError::new(SqlState::OBJECT_IN_USE, "cannot drop the currently open database").into());
     }
@@ -51,24 +113,47 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
     Ok(())
 }
 
+/// Creates a namespace. Without a name, it gets that of its owner.
 pub(super) fn create_namespace(
     change: &mut Change<'_, '_>,
-    name: &str,
+    name: Option<&str>,
     if_not_exists: bool,
+    role: Option<&RoleName>,
 ) -> RunResult<()> {
+    let (state, owner) = (change.state, new_owner(change.state, role)?);
+    let name = name.unwrap_or(match role {
+        Some(RoleName::Named(name)) => name,
+        Some(RoleName::SessionUser) => &state.user,
+        _ => state.current_user(),
+    });
+    if is_name_free(change, name, if_not_exists)? {
+        let oid = change.new_oid(PUBLIC)?;
+        let access = access_of(change, ObjectKind::Schema, oid, owner);
+        change
+            .schema
+            .namespaces
+            .insert(oid, Arc::new(Namespace { oid, name: name.into(), access, ..Namespace::default() }));
+    }
+    Ok(())
+}
+
+pub(super) fn rename_namespace(change: &mut Change<'_, '_>, name: &str, new_name: &str) -> SqlResult<()> {
+    let oid = owned_definition(change, &ObjectName::Schema(name.to_owned()))?;
+    is_name_free(change, new_name, false)?;
+    change.namespace_mut(oid)?.name = new_name.to_owned();
+    Ok(())
+}
+
+/// Returns true if the client may give a namespace this name. Otherwise it skips or fails.
+fn is_name_free(change: &Change<'_, '_>, name: &str, if_not_exists: bool) -> SqlResult<bool> {
+    change.state.rights.require_on_database(&change.schema.database, Privilege::Create)?;
     if name.starts_with("pg_") {
         return Err(SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
-            .with_detail("The prefix \"pg_\" is reserved for system schemas.")
-            .into());
+            .with_detail("The prefix \"pg_\" is reserved for system schemas."));
     }
-    if change.schema.namespace_oid(name).is_some() {
-        let error = SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{name}\" already exists"));
-        return Ok(change.skip_or_fail(if_not_exists, error)?);
+    if change.schema.namespace_oid(name).is_none() {
+        return Ok(true);
     }
-    let oid = change.new_oid(PUBLIC)?;
-    change
-        .schema
-        .namespaces
-        .insert(oid, Arc::new(Namespace { oid, name: name.into(), ..Namespace::default() }));
-    Ok(())
+    let error = SqlError::new(SqlState::DUPLICATE_SCHEMA, format!("schema \"{name}\" already exists"));
+    change.skip_or_fail(if_not_exists, error).map(|()| false)
 }

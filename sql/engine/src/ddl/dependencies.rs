@@ -215,7 +215,7 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
     let schema = &change.schema;
     let relation = |id: RelationId, namespace: u32, name: &str| {
         let unqualified = QualifiedName { schema: None, name: name.into(), position: 0 };
-        if change.find(&unqualified) == Ok(Some(id)) {
+        if change.look_up(&unqualified) == Ok(Some(id)) {
             return quote_identifier(name);
         }
         format!("{}.{}", quote_identifier(schema.namespace_name(namespace)), quote_identifier(name))

@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
+    privileges::Protected,
     schema::{
         ColumnDefault, GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, Index, PG_CATALOG, is_temporary,
     },
@@ -31,7 +32,7 @@ pub(super) fn drop_namespaces(
                     format!("cannot drop schema {name} because it is required by the database system");
                 return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message).into());
             }
-            Some(oid) => targets.push(Object::Namespace(oid)),
+            Some(oid) => change.require_owner(oid).map(|()| targets.push(Object::Namespace(oid)))?,
         }
     }
     drop_objects(change, &targets, cascade)
@@ -46,8 +47,11 @@ pub(super) fn drop_relations(
 ) -> RunResult<()> {
     let mut targets = Vec::new();
     for name in names {
-        match change.find(name)? {
-            Some(relation) if relation.kind() == kind => targets.push(droppable(change, relation)?),
+        match change.look_up(name)? {
+            Some(relation) if relation.kind() == kind => {
+                require_dropper(change, relation.definition())?;
+                targets.push(droppable(change, relation)?)
+            }
             Some(other) => {
                 let (keyword, noun) = (noun(other.kind()).to_uppercase(), kind_with_article(other.kind()));
                 return Err(wrong_kind(name, kind)
@@ -63,6 +67,14 @@ pub(super) fn drop_relations(
         }
     }
     drop_objects(change, &targets, cascade)
+}
+
+/// Fails unless the client owns a definition, or its namespace.
+pub(super) fn require_dropper(change: &Change<'_, '_>, oid: u32) -> SqlResult<()> {
+    let namespace = change.protected(change.protected(oid)?.namespace)?;
+    let owns =
+        |object: Protected<'_>| change.state.rights.is_member(&change.schema.database, object.access.owner);
+    if owns(namespace) && !owns(change.protected(oid)?) { Ok(()) } else { change.require_owner(oid) }
 }
 
 fn noun(kind: RelationKind) -> &'static str {

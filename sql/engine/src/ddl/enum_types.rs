@@ -2,13 +2,14 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use sql_syntax::ast::QualifiedName;
+use sql_syntax::ast::{ObjectKind, QualifiedName};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, duplicate_type},
     dependencies::Object,
     drop::drop_objects,
+    owners::new_access,
 };
 use crate::{
     interruption::RunResult,
@@ -47,7 +48,11 @@ pub(super) fn create_enum(
             rank: number * RANK_STEP,
         });
     }
-    change.schema.enums.insert(oid, Arc::new(EnumType { oid, namespace, name: name.name.clone(), labels }));
+    let access = new_access(change, ObjectKind::Type, namespace)?;
+    change.schema.enums.insert(
+        oid,
+        Arc::new(EnumType { oid, namespace, name: name.name.clone(), labels, comment: None, access }),
+    );
     Ok(())
 }
 
@@ -125,25 +130,29 @@ pub(super) fn drop_types(
     for name in names {
         match require(change, name) {
             Ok(found) => targets.push(Object::Type(found.oid)),
-            Err(error) => {
-                change.skip_or_fail(if_exists && error.code != SqlState::WRONG_OBJECT_TYPE, error)?
-            }
+            Err(error) => change.skip_or_fail(
+                if_exists
+                    && ![SqlState::WRONG_OBJECT_TYPE, SqlState::INSUFFICIENT_PRIVILEGE].contains(&error.code),
+                error,
+            )?,
         }
     }
     drop_objects(change, &targets, cascade)
 }
 
-fn require<'a>(change: &'a Change<'_, '_>, name: &QualifiedName) -> SqlResult<&'a EnumType> {
+/// Finds a type that the client owns.
+pub(super) fn require<'a>(change: &'a Change<'_, '_>, name: &QualifiedName) -> SqlResult<&'a EnumType> {
     let is_built_in = name.schema.as_ref().is_none_or(|schema| schema == "pg_catalog")
         && SqlType::from_name(&name.name).is_some();
     if is_built_in {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{} is not an enum", name.name)));
     }
-    change.schema.find_enum(name, change.state.search_path()).ok_or_else(|| {
+    let found = change.schema.find_enum(name, change.state.search_path()).ok_or_else(|| {
         let missing =
             SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type \"{}\" does not exist", name.name));
         change.missing_namespace(name).unwrap_or(missing)
-    })
+    })?;
+    change.require_owner(found.oid).map(|()| found)
 }
 
 /// Fails if the name is in use. In PostgreSQL, each table is also a type.

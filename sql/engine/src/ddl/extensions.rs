@@ -1,12 +1,11 @@
 //! Runs `CREATE EXTENSION` and `DROP EXTENSION`, which only change what `pg_extension` lists.
 
-use std::sync::Arc;
-
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::change::Change;
 use crate::{
+    access::Privilege,
     interruption::RunResult,
     schema::{Extension, find_extension},
 };
@@ -22,24 +21,24 @@ pub(super) fn create_extension(
         change.inform("extension \"plpgsql\" is not available, skipping".to_owned());
         return Ok(());
     }
-    if find_extension(name).is_none() {
-        return Err(SqlError::unsupported(format_args!("the extension \"{name}\"")).into());
-    }
+    let (.., comment) = find_extension(name)
+        .ok_or_else(|| SqlError::unsupported(format_args!("the extension \"{name}\"")))?;
     if change.schema.extension(name).is_some() {
         let error = SqlError::new(SqlState::DUPLICATE_OBJECT, format!("extension \"{name}\" already exists"));
         return Ok(change.skip_or_fail(if_not_exists, error)?);
     }
+    change.state.rights.require_on_database(&change.schema.database, Privilege::Create)?;
     let namespace = change.creation_namespace(&QualifiedName {
         schema: schema.clone(),
         name: name.to_owned(),
         position: 0,
     })?;
-    let extension = Extension { oid: change.new_oid(namespace)?, name: name.to_owned() };
-    change
-        .schema
-        .namespaces
-        .entry(namespace)
-        .and_modify(|namespace| Arc::make_mut(namespace).extensions.push(extension));
+    let extension = Extension {
+        oid: change.new_oid(namespace)?,
+        name: name.to_owned(),
+        comment: Some(comment.to_owned()),
+    };
+    change.namespace_mut(namespace)?.extensions.push(extension);
     Ok(())
 }
 
@@ -49,15 +48,23 @@ pub(super) fn drop_extensions(
     if_exists: bool,
 ) -> SqlResult<()> {
     for name in names {
-        match change.schema.extension(name).and_then(|oid| change.schema.namespaces.get_mut(&oid)) {
-            Some(namespace) => {
-                Arc::make_mut(namespace).extensions.retain(|extension| extension.name != *name)
+        match owned_extension(change, name) {
+            Ok((namespace, position)) => drop(change.namespace_mut(namespace)?.extensions.remove(position)),
+            Err(error) => {
+                change.skip_or_fail(if_exists && error.code == SqlState::UNDEFINED_OBJECT, error)?
             }
-            None => change.skip_or_fail(
-                if_exists,
-                SqlError::new(SqlState::UNDEFINED_OBJECT, format!("extension \"{name}\" does not exist")),
-            )?,
         }
     }
     Ok(())
+}
+
+/// Returns the namespace of an extension, and its position there. Whoever may create extensions counts as their owner.
+pub(super) fn owned_extension(change: &Change<'_, '_>, name: &str) -> SqlResult<(u32, usize)> {
+    let mut namespaces = change.schema.namespaces.values();
+    let found = namespaces
+        .find_map(|own| Some((own.oid, own.extensions.iter().position(|found| found.name == name)?)));
+    let missing =
+        || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("extension \"{name}\" does not exist"));
+    let found = found.ok_or_else(missing)?;
+    change.state.rights.require_on_database(&change.schema.database, Privilege::Create).map(|()| found)
 }

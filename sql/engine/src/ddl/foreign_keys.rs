@@ -1,6 +1,6 @@
 //! Adds foreign keys, and validates their types and the rows that exist.
 
-use sql_syntax::ast::{ForeignKeyClause, ReferentialAction};
+use sql_syntax::ast::{ForeignKeyClause, ReferentialAction, TableConstraint};
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -12,22 +12,23 @@ use super::{
     temporary::check_reference,
 };
 use crate::{
+    access::Privilege,
     interruption::RunResult,
-    schema::{ColumnDefault, Deferral, ForeignKey, ForeignKeyAction, Index, Table},
+    schema::{ColumnDefault, ForeignKey, ForeignKeyAction, Index, Table},
 };
 
 pub(super) fn add_foreign_key(
     change: &mut Change<'_, '_>,
     oid: u32,
-    name: Option<&str>,
+    constraint: &TableConstraint,
     clause: &ForeignKeyClause,
-    deferral: Option<Deferral>,
 ) -> RunResult<()> {
+    let (name, deferral) = (constraint.name.as_deref(), constraint.deferral.map(Into::into));
     let table = change.table(oid)?;
     if let Some(name) = name {
         check_constraint_name(&table, name)?;
     }
-    let RelationId::Table(parent) = change.require(&clause.table)? else {
+    let RelationId::Table(parent) = change.require_with(&clause.table, Privilege::References)? else {
         let message = format!("referenced relation \"{}\" is not a table", clause.table.name);
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
@@ -64,6 +65,7 @@ pub(super) fn add_foreign_key(
         on_delete: action(clause.on_delete),
         on_update: action(clause.on_update),
         is_interleave: clause.is_interleave,
+        is_not_valid: constraint.is_not_valid && !change.is_new(oid),
         deferral,
         comment: None,
     };
@@ -181,11 +183,15 @@ pub(super) fn check_types(table: &Table, key: &ForeignKey, parent: &Table) -> Sq
     Ok(())
 }
 
+/// Fails if a row has no parent, unless the foreign key is `NOT VALID`.
 pub(super) fn check_parents_exist(
     change: &mut Change<'_, '_>,
     table: &Table,
     key: &ForeignKey,
 ) -> RunResult<()> {
+    if key.is_not_valid {
+        return Ok(());
+    }
     let parent = change.table(key.parent)?;
     let mut is_first = true;
     for_each_row(change, table, |row| {

@@ -134,6 +134,7 @@ pub(super) fn add_managed_index(
         is_building: false,
         parent: None,
         is_managed: true,
+        constraint_comment: None,
         comment: None,
     };
     if columns

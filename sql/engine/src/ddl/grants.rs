@@ -1,126 +1,174 @@
-//! Runs `GRANT` and `REVOKE`, which change the definitions of tables and sequences.
+//! Runs `GRANT`, `REVOKE` and `ALTER DEFAULT PRIVILEGES`, which change the definitions of objects.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use core_types::RoleId;
-use sql_syntax::ast::{GrantStatement, GrantTarget, Grantee, RelationKind};
+use sql_syntax::ast::{GrantStatement, GrantTarget, ObjectKind, ObjectName, RoleName};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::change::{Change, RelationId, undefined_namespace, wrong_kind};
+use super::{
+    change::Change,
+    databases::{change_database, store_database},
+    owners::{holder, new_owner, owned_definition, user_namespace},
+};
 use crate::{
-    role_changes::undefined_role,
-    schema::{Grant, INFORMATION_SCHEMA, PG_CATALOG, Privilege},
-    system::SessionState,
+    access::{Access, DefaultGrants, Grants, Holder, Privilege, kind_names},
+    interruption::RunResult,
+    privileges::Protected,
+    schema::PUBLIC,
+    schema_store::databases,
 };
 
-pub(super) fn grant(change: &mut Change<'_, '_>, statement: &GrantStatement) -> SqlResult<()> {
-    let (tables, sequences) = targets(change, statement)?;
-    let roles = statement.grantees.iter().map(|grantee| role_id(change.state, grantee));
-    let roles: BTreeSet<_> = roles.collect::<SqlResult<_>>()?;
-    // A definition that stays as it is need not wait for the writers of its table.
-    let changed = |old: &BTreeSet<Grant>, privileges: &BTreeSet<Privilege>| {
-        let named =
-            roles.iter().flat_map(|&role| privileges.iter().map(move |&privilege| Grant { role, privilege }));
-        let named: BTreeSet<Grant> = named.collect();
-        Some(if statement.is_revoke { old - &named } else { old | &named }).filter(|new| new != old)
-    };
-    if !tables.is_empty() || (sequences.is_empty() && statement.kind == RelationKind::Table) {
-        let privileges = privileges(statement, Privilege::OF_TABLES, "table")?;
-        for oid in tables {
-            if let Some(grants) = changed(&change.table(oid)?.grants, &privileges) {
-                change.table_mut(oid)?.grants = grants;
+/// Adds or removes the privileges that a statement names.
+struct Edit {
+    is_revoke: bool,
+    kind: ObjectKind,
+    privileges: Vec<Privilege>,
+    grantees: Vec<Holder>,
+}
+
+impl Edit {
+    fn new(change: &Change<'_, '_>, statement: &GrantStatement, kind: ObjectKind) -> SqlResult<Edit> {
+        let find = |name: &String| {
+            Privilege::named(name, kind)?.ok_or_else(|| {
+                let message = format!(
+                    "invalid privilege type {} for {}",
+                    name.to_ascii_uppercase(),
+                    kind_names(kind).0
+                );
+                SqlError::new(SqlState::INVALID_GRANT_OPERATION, message)
+            })
+        };
+        let mut privileges = statement.privileges.iter().map(find).collect::<SqlResult<Vec<_>>>()?;
+        if privileges.is_empty() {
+            privileges = Privilege::of(kind).to_vec();
+        }
+        privileges.sort_unstable();
+        privileges.dedup();
+        let mut grantees = Vec::new();
+        for role in &statement.grantees {
+            let grantee = holder(change.state, role)?;
+            grantees.extend((!grantees.contains(&grantee)).then_some(grantee));
+        }
+        Ok(Edit { is_revoke: statement.is_revoke, kind, privileges, grantees })
+    }
+
+    fn apply(&self, grants: &mut Grants) {
+        for grantee in &self.grantees {
+            if self.is_revoke {
+                grants.remove(*grantee, &self.privileges)
+            } else {
+                grants.add(*grantee, &self.privileges)
             }
         }
     }
-    if !sequences.is_empty() || statement.kind == RelationKind::Sequence {
-        let privileges = privileges(statement, Privilege::OF_SEQUENCES, "sequence")?;
-        for oid in sequences {
-            if let Some(grants) = changed(&change.sequence(oid)?.grants, &privileges) {
-                change.sequence_mut(oid)?.grants = grants;
+
+    fn apply_to_access(&self, Access { owner, grants }: &mut Access) {
+        self.apply(grants.get_or_insert_with(|| Grants::initial(self.kind, *owner)));
+    }
+}
+
+pub(super) fn grant(change: &mut Change<'_, '_>, statement: &GrantStatement) -> RunResult<()> {
+    let mut oids = Vec::new();
+    match &statement.target {
+        GrantTarget::Later { creators, schemas } => {
+            return set_defaults(change, statement, creators, schemas);
+        }
+        GrantTarget::Named(objects) => {
+            for object in objects {
+                if let ObjectName::Database(name) = object {
+                    let edit = Edit::new(change, statement, statement.kind)?;
+                    change_database(change, name, |database| edit.apply_to_access(&mut database.access))?;
+                } else {
+                    oids.push(owned_definition(change, object)?);
+                }
             }
+        }
+        GrantTarget::AllIn(names) => {
+            for name in names {
+                let (schema, wanted) = (&change.schema, (statement.kind, user_namespace(change, name)?));
+                let is_meant = |oid: &u32| {
+                    Protected::definition(schema, *oid).is_some_and(|own| (own.kind, own.namespace) == wanted)
+                };
+                oids.extend(schema.accesses().map(|(oid, _)| oid).filter(is_meant));
+            }
+            oids.iter().try_for_each(|oid| change.require_owner(*oid))?;
+            Edit::new(change, statement, statement.kind)?;
+        }
+    }
+    for oid in oids {
+        sql_types::count_steps(statement.grantees.len())?;
+        let old = change.protected(oid)?;
+        let mut access = old.access.clone();
+        Edit::new(change, statement, old.kind)?.apply_to_access(&mut access);
+        // A definition that stays as it is need not wait for the writers of its table.
+        if access != *old.access {
+            *change.common_mut(oid)?.0 = access;
         }
     }
     Ok(())
 }
 
-/// Returns the OIDs of the tables and of the sequences that a statement names.
-fn targets(change: &Change<'_, '_>, statement: &GrantStatement) -> SqlResult<(BTreeSet<u32>, BTreeSet<u32>)> {
-    let (mut tables, mut sequences) = (BTreeSet::new(), BTreeSet::new());
-    let (schema, takes_tables) = (&change.schema, statement.kind == RelationKind::Table);
-    match &statement.target {
-        GrantTarget::Named(names) => {
-            for name in names {
-                match change.require(name)? {
-                    RelationId::Table(oid) | RelationId::View(oid) if takes_tables => tables.insert(oid),
-                    RelationId::Sequence(oid) => sequences.insert(oid),
-                    _ => return Err(wrong_kind(name, statement.kind)),
-                };
-            }
-        }
-        GrantTarget::AllIn(names) => {
-            for name in names {
-                let oid = schema.namespace_oid(name).ok_or_else(|| undefined_namespace(name))?;
-                if [PG_CATALOG, INFORMATION_SCHEMA].contains(&oid) {
-                    return Err(SqlError::unsupported("a privilege on a system catalog"));
-                } else if takes_tables {
-                    tables
-                        .extend(schema.tables.values().filter(|own| own.namespace == oid).map(|own| own.oid));
-                } else {
-                    sequences.extend(
-                        schema.sequences.values().filter(|own| own.namespace == oid).map(|own| own.oid),
-                    );
-                }
-            }
+fn set_defaults(
+    change: &mut Change<'_, '_>,
+    statement: &GrantStatement,
+    creators: &[RoleName],
+    schemas: &[String],
+) -> RunResult<()> {
+    let (edit, kind) = (Edit::new(change, statement, statement.kind)?, statement.kind);
+    if kind == ObjectKind::Schema && !schemas.is_empty() {
+        let message = "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS";
+        return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message).into());
+    }
+    let namespaces =
+        schemas.iter().map(|name| user_namespace(change, name).map(Some)).collect::<SqlResult<Vec<_>>>()?;
+    for role in creators {
+        let creator = new_owner(change.state, Some(role))?;
+        for namespace in namespaces.iter().copied().chain(schemas.is_empty().then_some(None)) {
+            let oid = change.new_oid(PUBLIC)?;
+            let (list, mut initial) = match namespace {
+                Some(namespace) => (&mut change.namespace_mut(namespace)?.default_grants, Grants::default()),
+                None => (&mut change.schema.database.default_grants, Grants::initial(kind, creator)),
+            };
+            initial.sort();
+            let mut entry = match list.iter().position(|entry| entry.applies_to(kind, creator)) {
+                Some(position) => list.remove(position),
+                None => DefaultGrants { oid, creator, kind: kind_names(kind).1, grants: initial.clone() },
+            };
+            edit.apply(&mut entry.grants);
+            entry.grants.sort();
+            list.extend((entry.grants != initial).then_some(entry));
         }
     }
-    Ok((tables, sequences))
+    Ok(())
 }
 
-/// Returns the privileges that a statement names, each of which must be among `known`.
-fn privileges(statement: &GrantStatement, known: &[Privilege], kind: &str) -> SqlResult<BTreeSet<Privilege>> {
-    if statement.privileges.is_empty() {
-        return Ok(known.iter().copied().collect());
-    }
-    let find = |name: &String| {
-        Privilege::named(name, known)?.ok_or_else(|| {
-            let message = format!("invalid privilege type {} for {kind}", name.to_ascii_uppercase());
-            SqlError::new(SqlState::INVALID_GRANT_OPERATION, message)
-        })
-    };
-    statement.privileges.iter().map(find).collect()
-}
-
-fn role_id(state: &SessionState, grantee: &Grantee) -> SqlResult<Option<RoleId>> {
-    let name = match grantee {
-        Grantee::Public => return Ok(None),
-        Grantee::CurrentUser => state.current_user(),
-        Grantee::Role(name) => name,
-    };
-    state.role_changes.find(&state.rights.roles(), name).map(Some).ok_or_else(|| undefined_role(name))
-}
-
-/// Replaces the placeholders of new roles in all grants. `ids` has the id of each placeholder.
+/// Replaces the placeholders of new roles in all owners and grants. `ids` has the id of each placeholder.
 pub(super) fn replace_placeholders(
     change: &mut Change<'_, '_>,
     ids: &BTreeMap<RoleId, RoleId>,
-) -> SqlResult<()> {
-    let replaced = |old: &BTreeSet<Grant>| {
-        let replace = |grant: &Grant| Grant {
-            role: grant.role.map(|role| ids.get(&role).copied().unwrap_or(role)),
-            ..*grant
-        };
-        Some(BTreeSet::from_iter(old.iter().map(replace))).filter(|new| new != old)
-    };
+) -> RunResult<()> {
+    let ids = BTreeMap::from_iter(ids.iter().map(|(old, new)| (Holder::Role(*old), Holder::Role(*new))));
     let schema = &change.state.schema;
-    for (oid, grants) in
-        schema.tables.values().filter_map(|table| Some((table.oid, replaced(&table.grants)?)))
+    for (oid, _) in
+        schema.accesses().filter(|(_, access)| access.holders().any(|holder| ids.contains_key(&holder)))
     {
-        change.table_mut(oid)?.grants = grants;
+        change.common_mut(oid)?.0.replace_holders(&ids);
     }
-    for (oid, grants) in
-        schema.sequences.values().filter_map(|sequence| Some((sequence.oid, replaced(&sequence.grants)?)))
-    {
-        change.sequence_mut(oid)?.grants = grants;
+    for namespace in schema.namespaces.values() {
+        let mut default_grants = namespace.default_grants.clone();
+        default_grants.iter_mut().for_each(|entry| entry.replace_holders(&ids));
+        if default_grants != namespace.default_grants {
+            change.namespace_mut(namespace.oid)?.default_grants = default_grants;
+        }
+    }
+    for old in databases(change.executor.transaction, change.executor.tier)? {
+        let mut database = old.clone();
+        database.access.replace_holders(&ids);
+        database.default_grants.iter_mut().for_each(|entry| entry.replace_holders(&ids));
+        if database != old {
+            store_database(change, database)?;
+        }
     }
     Ok(())
 }

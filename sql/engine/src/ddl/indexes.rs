@@ -75,6 +75,7 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
             .transpose()?
             .map(|parent| parent.oid),
         is_managed: false,
+        constraint_comment: None,
         comment,
     };
     super::googlesql::check_index(&change.schema, &table, &index)?;
@@ -220,6 +221,7 @@ pub(super) fn add_key(change: &mut Change<'_, '_>, oid: u32, key: &Key<'_>) -> R
         is_building: false,
         parent: None,
         is_managed: false,
+        constraint_comment: None,
         comment: None,
     };
     super::googlesql::check_index(&change.schema, &table, &index)?;

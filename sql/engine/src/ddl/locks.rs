@@ -17,7 +17,7 @@ use sql_types::SqlError;
 use super::change::Change;
 use crate::{
     interruption::RunResult,
-    keys::{Claim, claim_key},
+    keys::{Claim, claim_key, database_key},
     schema::{DatabaseSchema, Index, Table, is_temporary},
     stored_expression::StoredExpression,
 };
@@ -52,6 +52,9 @@ pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunR
         let (before, after) = (names_of(old, oid), names_of(&change.schema, oid));
         let new_names = after.difference(&before);
         claims.extend(new_names.map(|&(namespace, name)| claim_key(database, &Claim::Name(namespace, name))));
+    }
+    if old.database != change.schema.database {
+        change.executor.lock(database_key(&old.database.name), LockMode::Update);
     }
     for (oid, is_changed) in is_changed {
         change.executor.lock_definition(oid, is_changed.then_some(change.mode))?;

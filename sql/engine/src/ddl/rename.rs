@@ -1,13 +1,17 @@
-//! Renames relations, columns and constraints.
+//! Renames relations, columns and constraints, and moves objects to other namespaces.
 
-use sql_syntax::ast::{QualifiedName, RelationKind};
+use std::sync::Arc;
+
+use sql_syntax::ast::{ObjectName, QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult};
 
 use super::{
     change::{Change, RelationId, wrong_kind},
     columns::{check_column_name, duplicate_column},
     names::{ConstraintPlace, check_constraint_name, require_constraint},
+    owners::{check_unlinked, user_namespace, with_sequences},
 };
+use crate::{access::Privilege, schema::is_temporary};
 
 /// Renames a relation. As in PostgreSQL, `ALTER TABLE` and `ALTER INDEX` rename relations of any kind.
 pub(super) fn rename_relation(
@@ -86,5 +90,36 @@ pub(super) fn rename_constraint(
     };
     check_constraint_name(&table, new_name)?;
     *stored_name = new_name.into();
+    Ok(())
+}
+
+/// Moves a definition to another namespace. A table takes its indexes and the sequences of its columns along.
+pub(super) fn set_namespace(
+    change: &mut Change<'_, '_>,
+    object: &ObjectName,
+    if_exists: bool,
+    name: &str,
+) -> SqlResult<()> {
+    let oids = with_sequences(change, object, if_exists)?;
+    let Some(&first) = oids.first() else { return Ok(()) };
+    let namespace = user_namespace(change, name)?;
+    if is_temporary(first) {
+        return Err(SqlError::unsupported("moving an object out of the temporary schema"));
+    } else if change.protected(first)?.namespace == namespace {
+        return Ok(());
+    }
+    check_unlinked(change, first, "change schema")?;
+    change.require_privilege(namespace, Privilege::Create)?;
+    for oid in oids {
+        let indexes = change.schema.tables.get(&oid).into_iter().flat_map(|table| &table.indexes);
+        for name in indexes.map(|index| &*index.name).chain([change.protected(oid)?.name]) {
+            change.is_name_free(namespace, name, false)?;
+            change.check_type_name(namespace, name)?;
+        }
+        let schema = &mut change.schema;
+        schema.tables.entry(oid).and_modify(|own| Arc::make_mut(own).namespace = namespace);
+        schema.sequences.entry(oid).and_modify(|own| Arc::make_mut(own).namespace = namespace);
+        schema.enums.entry(oid).and_modify(|own| Arc::make_mut(own).namespace = namespace);
+    }
     Ok(())
 }

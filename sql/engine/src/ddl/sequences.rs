@@ -4,15 +4,17 @@ use std::sync::Arc;
 
 use sql_syntax::{
     Dialect,
-    ast::{QualifiedName, RelationKind, SequenceOptions},
+    ast::{ObjectKind, QualifiedName, RelationKind, SequenceOptions},
 };
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, RelationId, wrong_kind},
     names::{NamedObject, default_name},
+    owners::{access_of, new_owner},
 };
 use crate::{
+    access::Holder,
     binder::resolve_type,
     interruption::RunResult,
     keys::storage_prefix,
@@ -28,7 +30,14 @@ pub(super) fn create_sequence(
     let namespace = change.creation_namespace(name)?;
     if change.is_name_free(namespace, &name.name, if_not_exists)? {
         let sql_type = requested_type(change, options)?.unwrap_or(SqlType::INT8);
-        let oid = add_sequence(change, namespace, name.name.clone(), sql_type, options)?;
+        let oid = add_sequence(
+            change,
+            namespace,
+            name.name.clone(),
+            sql_type,
+            options,
+            new_owner(change.state, None)?,
+        )?;
         set_owner(change, oid, options)?;
     }
     Ok(())
@@ -55,7 +64,7 @@ pub(super) fn create_owned_sequence(
         }
         Some(name) => change.is_name_free(table.namespace, &name.name, false).map(|_| name.name.clone())?,
     };
-    let oid = add_sequence(change, table.namespace, name, column.sql_type, options)?;
+    let oid = add_sequence(change, table.namespace, name, column.sql_type, options, table.access.owner)?;
     change.sequence_mut(oid)?.owner = Some((table.oid, position));
     Ok(oid)
 }
@@ -66,6 +75,7 @@ fn add_sequence(
     name: String,
     sql_type: SqlType,
     options: &SequenceOptions,
+    owner: Holder,
 ) -> RunResult<u32> {
     let has_default_kind = change.state.dialect != Dialect::Postgresql
         && sql_type == SqlType::INT8
@@ -102,7 +112,7 @@ fn add_sequence(
         skipped: skipped_numbers(options, None)?,
         owner: None,
         comment: None,
-        grants: Default::default(),
+        access: access_of(change, ObjectKind::Sequence, namespace, owner),
     };
     validate(&sequence, Some(sequence.first), options)?;
     change.schema.sequences.insert(oid, Arc::new(sequence));
@@ -289,6 +299,10 @@ fn set_owner(change: &mut Change<'_, '_>, oid: u32, options: &SequenceOptions) -
         let table = change.require_table(table)?;
         if table.namespace != sequence.namespace {
             let message = "sequence must be in same schema as table it is linked to";
+            return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+        }
+        if table.access.owner != sequence.access.owner {
+            let message = "sequence must have same owner as table it is linked to";
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
         }
         owner = Some((table.oid, table.column(column)?));

@@ -1,6 +1,6 @@
-//! Applies the rules for temporary objects, which any user may create, and which only their session knows.
+//! Applies the rules for temporary objects, which only their session knows.
 
-use sql_syntax::ast::{CommentTarget, OnCommit, QualifiedName, SchemaStatement};
+use sql_syntax::ast::{OnCommit, QualifiedName};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{change::Change, dependencies::Object, drop::drop_objects, table_rows::replace_storage};
@@ -13,35 +13,6 @@ use crate::{
 /// Returns whether a new relation with this name is temporary.
 pub(super) fn is_new_temporary(state: &SessionState, name: &QualifiedName) -> bool {
     name.schema.as_ref().or(state.search_path().first()).is_some_and(|first| names_temporary_namespace(first))
-}
-
-/// Returns whether a statement creates or changes only temporary relations.
-pub(super) fn changes_only_temporary(state: &SessionState, statement: &SchemaStatement) -> bool {
-    let is_new = |name: &QualifiedName| is_new_temporary(state, name);
-    let is_own = |name: &QualifiedName| {
-        state
-            .schema
-            .relation(name, state.search_path())
-            .is_none_or(|relation| is_temporary(relation.definition()))
-    };
-    match statement {
-        SchemaStatement::CreateTable(create) => is_new(&create.name),
-        SchemaStatement::CreateTableAs(create) => is_new(&create.name),
-        SchemaStatement::CreateView(create) => is_new(&create.name),
-        SchemaStatement::CreateSequence { name, .. } => is_new(name),
-        SchemaStatement::CreateIndex(create) => is_own(&create.table),
-        SchemaStatement::AlterTable { name, .. }
-        | SchemaStatement::AlterSequence { name, .. }
-        | SchemaStatement::Rename { name, .. }
-        | SchemaStatement::Comment {
-            target: CommentTarget::Relation(_, name) | CommentTarget::Column { table: name, .. },
-            ..
-        } => is_own(name),
-        SchemaStatement::Drop { names, .. } | SchemaStatement::Truncate { tables: names, .. } => {
-            names.iter().all(is_own)
-        }
-        _ => false,
-    }
 }
 
 /// Returns what the definition of a new table in `namespace` keeps of its `ON COMMIT`.

@@ -2,10 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use sql_syntax::ast::QualifiedName;
+use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{change::Change, sequences::restart, table_rows::replace_storage};
+use super::{
+    change::{Change, RelationId, wrong_kind},
+    sequences::restart,
+    table_rows::replace_storage,
+};
+use crate::access::Privilege;
 
 pub(super) fn truncate(
     change: &mut Change<'_, '_>,
@@ -16,7 +21,10 @@ pub(super) fn truncate(
     let mut tables = BTreeSet::new();
     let mut pending = Vec::new();
     for name in names {
-        let table = change.require_table(name)?;
+        let RelationId::Table(oid) = change.require_with(name, Privilege::Truncate)? else {
+            return Err(wrong_kind(name, RelationKind::Table));
+        };
+        let table = change.table(oid)?;
         if tables.insert(table.oid) {
             pending.push(table);
         }
@@ -30,6 +38,7 @@ pub(super) fn truncate(
                 if !cascade {
                     return Err(still_referenced(&parent.name, &child.name));
                 }
+                change.require_privilege(child.oid, Privilege::Truncate)?;
                 change.inform(format!("truncate cascades to table \"{}\"", child.name));
                 pending.push(child.clone());
             }
@@ -43,6 +52,7 @@ pub(super) fn truncate(
     }
     for sequence in change.state.schema.sequences.values() {
         if restart_identity && sequence.owner.is_some_and(|(table, _)| tables.contains(&table)) {
+            change.require_owner(sequence.oid)?;
             restart(change, sequence.oid, None)?;
         }
     }

@@ -19,7 +19,7 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
     let name = &view_name(change, &create.name, query.objects().any(is_temporary))?;
     let namespace = change.creation_namespace(name)?;
     let oid = match change.schema.relation_in(namespace, &name.name).filter(|_| create.may_replace) {
-        Some(Relation::View(view)) => view.oid,
+        Some(Relation::View(view)) => change.require_owner(view.oid).map(|()| view.oid)?,
         Some(_) => return Err(wrong_kind(name, RelationKind::View).into()),
         None => match add_table(change, name, false, None)? {
             Some(oid) => oid,
@@ -45,7 +45,7 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
         Some(_) => {}
     }
     (view.query, view.is_invoker) = (Some(query), create.is_invoker);
-    view.is_barrier = is_spanner && !create.is_invoker;
+    view.is_barrier = create.is_barrier || (is_spanner && !create.is_invoker);
     // The stored form is longer than the statement, and may exceed a limit. It also shows a view that reads itself.
     change.table_mut(oid)?.updatable_columns = updatable_columns(change.state, &change.table(oid)?)?;
     Ok(super::googlesql::check_readers(change, oid)?)

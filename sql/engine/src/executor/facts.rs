@@ -6,11 +6,12 @@ use sql_types::{Datum, SqlResult, count_long_work};
 
 use super::Executor;
 use crate::{
+    access::Privilege,
     interruption::sql_error,
     optimizer::{DEFAULT_ROWS, Facts},
     plan::Scalar,
     privileges::Protected,
-    schema::{Privilege, Table},
+    schema::Table,
     statistics::TableStatistics,
 };
 

@@ -11,13 +11,14 @@ use super::{
     scan::RowVisitor,
 };
 use crate::{
+    access::Privilege,
     index_entries::index_prefix,
     interruption::RunResult,
     key_operations::{Encoded, KeyRead, KeySpan, SpanEnd, find_columns, find_named, find_table},
     plan::Layout,
     results::ResultColumn,
     rows::decode_into,
-    schema::{DatabaseSchema, Index, Privilege, Table},
+    schema::{DatabaseSchema, Index, Table},
 };
 
 /// A [`KeyRead`] whose names are resolved.

@@ -69,6 +69,8 @@ impl Executor<'_> {
                 };
                 row = updated;
             }
+            // Programs read `xmax` to learn whether a row was updated.
+            frame.slots[plan.target.key_slot()] = Datum::Int(old.is_some().into());
             self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, returned)?;
             let key = self.write_row(rules, old, row, &assigned, &mut queue)?;
             if update.is_some() {

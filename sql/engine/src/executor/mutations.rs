@@ -8,6 +8,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, apply_modifier};
 
 use super::{Executor, frame::Flow, modify::rules_of, references::ReferenceQueue};
 use crate::{
+    access::Privilege,
     binder::bind_changed_tables,
     index_entries::unique_key,
     interruption::RunResult,
@@ -17,7 +18,7 @@ use crate::{
     },
     plan::TableRules,
     rows::StoredRow,
-    schema::{ColumnDefault, Index, Privilege, Table},
+    schema::{ColumnDefault, Index, Table},
 };
 
 fn privileges(change: &RowChange) -> &'static [Privilege] {

@@ -14,7 +14,10 @@ use super::{
 };
 use crate::{
     interruption::{Interruption, RunResult, Wait},
-    plan::{Comparison, ElementTest, Layout, Quantified, Scalar, SpecialFunction, Subquery, SubqueryKind},
+    plan::{
+        Comparison, ElementTest, Layout, Quantified, Scalar, SpecialFunction, StoredFunction, Subquery,
+        SubqueryKind,
+    },
 };
 
 fn compare(comparison: Comparison, left: &Datum, right: &Datum) -> Option<bool> {
@@ -345,7 +348,14 @@ impl Executor<'_> {
             SpecialFunction::Subscript | SpecialFunction::Slice | SpecialFunction::Field(_) => {
                 part(function, &values)?
             }
+            // Of the objects that all databases share, only they themselves have comments.
+            SpecialFunction::Stored(StoredFunction::DatabaseComment)
+                if values[1].as_str() != Some("pg_database") =>
+            {
+                Datum::Null
+            }
             SpecialFunction::Stored(function) => self.call_stored(function, &values[0])?,
+            SpecialFunction::ExportSnapshot => self.export_snapshot().into(),
             SpecialFunction::Sleep => {
                 let seconds = if let Datum::Float(seconds) = values[0] { seconds.min(1e8) } else { 0.0 };
                 self.effects.borrow_mut().sleep += Duration::try_from_secs_f64(seconds).unwrap_or_default();

@@ -6,11 +6,12 @@ use sql_types::{Datum, SqlError, SqlState};
 
 use super::{Executor, SequenceValues};
 use crate::{
+    access::Privilege,
     interruption::{Interruption, RunResult},
     keys::storage_prefix,
     plan::SpecialFunction,
     privileges::Protected,
-    schema::{Privilege, Sequence, is_temporary},
+    schema::{Sequence, is_temporary},
     sequences::generation_of,
 };
 

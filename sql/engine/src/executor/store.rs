@@ -13,6 +13,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, quote_identifier,
 
 use super::{Executor, ReadCheck};
 use crate::{
+    access::Privilege,
     binder::bind_index,
     etcd_table::is_etcd_key,
     index_entries::{IndexEntry, index_prefix, split_value, unique_key},
@@ -20,7 +21,7 @@ use crate::{
     keys::{storage_prefix, summary_key},
     privileges::Protected,
     rows::{StoredRow, encode},
-    schema::{Index, Privilege, StorageId, Table, is_temporary},
+    schema::{Index, StorageId, Table, is_temporary},
 };
 
 /// Makes the keys for the rows of tables without a primary key. Such keys ascend with the time.

@@ -6,12 +6,14 @@ use sql_types::{Datum, SqlError, SqlState, count_long_work};
 
 use super::Executor;
 use crate::{
+    access::Privilege,
     interruption::RunResult,
     keys::{prefix_range, storage_prefix},
     plan::StoredFunction,
     privileges::Protected,
-    schema::{Database, Index, Privilege, Sequence, Table},
+    schema::{Database, Index, Sequence, Table},
     schema_store::{databases, load_schema, undefined_database},
+    sequences::unused_number,
     statistics::TableCounts,
     system::StoredFacts,
 };
@@ -48,13 +50,23 @@ impl Executor<'_> {
         let index = || schema.tables.values().find_map(|table| Some((table, table.index(oid)?)));
         Ok(match (function, schema.tables.get(&oid)) {
             (StoredFunction::DatabaseSize, _) => self.database_size(argument)?.into(),
-            (StoredFunction::LastValue, _) => {
+            (StoredFunction::DatabaseComment, _) => {
+                self.databases()?.into_iter().find(|own| own.oid == oid).and_then(|own| own.comment).into()
+            }
+            (StoredFunction::LastValue | StoredFunction::Position, _) => {
                 let message = || format!("the relation with OID {oid} is not a sequence");
                 let sequence = schema
                     .sequences
                     .get(&oid)
                     .ok_or_else(|| SqlError::new(SqlState::WRONG_OBJECT_TYPE, message()))?;
-                self.last_value(sequence)?.into()
+                if function == StoredFunction::LastValue {
+                    return Ok(self.last_value(sequence)?.into());
+                }
+                self.state.rights.require(schema, Protected::sequence(sequence), Privilege::Select)?;
+                let stored = self.transaction.get_committed(&storage_prefix(sequence.storage), self.tier)?;
+                self.last_value(sequence)?
+                    .map_or_else(|| unused_number(sequence, stored.as_deref()), Ok)?
+                    .into()
             }
             (StoredFunction::RelationSize, Some(table)) => self.size(table, None)?.into(),
             (StoredFunction::IndexesSize, Some(table)) => self.indexes_size(table)?.into(),
@@ -68,6 +80,20 @@ impl Executor<'_> {
                 _ => self.state.has_relation(oid).then_some(0).into(),
             },
         })
+    }
+
+    /// Offers the current snapshot to other transactions until this one ends, and returns its name.
+    pub(super) fn export_snapshot(&self) -> String {
+        let (mut export, timestamp) = (self.writer.export.lock(), self.transaction.snapshot_timestamp());
+        export.take_if(|(own, _)| *own != timestamp);
+        let add = || {
+            self.services.exported_snapshots.add(
+                self.state.entropy.u64(),
+                self.state.schema.database.oid,
+                timestamp,
+            )
+        };
+        export.get_or_insert_with(|| (timestamp, add())).1.name()
     }
 
     fn database_size(&self, name_or_oid: &Datum) -> RunResult<Option<i64>> {

@@ -150,6 +150,7 @@ pub(crate) enum SpecialFunction {
     CurrentValue,
     LastValue,
     SetValue,
+    ExportSnapshot,
     Advisory(AdvisoryCall),
     Stored(StoredFunction),
 }
@@ -161,7 +162,10 @@ pub(crate) enum StoredFunction {
     IndexesSize,
     TotalSize,
     DatabaseSize,
+    DatabaseComment,
     LastValue,
+    /// The last number of a sequence, or its next one if it has given none.
+    Position,
 }
 
 /// Says what a function such as `pg_advisory_lock` does.
@@ -428,7 +432,8 @@ impl Scalar {
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
         use SpecialFunction::{
-            Advisory, CommitTimestamp, CurrentValue, LastValue, NextValue, SetValue, Sleep, Stored,
+            Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LastValue, NextValue, SetValue, Sleep,
+            Stored,
         };
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
@@ -446,6 +451,7 @@ impl Scalar {
                         | CurrentValue
                         | LastValue
                         | SetValue
+                        | ExportSnapshot
                         | Advisory(_)
                         | Stored(_)
                 )

@@ -3,9 +3,10 @@
 use sql_types::SqlType;
 
 use super::*;
+use crate::access::{Access, Grants, Holder, Privilege};
 use crate::schema::{
-    Check, Column, ColumnDefault, ForeignKey, ForeignKeyAction, Grant, Index, IndexKind, IndexValue,
-    IndexedColumn, Privilege, StorageId,
+    Check, Column, ColumnDefault, ForeignKey, ForeignKeyAction, Index, IndexKind, IndexValue, IndexedColumn,
+    StorageId,
 };
 use crate::stored_expression::{Piece, StoredExpression};
 
@@ -78,7 +79,7 @@ fn sequences_keep_their_stored_form() {
         cache: None,
         owner: Some((7, 8)),
         comment: None,
-        grants: Default::default(),
+        access: Default::default(),
     };
     assert_stored_as(
         &Definition::Sequence(Cow::Owned(sequence)),
@@ -111,6 +112,7 @@ fn tables_keep_their_stored_form() {
         indexes: vec![Index {
             is_building: false,
             is_managed: false,
+            constraint_comment: None,
             parent: None,
             oid: 4,
             name: "i".into(),
@@ -129,9 +131,16 @@ fn tables_keep_their_stored_form() {
             storage: Some(storage(5)),
             comment: None,
         }],
-        checks: vec![Check { oid: 6, name: "c".into(), expression: text("e"), comment: None }],
+        checks: vec![Check {
+            oid: 6,
+            name: "c".into(),
+            expression: text("e"),
+            is_not_valid: false,
+            comment: None,
+        }],
         foreign_keys: vec![ForeignKey {
             is_interleave: false,
+            is_not_valid: false,
             oid: 7,
             name: "f".into(),
             columns: vec![0],
@@ -153,7 +162,7 @@ fn tables_keep_their_stored_form() {
         updatable_columns: None,
         on_commit: None,
         comment: None,
-        grants: Default::default(),
+        access: Default::default(),
     };
     assert_stored_as(
         &Definition::Table(Cow::Owned(table)),
@@ -194,9 +203,12 @@ fn damaged_definitions_are_reported() {
 #[test]
 fn grants_keep_their_stored_form() {
     use Privilege::{Delete, Insert, Select, Update, Usage};
-    let grant = Grant { role: Some(core_types::RoleId(7)), privilege: Insert };
+    let grants = Grants(vec![
+        (Holder::Public, [Insert].into()),
+        (Holder::DatabaseOwner, [Select, Update, Delete, Usage].into()),
+    ]);
     assert_stored_as(
-        &(grant, [Select, Update, Delete, Usage]),
-        "9282a4 role 07a9 privilege a6 Insert 94a6 Select a6 Update a6 Delete a5 Usage",
+        &Access { owner: Holder::Role(core_types::RoleId(7)), grants: Some(grants) },
+        "82a5 owner 81a4 Role 07a6 grants 9292a6 Public 91a6 Insert 92ad DatabaseOwner 94a6 Select a6 Update a6 Delete a5 Usage",
     );
 }

@@ -5,11 +5,12 @@ use sql_types::{SqlError, SqlResult, count_long_work};
 
 use super::{PreparedSql, SqlSession, control::OpenTransaction, run::JobOutput};
 use crate::{
+    access::Privilege,
     executor::{Attempts, Executor},
     interruption::Interruption,
     plan::explain,
     privileges::Protected,
-    schema::{Privilege, Relation, undefined_relation},
+    schema::{Relation, undefined_relation},
     statistics::TableSummary,
 };
 

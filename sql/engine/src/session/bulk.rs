@@ -9,13 +9,14 @@ use sql_types::{
 
 use super::{PreparedSql, SqlSession};
 use crate::{
+    access::Privilege,
     change_records::COLUMNS,
     executor::{Attempts, Executor},
     interruption::Interruption,
     key_operations::{Encoded, KeyRead, KeySpan, Partition, SpanEnd, Splitting, find_table},
     privileges::Protected,
     results::ResultRows,
-    schema::{PUBLIC, Privilege, StorageId},
+    schema::{PUBLIC, StorageId},
 };
 
 /// The records after one commit timestamp, up to another one.
@@ -49,7 +50,7 @@ impl SqlSession {
             self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
         }
         // The keys of the partitions would show rows that a view hides.
-        match plan.partitioned_table().filter(|_| plan.layout.tables_of_views.is_empty()) {
+        match plan.partitioned_table().filter(|_| plan.layout.view_accesses.is_empty()) {
             Some(table) => self.split_storage(table.storage, splitting).await.map(Some),
             None => Ok(None),
         }

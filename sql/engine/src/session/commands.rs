@@ -97,9 +97,7 @@ impl SqlSession {
                 }
                 // A batch without rows checks the permission, and keeps the definition of the table as it is.
                 let columns = into_rows(self.run_statement(prepared, attempts, false).await?)?.columns;
-                let mut statement = prepared.clone();
-                statement.columns = Some(columns.clone());
-                Ok(StatementOutcome::CopyIn(CopyTarget { columns, options: options.clone(), statement }))
+                Ok(StatementOutcome::CopyIn(CopyTarget::new(prepared.clone(), columns, options.clone())))
             }
             Statement::Explain(_, options) => {
                 let lines = self.explain(prepared, *options, attempts).await?;
@@ -113,6 +111,7 @@ impl SqlSession {
             Statement::SetConstraints { names, are_deferred } => {
                 self.set_constraints(names, *are_deferred).await
             }
+            Statement::SetSnapshot(id) => self.import_snapshot(id).await,
             Statement::Lock { tables, mode, waits } => self.lock_tables(tables, *mode, *waits).await,
             Statement::Vacuum { tables, analyzes } => {
                 self.require_alone("VACUUM")?;

@@ -3,7 +3,7 @@
 //! Every statement runs in a transaction. Without `BEGIN`, that transaction is implicit, and ends at the next sync.
 
 use core_types::MemoryReservation;
-use kv::{KvSavepoint, KvTransaction};
+use kv::{KvSavepoint, KvTransaction, SnapshotPin};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -53,6 +53,14 @@ pub(super) struct OpenTransaction {
     pub(super) writer: WriterState,
     pub(super) start: KvSavepoint,
     pub(super) stream: Option<Stream>,
+    pin: Option<SnapshotPin>,
+}
+
+impl OpenTransaction {
+    /// Keeps the snapshot readable until the transaction ends.
+    pub(super) fn pin_snapshot(&mut self) {
+        self.pin.get_or_insert_with(|| self.transaction.pin_snapshot());
+    }
 }
 
 struct Savepoint {
@@ -85,6 +93,12 @@ impl SqlSession {
                 savepoints: Vec::new(),
             }
         })
+    }
+
+    /// Gives the current transaction its first snapshot.
+    pub(super) fn open(&mut self, mut transaction: KvTransaction) {
+        let (start, writer) = (transaction.savepoint(), WriterState::new(&self.state, &self.services.memory));
+        self.block().open = Some(OpenTransaction { transaction, writer, start, stream: None, pin: None });
     }
 
     /// Returns whether the session is inside `BEGIN`.

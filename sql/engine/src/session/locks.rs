@@ -11,11 +11,12 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{SqlSession, StatementOutcome};
 use crate::{
+    access::Privilege,
     executor::{Attempts, Effects},
     interruption::sql_error,
     keys::{Claim, claim_key, definition_key, prefix_range, storage_prefix},
     privileges::Protected,
-    schema::{Privilege, Relation, is_temporary, undefined_relation},
+    schema::{Relation, is_temporary, undefined_relation},
     system::find_relation,
     variables::Isolation,
 };

@@ -24,8 +24,8 @@ use super::{
 use crate::{
     ddl::{self, SchemaChangeOutcome},
     executor::{
-        Attempts, BoundRead, BuildStage, CommitStep, DeferredCheck, Effects, Executor, Host, IndexBuild,
-        PlanOutput, Services, WriterState, read_only_error,
+        Attempts, BoundRead, BuildStage, CommitStep, CopyStep, DeferredCheck, Effects, Executor, Host,
+        IndexBuild, PlanOutput, Services, read_only_error,
     },
     interruption::{Interruption, RunResult, Wait, sql_error},
     key_operations::{KeyRead, Mutations},
@@ -34,6 +34,7 @@ use crate::{
     results::{CommandTag, Notice, ResultRows},
     schema::is_temporary,
     schema_store::{load_schema, merge_header, schema_version, temporary_version, with_temporary_objects},
+    spill::Extent,
     system::SessionState,
     variables::Isolation,
 };
@@ -53,6 +54,7 @@ pub(super) enum Job {
     BeforeCommit(CommitStep),
     Read(Arc<BoundRead>),
     Mutations(Arc<dyn Mutations>),
+    Copy(Arc<Plan>, CopyStep),
 }
 
 /// Selects what `run_until_valid` executes: a statement, or a fixed job.
@@ -68,6 +70,8 @@ pub(super) enum JobOutput {
     IndexBuild(IndexBuild),
     Plan(Arc<Plan>, PlanOutput),
     SchemaChange(SchemaChangeOutcome),
+    /// The blocks to which `COPY` has written its rows.
+    Blocks(Vec<Extent>),
     /// The job has no result.
     Done,
     /// The rows of a read by keys, or of a query that may still be running.
@@ -100,6 +104,7 @@ fn run_once(
         Job::Read(read) => executor.run_read(read).map(|rows| {
             JobOutput::Stream(ResultRows::new(read.columns.clone(), rows, CommandTag::Counted("SELECT")))
         }),
+        Job::Copy(plan, step) => run_copy_step(&mut executor, plan, step),
         Job::BeforeCommit(step) => ddl::run_before_commit(&mut executor, step).map(JobOutput::SchemaChange),
         Job::SchemaChange(prepared) => match prepared.statement() {
             Some(Statement::Schema(change)) => ddl::run(&mut executor, change).map(JobOutput::SchemaChange),
@@ -107,6 +112,21 @@ fn run_once(
         },
     };
     (output, executor.finish())
+}
+
+fn run_copy_step(executor: &mut Executor<'_>, plan: &Plan, step: &CopyStep) -> RunResult<JobOutput> {
+    let Action::Insert(insert) = &plan.action else {
+        return Err(SqlError::internal("the plan inserts no rows").into());
+    };
+    match step {
+        CopyStep::Collect(last) => {
+            executor.collect_copied(plan, insert, last.as_ref()).map(JobOutput::Blocks)
+        }
+        CopyStep::Load(blocks) => {
+            ddl::load_rows(executor, insert.target.table.oid, blocks).map(JobOutput::SchemaChange)
+        }
+        CopyStep::Insert(blocks) => executor.insert_copied(plan, insert, blocks).map(|()| JobOutput::Done),
+    }
 }
 
 impl SqlSession {
@@ -127,7 +147,7 @@ impl SqlSession {
             }
             JobOutput::SchemaChange(SchemaChangeOutcome { tag, .. }) => StatementOutcome::Done { tag },
             JobOutput::Stream(rows) => StatementOutcome::Rows(rows),
-            JobOutput::IndexBuild(_) | JobOutput::Done => {
+            JobOutput::IndexBuild(_) | JobOutput::Blocks(_) | JobOutput::Done => {
                 return Err(SqlError::internal("the statement is not complete"));
             }
         })
@@ -182,7 +202,6 @@ impl SqlSession {
         if self.state.variables.is_read_only() {
             return Err(read_only_error(ddl::command_name(change)));
         }
-        // A client that may not change the schema must not take a thread.
         ddl::authorize(&self.state, change).map(|()| ReadTier::Disk)
     }
 
@@ -194,6 +213,7 @@ impl SqlSession {
         self.take_snapshot().await?;
         let mut tier = match work {
             Work::Statement(prepared) => self.admit(prepared, attempts).await?,
+            Work::Job(Job::Copy(..)) => ReadTier::Disk,
             Work::Read(_) | Work::Job(_) => ReadTier::Memory,
         };
         let (mut has_waited, mut has_newest_rows, mut place, mut fetches) = (false, false, None, 0);
@@ -393,13 +413,14 @@ impl SqlSession {
         }
         let supervisor = self.supervisor();
         if self.block().open.is_none() {
-            let mut transaction = supervisor.wait_for(self.client.begin(), None).await?.map_err(sql_error)?;
-            let (start, writer) =
-                (transaction.savepoint(), WriterState::new(&self.state, &self.services.memory));
-            self.block().open = Some(OpenTransaction { transaction, writer, start, stream: None });
+            let transaction = supervisor.wait_for(self.client.begin(), None).await?.map_err(sql_error)?;
+            self.open(transaction);
         } else if self.state.variables.isolation() == Isolation::ReadCommitted || !self.block().has_results {
             supervisor.wait_for(self.transaction()?.barrier(), None).await?.map_err(sql_error)?;
             return self.refresh().await;
+        } else if self.state.variables.is_read_only() && self.state.dialect == Dialect::Postgresql {
+            // A dump reads one snapshot for longer than the history lasts.
+            self.block().open.iter_mut().for_each(OpenTransaction::pin_snapshot);
         }
         self.load_schema().await
     }

@@ -6,9 +6,9 @@ use kv::KvTransaction;
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{Datum, SqlError, SqlResult};
 
-use super::{PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction};
+use super::{PreparedSql, SqlSession, StatementOutcome};
 use crate::{
-    executor::{Attempts, WriterState},
+    executor::Attempts,
     interruption::{Interruption, sql_error},
     keys::fence_key,
     system::{googlesql_definitions, spanner_definitions},
@@ -76,7 +76,7 @@ impl SqlSession {
 
     async fn begin_with(
         &mut self,
-        mut transaction: KvTransaction,
+        transaction: KvTransaction,
         isolation: IsolationLevel,
         is_read_only: bool,
     ) -> SqlResult<&mut super::Block> {
@@ -90,8 +90,7 @@ impl SqlSession {
             },
             "BEGIN",
         )?;
-        let (start, writer) = (transaction.savepoint(), WriterState::new(&self.state, &self.services.memory));
-        self.block().open = Some(OpenTransaction { transaction, writer, start, stream: None });
+        self.open(transaction);
         self.load_schema().await?;
         Ok(self.block())
     }

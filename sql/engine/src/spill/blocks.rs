@@ -46,17 +46,22 @@ impl<'s> RowWriter<'s> {
         RowWriter { space, file: None, block: Vec::new(), written: Vec::new() }
     }
 
+    /// Returns a writer that continues the file of an earlier block.
+    pub(crate) fn after(space: &'s SpillSpace, block: Option<&Extent>) -> RowWriter<'s> {
+        RowWriter { file: block.map(|block| block.file.clone()), ..RowWriter::new(space) }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.block.is_empty() && self.written.is_empty()
     }
 
-    pub(super) fn push(&mut self, row: &[Datum]) -> SqlResult<()> {
+    pub(crate) fn push(&mut self, row: &[Datum]) -> SqlResult<()> {
         write_row(row, &mut self.block)?;
         if self.block.len() >= BLOCK_BYTES { self.flush() } else { Ok(()) }
     }
 
     /// Returns the blocks of all rows that were pushed since the last call.
-    pub(super) fn end_run(&mut self) -> SqlResult<Vec<Extent>> {
+    pub(crate) fn end_run(&mut self) -> SqlResult<Vec<Extent>> {
         self.flush()?;
         Ok(std::mem::take(&mut self.written))
     }
@@ -81,7 +86,7 @@ impl<'s> RowWriter<'s> {
 }
 
 /// Returns the rows of blocks in a file. It keeps one block in memory. After an error, the caller must not read on.
-pub(super) fn read_rows(
+pub(crate) fn read_rows(
     blocks: impl IntoIterator<Item: Borrow<Extent>>,
 ) -> impl Iterator<Item = SqlResult<Vec<Datum>>> {
     let (mut blocks, mut block, mut position) = (blocks.into_iter(), Vec::new(), 0);

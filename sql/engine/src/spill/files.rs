@@ -44,9 +44,9 @@ pub(super) struct TemporaryFile {
 }
 
 /// Bytes in a temporary file. The file exists as long as one of its extents does.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Extent {
-    file: Arc<TemporaryFile>,
+    pub(super) file: Arc<TemporaryFile>,
     offset: u64,
     length: usize,
 }

@@ -2,7 +2,7 @@
 
 use super::{
     definitions::constraints,
-    layouts::{PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE},
+    layouts::{PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_TYPE},
     names::Names,
 };
 
@@ -29,7 +29,20 @@ pub(super) fn comments(names: Names<'_>) -> impl Iterator<Item = Comment<'_>> {
         columns
             .map(|(position, column)| (PG_CLASS, table.oid, position as i64 + 1, column.comment.as_deref()))
     });
-    let all = namespaces.chain(tables).chain(sequences).chain(indexes).chain(constraints).chain(columns);
+    let types = schema.enums.values().map(|found| (PG_TYPE, found.oid, 0, found.comment.as_deref()));
+    let extensions = schema
+        .namespaces
+        .values()
+        .flat_map(|found| &found.extensions)
+        .map(|found| (PG_EXTENSION, found.oid, 0, found.comment.as_deref()));
+    let all = namespaces
+        .chain(types)
+        .chain(extensions)
+        .chain(tables)
+        .chain(sequences)
+        .chain(indexes)
+        .chain(constraints)
+        .chain(columns);
     all.filter_map(|(class, oid, column_number, text)| {
         Some(Comment { class, oid, column_number, text: text? })
     })

@@ -44,6 +44,14 @@ impl Rule<'_> {
         }
     }
 
+    pub(super) fn is_not_valid(self) -> bool {
+        matches!(
+            self,
+            Rule::Check(Check { is_not_valid: true, .. })
+                | Rule::ForeignKey(ForeignKey { is_not_valid: true, .. })
+        )
+    }
+
     /// Returns the positions of the constrained columns.
     pub(super) fn positions(self) -> Vec<usize> {
         match self {
@@ -58,8 +66,12 @@ impl Rule<'_> {
 pub(super) fn constraints(names: Names<'_>) -> impl Iterator<Item = Constraint<'_>> {
     names.schema.tables.values().flat_map(|table| {
         let keys = table.indexes.iter().filter_map(|index| match index.kind {
-            IndexKind::PrimaryKey(oid) => Some((oid, &index.name, &index.comment, Rule::PrimaryKey(index))),
-            IndexKind::UniqueConstraint(oid) => Some((oid, &index.name, &index.comment, Rule::Unique(index))),
+            IndexKind::PrimaryKey(oid) => {
+                Some((oid, &index.name, &index.constraint_comment, Rule::PrimaryKey(index)))
+            }
+            IndexKind::UniqueConstraint(oid) => {
+                Some((oid, &index.name, &index.constraint_comment, Rule::Unique(index)))
+            }
             IndexKind::Plain | IndexKind::Unique => None,
         });
         let checks =
@@ -111,11 +123,12 @@ pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, 
             }
         }
     }
-    text + match rule.deferral() {
+    text += match rule.deferral() {
         None => "",
         Some(Deferral::InitiallyImmediate) => " DEFERRABLE",
         Some(Deferral::InitiallyDeferred) => " DEFERRABLE INITIALLY DEFERRED",
-    }
+    };
+    text + if rule.is_not_valid() { " NOT VALID" } else { "" }
 }
 
 fn nulls_clause(index: &Index) -> &'static str {

@@ -1,6 +1,7 @@
 //! The functions that read the catalog or the session.
 
 use sql_functions::Collation;
+use sql_syntax::ast::ObjectKind::{Database, Function, Schema, Sequence, Table, Type};
 use sql_types::{
     BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, cast_context, quote_identifier,
 };
@@ -8,8 +9,9 @@ use sql_types::{
 use super::{
     comments::comments,
     definitions::{constraint_text, constraints, index_text},
-    layouts::{LAYOUTS, OWNER, PG_CLASS, find_layout},
-    roles::{VisibleRoles, has_database_privilege, has_schema_privilege, has_table_privilege},
+    layouts::{LAYOUTS, PG_CLASS, find_layout},
+    privilege_functions::has_privilege,
+    roles::{initial_grants, role_name},
     session_state::SessionState,
     sessions::{blocking_process_ids, signal},
     type_facts::procedures,
@@ -57,6 +59,7 @@ macro_rules! functions {
         },)*]
     };
     (@type NAMES) => { NAMES };
+    (@type TEXTS) => { SqlType::TEXT.array() };
     (@type INTEGERS) => { SqlType::INT4.array() };
     (@type $result:ident) => { SqlType::$result };
 }
@@ -106,22 +109,31 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_viewdef(OID, INT4) -> TEXT = |state, values| view_definition(state, &[values[0].clone(), true.into()]);
     pg_get_serial_sequence(TEXT, TEXT) -> TEXT = serial_sequence;
     pg_get_userbyid(OID) -> NAME = user_name;
-    has_table_privilege(REGCLASS, TEXT) -> BOOL =
-        |state, values| has_table_privilege(state, oid(values), text(values, 1));
-    has_table_privilege(NAME, REGCLASS, TEXT) -> BOOL = |state, values| {
-        let values = after_own_name(state, values)?;
-        has_table_privilege(state, oid(values), text(values, 1))
-    };
-    has_schema_privilege(TEXT, TEXT) -> BOOL = schema_privilege;
-    has_schema_privilege(OID, TEXT) -> BOOL = schema_privilege;
-    has_schema_privilege(NAME, TEXT, TEXT) -> BOOL =
-        |state, values| schema_privilege(state, after_own_name(state, values)?);
-    has_schema_privilege(NAME, OID, TEXT) -> BOOL =
-        |state, values| schema_privilege(state, after_own_name(state, values)?);
-    has_database_privilege(TEXT, TEXT) -> BOOL = database_privilege;
-    has_database_privilege(OID, TEXT) -> BOOL = database_privilege;
-    has_database_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| database_privilege(state, after_own_name(state, values)?);
-    has_database_privilege(NAME, OID, TEXT) -> BOOL = |state, values| database_privilege(state, after_own_name(state, values)?);
+    has_table_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_table_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_table_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_table_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_sequence_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
+    has_sequence_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
+    has_sequence_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
+    has_sequence_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
+    has_schema_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
+    has_schema_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
+    has_schema_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
+    has_schema_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
+    has_database_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
+    has_database_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
+    has_database_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
+    has_database_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
+    has_type_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
+    has_type_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
+    has_type_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
+    has_type_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
+    has_function_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
+    has_function_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
+    has_function_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
+    has_function_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
+    acldefault(CHAR, OID) -> TEXTS = |state, values| initial_grants(state, text(values, 0), oid(&values[1..]));
     pg_blocking_pids(INT4) -> INTEGERS = |state, values| blocking_process_ids(state, integer(values, 0));
     pg_cancel_backend(INT4) -> BOOL = |state, values| signal(state, integer(values, 0), false);
     pg_terminate_backend(INT4) -> BOOL = |state, values| signal(state, integer(values, 0), true);
@@ -130,8 +142,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     obj_description(OID, NAME) -> TEXT = object_comment;
     col_description(OID, INT4) -> TEXT = column_comment;
 
-    // No such objects or comments exist here. PostgreSQL also returns NULL for an unknown OID.
-    shobj_description(OID, NAME) -> TEXT = |_, _| Ok(Datum::Null);
+    // No such objects exist here. PostgreSQL also returns NULL for an unknown OID.
     pg_get_partkeydef(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_ruledef(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_ruledef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
@@ -249,29 +260,6 @@ fn vector_types(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     Ok(names.join(", ").into())
 }
 
-/// Returns the arguments after the name of a role, which must be the current user.
-fn after_own_name<'a>(state: &SessionState, values: &'a [Datum]) -> SqlResult<&'a [Datum]> {
-    if text(values, 0) != state.current_user() {
-        return Err(SqlError::unsupported("asking for a privilege of another role"));
-    }
-    Ok(&values[1..])
-}
-
-/// Calls [`has_schema_privilege`] for a schema that is given by its name or by its OID.
-fn schema_privilege(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
-    let namespace = values[0].as_str().map_or(Ok(oid(values)), |name| state.names().namespace_oid(name))?;
-    has_schema_privilege(state, namespace, text(values, 1))
-}
-
-fn database_privilege(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
-    let own = &state.schema.database;
-    has_database_privilege(
-        state,
-        [own.name.as_str().into(), own.oid.into()].contains(&values[0]),
-        text(values, 1),
-    )
-}
-
 fn constraint_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let found = constraints(state.names()).find(|constraint| constraint.oid == oid(values));
     Ok(found.map(|constraint| constraint_text(state, constraint, is_true(values, 1))).into())
@@ -314,13 +302,7 @@ fn serial_sequence(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
 }
 
 fn user_name(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
-    Ok(match oid(values) {
-        OWNER => state.user.as_str().into(),
-        other => match VisibleRoles::new(state).summaries().find(|role| role.0 == other) {
-            Some((_, name, ..)) => name.into(),
-            None => format!("unknown (OID={other})").into(),
-        },
-    })
+    Ok(role_name(state, oid(values)).unwrap_or_else(|| format!("unknown (OID={})", oid(values))).into())
 }
 
 fn comment(state: &SessionState, class: Option<u32>, oid: u32, column_number: i64) -> Datum {

@@ -5,6 +5,7 @@ use sql_types::{BaseType, SqlType, precision_and_scale};
 use super::{
     definitions::{Constraint, Rule, action_names, constraints, default_text},
     layouts::{LAYOUTS, Row, Rows, column_number},
+    roles::VisibleRoles,
     schema_rows::{is_identity, namespaces},
     session_state::SessionState,
 };
@@ -55,11 +56,15 @@ fn not_null_checks(state: &SessionState) -> impl Iterator<Item = (&Table, &Colum
 }
 
 pub(super) fn schemata(state: &SessionState, rows: &mut Rows) {
+    let roles = VisibleRoles::new(state);
     for oid in namespaces(&state.schema) {
         rows.add()
             .set("catalog_name", state.schema.database.name.as_str())
             .set("schema_name", state.schema.namespace_name(oid))
-            .set("schema_owner", state.user.as_str());
+            .set(
+                "schema_owner",
+                state.schema.namespaces.get(&oid).map_or(&*state.user, |own| roles.owner(&own.access).1),
+            );
     }
 }
 

@@ -8,12 +8,16 @@ use crate::schema::{
     GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, PG_CATALOG, SPANNER_INFORMATION_SCHEMA,
 };
 
-/// OID of the role that owns every object. Objects have no owners here, so it stands for the session's user.
+/// OID of the session's user. It also stands for the owner of the objects that have none with a name.
 pub(super) const OWNER: u32 = 10;
 /// OIDs of the relations by which `pg_description` and `pg_depend` name the kind of an object.
 pub(super) const PG_CLASS: u32 = 1259;
 pub(super) const PG_CONSTRAINT: u32 = 2606;
 pub(super) const PG_NAMESPACE: u32 = 2615;
+pub(super) const PG_TYPE: u32 = 1247;
+pub(super) const PG_EXTENSION: u32 = 3079;
+pub(super) const PG_ATTRDEF: u32 = 2604;
+pub(super) const PG_REWRITE: u32 = 2618;
 
 /// A system relation without its rows.
 #[derive(Debug)]

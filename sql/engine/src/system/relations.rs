@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use sql_types::{Datum, SqlType};
 
 use super::{
-    information_schema,
+    dependencies, information_schema,
     layouts::{LAYOUTS, Layout, Rows, SPANNER_LAYOUTS},
     roles, schema_rows, server_rows,
     session_state::SessionState,
@@ -60,6 +60,10 @@ pub(crate) fn relation_names(namespace: u32, has_rows: bool) -> impl Iterator<It
 }
 
 impl SystemRelation {
+    pub(crate) fn is_view(&self) -> bool {
+        self.layout.is_view
+    }
+
     pub(crate) fn rows(&self, state: &SessionState, facts: &dyn StoredFacts) -> RunResult<Vec<Vec<Datum>>> {
         let mut rows = Rows::new(self.layout);
         if matches!(self.namespace, GOOGLESQL_INFORMATION_SCHEMA | SPANNER_INFORMATION_SCHEMA) {
@@ -82,6 +86,7 @@ fn stored_source(name: &str) -> Option<StoredSource> {
         "pg_database" => stored_rows::pg_database,
         "pg_sequences" => stored_rows::pg_sequences,
         "pg_stat_all_tables" | "pg_stat_user_tables" => stored_rows::pg_stat_tables,
+        "pg_shdescription" => stored_rows::pg_shdescription,
         "pg_stat_database" => stored_rows::pg_stat_database,
         _ => return None,
     })
@@ -98,7 +103,8 @@ fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
         "pg_cast" => server_rows::pg_cast,
         "pg_collation" => server_rows::pg_collation,
         "pg_constraint" => schema_rows::pg_constraint,
-        "pg_depend" => schema_rows::pg_depend,
+        "pg_default_acl" => roles::pg_default_acl,
+        "pg_depend" => dependencies::pg_depend,
         "pg_description" => schema_rows::pg_description,
         "pg_enum" => server_rows::pg_enum,
         "pg_extension" => server_rows::pg_extension,

@@ -7,21 +7,22 @@ use std::{
 
 use api::Role;
 use core_types::RoleId;
+use sql_syntax::ast::ObjectKind;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
-    layouts::{LAYOUTS, OWNER, Rows},
+    layouts::{OWNER, Rows},
     session_state::SessionState,
 };
-use crate::{
-    privileges::Protected,
-    schema::{Grant, Privilege},
-};
+use crate::access::{Access, DATABASE_OWNER, Grants, Holder, Privilege};
+
+/// OID of the role `pg_database_owner`, as in PostgreSQL.
+const DATABASE_OWNER_OID: u32 = 6171;
 
 /// The OID of a role exceeds its id by this number.
 const ROLE_OID_OFFSET: u32 = 1 << 30;
 
-/// The roles that the client may see.
+/// The roles that the client may see. They include those that the definitions of its database name.
 pub(super) struct VisibleRoles<'a> {
     state: &'a SessionState,
     by_id: BTreeMap<RoleId, Arc<Role>>,
@@ -29,7 +30,20 @@ pub(super) struct VisibleRoles<'a> {
 
 impl<'a> VisibleRoles<'a> {
     pub(super) fn new(state: &'a SessionState) -> Self {
-        let by_id = state.rights.visible_roles().into_iter().map(|role| (role.id, role)).collect();
+        let schema = &state.schema;
+        let accesses = schema.accesses().map(|(_, access)| access).chain([&schema.database.access]);
+        let mut named = BTreeSet::from_iter(accesses.flat_map(Access::holders));
+        for entry in schema
+            .namespaces
+            .values()
+            .flat_map(|own| &own.default_grants)
+            .chain(&schema.database.default_grants)
+        {
+            named.extend(entry.grants.0.iter().map(|(holder, _)| *holder).chain([entry.creator]));
+        }
+        let all = state.rights.roles();
+        let named = all.roles.values().filter(|role| named.contains(&Holder::Role(role.id))).cloned();
+        let by_id = named.chain(state.rights.visible_roles()).map(|role| (role.id, role)).collect();
         VisibleRoles { state, by_id }
     }
 
@@ -52,37 +66,89 @@ impl<'a> VisibleRoles<'a> {
             true,
         ))
         .chain(others)
+        .chain([(DATABASE_OWNER_OID, DATABASE_OWNER, false, false)])
     }
 
-    /// Lists the grants that the client may see, each with the name of its role. `PUBLIC` has none.
-    fn named(&self, grants: &BTreeSet<Grant>) -> Vec<(Option<&str>, Privilege)> {
-        let name = |grant: &Grant| match grant.role {
-            None => Some((None, grant.privilege)),
-            Some(id) => Some((Some(&*self.by_id.get(&id)?.name), grant.privilege)),
-        };
-        grants.iter().filter_map(name).collect()
+    /// Returns the OID and the name of a holder, unless its role is dropped or not visible.
+    fn find(&self, holder: Holder) -> Option<(u32, &str)> {
+        match holder {
+            Holder::Unnamed => Some((OWNER, &self.state.user)),
+            Holder::Public => Some((0, "")),
+            Holder::DatabaseOwner => Some((DATABASE_OWNER_OID, DATABASE_OWNER)),
+            Holder::Role(id) => self.by_id.get(&id).map(|role| (self.oid(role), &*role.name)),
+        }
     }
 
-    /// Returns the value of `relacl`, such as `{ann=ar/admin}`. The session's user stands for the grantor.
-    pub(super) fn access_list(&self, grants: &BTreeSet<Grant>) -> Datum {
-        let item = |grants: &[(Option<&str>, Privilege)]| {
-            let letters: String = grants.iter().map(|(_, privilege)| letter(*privilege)).collect();
-            let grantee = grants[0].0.map(quoted).unwrap_or_default();
-            Datum::from(format!("{grantee}={letters}/{}", quoted(&self.state.user)))
+    /// Returns the OID and the name of an owner. The session's user stands for one that has no name.
+    pub(super) fn owner(&self, access: &Access) -> (u32, &str) {
+        self.find(access.owner).unwrap_or((OWNER, &self.state.user))
+    }
+
+    /// Returns the value of a column such as `relacl`: `{ann=ar/admin}`. It is NULL for the initial grants.
+    pub(super) fn access_list(&self, access: &Access) -> Datum {
+        access.grants.as_ref().map(|grants| self.items(grants, access)).into()
+    }
+
+    fn items(&self, grants: &Grants, access: &Access) -> Datum {
+        let owner = self.owner(access).1;
+        let item = |(holder, privileges): &(Holder, BTreeSet<Privilege>)| {
+            let name = if *holder == access.owner { owner } else { self.find(*holder)?.1 };
+            Some(access_item(name, privileges, owner))
         };
-        let items: Vec<Datum> =
-            self.named(grants).chunk_by(|one, other| one.0 == other.0).map(item).collect();
-        if items.is_empty() { Datum::Null } else { Datum::array(items) }
+        Datum::array(grants.0.iter().filter_map(item).collect())
     }
 }
 
-fn letter(privilege: Privilege) -> char {
-    match privilege {
-        Privilege::Insert => 'a',
-        Privilege::Select => 'r',
-        Privilege::Update => 'w',
-        Privilege::Delete => 'd',
-        Privilege::Usage => 'U',
+fn access_item(grantee: &str, privileges: &BTreeSet<Privilege>, grantor: &str) -> Datum {
+    let letters: String = privileges.iter().map(|privilege| privilege.names().1).collect();
+    format!("{}={letters}/{}", quoted(grantee), quoted(grantor)).into()
+}
+
+/// Returns the initial grants of the kind of object with this letter, as `acldefault` does.
+pub(super) fn initial_grants(state: &SessionState, letter: &str, owner: u32) -> SqlResult<Datum> {
+    let kind = match letter {
+        "d" => ObjectKind::Database,
+        "f" => ObjectKind::Function,
+        "n" => ObjectKind::Schema,
+        "r" => ObjectKind::Table,
+        "s" => ObjectKind::Sequence,
+        "T" | "l" => ObjectKind::Type,
+        "c" | "F" | "L" | "S" | "t" | "p" => return Ok(Datum::array(Vec::new())),
+        _ => {
+            return Err(SqlError::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                format!("unrecognized object type: {letter}"),
+            ));
+        }
+    };
+    let owner = role_name(state, owner).unwrap_or_else(|| owner.to_string());
+    let grants = Grants::initial(kind, Holder::Unnamed).0;
+    let items = grants
+        .iter()
+        .map(|(holder, own)| access_item(if *holder == Holder::Public { "" } else { &owner }, own, &owner));
+    Ok(Datum::array(items.collect()))
+}
+
+/// Returns the name of a role that the client may see.
+pub(super) fn role_name(state: &SessionState, oid: u32) -> Option<String> {
+    if oid == OWNER {
+        return Some(state.user.clone());
+    }
+    VisibleRoles::new(state).summaries().find(|role| role.0 == oid).map(|role| role.1.to_owned())
+}
+
+pub(super) fn pg_default_acl(state: &SessionState, rows: &mut Rows) {
+    let (roles, schema) = (VisibleRoles::new(state), &state.schema);
+    let local =
+        schema.namespaces.values().flat_map(|own| own.default_grants.iter().map(|entry| (own.oid, entry)));
+    for (namespace, entry) in schema.database.default_grants.iter().map(|entry| (0, entry)).chain(local) {
+        let Some((creator, _)) = roles.find(entry.creator) else { continue };
+        rows.add()
+            .set("oid", entry.oid)
+            .set("defaclrole", creator)
+            .set("defaclnamespace", namespace)
+            .set("defaclobjtype", entry.kind.to_string())
+            .set("defaclacl", roles.items(&entry.grants, &Access { owner: entry.creator, grants: None }));
     }
 }
 
@@ -119,76 +185,22 @@ pub(super) fn pg_auth_members(state: &SessionState, rows: &mut Rows) {
 pub(super) fn table_privileges(state: &SessionState, rows: &mut Rows) {
     let visible = VisibleRoles::new(state);
     for table in state.schema.tables.values() {
-        for (grantee, privilege) in visible.named(&table.grants) {
+        let (grantor, access) = (visible.owner(&table.access).1, &table.access);
+        let grants =
+            access.grants.clone().unwrap_or_else(|| Grants::initial(ObjectKind::Table, access.owner));
+        for (holder, privilege) in
+            grants.0.iter().flat_map(|(holder, own)| own.iter().map(move |privilege| (*holder, *privilege)))
+        {
+            let Some((_, grantee)) = visible.find(holder) else { continue };
             rows.add()
-                .set("grantor", state.user.as_str())
-                .set("grantee", grantee.unwrap_or("PUBLIC"))
+                .set("grantor", grantor)
+                .set("is_grantable", holder == access.owner)
+                .set("grantee", if holder == Holder::Public { "PUBLIC" } else { grantee })
                 .set("table_catalog", state.schema.database.name.as_str())
                 .set("table_schema", state.schema.namespace_name(table.namespace))
                 .set("table_name", table.name.as_str())
-                .set("privilege_type", privilege.name())
+                .set("privilege_type", privilege.names().0)
                 .set("with_hierarchy", if privilege == Privilege::Select { "YES" } else { "NO" });
         }
     }
-}
-
-/// Answers whether the client has one of the privileges in a comma-separated list. An unknown relation gives NULL.
-pub(super) fn has_table_privilege(state: &SessionState, oid: u32, list: &str) -> SqlResult<Datum> {
-    let schema = &state.schema;
-    let table = schema.tables.get(&oid).map(|table| Protected::table(table));
-    let object = table.or_else(|| schema.sequences.get(&oid).map(|sequence| Protected::sequence(sequence)));
-    let is_system = LAYOUTS.iter().any(|layout| layout.oid == oid);
-    let mut has_one = false;
-    for name in list.split(',').map(str::trim) {
-        let privilege =
-            Privilege::named(name, Privilege::OF_TABLES)?.ok_or_else(|| unknown_privilege(name))?;
-        has_one |= match object {
-            Some(object) => state.rights.has(schema, object, privilege),
-            None if is_system => privilege == Privilege::Select,
-            None => state.rights.is_superuser(),
-        };
-    }
-    Ok(state.names().relation(oid).map(|_| has_one).into())
-}
-
-/// Answers whether the client has one of the listed privileges on a schema. Every user has `USAGE`.
-pub(super) fn has_schema_privilege(state: &SessionState, oid: u32, list: &str) -> SqlResult<Datum> {
-    let mut has_one = false;
-    for name in list.split(',').map(str::trim) {
-        has_one |= match name.to_ascii_uppercase().as_str() {
-            "USAGE" => true,
-            "CREATE" => state.rights.may_change_schema(&state.schema),
-            "USAGE WITH GRANT OPTION" | "CREATE WITH GRANT OPTION" => {
-                return Err(SqlError::unsupported(format_args!("the privilege {name}")));
-            }
-            _ => return Err(unknown_privilege(name)),
-        };
-    }
-    Ok((!state.schema.namespace_name(oid).is_empty()).then_some(has_one).into())
-}
-
-/// Answers whether the client has one of the listed privileges on a database. Every user may connect, and create temporary tables.
-pub(super) fn has_database_privilege(
-    state: &SessionState,
-    is_own_database: bool,
-    list: &str,
-) -> SqlResult<Datum> {
-    let mut has_one = false;
-    for name in list.split(',').map(str::trim) {
-        has_one |= match name.to_ascii_uppercase().as_str() {
-            "CONNECT" | "TEMP" | "TEMPORARY" => true,
-            "CREATE" if is_own_database || state.rights.is_superuser() => {
-                state.rights.may_change_schema(&state.schema)
-            }
-            "CREATE" => {
-                return Err(SqlError::unsupported("asking for the privilege CREATE on another database"));
-            }
-            _ => return Err(unknown_privilege(name)),
-        };
-    }
-    Ok(has_one.into())
-}
-
-fn unknown_privilege(name: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!("unrecognized privilege type: \"{name}\""))
 }

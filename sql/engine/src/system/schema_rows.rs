@@ -7,24 +7,26 @@ use sql_types::{Datum, SqlType};
 use super::{
     comments::comments,
     definitions::{Rule, action_names, constraints, default_text, index_text},
-    layouts::{LAYOUTS, PG_CLASS, Row, Rows, column_number},
+    layouts::{LAYOUTS, Row, Rows, column_number},
     roles::VisibleRoles,
     session_state::SessionState,
     stored_rows::StoredFacts,
     type_facts::{collation, collation_of_column, named_collation, operator_class, storage},
-    views,
 };
 use crate::{
     interruption::RunResult,
     schema::{
-        ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn, PG_CATALOG,
-        Sequence, is_temporary,
+        ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn, Namespace,
+        PG_CATALOG, Sequence, Table, is_temporary,
     },
 };
 
 /// OIDs of the access methods.
 pub(super) const HEAP: u32 = 2;
 pub(super) const BTREE: u32 = 403;
+
+/// First OID in `pg_attrdef`.
+const FIRST_DEFAULT_OID: u32 = 1_500_000_000;
 
 /// Lists the OIDs of all namespaces.
 pub(super) fn namespaces(schema: &DatabaseSchema) -> impl Iterator<Item = u32> {
@@ -43,8 +45,13 @@ fn column_numbers(positions: &[usize]) -> Datum {
 }
 
 pub(super) fn pg_namespace(state: &SessionState, rows: &mut Rows) {
+    let roles = VisibleRoles::new(state);
     for oid in namespaces(&state.schema) {
-        rows.add().set("oid", oid).set("nspname", state.schema.namespace_name(oid));
+        let mut row = rows.add();
+        row.set("oid", oid).set("nspname", state.schema.namespace_name(oid));
+        if let Some(Namespace { access, .. }) = state.schema.namespaces.get(&oid).map(AsRef::as_ref) {
+            row.set("nspowner", roles.owner(access).0).set("nspacl", roles.access_list(access));
+        }
     }
 }
 
@@ -73,6 +80,12 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
             .filter(|counts| counts.summary_time_us.is_some())
             .map_or(-1.0, |counts| counts.rows.max(0.0));
         let (kind, method, identity) = if table.is_view() { ("v", 0, "n") } else { ("r", HEAP, "d") };
+        let options =
+            [("security_barrier=true", table.is_barrier), ("security_invoker=true", table.is_invoker)];
+        let options = Vec::from_iter(
+            options.into_iter().filter(|(_, is_set)| *is_set).map(|(text, _)| Datum::from(text)),
+        );
+        let owner = roles.owner(&table.access).0;
         add_class(rows, table.oid, table.namespace, &table.name, kind, table.columns.len())
             .set("relam", method)
             .set("reltuples", f64::from(estimate as f32))
@@ -80,7 +93,9 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
             .set("relhasindex", !table.indexes.is_empty())
             .set("relchecks", table.checks.len() as i64)
             .set("relhastriggers", with_triggers.contains(&table.oid))
-            .set("relacl", roles.access_list(&table.grants))
+            .set("relowner", owner)
+            .set("relacl", roles.access_list(&table.access))
+            .set("reloptions", (!options.is_empty()).then(|| Datum::array(options)))
             .set("relreplident", identity);
         for index in &table.indexes {
             add_class(
@@ -91,12 +106,14 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
                 "i",
                 index.columns.len() + index.included.len(),
             )
+            .set("relowner", owner)
             .set("relam", BTREE);
         }
     }
     for sequence in state.schema.sequences.values() {
         add_class(rows, sequence.oid, sequence.namespace, &sequence.name, "S", 0)
-            .set("relacl", roles.access_list(&sequence.grants));
+            .set("relowner", roles.owner(&sequence.access).0)
+            .set("relacl", roles.access_list(&sequence.access));
     }
     for layout in LAYOUTS.iter() {
         let (kind, method) = if layout.is_view { ("v", 0) } else { ("r", HEAP) };
@@ -162,13 +179,26 @@ pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
     }
 }
 
+/// Lists the columns that have a row in `pg_attrdef`, each with the OID of that row. These OIDs change with the schema.
+pub(super) fn defaults(schema: &DatabaseSchema) -> impl Iterator<Item = (u32, &Table, usize)> {
+    let columns = schema
+        .tables
+        .values()
+        .flat_map(|table| table.live_columns().map(move |(position, _)| (&**table, position)));
+    let has_row = |(table, position): &(&Table, usize)| {
+        !matches!(table.columns[*position].default, ColumnDefault::Null | ColumnDefault::Identity { .. })
+    };
+    columns.filter(has_row).zip(FIRST_DEFAULT_OID..).map(|((table, position), oid)| (oid, table, position))
+}
+
 pub(super) fn pg_attrdef(state: &SessionState, rows: &mut Rows) {
-    for table in state.schema.tables.values() {
-        for (position, column) in table.live_columns() {
-            if let Some(text) = default_text(state, table, column) {
-                rows.add().set("adrelid", table.oid).set("adnum", column_number(position)).set("adbin", text);
-            }
-        }
+    for (oid, table, position) in defaults(&state.schema) {
+        let text = default_text(state, table, &table.columns[position]);
+        rows.add()
+            .set("oid", oid)
+            .set("adrelid", table.oid)
+            .set("adnum", column_number(position))
+            .set("adbin", text);
     }
 }
 
@@ -221,6 +251,7 @@ pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
         row.set("oid", constraint.oid).set("conname", constraint.name);
         row.set("connamespace", constraint.table.namespace).set("conrelid", constraint.table.oid);
         row.set("conkey", (!positions.is_empty()).then(|| column_numbers(&positions)));
+        row.set("convalidated", !constraint.rule.is_not_valid());
         let deferral = constraint.rule.deferral();
         row.set("condeferrable", deferral.is_some())
             .set("condeferred", deferral == Some(Deferral::InitiallyDeferred));
@@ -258,22 +289,6 @@ pub(super) fn pg_sequence(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-/// Lists only the dependencies of views on relations, and those of sequences on the columns that own them.
-pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
-    views::add_dependencies(state, rows);
-    for sequence in state.schema.sequences.values() {
-        if let Some((table, position)) = sequence.owner {
-            rows.add()
-                .set("classid", PG_CLASS)
-                .set("objid", sequence.oid)
-                .set("refclassid", PG_CLASS)
-                .set("refobjid", table)
-                .set("refobjsubid", column_number(position))
-                .set("deptype", if is_identity(&state.schema, sequence) { "i" } else { "a" });
-        }
-    }
-}
-
 /// Returns true for the sequence of an identity column.
 pub(super) fn is_identity(schema: &DatabaseSchema, sequence: &Sequence) -> bool {
     let column =
@@ -291,7 +306,7 @@ pub(super) fn pg_description(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_tables(state: &SessionState, rows: &mut Rows) {
-    let with_triggers = tables_with_triggers(&state.schema);
+    let (roles, with_triggers) = (VisibleRoles::new(state), tables_with_triggers(&state.schema));
     let tables = state.schema.tables.values().filter(|table| !table.is_view());
     let tables =
         tables.map(|table| (table.oid, table.namespace, table.name.as_str(), !table.indexes.is_empty()));
@@ -302,7 +317,10 @@ pub(super) fn pg_tables(state: &SessionState, rows: &mut Rows) {
         rows.add()
             .set("schemaname", state.schema.namespace_name(namespace))
             .set("tablename", name)
-            .set("tableowner", state.user.as_str())
+            .set(
+                "tableowner",
+                state.schema.tables.get(&oid).map_or(&*state.user, |table| roles.owner(&table.access).1),
+            )
             .set("hasindexes", has_indexes)
             .set("hastriggers", with_triggers.contains(&oid));
     }

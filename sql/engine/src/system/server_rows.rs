@@ -7,6 +7,7 @@ use sql_types::{BaseType, CastContext, Datum, SqlType, cast_context};
 
 use super::{
     layouts::Rows,
+    roles::VisibleRoles,
     schema_rows::{BTREE, HEAP},
     session_state::SessionState,
     type_facts::{
@@ -21,6 +22,7 @@ use crate::{
 
 pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
     let enums = state.schema.enums.values().flat_map(|found| [found.sql_type(), found.sql_type().array()]);
+    let roles = VisibleRoles::new(state);
     for sql_type in SqlType::all().chain(enums) {
         let (namespace, name) = state.names().type_entry(sql_type);
         let kind = match sql_type.base {
@@ -31,8 +33,12 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
         let (is_by_value, alignment, strategy) = storage(sql_type);
         let (_, [input, output, receive, send]) = io_functions(sql_type);
         let element = if sql_type == SqlType::NAME { Some(SqlType::CHAR) } else { sql_type.element() };
-        rows.add()
-            .set("oid", sql_type.oid())
+        let mut row = rows.add();
+        if let Some(found) = state.schema.enum_of(sql_type) {
+            row.set("typowner", roles.owner(&found.access).0)
+                .set("typacl", (!sql_type.is_array).then(|| roles.access_list(&found.access)));
+        }
+        row.set("oid", sql_type.oid())
             .set("typname", name)
             .set("typnamespace", namespace)
             .set("typlen", sql_type.length())
@@ -91,7 +97,7 @@ pub(super) fn pg_cast(_: &SessionState, rows: &mut Rows) {
 pub(super) fn pg_extension(state: &SessionState, rows: &mut Rows) {
     for namespace in state.schema.namespaces.values() {
         for extension in &namespace.extensions {
-            let version = find_extension(&extension.name).map(|(_, version)| version);
+            let version = find_extension(&extension.name).map(|(_, version, _)| version);
             rows.add()
                 .set("oid", extension.oid)
                 .set("extname", extension.name.as_str())
@@ -102,9 +108,13 @@ pub(super) fn pg_extension(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_available_extensions(state: &SessionState, rows: &mut Rows) {
-    for (name, version) in EXTENSIONS {
+    for (name, version, comment) in EXTENSIONS {
         let installed = state.schema.extension(name).map(|_| version);
-        rows.add().set("name", name).set("default_version", version).set("installed_version", installed);
+        rows.add()
+            .set("name", name)
+            .set("default_version", version)
+            .set("installed_version", installed)
+            .set("comment", comment);
     }
 }
 

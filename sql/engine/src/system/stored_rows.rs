@@ -6,6 +6,7 @@ use sql_types::Datum;
 
 use super::{
     layouts::{Row, Rows},
+    roles::VisibleRoles,
     session_state::{SessionState, sql_time},
 };
 use crate::{
@@ -24,9 +25,21 @@ pub(crate) trait StoredFacts {
     fn counts(&self, table: &Table) -> RunResult<TableCounts>;
 }
 
-pub(super) fn pg_database(_: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
-    for database in facts.databases()? {
-        rows.add().set("oid", database.oid).set("datname", database.name);
+pub(super) fn pg_database(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
+    let roles = VisibleRoles::new(state);
+    for Database { oid, name, access, .. } in facts.databases()? {
+        rows.add()
+            .set("oid", oid)
+            .set("datname", name)
+            .set("datdba", roles.owner(&access).0)
+            .set("datacl", roles.access_list(&access));
+    }
+    Ok(())
+}
+
+pub(super) fn pg_shdescription(_: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
+    for Database { oid, comment, .. } in facts.databases()?.into_iter().filter(|own| own.comment.is_some()) {
+        rows.add().set("objoid", oid).set("description", comment);
     }
     Ok(())
 }
@@ -51,11 +64,12 @@ pub(super) fn pg_stat_process(_: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_sequences(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
+    let roles = VisibleRoles::new(state);
     for sequence in state.schema.sequences.values() {
         rows.add()
             .set("schemaname", state.schema.namespace_name(sequence.namespace))
             .set("sequencename", sequence.name.as_str())
-            .set("sequenceowner", state.user.as_str())
+            .set("sequenceowner", roles.owner(&sequence.access).1)
             .set("data_type", sequence.sql_type.oid())
             .set("start_value", sequence.start)
             .set("min_value", sequence.min)

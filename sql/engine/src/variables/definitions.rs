@@ -138,6 +138,7 @@ pub(super) static DEFINITIONS: &[Definition] = definitions! {
     "transaction_deferrable" = "off", Bool, NO_EFFECT;
     "transaction_isolation" = "read committed", ISOLATION, "Selects the level of this transaction.";
     "transaction_read_only" = "off", Bool, "Forbids changes in this transaction.";
+    "transaction_timeout" = "0", DefaultText, "Limits the duration of a transaction. Dumps of PostgreSQL 17 set it.";
     "work_mem" = "4096", Kilobytes, NO_EFFECT;
     "xmloption" = "content", Words(&["content", "document"], &[]), NO_EFFECT;
 };

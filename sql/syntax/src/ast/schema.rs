@@ -8,6 +8,7 @@ pub enum SchemaStatement {
         name: String,
         /// `true` if only clients of Spanner can use the database, with GoogleSQL.
         is_googlesql: bool,
+        owner: Option<RoleName>,
     },
     DropDatabase {
         name: String,
@@ -19,8 +20,26 @@ pub enum SchemaStatement {
         options: Vec<(String, Option<String>)>,
     },
     CreateSchema {
-        name: String,
+        /// `None` stands for the name of the owner.
+        name: Option<String>,
         if_not_exists: bool,
+        owner: Option<RoleName>,
+    },
+    RenameSchema {
+        name: String,
+        new_name: String,
+    },
+    /// `ALTER .. OWNER TO`.
+    SetOwner {
+        object: ObjectName,
+        if_exists: bool,
+        owner: RoleName,
+    },
+    /// `ALTER .. SET SCHEMA`.
+    SetSchema {
+        object: ObjectName,
+        if_exists: bool,
+        schema: String,
     },
     DropSchema {
         names: Vec<String>,
@@ -153,8 +172,10 @@ pub struct CreateView {
     pub may_replace: bool,
     pub columns: Vec<String>,
     pub query: Box<Query>,
-    /// `true` after `SQL SECURITY INVOKER`: readers also need privileges on what the view reads.
+    /// `true` after `SQL SECURITY INVOKER`, or with the option `security_invoker`: readers also need privileges on what the view reads.
     pub is_invoker: bool,
+    /// `true` with the option `security_barrier`.
+    pub is_barrier: bool,
     /// The text of the query, if it is GoogleSQL.
     pub text: Option<String>,
 }
@@ -217,6 +238,8 @@ pub struct TableConstraint {
     pub name: Option<String>,
     pub kind: TableConstraintKind,
     pub deferral: Option<Deferral>,
+    /// `true` after `NOT VALID`: the rows that exist are not checked.
+    pub is_not_valid: bool,
     pub position: usize,
 }
 
@@ -385,6 +408,7 @@ pub enum AlterTableAction {
         column: String,
         is_allowed: bool,
     },
+    ValidateConstraint(String),
     /// `ALTER CONSTRAINT`.
     SetDeferral {
         constraint: String,
@@ -403,37 +427,62 @@ pub enum AlterTableAction {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum CommentTarget {
-    Database(String),
-    Schema(String),
-    Relation(RelationKind, QualifiedName),
+    Object(ObjectName),
+    Extension(String),
     Column { table: QualifiedName, column: String },
     Constraint { table: QualifiedName, constraint: String },
 }
 
-/// `GRANT` or `REVOKE` of privileges on tables or sequences.
+/// Names an object that has an owner.
+#[derive(Clone, Debug, PartialEq)]
+pub enum ObjectName {
+    Database(String),
+    Schema(String),
+    Relation(RelationKind, QualifiedName),
+    Type(QualifiedName),
+}
+
+/// The kinds of objects that have privileges. A view counts as a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectKind {
+    Database,
+    Schema,
+    Table,
+    Sequence,
+    Type,
+    Function,
+}
+
+/// `GRANT` or `REVOKE` of privileges, also after `ALTER DEFAULT PRIVILEGES`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GrantStatement {
     pub is_revoke: bool,
     /// The names of the privileges. An empty list means `ALL`.
     pub privileges: Vec<String>,
     /// `Table` also admits sequences that are named one by one.
-    pub kind: RelationKind,
+    pub kind: ObjectKind,
     pub target: GrantTarget,
-    pub grantees: Vec<Grantee>,
+    pub grantees: Vec<RoleName>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum GrantTarget {
-    Named(Vec<QualifiedName>),
-    /// `ALL TABLES | SEQUENCES IN SCHEMA`.
+    Named(Vec<ObjectName>),
+    /// `ALL .. IN SCHEMA`.
     AllIn(Vec<String>),
+    /// The objects that these roles create later, in these schemas or else in any.
+    Later {
+        creators: Vec<RoleName>,
+        schemas: Vec<String>,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub enum Grantee {
+pub enum RoleName {
     Public,
     CurrentUser,
-    Role(String),
+    SessionUser,
+    Named(String),
 }
 
 /// `CREATE`, `ALTER` or `DROP` of a change stream of Spanner.

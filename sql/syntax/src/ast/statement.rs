@@ -39,6 +39,8 @@ pub enum Statement {
         are_deferred: bool,
     },
     SetTransaction(TransactionModes),
+    /// `SET TRANSACTION SNAPSHOT`.
+    SetSnapshot(String),
     SetSessionCharacteristics(TransactionModes),
     /// `RESET name`, or `RESET ALL` with `None`.
     Reset(Option<String>),

@@ -37,7 +37,8 @@ pub(super) fn statement(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement> {
             parser.skip(1);
             Ok(SchemaStatement::CreateSchema {
                 if_not_exists: parser.parse_if_not_exists()?,
-                name: new_name(parser)?,
+                name: Some(new_name(parser)?),
+                owner: None,
             })
         }
         ("alter", "table") => tables::alter_table(parser),
@@ -165,6 +166,7 @@ fn create_view(parser: &mut Parser<'_>, may_replace: bool) -> SqlResult<SchemaSt
         columns: Vec::new(),
         query,
         is_invoker,
+        is_barrier: false,
         text,
     }))
 }

@@ -28,7 +28,7 @@ fn written(parser: &mut Parser<'_>) -> SqlResult<Expr> {
 }
 
 fn unnamed(kind: TableConstraintKind, position: usize) -> TableConstraint {
-    TableConstraint { name: None, kind, deferral: None, position }
+    TableConstraint { name: None, kind, deferral: None, is_not_valid: false, position }
 }
 
 pub(super) fn create_table(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement> {

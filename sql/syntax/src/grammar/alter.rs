@@ -1,20 +1,27 @@
-//! Parses `ALTER TABLE`, `ALTER VIEW`, `ALTER INDEX` and `ALTER SEQUENCE`.
+//! Parses `ALTER` of tables, views, indexes, sequences, schemas and databases.
 
 use sql_types::SqlResult;
 
 use crate::parser::Parser;
 use crate::{
-    ast::{AlterTableAction, DefaultClause, RelationKind, SchemaStatement, SequenceOptions},
+    ast::{AlterTableAction, DefaultClause, ObjectName, RelationKind, SchemaStatement, SequenceOptions},
     parser::set_once,
 };
 
 /// Lists the first words of the unsupported actions on a whole relation.
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
-    "attach partition", "cluster on", "depends on", "detach partition", "disable",
+    "attach partition", "depends on", "detach partition", "disable",
     "enable", "force row level security", "inherit", "no depends on", "no force row level security",
-    "no inherit", "not of", "of", "owner to", "replica identity", "reset", "set schema", "set tablespace",
-    "set", "validate constraint",
+    "no inherit", "not of", "of", "owner to", "reset", "set schema", "set tablespace",
+    "set",
+];
+
+/// Lists the actions that only say how PostgreSQL keeps a table in its files and its log.
+#[rustfmt::skip]
+const WITHOUT_EFFECT: &[&str] = &[
+    "replica identity default", "replica identity full", "replica identity nothing", "set logged", "set unlogged",
+    "set without cluster", "set without oids",
 ];
 
 /// Lists the first words of the actions on an identity column.
@@ -26,16 +33,30 @@ const IDENTITY_ACTIONS: &[&str] = &[
 
 impl Parser<'_> {
     pub(super) fn parse_alter(&mut self) -> SqlResult<SchemaStatement> {
-        self.refuse_any(
-            "ALTER ",
-            &["database", "schema", "table all in tablespace", "index all in tablespace"],
-        )?;
+        self.refuse_any("ALTER ", &["table all in tablespace", "index all in tablespace"])?;
+        if self.eat_phrase("default privileges") {
+            return self.parse_default_privileges();
+        } else if self.eat("database") {
+            let object = ObjectName::Database(self.parse_name()?);
+            return self
+                .parse_move(&object, false)?
+                .ok_or_else(|| self.unsupported("ALTER DATABASE without OWNER TO"));
+        } else if self.eat("schema") {
+            let name = self.parse_name()?;
+            if self.eat_phrase("rename to") {
+                return Ok(SchemaStatement::RenameSchema { name, new_name: self.parse_name()? });
+            }
+            return self.parse_move(&ObjectName::Schema(name), false)?.ok_or_else(|| self.syntax_error());
+        }
         let Some(kind) = self.parse_relation_kind() else { return Err(self.unknown_object("ALTER ")) };
         let if_exists = self.eat_phrase("if exists");
         let name =
             if kind == RelationKind::Table { self.parse_table_name() } else { self.parse_object_name() }?;
         if self.eat_phrase("rename to") {
             return Ok(SchemaStatement::Rename { kind, name, if_exists, new_name: self.parse_name()? });
+        }
+        if let Some(statement) = self.parse_move(&ObjectName::Relation(kind, name.clone()), if_exists)? {
+            return Ok(statement);
         }
         match kind {
             RelationKind::Table => {
@@ -74,6 +95,25 @@ impl Parser<'_> {
         }
     }
 
+    /// Parses `OWNER TO` or `SET SCHEMA`, if one of them is next.
+    pub(super) fn parse_move(
+        &mut self,
+        object: &ObjectName,
+        if_exists: bool,
+    ) -> SqlResult<Option<SchemaStatement>> {
+        let (has_schema, object) =
+            (!matches!(object, ObjectName::Database(_) | ObjectName::Schema(_)), object.clone());
+        Ok(if self.eat_phrase("owner to") {
+            let owner = self.parse_role_name()?;
+            self.refuse(",", "OWNER TO together with other actions")?;
+            Some(SchemaStatement::SetOwner { object, if_exists, owner })
+        } else if has_schema && self.eat_phrase("set schema") {
+            Some(SchemaStatement::SetSchema { object, if_exists, schema: self.parse_name()? })
+        } else {
+            None
+        })
+    }
+
     fn parse_rename_action(&mut self) -> SqlResult<AlterTableAction> {
         let is_constraint = !self.eat("column") && self.eat("constraint");
         let name = self.parse_name()?;
@@ -95,8 +135,14 @@ impl Parser<'_> {
             self.skip(2);
             return Ok(AlterTableAction::SetTriggers { are_enabled });
         }
-        if self.eat_phrase("set logged") || self.eat_phrase("set unlogged") || self.parse_tuning()? {
+        if self.eat_phrase("cluster on") || self.eat_phrase("replica identity using index") {
+            return self.parse_name().map(|_| AlterTableAction::Tune { column: None });
+        }
+        if WITHOUT_EFFECT.iter().any(|phrase| self.eat_phrase(phrase)) || self.parse_tuning()? {
             return Ok(AlterTableAction::Tune { column: None });
+        }
+        if self.eat_phrase("validate constraint") {
+            return self.parse_name().map(AlterTableAction::ValidateConstraint);
         }
         self.refuse_any("ALTER TABLE with ", MISSING_ACTIONS)?;
         if self.eat_phrase("alter constraint") {
@@ -161,12 +207,12 @@ impl Parser<'_> {
     }
 
     fn parse_column_action(&mut self, column: String) -> SqlResult<AlterTableAction> {
-        self.refuse_any(
-            "ALTER COLUMN with ",
-            &["drop expression", "options", "set compression", "set storage"],
-        )?;
+        self.refuse_any("ALTER COLUMN with ", &["drop expression", "options"])?;
         if IDENTITY_ACTIONS.iter().any(|action| self.is_at(action)) {
             return self.parse_identity_actions(column);
+        }
+        if self.eat_phrase("set compression") || self.eat_phrase("set storage") {
+            return self.parse_label().map(|_| AlterTableAction::Tune { column: Some(column) });
         }
         if self.eat_phrase("set statistics") {
             return self.parse_signed_number().map(|_| AlterTableAction::Tune { column: Some(column) });

@@ -2,14 +2,14 @@
 
 use sql_types::SqlResult;
 
-use crate::ast::SchemaStatement;
+use crate::ast::{ObjectName, SchemaStatement};
 use crate::parser::Parser;
 
 /// Lists the first words of the unsupported actions on a type.
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
-    "add attribute", "alter attribute", "drop attribute", "owner to", "rename attribute",
-    "set schema", "set",
+    "add attribute", "alter attribute", "drop attribute", "rename attribute",
+    "set",
 ];
 
 impl Parser<'_> {
@@ -27,6 +27,9 @@ impl Parser<'_> {
     pub(super) fn parse_alter_type(&mut self) -> SqlResult<SchemaStatement> {
         self.expect("type")?;
         let name = self.parse_object_name()?;
+        if let Some(statement) = self.parse_move(&ObjectName::Type(name.clone()), false)? {
+            return Ok(statement);
+        }
         if self.eat_phrase("rename to") {
             return Ok(SchemaStatement::RenameType { name, new_name: self.parse_name()? });
         }

@@ -1,20 +1,67 @@
-//! Parses `GRANT` and `REVOKE`.
+//! Parses `GRANT`, `REVOKE` and `ALTER DEFAULT PRIVILEGES`.
 
 use sql_types::SqlResult;
 
-use crate::ast::{GrantStatement, GrantTarget, Grantee, RelationKind, SchemaStatement};
-use crate::parser::Parser;
+use crate::ast::{
+    GrantStatement, GrantTarget, ObjectKind, ObjectName, RelationKind, RoleName, SchemaStatement,
+};
+use crate::parser::{Parser, set_once};
 
 /// Lists the kinds of objects that have no privileges here.
 #[rustfmt::skip]
 const MISSING_TARGETS: &[&str] = &[
-    "all functions", "all procedures", "all routines", "database", "domain", "foreign data wrapper",
-    "foreign server", "function", "language", "large object", "parameter", "procedure", "routine", "schema",
-    "tablespace", "type",
+    "all functions", "all procedures", "all routines", "domain", "foreign data wrapper", "foreign server", "function",
+    "language", "large object", "parameter", "procedure", "routine", "tablespace",
+];
+
+/// The word for one object of each kind.
+const SINGULARS: [(&str, ObjectKind); 5] = [
+    ("database", ObjectKind::Database),
+    ("schema", ObjectKind::Schema),
+    ("sequence", ObjectKind::Sequence),
+    ("table", ObjectKind::Table),
+    ("type", ObjectKind::Type),
+];
+
+/// The word for all objects of each kind.
+const PLURALS: [(&str, ObjectKind); 6] = [
+    ("functions", ObjectKind::Function),
+    ("routines", ObjectKind::Function),
+    ("schemas", ObjectKind::Schema),
+    ("sequences", ObjectKind::Sequence),
+    ("tables", ObjectKind::Table),
+    ("types", ObjectKind::Type),
 ];
 
 impl Parser<'_> {
     pub(super) fn parse_grant(&mut self) -> SqlResult<SchemaStatement> {
+        self.parse_grant_with(Self::parse_grant_target)
+    }
+
+    /// Parses what follows `ALTER DEFAULT PRIVILEGES`.
+    pub(super) fn parse_default_privileges(&mut self) -> SqlResult<SchemaStatement> {
+        let (mut creators, mut schemas) = (None, None);
+        while !matches!(self.peek(), "grant" | "revoke") {
+            let position = self.position();
+            if self.eat_phrase("for role") || self.eat_phrase("for user") {
+                set_once(&mut creators, self.parse_list(Self::parse_role_name)?, position)?;
+            } else {
+                self.expect_phrase("in schema")?;
+                set_once(&mut schemas, self.parse_list(Self::parse_name)?, position)?;
+            }
+        }
+        let creators = creators.unwrap_or_else(|| vec![RoleName::CurrentUser]);
+        let target = GrantTarget::Later { creators, schemas: schemas.unwrap_or_default() };
+        self.parse_grant_with(|parser| {
+            Ok((parser.parse_kind(&PLURALS).ok_or_else(|| parser.syntax_error())?, target))
+        })
+    }
+
+    /// Parses `GRANT` or `REVOKE`. The rule `target` parses what follows `ON`.
+    fn parse_grant_with(
+        &mut self,
+        target: impl FnOnce(&mut Self) -> SqlResult<(ObjectKind, GrantTarget)>,
+    ) -> SqlResult<SchemaStatement> {
         let is_revoke = self.advance() == "revoke";
         let (command, preposition) = if is_revoke { ("REVOKE", "from") } else { ("GRANT", "to") };
         if is_revoke {
@@ -30,13 +77,16 @@ impl Parser<'_> {
             privileges
         };
         self.expect("on")?;
-        let (kind, target) = self.parse_grant_target(command, preposition)?;
+        let (kind, target) = target(self)?;
         self.expect(preposition)?;
-        let grantees = self.parse_list(Self::parse_grantee)?;
+        let grantees = self.parse_list(|parser| {
+            parser.eat("group");
+            parser.parse_role_name()
+        })?;
         self.refuse_any(&format!("{command} .. "), &["with grant option", "granted by"])?;
         // No grant depends on another, so `CASCADE` and `RESTRICT` mean the same.
-        if is_revoke && !self.eat("cascade") {
-            self.eat("restrict");
+        if is_revoke {
+            self.parse_cascade();
         }
         Ok(SchemaStatement::Grant(GrantStatement { is_revoke, privileges, kind, target, grantees }))
     }
@@ -50,35 +100,44 @@ impl Parser<'_> {
         Ok(name)
     }
 
-    fn parse_grant_target(
-        &mut self,
-        command: &str,
-        preposition: &str,
-    ) -> SqlResult<(RelationKind, GrantTarget)> {
-        for (words, kind) in [("all tables", RelationKind::Table), ("all sequences", RelationKind::Sequence)]
-        {
+    fn parse_kind(&mut self, words: &[(&str, ObjectKind)]) -> Option<ObjectKind> {
+        words.iter().find(|(word, _)| self.eat(word)).map(|(_, kind)| *kind)
+    }
+
+    fn parse_grant_target(&mut self) -> SqlResult<(ObjectKind, GrantTarget)> {
+        for (words, kind) in [("all tables", ObjectKind::Table), ("all sequences", ObjectKind::Sequence)] {
             if self.eat_phrase(words) {
                 self.expect_phrase("in schema")?;
                 return Ok((kind, GrantTarget::AllIn(self.parse_list(Self::parse_name)?)));
             }
         }
         // A single word names a table, even if it is also a kind of object.
-        let mut kind = RelationKind::Table;
-        if ![preposition, ",", "."].contains(&self.peek_at(1)) {
-            self.refuse_any(&format!("{command} ON "), MISSING_TARGETS)?;
-            if !self.eat("table") && self.eat("sequence") {
-                kind = RelationKind::Sequence;
-            }
+        let mut kind = ObjectKind::Table;
+        if !["to", "from", ",", "."].contains(&self.peek_at(1)) {
+            self.refuse_any("a privilege ON ", MISSING_TARGETS)?;
+            kind = self.parse_kind(&SINGULARS).unwrap_or(kind);
         }
-        Ok((kind, GrantTarget::Named(self.parse_list(Self::parse_object_name)?)))
+        let name = |parser: &mut Self| {
+            Ok(match kind {
+                ObjectKind::Database => ObjectName::Database(parser.parse_name()?),
+                ObjectKind::Schema => ObjectName::Schema(parser.parse_name()?),
+                ObjectKind::Type => ObjectName::Type(parser.parse_object_name()?),
+                ObjectKind::Sequence => {
+                    ObjectName::Relation(RelationKind::Sequence, parser.parse_object_name()?)
+                }
+                _ => ObjectName::Relation(RelationKind::Table, parser.parse_object_name()?),
+            })
+        };
+        Ok((kind, GrantTarget::Named(self.parse_list(name)?)))
     }
 
-    fn parse_grantee(&mut self) -> SqlResult<Grantee> {
-        self.eat("group");
-        if self.eat_current_user() {
-            return Ok(Grantee::CurrentUser);
+    pub(super) fn parse_role_name(&mut self) -> SqlResult<RoleName> {
+        if self.eat("session_user") {
+            return Ok(RoleName::SessionUser);
+        } else if self.eat_current_user() {
+            return Ok(RoleName::CurrentUser);
         }
         let name = self.parse_name()?;
-        Ok(if name == "public" { Grantee::Public } else { Grantee::Role(name) })
+        Ok(if name == "public" { RoleName::Public } else { RoleName::Named(name) })
     }
 }

@@ -3,8 +3,8 @@
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::ast::{
-    CommentTarget, CreateIndex, CreateView, Expr, ExprKind, IndexedColumn, QualifiedName, RelationKind,
-    SchemaStatement, TEMPORARY_NAMESPACE,
+    CommentTarget, CreateIndex, CreateView, Expr, ExprKind, IndexedColumn, ObjectName, QualifiedName,
+    RelationKind, SchemaStatement, TEMPORARY_NAMESPACE,
 };
 use crate::parser::Parser;
 
@@ -12,12 +12,21 @@ use crate::parser::Parser;
 #[rustfmt::skip]
 const MISSING_OBJECTS: &[&str] = &[
     "access method", "aggregate", "cast", "collation", "constraint trigger", "conversion",
-    "default conversion", "default privileges", "domain", "event trigger", "extension",
+    "default conversion", "domain", "event trigger", "extension",
     "foreign data wrapper", "foreign table", "function", "group", "language", "large object",
     "materialized view", "operator", "owned", "policy", "procedural language", "procedure", "publication",
     "recursive view", "role", "routine", "rule", "server", "statistics", "subscription", "system",
     "tablespace", "text search", "transform", "trigger", "trusted", "type", "user mapping", "user",
 ];
+
+/// Returns the value of an option that is on or off.
+pub(super) fn boolean_option(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "on" | "true" | "1" => Some(true),
+        "off" | "false" | "0" => Some(false),
+        _ => None,
+    }
+}
 
 impl Parser<'_> {
     pub(super) fn parse_schema_statement(&mut self) -> SqlResult<SchemaStatement> {
@@ -108,8 +117,21 @@ impl Parser<'_> {
     fn parse_create_view(&mut self, may_replace: bool, is_temporary: bool) -> SqlResult<SchemaStatement> {
         self.expect("view")?;
         let (name, columns) = (self.parse_new_name(is_temporary)?, self.parse_optional_names()?);
-        self.refuse("with", "an option of a view")?;
-        let is_invoker = self.parse_is_invoker()?;
+        let (mut is_invoker, mut is_barrier) = (false, false);
+        if self.eat("with") {
+            self.parse_enclosed_list(|parser| {
+                let option = match parser.peek() {
+                    "security_invoker" => &mut is_invoker,
+                    "security_barrier" => &mut is_barrier,
+                    _ => return Err(parser.unsupported("this option of a view")),
+                };
+                parser.skip(1);
+                let value = if parser.eat("=") { parser.parse_option_value()? } else { "on".to_owned() };
+                *option = boolean_option(&value).ok_or_else(|| parser.syntax_error())?;
+                Ok(())
+            })?;
+        }
+        is_invoker |= self.parse_is_invoker()?;
         self.expect("as")?;
         let query = self.parse_query()?;
         self.refuse("with", "WITH CHECK OPTION")?;
@@ -119,6 +141,7 @@ impl Parser<'_> {
             columns,
             query,
             is_invoker,
+            is_barrier,
             text: None,
         }))
     }
@@ -136,10 +159,10 @@ impl Parser<'_> {
     fn parse_create_schema(&mut self) -> SqlResult<SchemaStatement> {
         self.expect("schema")?;
         let if_not_exists = self.parse_if_not_exists()?;
-        self.refuse_any("CREATE SCHEMA with ", &["authorization"])?;
-        let name = self.parse_name()?;
-        self.refuse_any("CREATE SCHEMA with ", &["authorization", "create", "grant"])?;
-        Ok(SchemaStatement::CreateSchema { name, if_not_exists })
+        let name = (self.peek() != "authorization").then(|| self.parse_name()).transpose()?;
+        let owner = self.eat("authorization").then(|| self.parse_role_name()).transpose()?;
+        self.refuse_any("CREATE SCHEMA with ", &["create", "grant"])?;
+        Ok(SchemaStatement::CreateSchema { name, if_not_exists, owner })
     }
 
     /// Parses `CREATE DATABASE`. It accepts only the options that equal the defaults of this server.
@@ -147,6 +170,7 @@ impl Parser<'_> {
         self.expect("database")?;
         let name = self.parse_name()?;
         self.eat("with");
+        let mut owner = None;
         while !self.is_at_statement_end() {
             let position = self.position();
             self.refuse_any("CREATE DATABASE with ", &["connection limit"])?;
@@ -154,10 +178,14 @@ impl Parser<'_> {
             self.eat("=");
             if self.eat("default") {
                 continue;
+            } else if option == "owner" {
+                owner = Some(self.parse_role_name()?);
+                continue;
             }
             match (option.as_str(), self.parse_option_value()?.as_str()) {
                 ("encoding", encoding) => Self::check_encoding(encoding, position)?,
                 ("template", "template0" | "template1")
+                | ("locale_provider", "libc")
                 | ("locale" | "lc_collate" | "lc_ctype", "C" | "POSIX" | "C.UTF-8" | "C.utf8") => {}
                 (option, value) => {
                     let feature = format!("CREATE DATABASE with {} {value}", option.to_ascii_uppercase());
@@ -165,7 +193,7 @@ impl Parser<'_> {
                 }
             }
         }
-        Ok(SchemaStatement::CreateDatabase { name, is_googlesql: false })
+        Ok(SchemaStatement::CreateDatabase { name, is_googlesql: false, owner })
     }
 
     /// Refuses every encoding but UTF-8.
@@ -294,7 +322,7 @@ impl Parser<'_> {
     fn parse_comment(&mut self) -> SqlResult<SchemaStatement> {
         self.expect("on")?;
         let target = if let Some(kind) = self.parse_relation_kind() {
-            CommentTarget::Relation(kind, self.parse_object_name()?)
+            CommentTarget::Object(ObjectName::Relation(kind, self.parse_object_name()?))
         } else if self.eat("column") {
             let (table, column) = self.parse_table_and_column()?;
             CommentTarget::Column { table, column }
@@ -306,9 +334,13 @@ impl Parser<'_> {
             }
             CommentTarget::Constraint { table: self.parse_object_name()?, constraint }
         } else if self.eat("schema") {
-            CommentTarget::Schema(self.parse_name()?)
+            CommentTarget::Object(ObjectName::Schema(self.parse_name()?))
         } else if self.eat("database") {
-            CommentTarget::Database(self.parse_name()?)
+            CommentTarget::Object(ObjectName::Database(self.parse_name()?))
+        } else if self.eat("type") {
+            CommentTarget::Object(ObjectName::Type(self.parse_object_name()?))
+        } else if self.eat("extension") {
+            CommentTarget::Extension(self.parse_name()?)
         } else {
             return Err(self.unknown_object("COMMENT ON "));
         };

@@ -96,11 +96,14 @@ impl Parser<'_> {
             && !matches!(self.peek_at(1), "=" | "to" | "." | "characteristics" | "authorization");
         let is_local = has_scope && self.advance() == "local";
         if !matches!(self.peek_at(1), "=" | "to" | ".") {
-            self.refuse_any("SET ", &["transaction snapshot", "catalog", "xml option"])?;
+            self.refuse_any("SET ", &["catalog", "xml option"])?;
             if self.eat("constraints") {
                 let names =
                     if self.eat("all") { Vec::new() } else { self.parse_list(Self::parse_object_name)? };
                 return Ok(Statement::SetConstraints { names, are_deferred: self.parse_is_deferred()? });
+            }
+            if self.eat_phrase("transaction snapshot") {
+                return self.parse_string().map(Statement::SetSnapshot);
             }
             if self.eat("transaction") {
                 return self.parse_transaction_modes().map(Statement::SetTransaction);

@@ -93,7 +93,13 @@ impl Parser<'_> {
         let position = self.position();
         if self.eat_clause("interleave", "in")? {
             let kind = TableConstraintKind::ForeignKey(self.parse_parent(Self::parse_object_name)?);
-            create.constraints.push(TableConstraint { name: None, kind, deferral: None, position });
+            create.constraints.push(TableConstraint {
+                name: None,
+                kind,
+                deferral: None,
+                is_not_valid: false,
+                position,
+            });
         }
         create.row_deletion = (self.peek() == "ttl").then(|| self.parse_ttl()).transpose()?;
         self.refuse_any("", &["locality group"])?;
@@ -104,7 +110,13 @@ impl Parser<'_> {
         {
             let column = row_id_column(position);
             let kind = TableConstraintKind::PrimaryKey(vec![column.name.clone()]);
-            create.constraints.push(TableConstraint { name: None, kind, deferral: None, position });
+            create.constraints.push(TableConstraint {
+                name: None,
+                kind,
+                deferral: None,
+                is_not_valid: false,
+                position,
+            });
             create.columns.push(column);
         }
         Ok(())

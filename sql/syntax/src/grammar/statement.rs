@@ -192,11 +192,10 @@ impl Parser<'_> {
             }
             _ => return error(SqlState::SYNTAX_ERROR, format!("unrecognized EXPLAIN option \"{name}\"")),
         };
-        *flag = match value.to_ascii_lowercase().as_str() {
-            "on" | "true" | "1" => true,
-            "off" | "false" | "0" => false,
-            _ => return error(SqlState::SYNTAX_ERROR, format!("{name} requires a Boolean value")),
+        let Some(is_on) = super::schema::boolean_option(&value) else {
+            return error(SqlState::SYNTAX_ERROR, format!("{name} requires a Boolean value"));
         };
+        *flag = is_on;
         Ok(())
     }
 

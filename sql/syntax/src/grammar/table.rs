@@ -250,15 +250,19 @@ impl Parser<'_> {
             TableConstraintKind::ForeignKey(self.parse_references(columns)?)
         };
         let deferral = self.parse_deferral()?;
-        self.refuse_any("a constraint with ", &["not valid", "no inherit"])?;
+        self.refuse_any("a constraint with ", &["no inherit"])?;
+        let is_not_valid = column.is_none() && self.eat_phrase("not valid");
         match kind {
+            TableConstraintKind::PrimaryKey(_) | TableConstraintKind::Unique { .. } if is_not_valid => {
+                Err(SqlError::unsupported("a unique key with NOT VALID").at(position))
+            }
             TableConstraintKind::PrimaryKey(_) if deferral.is_some() => {
                 Err(SqlError::unsupported("a deferrable primary key").at(position))
             }
             TableConstraintKind::Check(_) if deferral.is_some() => {
                 Err(SqlError::unsupported("a deferrable check constraint").at(position))
             }
-            _ => Ok(TableConstraint { name, kind, deferral, position }),
+            _ => Ok(TableConstraint { name, kind, deferral, is_not_valid, position }),
         }
     }
 

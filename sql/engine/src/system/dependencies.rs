@@ -1,0 +1,128 @@
+//! Computes `pg_depend`, from which `pg_dump` learns the order of objects.
+
+use std::collections::BTreeSet;
+
+use super::{
+    layouts::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_REWRITE, PG_TYPE, Rows},
+    schema_rows::{defaults, is_identity},
+    session_state::SessionState,
+};
+use crate::{
+    schema::{DatabaseSchema, IndexKind, Table},
+    stored_expression::StoredExpression,
+};
+
+/// Names an object by the OID of its system relation, its own OID, and the number of a column or 0.
+type Address = (u32, u32, usize);
+
+struct Dependencies<'a> {
+    schema: &'a DatabaseSchema,
+    rows: &'a mut Rows,
+}
+
+impl Dependencies<'_> {
+    /// Adds a row. The kind is `n` (normal), `a` (dropped automatically) or `i` (an internal part).
+    fn add(&mut self, (class, oid, number): Address, (used_class, used, used_number): Address, kind: &str) {
+        let mut row = self.rows.add();
+        row.set("classid", class).set("objid", oid).set("objsubid", number as i64).set("deptype", kind);
+        row.set("refclassid", used_class).set("refobjid", used).set("refobjsubid", used_number as i64);
+    }
+
+    /// Adds a normal dependency on each of these definitions.
+    fn add_uses(&mut self, user: Address, oids: impl IntoIterator<Item = u32>) {
+        for oid in BTreeSet::from_iter(oids) {
+            let class = match oid {
+                _ if self.schema.enums.contains_key(&oid) => PG_TYPE,
+                _ if self.schema.namespaces.contains_key(&oid) => PG_NAMESPACE,
+                _ if self.schema.tables.contains_key(&oid) || self.schema.sequences.contains_key(&oid) => {
+                    PG_CLASS
+                }
+                _ => continue,
+            };
+            self.add(user, (class, oid, 0), "n");
+        }
+    }
+
+    /// Adds a dependency on each of these columns, or on the whole table if there are none.
+    fn add_columns(
+        &mut self,
+        user: Address,
+        table: u32,
+        positions: impl IntoIterator<Item = usize>,
+        kind: &str,
+    ) {
+        let numbers = BTreeSet::from_iter(positions.into_iter().map(|position| position + 1));
+        for number in numbers.iter().copied().chain(numbers.is_empty().then_some(0)) {
+            self.add(user, (PG_CLASS, table, number), kind);
+        }
+    }
+
+    fn add_table(&mut self, table: &Table) {
+        self.add_uses((PG_CLASS, table.oid, 0), [table.namespace]);
+        for (position, column) in table.live_columns() {
+            self.add_uses((PG_CLASS, table.oid, position + 1), column.sql_type.enum_oid());
+        }
+        for index in &table.indexes {
+            let mut user = (PG_CLASS, index.oid, 0);
+            if let IndexKind::PrimaryKey(oid) | IndexKind::UniqueConstraint(oid) = index.kind {
+                self.add(user, (PG_CONSTRAINT, oid, 0), "i");
+                user = (PG_CONSTRAINT, oid, 0);
+            }
+            self.add_columns(
+                user,
+                table.oid,
+                (0..table.columns.len()).filter(|position| index.uses(*position)),
+                "a",
+            );
+            self.add_uses(user, index.expressions().flat_map(StoredExpression::objects));
+        }
+        for check in &table.checks {
+            self.add_columns((PG_CONSTRAINT, check.oid, 0), table.oid, check.expression.columns(), "a");
+            self.add_uses((PG_CONSTRAINT, check.oid, 0), check.expression.objects());
+        }
+        for key in &table.foreign_keys {
+            let user = (PG_CONSTRAINT, key.oid, 0);
+            self.add_columns(user, table.oid, key.columns.iter().copied(), "a");
+            self.add_columns(user, key.parent, key.parent_columns.iter().copied(), "n");
+            self.add(user, (PG_CLASS, key.parent_index, 0), "n");
+        }
+        if let Some(query) = &table.query {
+            let (rule, columns) = ((PG_REWRITE, table.oid, 0), BTreeSet::from_iter(query.read_columns()));
+            columns.iter().for_each(|(oid, position)| self.add(rule, (PG_CLASS, *oid, position + 1), "n"));
+            let with_columns = BTreeSet::from_iter(columns.iter().map(|(oid, _)| *oid));
+            self.add_uses(rule, query.objects().filter(|oid| !with_columns.contains(oid)).chain([table.oid]));
+            self.add(rule, (PG_CLASS, table.oid, 0), "i");
+        }
+    }
+}
+
+pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
+    let schema = &*state.schema;
+    let mut all = Dependencies { schema, rows };
+    schema.tables.values().for_each(|table| all.add_table(table));
+    for (oid, table, position) in defaults(schema) {
+        all.add_columns((PG_ATTRDEF, oid, 0), table.oid, [position], "a");
+        all.add_uses((PG_ATTRDEF, oid, 0), table.columns[position].default.objects());
+    }
+    for sequence in schema.sequences.values() {
+        all.add_uses((PG_CLASS, sequence.oid, 0), [sequence.namespace]);
+        if let Some((table, position)) = sequence.owner {
+            all.add_columns(
+                (PG_CLASS, sequence.oid, 0),
+                table,
+                [position],
+                if is_identity(schema, sequence) { "i" } else { "a" },
+            );
+        }
+    }
+    for found in schema.enums.values() {
+        all.add_uses((PG_TYPE, found.oid, 0), [found.namespace]);
+        all.add((PG_TYPE, found.oid + 1, 0), (PG_TYPE, found.oid, 0), "i");
+    }
+    for namespace in schema.namespaces.values() {
+        namespace
+            .extensions
+            .iter()
+            .for_each(|found| all.add_uses((PG_EXTENSION, found.oid, 0), [namespace.oid]));
+    }
+}
