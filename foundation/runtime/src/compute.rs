@@ -17,10 +17,13 @@ use crate::{
 /// Added to the niceness of the process. A compute thread then gets a third of the time of a busy worker thread.
 const NICENESS: libc::c_int = 5;
 
+/// Size of the stack of a compute thread. Only the part that a job reaches takes memory.
+pub const STACK_BYTES: usize = 8 << 20;
+
 /// Only the blocking threads of this runtime are used.
 static POOL: LazyLock<tokio::runtime::Runtime> = LazyLock::new(|| {
     let mut builder = tokio::runtime::Builder::new_current_thread();
-    builder.thread_name("holdfast-compute").on_thread_start(|| {
+    builder.thread_name("holdfast-compute").thread_stack_size(STACK_BYTES).on_thread_start(|| {
         IS_COMPUTE_THREAD.set(true);
         leave_node_runtime();
         lower_priority();

@@ -125,7 +125,7 @@ pub(crate) fn error_response(out: &mut Vec<u8>, failure: &Failure) {
     put_message(out, b'E', |out| {
         put_error_fields(out, severity, &failure.error);
         put_field(out, b'P', position.as_deref());
-        put_field(out, b'W', failure.context.as_deref());
+        put_field(out, b'W', failure.context.as_deref().or(failure.error.context.as_deref()));
         out.push(0);
     });
 }

@@ -19,13 +19,13 @@ pub(crate) fn parse(
     match bytes {
         None => Ok(Datum::Null),
         Some(bytes) if is_binary => {
-            sql_types::resolve_labels(sql_types::parse_binary(sql_type, bytes)?, sql_type, environment)
+            sql_types::resolve_user_type(sql_types::parse_binary(sql_type, bytes)?, sql_type, environment)
         }
         Some(bytes) => sql_types::parse_text(sql_type, sql_types::decode_utf8(bytes)?, environment),
     }
 }
 
-/// Parses a parameter. The labels of enum types stay text, because only the statement's snapshot has their schema.
+/// Parses a parameter. Values of users' types stay incomplete, because only the statement's snapshot has their schema.
 pub(crate) fn parse_parameter(
     bytes: Option<&[u8]>,
     sql_type: SqlType,
@@ -33,7 +33,7 @@ pub(crate) fn parse_parameter(
     environment: &dyn Environment,
 ) -> SqlResult<Datum> {
     match bytes {
-        _ if sql_type.enum_oid().is_none() => parse(bytes, sql_type, is_binary, environment),
+        _ if !sql_type.base.is_user_defined() => parse(bytes, sql_type, is_binary, environment),
         Some(bytes) if is_binary => sql_types::parse_binary(sql_type, bytes),
         _ => parse(bytes, SqlType { is_array: sql_type.is_array, ..SqlType::TEXT }, false, environment),
     }

@@ -10,7 +10,7 @@ use prost::encoding;
 use sql_functions::googlesql::{fit_numeric, normalize_json};
 use sql_types::{
     BaseType, Datum, Environment, RecordField, SqlError, SqlRecord, SqlResult, SqlState, SqlType, TypeTree,
-    check_value_size, count_bytes, parse_text, resolve_labels, to_text,
+    check_value_size, count_bytes, parse_text, resolve_user_type, to_text,
 };
 
 pub(crate) use self::{
@@ -169,7 +169,7 @@ fn decode_text(text: &str, base: BaseType, environment: &dyn Environment) -> Sql
         }
         _ => unless_invalid(
             parse_text(base.into(), text, environment)
-                .and_then(|value| resolve_labels(value, base.into(), environment)),
+                .and_then(|value| resolve_user_type(value, base.into(), environment)),
         )?,
     })
 }

@@ -5,11 +5,14 @@ mod call;
 mod coercion;
 mod collations;
 mod comparison;
+mod defined_calls;
 mod definitions;
 mod expression;
 mod from;
+mod function_sources;
 mod googlesql;
 mod grouping;
+mod locals;
 mod modify;
 mod notes;
 mod printer;
@@ -39,16 +42,17 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, TypeTree, coun
 use self::{collations::Derivation, notes::Notes, row_types::RowType, scope::Level};
 pub(crate) use self::{
     collations::resolve_collation,
-    definitions::{bind_index, bind_row_expression, bind_stored, store_expression},
+    definitions::{bind_index, bind_row_expression, bind_stored, store_expression, store_trigger_condition},
     expression::column_name,
-    rules::bind_changed_tables,
+    locals::{LocalType, Locals},
+    rules::{bind_changed_tables, table_rules},
     views::{store_query, updatable_columns},
 };
 use crate::{
     limits::StackLimit,
     plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar},
     results::ResultColumn,
-    schema::ColumnDefault,
+    schema::{ColumnDefault, DeclaredType},
     system::SessionState,
 };
 
@@ -74,8 +78,12 @@ struct Binder<'a> {
     levels: Vec<Level>,
     /// The slot of each reference to a column so far. It shows which outer columns a subquery reads.
     references: Vec<usize>,
-    /// The OID of each table in a `FROM` clause so far.
-    read_tables: Vec<u32>,
+    /// The variables of the function whose statement is being bound.
+    locals: Option<&'a Locals<'a>>,
+    /// The positions of the variables that the statement reads.
+    read_locals: BTreeSet<usize>,
+    /// `true` in a stored expression. It names the functions of users by OID, so every other name is that of a built-in one.
+    is_stored: bool,
     /// The name of the clause, if it is one that cannot have subqueries.
     without_subqueries: Option<&'static str>,
     /// The values of a stored expression, whose text has parameters in their places.
@@ -102,6 +110,9 @@ struct Binder<'a> {
     work: Cell<usize>,
     stack: StackLimit,
 }
+
+/// A statement's action, and the columns of its result if it has one.
+type Planned = (Action, Option<Vec<ResultColumn>>);
 
 /// An expression with its type.
 #[derive(Clone, Debug)]
@@ -142,20 +153,25 @@ pub(crate) fn bind_statement(
 ) -> SqlResult<Plan> {
     let mut binder = Binder::new(state);
     binder.declared = declared.unwrap_or_default();
-    binder.parameters =
-        declared.map(|all| all.iter().map(|tree| tree.as_ref().map(|tree| tree.sql_type)).collect());
-    let (action, columns) = match statement {
-        Statement::Query(query) | Statement::Declare { query, .. } | Statement::CopyTo { query, .. } => {
-            binder.result(query, matches!(statement, Statement::CopyTo { is_whole_table: true, .. }))?
-        }
-        Statement::Insert(insert) => binder.insert(insert)?,
-        Statement::Update(update) => binder.update(update)?,
-        Statement::Delete(delete) => binder.delete(delete)?,
-        Statement::CopyFrom { table, columns, .. } => binder.copy_from(table, columns)?,
-        Statement::Explain(explained, _) => return bind_statement(state, explained, declared),
-        _ => return Err(SqlError::internal("the statement has no plan")),
+    let of_values = |tree: &Option<TypeTree>| {
+        tree.as_ref().map(|tree| Ok(state.schema.declared(tree.sql_type)?.sql_type)).transpose()
     };
+    binder.parameters =
+        declared.map(|all| all.iter().map(of_values).collect::<SqlResult<_>>()).transpose()?;
+    let (action, columns) = binder.statement(statement)?;
     binder.into_plan(action, columns)
+}
+
+/// Binds a statement of a function, whose variables become its parameters. Also returns the variables that it reads.
+pub(crate) fn bind_in_function(
+    state: &SessionState,
+    statement: &Statement,
+    locals: &Locals<'_>,
+) -> SqlResult<(Plan, BTreeSet<usize>)> {
+    let mut binder = Binder { locals: Some(locals), ..Binder::new(state) };
+    let (action, columns) = binder.statement(statement)?;
+    let read = std::mem::take(&mut binder.read_locals);
+    Ok((binder.into_plan(action, columns)?, read))
 }
 
 fn is_generated(state: &SessionState, output: &Output) -> bool {
@@ -165,9 +181,13 @@ fn is_generated(state: &SessionState, output: &Output) -> bool {
     column.is_some_and(|column| matches!(column.default, ColumnDefault::Generated(_)))
 }
 
-/// Binds a query without parameters.
-pub(crate) fn bind_query(state: &SessionState, query: &ast::Query) -> SqlResult<Plan> {
-    let mut binder = Binder::new(state);
+/// Binds a query without parameters, which may stand in a function with these variables.
+pub(crate) fn bind_query(
+    state: &SessionState,
+    query: &ast::Query,
+    locals: Option<&Locals<'_>>,
+) -> SqlResult<Plan> {
+    let mut binder = Binder { locals, ..Binder::new(state) };
     let (action, columns) = binder.result(query, false)?;
     binder.into_plan(action, columns)
 }
@@ -185,8 +205,8 @@ pub(crate) fn bind_arguments(
     arguments.iter().zip(types).map(plan).collect()
 }
 
-/// Returns the type and the modifier that a name stands for.
-pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlResult<(SqlType, i32)> {
+/// Returns the type that a name stands for.
+pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlResult<DeclaredType> {
     let base = state
         .schema
         .find_type(&name.name, state.search_path())
@@ -203,7 +223,26 @@ pub(crate) fn resolve_type(state: &SessionState, name: &ast::TypeName) -> SqlRes
         [length] if state.schema.database.is_googlesql => length as i32,
         _ => base.modifier(&name.modifiers).map_err(|error| error.at(name.position))?,
     };
-    Ok((if name.is_array { base.array() } else { base }, modifier))
+    let declared = state
+        .schema
+        .declared(if name.is_array { base.array() } else { base })
+        .map_err(|error| error.at(name.position))?;
+    Ok(DeclaredType { modifier: modifier.max(declared.modifier), ..declared })
+}
+
+/// Returns the type of the column that a dotted name before `%TYPE` stands for.
+pub(crate) fn resolve_column_type(state: &SessionState, path: &[String]) -> SqlResult<DeclaredType> {
+    let [table @ .., column] = path else { return Err(SqlError::internal("a name is empty")) };
+    let found = state
+        .schema
+        .find_type(&table.join("."), state.search_path())
+        .filter(|found| matches!(found.base, BaseType::Composite(_)));
+    let missing =
+        |code, kind| SqlError::new(code, format!("the {kind} of \"{}%TYPE\" does not exist", path.join(".")));
+    let columns =
+        state.schema.attributes(found.ok_or_else(|| missing(SqlState::UNDEFINED_TABLE, "relation"))?)?;
+    let found = columns.iter().find(|own| !own.is_dropped && own.name == *column);
+    found.map(|own| own.declared()).ok_or_else(|| missing(SqlState::UNDEFINED_COLUMN, "column"))
 }
 
 impl<'a> Binder<'a> {
@@ -216,7 +255,9 @@ impl<'a> Binder<'a> {
             decimals: BTreeMap::new(),
             levels: Vec::new(),
             references: Vec::new(),
-            read_tables: Vec::new(),
+            locals: None,
+            read_locals: BTreeSet::new(),
+            is_stored: false,
             without_subqueries: None,
             constants: Vec::new(),
             notes: None,
@@ -233,12 +274,24 @@ impl<'a> Binder<'a> {
         }
     }
 
+    fn statement(&mut self, statement: &Statement) -> SqlResult<Planned> {
+        match statement {
+            Statement::Query(query) | Statement::Declare { query, .. } | Statement::CopyTo { query, .. } => {
+                self.result(query, matches!(statement, Statement::CopyTo { is_whole_table: true, .. }))
+            }
+            Statement::Insert(insert) => self.insert(insert),
+            Statement::Update(update) => self.update(update),
+            Statement::Delete(delete) => self.delete(delete),
+            Statement::CopyFrom { table, columns, .. } => self.copy_from(table, columns),
+            Statement::Call(call) => self.procedure_call(call),
+            Statement::Do(body) => Ok(self.block(body)),
+            Statement::Explain(explained, _) => self.statement(explained),
+            _ => Err(SqlError::internal("the statement has no plan")),
+        }
+    }
+
     /// Binds a query whose rows are the statement's result. `COPY` of a whole table leaves out generated columns.
-    fn result(
-        &mut self,
-        query: &ast::Query,
-        skips_generated: bool,
-    ) -> SqlResult<(Action, Option<Vec<ResultColumn>>)> {
+    fn result(&mut self, query: &ast::Query, skips_generated: bool) -> SqlResult<Planned> {
         let mut bound = self.query(query)?;
         bound.outputs.retain(|output| !(skips_generated && is_generated(self.state, output)));
         let (outputs, columns) = self.result_columns(bound.outputs)?;

@@ -127,7 +127,7 @@ struct Snapshot<'a> {
 
 impl Snapshot<'_> {
     fn get(&self, key: &[u8]) -> RunResult<Option<Bytes>> {
-        Ok(self.executor.transaction.get(key, ReadTier::Disk)?)
+        Ok(self.executor.transaction().get(key, ReadTier::Disk)?)
     }
 
     /// Visits all keys of a table or an index, and returns their number.
@@ -138,7 +138,7 @@ impl Snapshot<'_> {
     ) -> RunResult<u64> {
         let (from, to) = prefix_range(storage_prefix(storage));
         let mut count = 0;
-        for found in self.executor.transaction.scan(&from, &to, ReadTier::Disk)? {
+        for found in self.executor.transaction().scan(&from, &to, ReadTier::Disk)? {
             self.canceller.check()?;
             let (key, value) = found?;
             visit(key, value)?;

@@ -14,11 +14,13 @@ mod copied_rows;
 mod create_table;
 mod databases;
 mod dependencies;
+mod domains;
 mod drop;
 mod enum_types;
 mod expressions;
 mod extensions;
 mod foreign_keys;
+mod functions;
 mod googlesql;
 mod grants;
 mod identities;
@@ -31,12 +33,19 @@ mod sequences;
 mod spanner;
 mod table_rows;
 mod temporary;
+mod triggers;
 mod truncate;
+mod user_types;
 mod views;
+
+use std::sync::Arc;
 
 use sql_syntax::{
     Dialect,
-    ast::{GrantStatement, GrantTarget, ObjectName, RelationKind, SchemaStatement},
+    ast::{
+        FunctionName, FunctionStatement, GrantStatement, GrantTarget, ObjectName, RelationKind,
+        SchemaStatement, TriggerAction, TriggerTiming,
+    },
 };
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -52,7 +61,7 @@ use crate::{
 pub(crate) struct SchemaChangeOutcome {
     pub(crate) tag: String,
     /// The new schema of the session's database, if the statement has changed that schema.
-    pub(crate) schema: Option<DatabaseSchema>,
+    pub(crate) schema: Option<Arc<DatabaseSchema>>,
     /// The OID of the object that the statement has created last.
     pub(crate) last_oid: Option<u32>,
 }
@@ -62,6 +71,14 @@ pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> Sq
     match statement {
         SchemaStatement::CreateDatabase { .. } if !state.rights.is_superuser() => {
             Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to create database"))
+        }
+        SchemaStatement::CreateComposite { .. }
+        | SchemaStatement::CreateDomain { .. }
+        | SchemaStatement::Function(_)
+        | SchemaStatement::Trigger(_)
+            if state.dialect != Dialect::Postgresql || state.schema.database.is_googlesql =>
+        {
+            Err(SqlError::unsupported(format_args!("{} in a dialect of Spanner", command_name(statement))))
         }
         // Spanner has no owners.
         _ if state.dialect != Dialect::Postgresql => state.rights.require_schema_change(&state.schema),
@@ -75,7 +92,7 @@ pub(crate) fn run(
     statement: &SchemaStatement,
 ) -> RunResult<SchemaChangeOutcome> {
     authorize(executor.state, statement)?;
-    let mut tag = command_name(statement).to_owned();
+    let (mut tag, mut truncated) = (command_name(statement).to_owned(), Vec::new());
     let mut change = Change::new(executor, locks::mode_of(statement));
     match statement {
         SchemaStatement::CreateDatabase { name, is_googlesql, owner } => {
@@ -133,11 +150,26 @@ pub(crate) fn run(
             enum_types::rename_label(&mut change, name, label, new_label)?
         }
         SchemaStatement::RenameType { name, new_name } => {
-            enum_types::rename_type(&mut change, name, new_name)?
+            user_types::rename_type(&mut change, name, new_name)?
         }
-        SchemaStatement::DropType { names, if_exists, cascade } => {
-            enum_types::drop_types(&mut change, names, *if_exists, *cascade)?;
+        SchemaStatement::DropType { names, if_exists, is_domain, cascade } => {
+            user_types::drop_types(&mut change, names, *if_exists, *is_domain, *cascade)?
         }
+        SchemaStatement::CreateComposite { name, attributes } => {
+            user_types::create_composite(&mut change, name, attributes)?
+        }
+        SchemaStatement::AddAttribute { name, attribute } => {
+            user_types::add_attribute(&mut change, name, attribute)?
+        }
+        SchemaStatement::RenameAttribute { name, attribute, new_name } => {
+            user_types::rename_attribute(&mut change, name, attribute, new_name)?
+        }
+        SchemaStatement::CreateDomain { name, value, checks } => {
+            domains::create_domain(&mut change, name, value, checks)?
+        }
+        SchemaStatement::AlterDomain { name, action } => domains::alter_domain(&mut change, name, action)?,
+        SchemaStatement::Function(statement) => functions::run(&mut change, statement)?,
+        SchemaStatement::Trigger(statement) => triggers::run(&mut change, statement)?,
         SchemaStatement::AlterTable { kind, name, if_exists, actions } => {
             alter_table::alter_table(&mut change, *kind, name, *if_exists, actions)?;
         }
@@ -148,7 +180,7 @@ pub(crate) fn run(
             drop::drop_relations(&mut change, *kind, names, *if_exists, *cascade)?;
         }
         SchemaStatement::Truncate { tables, restart_identity, cascade } => {
-            truncate::truncate(&mut change, tables, *restart_identity, *cascade)?;
+            truncated = truncate::truncate(&mut change, tables, *restart_identity, *cascade)?;
         }
         SchemaStatement::Grant(grant) => grants::grant(&mut change, grant)?,
         SchemaStatement::ChangeStream(statement) => change_streams::run(&mut change, statement)?,
@@ -157,7 +189,8 @@ pub(crate) fn run(
     googlesql::drop_unused_indexes(&mut change)?;
     spanner::check_row_deletions(&change.schema)?;
     change_streams::update_watchers(&mut change)?;
-    finish(change, tag)
+    let outcome = finish(change, tag)?;
+    executor.fire_truncate(&truncated, TriggerTiming::After).map(|()| outcome)
 }
 
 /// Stores and locks what a statement has changed.
@@ -165,7 +198,9 @@ fn finish(mut change: Change<'_, '_>, tag: String) -> RunResult<SchemaChangeOutc
     let changed = change.save()?;
     locks::lock_changes(&mut change, &changed)?;
     let is_changed = !changed.is_empty() || change.schema.database != change.state.schema.database;
-    Ok(SchemaChangeOutcome { tag, last_oid: change.last_oid, schema: is_changed.then_some(change.schema) })
+    let schema = is_changed.then(|| Arc::new(change.schema));
+    schema.iter().try_for_each(|schema| change.executor.set_schema(schema.clone(), &changed))?;
+    Ok(SchemaChangeOutcome { tag, last_oid: change.last_oid, schema })
 }
 
 /// Runs a schema change that a commit causes.
@@ -225,9 +260,33 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::CreateIndex(_) => "CREATE INDEX",
         SchemaStatement::CreateExtension { .. } => "CREATE EXTENSION",
         SchemaStatement::DropExtension { .. } => "DROP EXTENSION",
-        SchemaStatement::CreateEnum { .. } => "CREATE TYPE",
+        SchemaStatement::CreateEnum { .. } | SchemaStatement::CreateComposite { .. } => "CREATE TYPE",
+        SchemaStatement::CreateDomain { .. } => "CREATE DOMAIN",
+        SchemaStatement::AlterDomain { .. } => "ALTER DOMAIN",
+        SchemaStatement::DropType { is_domain: true, .. } => "DROP DOMAIN",
+        SchemaStatement::Function(FunctionStatement::Create(create)) if create.is_procedure => {
+            "CREATE PROCEDURE"
+        }
+        SchemaStatement::Function(FunctionStatement::Create(_)) => "CREATE FUNCTION",
+        SchemaStatement::Function(FunctionStatement::Alter(name, _) | FunctionStatement::Rename(name, _)) => {
+            alter_command(name)
+        }
+        SchemaStatement::Function(FunctionStatement::Drop { names, .. }) => {
+            match names.first().and_then(|name| name.is_procedure) {
+                Some(false) => "DROP FUNCTION",
+                Some(true) => "DROP PROCEDURE",
+                None => "DROP ROUTINE",
+            }
+        }
+        SchemaStatement::Trigger(statement) => match statement.action {
+            TriggerAction::Create(_) => "CREATE TRIGGER",
+            TriggerAction::Rename(_) => "ALTER TRIGGER",
+            TriggerAction::Drop { .. } => "DROP TRIGGER",
+        },
         SchemaStatement::AddEnumLabel { .. }
         | SchemaStatement::RenameEnumLabel { .. }
+        | SchemaStatement::AddAttribute { .. }
+        | SchemaStatement::RenameAttribute { .. }
         | SchemaStatement::RenameType { .. } => "ALTER TYPE",
         SchemaStatement::DropType { .. } => "DROP TYPE",
         SchemaStatement::CreateSequence { .. } => "CREATE SEQUENCE",
@@ -255,6 +314,7 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
                 ObjectName::Relation(Index, _) => "ALTER INDEX",
                 ObjectName::Relation(Sequence, _) => "ALTER SEQUENCE",
                 ObjectName::Type(_) => "ALTER TYPE",
+                ObjectName::Function(name) => alter_command(name),
             }
         }
         SchemaStatement::Grant(GrantStatement { target: GrantTarget::Later { .. }, .. }) => {
@@ -264,5 +324,13 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::Grant(_) => "GRANT",
         SchemaStatement::ChangeStream(_) => "CHANGE STREAM",
         SchemaStatement::Comment { .. } => "COMMENT",
+    }
+}
+
+fn alter_command(name: &FunctionName) -> &'static str {
+    match name.is_procedure {
+        Some(false) => "ALTER FUNCTION",
+        Some(true) => "ALTER PROCEDURE",
+        None => "ALTER ROUTINE",
     }
 }

@@ -24,8 +24,10 @@ mod loader;
 mod locks;
 mod modify;
 mod mutations;
+mod nesting;
 mod partitions;
 mod references;
+mod routines;
 mod scalar;
 mod scan;
 mod sequence_calls;
@@ -34,10 +36,12 @@ mod steps;
 mod store;
 mod stored_facts;
 mod topic_records;
+mod triggers;
+mod type_checks;
 mod window;
 
 use std::{
-    cell::{Cell, RefCell},
+    cell::{Cell, Ref, RefCell, RefMut},
     collections::{BTreeMap, BTreeSet},
     rc::Rc,
     sync::Arc,
@@ -49,8 +53,8 @@ use kv::{KvTransaction, LockMode};
 use runtime::{Clock, compute::ComputeQueue, request_memory, sync::Mutex};
 use sql_functions::ResolvedFunction;
 use sql_types::{
-    BaseType, Datum, SqlError, SqlResult, SqlType, count_bytes, count_long_work, count_steps,
-    out_of_query_memory, pad, resolve_labels,
+    BaseType, Datum, SqlError, SqlResult, SqlState, SqlType, count_bytes, count_long_work, count_steps,
+    out_of_query_memory, pad, resolve_user_type,
 };
 
 pub(crate) use self::{
@@ -60,6 +64,7 @@ pub(crate) use self::{
     key_reads::BoundRead,
     loader::Loader,
     references::referenced_key,
+    routines::{RoutineCache, Suspended, compile_function},
     sequence_calls::read_only_error,
 };
 use self::{
@@ -67,17 +72,24 @@ use self::{
     frame::{Flow, Frame},
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
+    nesting::{Nesting, RunningStatement},
+    references::ReferenceQueue,
     store::RowIds,
+    triggers::AfterTriggers,
+    type_checks::BoundDomain,
 };
 use crate::{
+    access::Privilege,
     advisory::SessionLocks,
     exported_snapshots::{Export, ExportedSnapshots},
     interruption::{Interruption, LockName, RunResult, Wait},
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
-    plan::{Action, BoundIndex, Layout, Measurements, Plan, Scalar, ViewAccess},
+    plan::{Action, BoundIndex, Layout, Measurements, Node, Plan, RowLock, Scalar, ViewAccess},
     privileges::Protected,
+    results::Notice,
+    role_changes::RoleChanges,
     rows::StoredRow,
-    schema::{Sequence, StorageId, is_temporary},
+    schema::{DatabaseSchema, Sequence, StorageId, is_temporary},
     sequences::Sequences,
     spill::{KeptRows, RowBuffer, SpillSpace},
     statistics::{RowChanges, Statistics, TableSummary},
@@ -86,6 +98,8 @@ use crate::{
 
 /// Work of handling one row, in the steps of [`count_steps`].
 const ROW_STEPS: usize = 32;
+/// Maximum number of notices that the functions of one statement send. They wait in memory until it has ended.
+const MAX_NOTICES: usize = 10_000;
 
 /// Holds the handles that all statements of a session use.
 pub(crate) struct Services {
@@ -100,6 +114,7 @@ pub(crate) struct Services {
     /// Limits the statements of all sessions that wait on their threads.
     pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Mutex<SessionLocks>,
+    pub(crate) routines: Mutex<RoutineCache>,
     /// See [`Settings::outbox_bytes`](crate::Settings::outbox_bytes).
     pub(crate) outbox_bytes: usize,
     /// The user whose share of `threads` the session takes. `None` without a login.
@@ -197,6 +212,18 @@ pub(crate) struct Attempts {
     pub(crate) leaves_locks: bool,
     /// `true` if this read locks its keys, and the commit checks them at every isolation level.
     pub(crate) is_exclusive: bool,
+    /// `true` if a batch of the same `COPY` comes before this one, or after it.
+    pub(crate) follows_batch: bool,
+    pub(crate) precedes_batch: bool,
+    /// `true` if the statement is `CALL` or `DO`, and the only one of its transaction.
+    pub(crate) may_end_transaction: bool,
+    /// The procedure that goes on instead of the statement.
+    pub(crate) resumed: Option<Box<Suspended>>,
+    /// `true` if the statement has explicitly asked for a lock that it did not have when its snapshot was taken.
+    pub(crate) has_new_lock: Cell<bool>,
+    has_topic_barrier: Cell<bool>,
+    /// The numbers of the storage that earlier runs have created. A function may need numbers of a sequence that it creates.
+    storage_numbers: RefCell<Vec<u64>>,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
     /// `true` once this node has every change of etcd from before the statement.
     has_etcd_barrier: Cell<bool>,
@@ -210,10 +237,10 @@ pub(crate) struct Attempts {
 }
 
 impl Attempts {
-    /// Looks up the labels in parameters of enum types, which arrive as text.
-    pub(crate) fn resolve_labels(&mut self, types: &[SqlType], state: &SessionState) -> SqlResult<()> {
+    /// Completes the parameters of users' types, which are read without the schema.
+    pub(crate) fn resolve_user_type(&mut self, types: &[SqlType], state: &SessionState) -> SqlResult<()> {
         for (value, sql_type) in self.parameters.iter_mut().zip(types) {
-            *value = resolve_labels(value.clone(), *sql_type, state)?;
+            *value = resolve_user_type(value.clone(), *sql_type, state)?;
         }
         Ok(())
     }
@@ -227,13 +254,15 @@ impl Attempts {
             Wait::Advisory(name, _) if !is_granted => {
                 _ = self.refused_advisory_locks.borrow_mut().insert(name)
             }
-            Wait::RowLock(..) | Wait::Advisory(..) => {}
+            Wait::Topics => self.has_topic_barrier.set(true),
+            Wait::Advisory(..) => self.has_new_lock.set(true),
+            Wait::RowLock(..) => {}
         }
     }
 
-    /// Lets the next run read the keys of etcd as they are then.
-    pub(crate) fn forget_etcd_revision(&mut self) {
-        (self.has_etcd_barrier, self.etcd_revision) = Default::default();
+    /// Prepares the runs in a new transaction. They read the keys of etcd as they are then, and create other storage.
+    pub(crate) fn begin_again(&mut self) {
+        (self.has_etcd_barrier, self.etcd_revision, self.storage_numbers) = Default::default();
     }
 
     pub(crate) fn with(parameters: Vec<Datum>, input: Vec<Vec<Datum>>) -> Attempts {
@@ -262,7 +291,22 @@ pub(crate) struct Effects {
     pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,
     /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
     pub(crate) key_shared_rows: Vec<Vec<u8>>,
-    pub(crate) notices: Vec<SqlError>,
+    pub(crate) notices: Vec<Notice>,
+    /// The schema and the changes of roles that the run leaves, if it has changed them.
+    pub(crate) schema: Option<Arc<DatabaseSchema>>,
+    pub(crate) role_changes: Option<RoleChanges>,
+    pub(crate) suspended: Option<Box<Suspended>>,
+    /// `true` if a function has read rows after a [new lock](Attempts::has_new_lock).
+    pub(crate) reads_after_lock: bool,
+    /// The statements within which another one may be running, outermost first.
+    running: Vec<RunningStatement>,
+    /// Counts the statements that change rows, and the changes inside `WITH`.
+    changing_statements: u64,
+    /// The OIDs of the definitions that the run has locked or checked, each with the mode. A check alone has none.
+    used_definitions: BTreeSet<(u32, Option<LockMode>)>,
+    domains: BTreeMap<u32, BoundDomain>,
+    /// The count of the numbers in [`Attempts::storage_numbers`] that this run has used.
+    used_storage_numbers: usize,
     pub(crate) deferred_checks: Vec<DeferredCheck>,
     pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
     /// Sum of the calls of `pg_sleep`.
@@ -318,16 +362,26 @@ fn padded(plan: &Plan, mut row: Vec<Datum>) -> SqlResult<Vec<Datum>> {
 
 /// One run of one statement.
 pub(crate) struct Executor<'a> {
-    pub(crate) transaction: &'a mut KvTransaction,
+    /// Expressions have only a shared reference to the executor, but the functions that they call may write.
+    transaction: RefCell<&'a mut KvTransaction>,
+    writer: RefCell<&'a mut WriterState>,
     pub(crate) state: &'a SessionState,
     pub(crate) tier: ReadTier,
-    services: &'a Services,
-    writer: &'a mut WriterState,
+    pub(crate) services: &'a Services,
     attempts: &'a Attempts,
     host: Host<'a>,
-    effects: RefCell<Effects>,
-    /// Accounts for the effects, and for the rows that a statement is about to change.
-    memory: RefCell<Reservation>,
+    parameters: &'a [Datum],
+    nesting: Nesting<'a>,
+    /// `true` if the functions that expressions call may change rows and definitions.
+    allows_changes: Cell<bool>,
+    /// The value of [`Effects::changing_statements`] at the start of the statement.
+    seen_changes: u64,
+    effects: Rc<RefCell<Effects>>,
+    /// Accounts for the effects.
+    memory: Rc<RefCell<Reservation>>,
+    /// Accounts for the rows that the statement is about to change.
+    row_memory: RefCell<Reservation>,
+    after_triggers: RefCell<AfterTriggers>,
     large_values: RefCell<LargeValues>,
     /// The expressions of the indexes that the run has needed so far.
     bound_indexes: RefCell<BTreeMap<StorageId, Rc<BoundIndex>>>,
@@ -345,17 +399,22 @@ impl<'a> Executor<'a> {
         host: Host<'a>,
         tier: ReadTier,
     ) -> Executor<'a> {
-        let (effects, memory) = (RefCell::default(), RefCell::new(services.memory.reservation()));
         Executor {
-            transaction,
+            transaction: RefCell::new(transaction),
+            writer: RefCell::new(writer),
             state,
             tier,
             services,
-            writer,
             attempts,
             host,
-            effects,
-            memory,
+            parameters: &attempts.parameters,
+            nesting: Nesting { locals: None, trigger_depth: 0, view: None, start: StackLimit::here() },
+            allows_changes: Cell::new(false),
+            seen_changes: 0,
+            effects: Rc::default(),
+            memory: Rc::new(RefCell::new(services.memory.reservation())),
+            row_memory: RefCell::new(services.memory.reservation()),
+            after_triggers: RefCell::default(),
             large_values: RefCell::new(LargeValues::new(&services.memory)),
             bound_indexes: RefCell::default(),
             measurements: attempts.is_measured.then(RefCell::default),
@@ -363,41 +422,118 @@ impl<'a> Executor<'a> {
         }
     }
 
+    pub(crate) fn transaction(&self) -> Ref<'_, KvTransaction> {
+        Ref::map(self.transaction.borrow(), |own| &**own)
+    }
+
+    pub(crate) fn transaction_mut(&self) -> RefMut<'_, KvTransaction> {
+        RefMut::map(self.transaction.borrow_mut(), |own| &mut **own)
+    }
+
+    fn writer(&self) -> Ref<'_, WriterState> {
+        Ref::map(self.writer.borrow(), |own| &**own)
+    }
+
+    fn writer_mut(&self) -> RefMut<'_, WriterState> {
+        RefMut::map(self.writer.borrow_mut(), |own| &mut **own)
+    }
+
     /// Ends the run, and passes its read checks to the transaction. A failed run needs them too, because its error
     /// tells the client something about the rows.
     pub(crate) fn finish(self) -> Effects {
-        let mut effects = self.effects.into_inner();
-        effects.pass_checks(self.transaction);
+        let mut effects = self.effects.take();
+        effects.pass_checks(&mut self.transaction_mut());
         effects
     }
 
     /// Ends a run that has read through a copy of its transaction.
     pub(crate) fn into_effects(self) -> Effects {
-        self.effects.into_inner()
+        self.effects.take()
     }
 
     pub(crate) fn run_plan(&mut self, plan: &Plan) -> RunResult<PlanOutput> {
         let began = self.measurements.as_ref().map(|_| self.services.clock.time_since_boot());
-        let mut rows = RowBuffer::new(&self.services.spill);
-        let mut keep = |row| if began.is_some() { Ok(()) } else { Ok(rows.push(row)?) };
-        let mut keep_returned = |row| keep(padded(plan, row)?);
-        let changed = match &plan.action {
-            Action::Select(_) => self.run_query(plan, &mut keep).map(|()| 0)?,
-            Action::Insert(insert) if plan.writes_topic() => {
-                self.insert_records(insert, &mut self.begin(plan)?, &mut keep_returned)?
-            }
-            Action::Insert(insert) => self.insert(insert, &mut self.begin(plan)?, &mut keep_returned)?,
-            Action::Change(change) => self.change(change, &mut self.begin(plan)?, &mut keep_returned)?,
+        let (mut rows, is_nested) = (RowBuffer::new(&self.services.spill), self.locals().is_some());
+        let mut keep = |row| match began {
+            Some(_) => Ok(()),
+            None => Ok(rows.push(if is_nested { row } else { padded(plan, row)? })?),
+        };
+        if !is_nested {
+            self.allows_changes.set(true);
+        }
+        let changed = match self.attempts.resumed.as_ref().filter(|_| !is_nested) {
+            Some(suspended) => keep(self.resume(suspended)?).map(|()| 0)?,
+            None => self.as_statement(plan, |executor| executor.run_actions(plan, &mut keep))?,
         };
         if plan.columns.is_some() {
             self.check_no_placeholders(&plan.layout.read_commit_timestamps)?;
         }
-        self.run_due_checks()?;
         let mut measurements = self.measurements.take().map(RefCell::into_inner);
         if let Some((measurements, began)) = measurements.as_mut().zip(began) {
             measurements.time = self.services.clock.time_since_boot().saturating_sub(began);
         }
         Ok(PlanOutput { rows: rows.finish()?, changed, measurements })
+    }
+
+    /// Runs the changes inside `WITH`, the statement's own action, and then what all these cause. Returns the number of changed rows.
+    fn run_actions(&mut self, plan: &Plan, sink: RowSink<'_>) -> RunResult<u64> {
+        let (mut frame, mut queue) = (self.begin(plan)?, ReferenceQueue::new());
+        let earlier_checks = self.effects.borrow().deferred_checks.len();
+        for (position, subplan) in plan.layout.subplans.iter().enumerate() {
+            let Some(action) = &subplan.change else { continue };
+            let mut rows = RowBuffer::new(&self.services.spill);
+            self.run_action(action, &mut frame, &mut queue, &mut |row| Ok(rows.push(row)?))?;
+            frame.common_rows.insert(position, Rc::new(rows.finish()?));
+            self.effects.borrow_mut().changing_statements += 1;
+        }
+        let changed = match (self.attempts.leaves_locks && self.locals().is_none())
+            .then(|| plan.skipping_locks())
+            .flatten()
+        {
+            Some((node, outputs, locks)) => {
+                self.select(node, (outputs, locks), &mut frame, sink).map(|()| 0)?
+            }
+            None => self.run_action(&plan.action, &mut frame, &mut queue, sink)?,
+        };
+        if !plan.layout.rules.is_empty() {
+            self.follow_references(&plan.layout, queue)?;
+            self.run_due_checks(earlier_checks)?;
+            self.fire_after(&plan.layout)?;
+        }
+        Ok(changed)
+    }
+
+    fn run_action<'p>(
+        &mut self,
+        action: &Action,
+        frame: &mut Frame<'p>,
+        queue: &mut ReferenceQueue<'p>,
+        sink: RowSink<'_>,
+    ) -> RunResult<u64> {
+        match action {
+            Action::Select(rows) => self.select(&rows.node, (&rows.outputs, &[]), frame, sink).map(|()| 0),
+            Action::Insert(insert) if insert.target.table.is_topic() => {
+                self.insert_records(insert, frame, sink)
+            }
+            Action::Insert(insert) => self.insert(insert, frame, queue, sink),
+            Action::Change(change) => self.change(change, frame, queue, sink),
+        }
+    }
+
+    /// Passes the outputs for each row of `node` to `sink`, and after them the keys for some locks.
+    fn select(
+        &self,
+        node: &Node,
+        (outputs, locks): (&[Scalar], &[RowLock]),
+        frame: &mut Frame<'_>,
+        sink: RowSink<'_>,
+    ) -> RunResult<()> {
+        let pass = &mut |frame: &mut Frame<'_>| {
+            let mut row = self.values(outputs, frame)?;
+            row.extend(locks.iter().map(|lock| frame.slots[lock.target.key_slot()].clone()));
+            sink(row).map(|()| Flow::Continue)
+        };
+        self.run(node, frame, pass).map(drop)
     }
 
     /// Returns all rows of a read by keys.
@@ -414,17 +550,10 @@ impl<'a> Executor<'a> {
 
     /// Passes each row of a query to `sink`, with the values as tables store them.
     pub(crate) fn query_rows(&self, plan: &Plan, sink: RowSink<'_>) -> RunResult<()> {
-        let Action::Select(query) = &plan.action else {
-            return Err(SqlError::internal("the plan is no query").into());
+        let (Action::Select(query), 1) = (&plan.action, plan.actions().count()) else {
+            return Err(SqlError::unsupported("a change inside WITH in this kind of statement").into());
         };
-        let left = self.attempts.leaves_locks.then(|| plan.skipping_locks()).flatten();
-        let (node, locks) = left.unwrap_or((&query.node, &[]));
-        let pass = &mut |frame: &mut Frame<'_>| {
-            let mut row = self.values(&query.outputs, frame)?;
-            row.extend(locks.iter().map(|lock| frame.slots[lock.target.key_slot()].clone()));
-            sink(row).map(|()| Flow::Continue)
-        };
-        self.run(node, &mut self.begin(plan)?, pass).map(drop)
+        self.select(&query.node, (&query.outputs, &[]), &mut self.begin(plan)?, sink)
     }
 
     fn begin<'p>(&self, plan: &'p Plan) -> RunResult<Frame<'p>> {
@@ -450,20 +579,27 @@ impl<'a> Executor<'a> {
                 rights.require(schema, Protected::table(table), *privilege)?;
             }
         }
+        for namespace in layout.used_namespaces.iter().filter_map(|oid| self.state.schema.namespaces.get(oid))
+        {
+            self.state.rights.require(
+                &self.state.schema,
+                Protected::namespace(namespace),
+                Privilege::Usage,
+            )?;
+        }
         self.check_no_placeholders(&layout.read_commit_timestamps)?;
         if self.is_serializable() {
-            for oid in layout
+            let tables = layout
                 .accesses
                 .iter()
-                .map(|(table, _)| &table.oid)
-                .chain(layout.view_accesses.iter().map(|access| &access.table.oid))
-            {
-                self.check(ReadCheck::Key(self.definition_key(*oid)))?;
-            }
+                .map(|(table, _)| table)
+                .chain(layout.view_accesses.iter().map(|access| &access.table));
+            tables.into_iter().try_for_each(|table| self.use_definition(table.oid, None))?;
         }
-        for oid in &layout.locked_tables {
-            self.lock(self.definition_key(*oid), LockMode::RowShare);
-        }
+        layout
+            .locked_tables
+            .iter()
+            .try_for_each(|oid| self.use_definition(*oid, Some(LockMode::RowShare)))?;
         Ok(layout
             .rules
             .keys()
@@ -471,8 +607,33 @@ impl<'a> Executor<'a> {
             .try_for_each(|oid| self.protect_definition(*oid))?)
     }
 
-    pub(crate) fn notice(&self, notice: SqlError) {
-        self.effects.borrow_mut().notices.push(notice);
+    /// Sends a notice, or a warning if it has the code of one.
+    pub(crate) fn notice(&self, error: SqlError) {
+        let severity = if error.code == SqlState::WARNING { "WARNING" } else { "NOTICE" };
+        let notices = &mut self.effects.borrow_mut().notices;
+        if self.state.variables.shows(severity) && notices.len() < MAX_NOTICES {
+            notices.push(Notice { severity, error });
+        }
+    }
+
+    /// Sends the notice of a function, whose text may be long.
+    fn raise_notice(&self, severity: &'static str, error: SqlError) -> SqlResult<()> {
+        let notices = &mut self.effects.borrow_mut().notices;
+        if notices.len() < MAX_NOTICES {
+            let texts =
+                [&error.detail, &error.hint, &error.schema, &error.table, &error.column, &error.constraint];
+            self.memory.borrow_mut().add(
+                256 + error.message.len() + texts.into_iter().flatten().map(String::len).sum::<usize>(),
+            )?;
+            notices.push(Notice { severity, error });
+        } else if notices.len() == MAX_NOTICES {
+            let error = SqlError::new(
+                SqlState::WARNING,
+                format!("a statement sends at most {MAX_NOTICES} notices, and drops the others"),
+            );
+            notices.push(Notice { severity: "WARNING", error });
+        }
+        Ok(())
     }
 
     fn check(&self, check: ReadCheck) -> SqlResult<()> {
@@ -484,7 +645,7 @@ impl<'a> Executor<'a> {
     }
 
     fn key_set(&self) -> KeySet {
-        KeySet::new(self.writer.id, &self.services.memory)
+        KeySet::new(self.writer().id, &self.services.memory)
     }
 
     fn is_serializable(&self) -> bool {
@@ -492,7 +653,7 @@ impl<'a> Executor<'a> {
     }
 
     fn keep(&self, row: &StoredRow) -> SqlResult<()> {
-        self.memory.borrow_mut().add_row(&row.values)
+        self.row_memory.borrow_mut().add_row(&row.values)
     }
 
     /// Counts one row of work. Fails if the statement must stop, or must move to another thread.

@@ -28,6 +28,8 @@ pub(crate) enum Wait {
     /// Takes an advisory lock. With `false`, only if it is free.
     Advisory(LockName, bool),
     Sleep(Duration),
+    /// Waits until this node knows all changes of topics. Otherwise records could go to a deleted topic of the same name.
+    Topics,
     /// Waits until this node has every change of etcd that was acknowledged so far.
     Etcd,
 }

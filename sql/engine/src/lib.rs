@@ -56,6 +56,7 @@ mod statistics;
 mod stored_expression;
 mod switches;
 mod system;
+mod table_locks;
 #[cfg(any(test, feature = "fuzzing"))]
 mod testing;
 #[cfg(test)]

@@ -9,8 +9,11 @@ use std::{
 };
 
 use core_types::{MemoryPool, MemoryReservation};
-use runtime::request_memory::{self, RequestMeter};
-use sql_types::{Datum, SqlError, SqlResult, SqlState, out_of_query_memory};
+use runtime::{
+    compute::{STACK_BYTES, is_compute_thread},
+    request_memory::{self, RequestMeter},
+};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_long_work, out_of_query_memory};
 use tokio::sync::Notify;
 
 /// Unit in which a reservation takes memory from the pool. The first unit of each reservation is not counted, so small
@@ -20,7 +23,7 @@ pub(crate) const UNIT_BYTES: usize = 64 << 10;
 /// Number of small prepared statements, cursors or savepoints that a session may keep even if the pool is empty.
 const GRANTED_ITEMS: usize = 16;
 
-/// Stack that planning or running a statement may use. Threads have 2 MiB.
+/// Stack that planning or running a statement may use. Worker threads have 2 MiB.
 const MAX_STACK_BYTES: usize = 1 << 20;
 
 /// One user's share of the memory for the statements, transactions and sessions of a node.
@@ -121,9 +124,19 @@ impl StackLimit {
         StackLimit(std::ptr::from_ref(std::hint::black_box(&marker)).addr())
     }
 
+    /// Fails unless there is room for a call of a user's function, each of whose statements has a limit of its own.
+    pub(crate) fn check_call(self) -> SqlResult<()> {
+        let used_bytes = self.0.abs_diff(StackLimit::here().0);
+        if used_bytes > MAX_STACK_BYTES / 4 {
+            count_long_work()?;
+        }
+        let limit = if is_compute_thread() { STACK_BYTES - 3 * MAX_STACK_BYTES } else { MAX_STACK_BYTES / 2 };
+        if used_bytes > limit { Err(stack_error()) } else { Ok(()) }
+    }
+
     pub(crate) fn check(self) -> SqlResult<()> {
         if self.0.abs_diff(StackLimit::here().0) > MAX_STACK_BYTES {
-            return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
+            return Err(stack_error());
         }
         Ok(())
     }
@@ -194,6 +207,10 @@ impl Drop for CloseOnDrop {
         self.0.0.is_closed.store(true, Ordering::SeqCst);
         self.0.0.changed.notify_waiters();
     }
+}
+
+fn stack_error() -> SqlError {
+    SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
 }
 
 pub(crate) fn timeout_error() -> SqlError {

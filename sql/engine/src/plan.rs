@@ -19,7 +19,7 @@ use std::{
 };
 
 use sql_syntax::ast::LockWait;
-use sql_types::{SqlResult, SqlType};
+use sql_types::{RecordField, SqlResult, SqlType};
 
 pub(crate) use self::{
     access_path::*,
@@ -67,6 +67,12 @@ pub(crate) struct Layout {
     pub(crate) locked_tables: BTreeSet<u32>,
     /// The OIDs of the tables from which the statement reads a column of commit timestamps.
     pub(crate) read_commit_timestamps: BTreeSet<u32>,
+    /// `true` if expressions may call functions of users, which may change anything.
+    pub(crate) has_calls: bool,
+    /// The OIDs of the namespaces in which names of functions were found. The client needs `USAGE` on them.
+    pub(crate) used_namespaces: BTreeSet<u32>,
+    /// `CALL` or `DO`, if the query stands for such a statement.
+    pub(crate) routine_command: Option<&'static str>,
 }
 
 /// A table or a view that a statement uses through a view. The owner of that view needs the privilege, and not the client.
@@ -82,6 +88,8 @@ pub(crate) struct ViewAccess {
 #[derive(Debug, Default)]
 pub(crate) struct Subplan {
     pub(crate) rows: Rows,
+    /// The statement whose `RETURNING` replaces `rows`. It runs once, before everything else.
+    pub(crate) change: Option<Action>,
     /// `true` if the rows depend on an outer query. Otherwise they are computed only once.
     pub(crate) is_correlated: bool,
     /// `true` if the rows must be computed as they are written: with volatile functions, locks or `MATERIALIZED`.
@@ -106,6 +114,10 @@ pub(crate) struct TableRules {
     pub(crate) checks: Vec<(String, Scalar)>,
     /// The foreign keys that refer to the table, each as its own table and its position there.
     pub(crate) children: Vec<(Arc<Table>, usize)>,
+    /// The condition of each trigger. Its slots are the columns of the old row, and then those of the new row.
+    pub(crate) trigger_conditions: Vec<Option<Scalar>>,
+    /// The fields of the rows that triggers get. Empty without triggers.
+    pub(crate) fields: Arc<[RecordField]>,
 }
 
 #[derive(Debug)]
@@ -122,8 +134,6 @@ pub(crate) struct InsertPlan {
     /// Has one output for each column of the table.
     pub(crate) source: Rows,
     pub(crate) on_conflict: Option<ConflictPlan>,
-    /// `true` if a subquery in `ON CONFLICT` or `RETURNING` may read the table.
-    pub(crate) reads_target: bool,
     pub(crate) returning: Option<Vec<Scalar>>,
 }
 
@@ -155,6 +165,40 @@ pub(crate) struct ChangePlan {
 type Outputs<'a> = Vec<&'a mut Scalar>;
 
 impl Action {
+    /// Returns the table that the action changes, and the step that produces its rows.
+    pub(crate) fn parts(&self) -> (Option<&TableSlots>, &Node) {
+        match self {
+            Action::Select(rows) => (None, &rows.node),
+            Action::Insert(insert) => (Some(&insert.target), &insert.source.node),
+            Action::Change(change) => (Some(&change.target), &change.source),
+        }
+    }
+
+    /// Returns the command's keyword, such as `UPDATE`.
+    pub(crate) fn command(&self) -> &'static str {
+        match self {
+            Action::Select(_) => "SELECT",
+            Action::Insert(_) => "INSERT",
+            Action::Change(ChangePlan { assignments: Some(_), .. }) => "UPDATE",
+            Action::Change(_) => "DELETE",
+        }
+    }
+
+    /// Returns whether a subquery may run after the action has changed a row.
+    fn has_late_subquery(&self) -> bool {
+        match self {
+            Action::Select(_) => false,
+            Action::Insert(InsertPlan { on_conflict, returning, .. }) => {
+                let updates = on_conflict.iter().flat_map(|conflict| &conflict.update);
+                let scalars = updates.flat_map(|update| {
+                    update.assignments.iter().map(|(_, value)| value).chain(&update.condition)
+                });
+                scalars.chain(returning.iter().flatten()).any(Scalar::has_subquery)
+            }
+            Action::Change(change) => change.returning.iter().flatten().any(Scalar::has_subquery),
+        }
+    }
+
     /// Returns the step that produces the statement's rows, and the expressions that are evaluated for each of them.
     fn root(&mut self) -> (&mut Node, Outputs<'_>) {
         fn assigned(assignments: &mut [(usize, Scalar)]) -> impl Iterator<Item = &mut Scalar> {
@@ -194,6 +238,7 @@ impl Plan {
     /// Returns the last step of a tree, and the expressions that are evaluated for each of its rows.
     pub(crate) fn tree(&mut self, position: usize) -> (&mut Node, Outputs<'_>) {
         match self.layout.subplans.get_mut(position) {
+            Some(Subplan { change: Some(action), .. }) => action.root(),
             Some(subplan) => subplan.rows.root(),
             None => self.action.root(),
         }
@@ -214,12 +259,7 @@ impl Plan {
 
     /// Returns whether a run will probably be too long for a worker thread, so that an attempt there would be wasted.
     pub(crate) fn is_long(&self) -> bool {
-        let node = match &self.action {
-            Action::Select(Rows { node, .. })
-            | Action::Insert(InsertPlan { source: Rows { node, .. }, .. }) => node,
-            Action::Change(change) => &change.source,
-        };
-        node.estimate.total_cost > LONG_COST
+        self.action.parts().1.estimate.total_cost > LONG_COST
     }
 
     /// Returns whether the plan is a query that locks nothing, never waits, and has no effects.
@@ -228,6 +268,9 @@ impl Plan {
         // A read of etcd waits, and adds a condition to its transaction.
         let reads_etcd = self.layout.accesses.iter().any(|(table, _)| table.is_etcd());
         self.layout.locked_tables.is_empty()
+            && self.layout.rules.is_empty()
+            && !self.layout.has_calls
+            && !self.writes_topic()
             && !reads_etcd
             && !rows.is_volatile()
             && !self.has_volatile_subplans()
@@ -236,7 +279,7 @@ impl Plan {
     /// Returns the table, if the plan treats each of its rows alone, and reads nothing else. It can then run in partitions.
     pub(crate) fn partitioned_table(&self) -> Option<&Arc<Table>> {
         let mut node = match &self.action {
-            _ if !self.layout.subplans.is_empty() => return None,
+            _ if !self.layout.subplans.is_empty() || self.layout.has_calls => return None,
             Action::Select(Rows { node, .. }) | Action::Change(ChangePlan { source: node, .. }) => node,
             Action::Insert(_) => return None,
         };
@@ -249,30 +292,45 @@ impl Plan {
         }
     }
 
-    /// Returns the input and the locks of a query's last step, if that step is `SKIP LOCKED` and nothing else has effects.
-    pub(crate) fn skipping_locks(&self) -> Option<(&Node, &[RowLock])> {
+    /// Returns the input, the outputs and the locks of a query whose last step is `SKIP LOCKED`, if nothing else has effects.
+    pub(crate) fn skipping_locks(&self) -> Option<(&Node, &[Scalar], &[RowLock])> {
         let Action::Select(Rows { node, outputs }) = &self.action else { return None };
         let NodeKind::Lock { input, locks } = &node.kind else { return None };
         let is_volatile =
             input.is_volatile() || outputs.iter().any(Scalar::is_volatile) || self.has_volatile_subplans();
-        (!is_volatile && locks.iter().all(|lock| lock.wait == LockWait::SkipLocked)).then_some((input, locks))
+        (!is_volatile && locks.iter().all(|lock| lock.wait == LockWait::SkipLocked))
+            .then_some((input, outputs, locks))
     }
 
     fn has_volatile_subplans(&self) -> bool {
-        self.layout.subplans.iter().any(|subplan| subplan.rows.is_volatile())
+        self.layout.has_calls
+            || self
+                .layout
+                .subplans
+                .iter()
+                .any(|subplan| subplan.change.is_some() || subplan.rows.is_volatile())
+    }
+
+    /// Lists the changes inside `WITH`, and then the statement's own action.
+    pub(crate) fn actions(&self) -> impl Iterator<Item = &Action> {
+        self.layout.subplans.iter().flat_map(|subplan| &subplan.change).chain([&self.action])
     }
 
     pub(crate) fn writes_topic(&self) -> bool {
-        matches!(&self.action, Action::Insert(insert) if insert.target.table.is_topic())
+        self.actions().any(|action| action.parts().0.is_some_and(|target| target.table.is_topic()))
     }
 
-    /// Returns the command's keyword, such as `UPDATE`.
-    pub(crate) fn command(&self) -> &'static str {
-        match &self.action {
-            Action::Select(_) => "SELECT",
-            Action::Insert(_) => "INSERT",
-            Action::Change(ChangePlan { assignments: Some(_), .. }) => "UPDATE",
-            Action::Change(_) => "DELETE",
-        }
+    /// Returns whether the statement may read a table after it or one of its functions has changed a row.
+    pub(crate) fn reads_after_changes(&self) -> bool {
+        let Layout { has_calls, accesses, subplans, .. } = &self.layout;
+        (*has_calls && accesses.iter().any(|(_, privilege)| *privilege != Privilege::Insert))
+            || (!subplans.is_empty() && (self.actions().count() > 1 || self.action.has_late_subquery()))
+    }
+
+    /// Returns the name of a command in the plan that changes or locks rows. It ignores tables for whose OID `is_exempt` holds.
+    pub(crate) fn writing_command(&self, is_exempt: fn(u32) -> bool) -> Option<&'static str> {
+        let writes = |action: &&Action| action.parts().0.is_some_and(|target| !is_exempt(target.table.oid));
+        let locks = self.layout.locked_tables.iter().any(|oid| !is_exempt(*oid));
+        self.actions().find(writes).map(Action::command).or(locks.then_some("SELECT FOR UPDATE"))
     }
 }

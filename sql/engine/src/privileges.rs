@@ -11,7 +11,9 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::{
     access::{Access, Holder, Privilege, kind_names},
-    schema::{Database, DatabaseSchema, EnumType, Namespace, Sequence, Table, is_temporary},
+    role_changes::undefined_role,
+    schema::{Database, DatabaseSchema, Function, Namespace, Sequence, Table, UserType, is_temporary},
+    variables::Variables,
 };
 
 /// Returns the resource on which operators grant permissions for these names.
@@ -54,8 +56,15 @@ impl<'a> Protected<'a> {
         Protected::new(ObjectKind::Sequence, sequence.namespace, &sequence.name, &sequence.access)
     }
 
-    pub(crate) fn user_type(found: &'a EnumType) -> Self {
+    pub(crate) fn user_type(found: &'a UserType) -> Self {
         Protected::new(ObjectKind::Type, found.namespace, &found.name, &found.access)
+    }
+
+    pub(crate) fn function(function: &'a Function) -> Self {
+        Protected {
+            noun: function.noun(),
+            ..Protected::new(ObjectKind::Function, function.namespace, &function.name, &function.access)
+        }
     }
 
     pub(crate) fn namespace(namespace: &'a Namespace) -> Self {
@@ -66,7 +75,8 @@ impl<'a> Protected<'a> {
     pub(crate) fn definition(schema: &'a DatabaseSchema, oid: u32) -> Option<Self> {
         (schema.tables.get(&oid).map(|own| Protected::table(own)))
             .or_else(|| schema.sequences.get(&oid).map(|own| Protected::sequence(own)))
-            .or_else(|| schema.enums.get(&oid).map(|own| Protected::user_type(own)))
+            .or_else(|| schema.types.get(&oid).map(|own| Protected::user_type(own)))
+            .or_else(|| schema.functions.get(&oid).map(|own| Protected::function(own)))
             .or_else(|| schema.namespaces.get(&oid).map(|own| Protected::namespace(own)))
     }
 
@@ -124,7 +134,7 @@ impl Rights {
         Rights { store: store.clone(), principal, role: None, owner: None }
     }
 
-    /// Returns the rights with which a view of this owner reads its tables. A dropped owner has none.
+    /// Returns the rights of the views and the functions with `SECURITY DEFINER` of an owner. A dropped owner has none.
     pub(crate) fn of_owner(&self, database: &Database, owner: Holder) -> Rights {
         let owner = if owner == Holder::DatabaseOwner { database.access.owner } else { owner };
         let roles = self.roles();
@@ -138,7 +148,7 @@ impl Rights {
 
     /// Returns whether the node itself is the client, as it is when rows expire.
     pub(crate) fn is_node(&self) -> bool {
-        self.principal == Principal::Node
+        self.principal == Principal::Node && self.owner.is_none()
     }
 
     pub(crate) fn is_valid(&self) -> bool {
@@ -187,8 +197,10 @@ impl Rights {
         let roles = self.roles();
         let Some(name) = self.own_name(&roles) else { return false };
         let own = Memberships::new(&roles, name, &schema.database);
-        let namespace =
-            schema.namespaces.get(&object.namespace).filter(|_| object.kind != ObjectKind::Schema);
+        let namespace = schema
+            .namespaces
+            .get(&object.namespace)
+            .filter(|_| matches!(object.kind, ObjectKind::Table | ObjectKind::Sequence));
         let may_enter =
             namespace.is_none_or(|found| own.allow(Protected::namespace(found), Privilege::Usage));
         (may_enter && own.allow(object, privilege))
@@ -310,6 +322,37 @@ impl Rights {
             &whole_database(database),
             format!("permission denied for database {}", database.name),
         )
+    }
+
+    /// Checks that the client may change its variables from `old` to `new`. A new session has no `old`.
+    pub(crate) fn authorize_variables(&self, old: Option<&Variables>, new: &Variables) -> SqlResult<()> {
+        if new.skips_foreign_keys() && !old.is_some_and(Variables::skips_foreign_keys) && !self.is_superuser()
+        {
+            let message = "permission denied to set parameter \"session_replication_role\"";
+            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        new.role()
+            .filter(|_| new.role() != old.and_then(Variables::role))
+            .map_or(Ok(()), |role| self.require_role(role))
+    }
+
+    fn require_role(&self, role: &str) -> SqlResult<()> {
+        let roles = self.roles();
+        if self.may_become(&roles, role) {
+            Ok(())
+        } else if roles.roles.contains_key(role) || !self.store.authorizer.is_superuser(&self.principal) {
+            Err(SqlError::new(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                format!("permission denied to set role \"{role}\""),
+            ))
+        } else {
+            Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, undefined_role(role).message.clone()))
+        }
+    }
+
+    /// Returns whether these are the rights of an object's owner.
+    pub(crate) fn is_of_owner(&self) -> bool {
+        self.owner.is_some()
     }
 
     /// Returns whether these are the rights of the user who has logged in.

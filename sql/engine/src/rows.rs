@@ -5,10 +5,11 @@
 use bytes::Bytes;
 use kv::MAX_VALUE_BYTES;
 use sql_types::{
-    Datum, SqlError, SqlResult, SqlState, SqlType, count_bytes, read_stored, skip_stored, write_stored,
+    Datum, SqlError, SqlRecord, SqlResult, SqlState, SqlType, count_bytes, read_stored, skip_stored,
+    write_stored,
 };
 
-use crate::schema::{DatabaseSchema, Table};
+use crate::schema::{DatabaseSchema, Table, fields_of};
 
 /// A row with its key. It has one value for each column of its table, also for dropped ones.
 #[derive(Clone, Debug)]
@@ -56,25 +57,42 @@ fn without_labels(value: Datum) -> SqlResult<Datum> {
     }
 }
 
-/// Reads a stored value of this type, and moves the slice past it. Values of enum types get their present labels.
+/// Reads a stored value of this type, and moves the slice past it. Labels and fields get their present names.
 #[inline]
 pub(crate) fn read_value(schema: &DatabaseSchema, sql_type: SqlType, stored: &mut &[u8]) -> SqlResult<Datum> {
-    match sql_type.enum_oid() {
-        None => read_stored(stored),
-        Some(oid) => with_labels(schema, oid, read_stored(stored)?),
+    if sql_type.base.is_user_defined() {
+        with_names(schema, sql_type, read_stored(stored)?)
+    } else {
+        read_stored(stored)
     }
 }
 
-fn with_labels(schema: &DatabaseSchema, type_oid: u32, value: Datum) -> SqlResult<Datum> {
-    let Datum::Enum(value) = value else {
-        return value.map_elements(|element| with_labels(schema, type_oid, element));
-    };
-    let labels = schema.enums.get(&type_oid).map_or(&[][..], |enum_type| &enum_type.labels);
-    // Another session can drop the type of a temporary table.
-    let missing =
-        |_| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type with OID {type_oid} does not exist"));
-    let place = labels.binary_search_by_key(&value.rank, |label| label.rank).map_err(missing)?;
-    count_bytes(labels[place].text.len()).map(|()| Datum::enum_value(value.rank, &labels[place].text))
+fn with_names(schema: &DatabaseSchema, sql_type: SqlType, value: Datum) -> SqlResult<Datum> {
+    match value {
+        _ if !sql_type.base.is_user_defined() => Ok(value),
+        Datum::Enum(value) => {
+            let labels = sql_type
+                .enum_oid()
+                .and_then(|oid| schema.types.get(&oid))
+                .map_or(&[][..], |found| found.labels());
+            // Another session can drop the type of a temporary table.
+            let place = labels
+                .binary_search_by_key(&value.rank, |label| label.rank)
+                .map_err(|_| SqlError::undefined_type(sql_type.oid()))?;
+            count_bytes(labels[place].text.len()).map(|()| Datum::enum_value(value.rank, &labels[place].text))
+        }
+        Datum::Record(row) => {
+            let fields = fields_of(schema.attributes(sql_type)?);
+            let stored = row.values().iter().cloned().chain(std::iter::repeat(Datum::Null));
+            let values = fields
+                .iter()
+                .zip(stored)
+                .map(|(field, value)| with_names(schema, field.sql_type, value))
+                .collect::<SqlResult<_>>()?;
+            SqlRecord::new(fields, values).map(Datum::from)
+        }
+        other => other.map_elements(|element| with_names(schema, sql_type, element)),
+    }
 }
 
 /// Decodes the columns for which `is_needed` returns `true`. A row lacks the columns that were added after it.

@@ -1,14 +1,19 @@
-//! The schema of one database: its namespaces, tables, views, indexes, sequences and enum types.
+//! The schema of one database: its namespaces, tables, views, indexes, sequences, types and functions.
 //!
 //! A [`DatabaseSchema`] is an immutable copy of the definitions at one version. A schema change copies it, replaces
 //! some definitions, and stores those in its transaction (`schema_store.rs`). SQL calls a namespace a "schema".
+
+mod functions;
+mod triggers;
+mod user_types;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 use sql_syntax::ast::{self, QualifiedName};
-use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
+pub(crate) use self::{functions::*, triggers::*, user_types::*};
 use crate::{
     access::{Access, DefaultGrants},
     stored_expression::StoredExpression,
@@ -32,6 +37,8 @@ pub(crate) const SPANNER_INFORMATION_SCHEMA: u32 = 12_996;
 pub(crate) const PUBLIC: u32 = 2200;
 /// First OID of objects that users create, as in PostgreSQL.
 pub(crate) const FIRST_USER_OID: u32 = 16_384;
+/// Number of the OIDs for permanent objects, and of those for temporary ones. Each has a [row type](row_type_of).
+pub(crate) const OID_COUNT: u32 = 1 << 28;
 
 /// OID of the namespace of a session's temporary objects. These have the higher OIDs, and only the session knows them.
 pub(crate) const PG_TEMP: u32 = 2_000_000_000;
@@ -48,7 +55,7 @@ pub(crate) fn is_temporary(oid: u32) -> bool {
 }
 
 /// Identifies the keys of one table, index or sequence. Truncating or rewriting a table gives it a new one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct StorageId {
     pub(crate) database: u32,
     /// The OID of the table or the sequence. An index has that of its table, so that their keys are neighbors.
@@ -119,7 +126,7 @@ pub(crate) fn find_extension(name: &str) -> Option<(&'static str, &'static str, 
 }
 
 /// A table or a view.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Table {
     pub(crate) oid: u32,
     pub(crate) namespace: u32,
@@ -131,6 +138,9 @@ pub(crate) struct Table {
     pub(crate) indexes: Vec<Index>,
     pub(crate) checks: Vec<Check>,
     pub(crate) foreign_keys: Vec<ForeignKey>,
+    /// In the order of their names, in which they fire.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) triggers: Vec<Trigger>,
     /// `true` after `DISABLE TRIGGER ALL`. Changes of this table then cause no checks and no actions of foreign keys.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_disabled_triggers: bool,
@@ -191,6 +201,9 @@ pub(crate) struct Column {
     pub(crate) name: String,
     pub(crate) sql_type: SqlType,
     pub(crate) modifier: i32,
+    /// The OID of the column's domain. The type and the modifier are then those of the domain's values.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) domain: Option<u32>,
     /// The name of the collation, unless it is the default one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) collation: Option<String>,
@@ -393,28 +406,6 @@ pub(crate) struct Sequence {
     pub(crate) access: Access,
 }
 
-/// An enum type. Its OID is even, and the next one belongs to its array type.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct EnumType {
-    pub(crate) oid: u32,
-    pub(crate) namespace: u32,
-    pub(crate) name: String,
-    /// In the order of their ranks.
-    pub(crate) labels: Vec<EnumLabel>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) comment: Option<String>,
-    #[serde(default, skip_serializing_if = "Access::is_default")]
-    pub(crate) access: Access,
-}
-
-/// A label of an enum type. Rows and keys hold its rank, which therefore never changes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct EnumLabel {
-    pub(crate) oid: u32,
-    pub(crate) text: String,
-    pub(crate) rank: i64,
-}
-
 impl Sequence {
     /// Returns the number that the sequence gives for a value of its counter, or `None` if it leaves that number out.
     pub(crate) fn number_of(&self, counter: i64) -> Option<i64> {
@@ -424,12 +415,6 @@ impl Sequence {
             counter
         };
         self.skipped.is_none_or(|[first, last]| !(first..=last).contains(&number)).then_some(number)
-    }
-}
-
-impl EnumType {
-    pub(crate) fn sql_type(&self) -> SqlType {
-        BaseType::Enum(self.oid).into()
     }
 }
 
@@ -530,7 +515,36 @@ impl IndexedColumn {
     }
 }
 
+impl Column {
+    /// Returns a column that is nullable and has no default.
+    pub(crate) fn new(name: &str, DeclaredType { sql_type, modifier, domain }: DeclaredType) -> Column {
+        Column {
+            name: name.into(),
+            sql_type,
+            modifier,
+            domain,
+            collation: None,
+            is_not_null: false,
+            is_dropped: false,
+            default: ColumnDefault::Null,
+            is_commit_timestamp: false,
+            is_hidden: false,
+            missing_value: None,
+            comment: None,
+        }
+    }
+
+    pub(crate) fn declared(&self) -> DeclaredType {
+        DeclaredType { sql_type: self.sql_type, modifier: self.modifier, domain: self.domain }
+    }
+}
+
 impl ColumnDefault {
+    /// Returns the positions of the columns from which a generated column is computed.
+    pub(crate) fn source_columns(&self) -> Vec<usize> {
+        if let ColumnDefault::Generated(stored) = self { stored.columns() } else { Vec::new() }
+    }
+
     pub(crate) fn expression(&self) -> Option<&StoredExpression> {
         if let ColumnDefault::Expression(stored) | ColumnDefault::Generated(stored) = self {
             Some(stored)
@@ -539,7 +553,7 @@ impl ColumnDefault {
         }
     }
 
-    /// Returns the OIDs of the sequences and the enum types that the default names.
+    /// Returns the OIDs of the definitions that the default names.
     pub(crate) fn objects(&self) -> Vec<u32> {
         match self {
             ColumnDefault::Sequence(sequence) | ColumnDefault::Identity { sequence, .. } => vec![*sequence],
@@ -580,7 +594,8 @@ pub(crate) struct DatabaseSchema {
     pub(crate) namespaces: BTreeMap<u32, Arc<Namespace>>,
     pub(crate) tables: BTreeMap<u32, Arc<Table>>,
     pub(crate) sequences: BTreeMap<u32, Arc<Sequence>>,
-    pub(crate) enums: BTreeMap<u32, Arc<EnumType>>,
+    pub(crate) types: BTreeMap<u32, Arc<UserType>>,
+    pub(crate) functions: BTreeMap<u32, Arc<Function>>,
 }
 
 impl DatabaseSchema {
@@ -603,7 +618,8 @@ impl DatabaseSchema {
             namespaces: BTreeMap::from([(PUBLIC, Arc::new(public))]),
             tables: BTreeMap::new(),
             sequences: BTreeMap::new(),
-            enums: BTreeMap::new(),
+            types: BTreeMap::new(),
+            functions: BTreeMap::new(),
         }
     }
 
@@ -742,59 +758,17 @@ impl DatabaseSchema {
         namespaces.into_iter().find_map(|namespace| self.relation_in(namespace, &name.name))
     }
 
-    /// Returns the first enum type with this name along the search path.
-    pub(crate) fn find_enum(&self, name: &QualifiedName, search_path: &[String]) -> Option<&EnumType> {
-        self.namespaces_for(name, search_path).into_iter().find_map(|namespace| {
-            let mut all = self.enums.values().map(Arc::as_ref);
-            all.find(|found| found.namespace == namespace && found.name == name.name)
-        })
-    }
-
-    /// Finds a type by the name that a [`TypeName`](sql_syntax::ast::TypeName) has. Built-in types come first.
-    pub(crate) fn find_type(&self, name: &str, search_path: &[String]) -> Option<SqlType> {
-        let find = |schema: Option<&str>, name: &str| {
-            let name = QualifiedName { schema: schema.map(str::to_owned), name: name.into(), position: 0 };
-            self.find_enum(&name, search_path).map(EnumType::sql_type)
-        };
-        let qualified =
-            || name.match_indices('.').find_map(|(at, _)| find(Some(&name[..at]), &name[at + 1..]));
-        let commit_timestamp = (name == ast::COMMIT_TIMESTAMP_TYPE).then_some(SqlType::TIMESTAMPTZ);
-        SqlType::from_name(name).or(commit_timestamp).or_else(qualified).or_else(|| find(None, name))
-    }
-
-    /// Returns the definition of an enum type, also for the type of its arrays.
-    pub(crate) fn enum_of(&self, sql_type: SqlType) -> Option<&EnumType> {
-        self.enums.get(&sql_type.enum_oid()?).map(Arc::as_ref)
-    }
-
-    /// Returns the built-in type or the enum type with this OID.
-    pub(crate) fn type_with_oid(&self, oid: u32) -> Option<SqlType> {
-        SqlType::try_from(oid)
-            .ok()
-            .filter(|found| found.enum_oid().is_none() || self.enum_of(*found).is_some())
-    }
-
-    /// Puts the names of enum types into an error. A [`SqlType`] alone can show only the OID of such a type.
-    pub(crate) fn name_types(&self, mut error: SqlError) -> SqlError {
-        let fields = &mut *error;
-        let texts = [&mut fields.message].into_iter().chain(&mut fields.detail).chain(&mut fields.hint);
-        for text in texts.filter(|text| text.contains(SqlType::from(BaseType::Enum(0)).name())) {
-            for found in self.enums.values() {
-                *text = text.replace(&found.sql_type().to_string(), &found.name);
-            }
-        }
-        error
-    }
-
     /// Lists the OID and the access of each definition.
     pub(crate) fn accesses(&self) -> impl Iterator<Item = (u32, &Access)> {
         let namespaces = self.namespaces.iter().map(|(oid, own)| (*oid, &own.access));
         let tables = self.tables.iter().map(|(oid, own)| (*oid, &own.access));
         let sequences = self.sequences.iter().map(|(oid, own)| (*oid, &own.access));
+        let functions = self.functions.iter().map(|(oid, own)| (*oid, &own.access));
         namespaces
             .chain(tables)
             .chain(sequences)
-            .chain(self.enums.iter().map(|(oid, own)| (*oid, &own.access)))
+            .chain(functions)
+            .chain(self.types.iter().map(|(oid, own)| (*oid, &own.access)))
     }
 
     /// Returns the table with this OID, which another definition names.

@@ -22,7 +22,8 @@ use crate::{
         schema_key, uncommitted_header_key,
     },
     schema::{
-        Database, DatabaseSchema, EnumType, FIRST_USER_OID, Namespace, PUBLIC, Sequence, Table, is_temporary,
+        Database, DatabaseSchema, FIRST_USER_OID, Function, Namespace, PUBLIC, Sequence, Table, UserType,
+        is_temporary,
     },
 };
 
@@ -51,7 +52,8 @@ enum Definition<'a> {
     Namespace(Cow<'a, Namespace>),
     Table(Cow<'a, Table>),
     Sequence(Cow<'a, Sequence>),
-    Enum(Cow<'a, EnumType>),
+    Type(Cow<'a, UserType>),
+    Function(Cow<'a, Function>),
 }
 
 pub(crate) fn encode(value: &impl Serialize) -> SqlResult<Vec<u8>> {
@@ -137,8 +139,7 @@ pub(crate) fn remove_database(
 ) -> RunResult<Vec<Vec<u8>>> {
     let Database { oid, name, .. } = &schema.database;
     let mut keys = vec![database_key(name), schema_key(*oid)];
-    let objects = schema.namespaces.keys().chain(schema.tables.keys()).chain(schema.sequences.keys());
-    keys.extend(objects.chain(schema.enums.keys()).map(|object| definition_key(*oid, *object)));
+    keys.extend(schema.accesses().map(|(object, _)| definition_key(*oid, object)));
     for key in &keys {
         transaction.delete(key.clone())?;
     }
@@ -257,8 +258,11 @@ fn add_definitions(
             Definition::Table(table) => {
                 schema.tables.insert(table.oid, Arc::new(table.into_owned()));
             }
-            Definition::Enum(enum_type) => {
-                schema.enums.insert(enum_type.oid, Arc::new(enum_type.into_owned()));
+            Definition::Type(found) => {
+                schema.types.insert(found.oid, Arc::new(found.into_owned()));
+            }
+            Definition::Function(function) => {
+                schema.functions.insert(function.oid, Arc::new(function.into_owned()));
             }
             Definition::Sequence(sequence) => {
                 schema.sequences.insert(sequence.oid, Arc::new(sequence.into_owned()));
@@ -282,7 +286,8 @@ pub(crate) fn save_schema(
     let changes = differences(&old.namespaces, &new.namespaces, Definition::Namespace)
         .chain(differences(&old.tables, &new.tables, Definition::Table))
         .chain(differences(&old.sequences, &new.sequences, Definition::Sequence))
-        .chain(differences(&old.enums, &new.enums, Definition::Enum));
+        .chain(differences(&old.types, &new.types, Definition::Type))
+        .chain(differences(&old.functions, &new.functions, Definition::Function));
     let (mut oids, mut stored_bytes) = (Vec::new(), old.stored_bytes);
     for (oid, [before, after]) in changes {
         let key = definition_key(new.database.oid, oid);

@@ -212,6 +212,7 @@ impl SqlEngine {
             threads: self.threads.clone(),
             waiting_threads: self.waiting_threads.clone(),
             advisory_locks: Default::default(),
+            routines: Default::default(),
             outbox_bytes: self.outbox_bytes,
             user: principal.user_name().map(str::to_owned),
         };
@@ -231,6 +232,7 @@ impl SqlEngine {
             clock: self.clock.clone(),
             entropy: self.entropy.clone(),
             deferred_settings: Default::default(),
+            function_settings: Vec::new(),
         };
         (services, state)
     }
@@ -273,7 +275,7 @@ impl SqlEngine {
             self.session_parts(store, principal, (user, process_id), variables, database);
         state.dialect = dialect;
         state.rights.require_on_database(&state.schema.database, Privilege::Connect)?;
-        roles::authorize_variables(&state.rights, None, &state.variables)?;
+        state.rights.authorize_variables(None, &state.variables)?;
         let activity = SessionActivity {
             process_id,
             user: state.user.clone(),

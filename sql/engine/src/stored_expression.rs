@@ -6,6 +6,11 @@
 use serde::{Deserialize, Serialize};
 use sql_types::{BaseType, SqlType, read_stored};
 
+use crate::schema::definition_of;
+
+/// The namespace by which the binder gets a [`Piece::Function`]. The name is then its OID.
+pub(crate) const FUNCTION_BY_OID: &str = "pg_function";
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoredExpression(pub(crate) Vec<Piece>);
 
@@ -30,6 +35,10 @@ pub(crate) enum Piece {
     ColumnOf(u32, usize),
     /// `AS` with this name. It is left out if the piece before it spells the same name.
     Alias(Box<Piece>),
+    /// The name of the user's function with this OID.
+    Function(u32),
+    /// The namespace of this extension and a dot, unless the search path has it.
+    Extension(String),
     /// The whole text in GoogleSQL. It is the first piece, and the others only name what it depends on.
     Written(String),
 }
@@ -59,20 +68,21 @@ impl StoredExpression {
 
     /// Returns whether the whole expression is a call. Any other one with operands begins with a parenthesis or a keyword.
     pub(crate) fn is_call(&self) -> bool {
-        let Some((Piece::Text(first), Piece::Text(last))) = self.0.first().zip(self.0.last()) else {
-            return false;
+        let has_name = match self.0.first() {
+            Some(Piece::Text(first)) => !first.starts_with(['(', '\n']),
+            first => matches!(first, Some(Piece::Function(_) | Piece::Extension(_))),
         };
-        !first.starts_with(['(', '\n']) && last.ends_with(')')
+        has_name && matches!(self.0.last(), Some(Piece::Text(last)) if last.ends_with(')'))
     }
 
-    /// Returns the OIDs of the enum types and the relations that the expression names.
+    /// Returns the OIDs of the definitions that the expression names.
     pub(crate) fn objects(&self) -> impl Iterator<Item = u32> {
         self.0.iter().filter_map(|piece| match piece {
             Piece::Value(sql_type, stored) if sql_type.base == BaseType::RegClass => {
                 read_stored(&mut &stored[..]).ok()?.as_int()?.try_into().ok()
             }
-            Piece::Type(sql_type, _) | Piece::Value(sql_type, _) => sql_type.enum_oid(),
-            Piece::Relation { oid, .. } => Some(*oid),
+            Piece::Type(sql_type, _) | Piece::Value(sql_type, _) => definition_of(*sql_type),
+            Piece::Relation { oid, .. } | Piece::Function(oid) => Some(*oid),
             _ => None,
         })
     }

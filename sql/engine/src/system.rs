@@ -14,6 +14,7 @@ mod names;
 mod privilege_functions;
 mod relations;
 mod roles;
+mod routines;
 mod schema_rows;
 mod server_rows;
 mod session_state;
@@ -21,6 +22,7 @@ mod sessions;
 mod spanner_definitions;
 mod spanner_schema;
 mod stored_rows;
+mod triggers;
 mod type_facts;
 mod views;
 
@@ -30,7 +32,7 @@ pub(crate) use self::{
     functions::{SystemFunction, find_function},
     googlesql_definitions::googlesql_definitions,
     relations::{SystemRelation, find_relation, is_missing_relation},
-    session_state::SessionState,
+    session_state::{SessionState, Setting},
     spanner_definitions::spanner_definitions,
     stored_rows::StoredFacts,
 };

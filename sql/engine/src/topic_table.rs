@@ -2,7 +2,7 @@
 
 use sql_types::{SqlError, SqlType};
 
-use crate::schema::{Column, ColumnDefault, StorageId, TOPICS, Table};
+use crate::schema::{Column, TOPICS, Table};
 
 /// The columns of every topic. `key` and `value` also take other types, as their text in UTF-8.
 const COLUMNS: [(&str, SqlType); 5] = [
@@ -20,39 +20,12 @@ pub(crate) fn topic_table(name: &str) -> Table {
 
 /// Returns a table that no schema has. It has neither a storage nor constraints.
 pub(crate) fn table_of(namespace: u32, name: &str, columns: &[(&str, SqlType)]) -> Table {
-    let column = |&(name, sql_type): &(&str, SqlType)| Column {
-        name: name.to_owned(),
-        sql_type,
-        modifier: -1,
-        collation: None,
-        is_not_null: false,
-        is_dropped: false,
-        default: ColumnDefault::Null,
-        is_commit_timestamp: false,
-        is_hidden: false,
-        missing_value: None,
-        comment: None,
-    };
+    let column = |&(name, sql_type): &(&str, SqlType)| Column::new(name, sql_type.into());
     Table {
-        oid: 0,
         namespace,
         name: name.to_owned(),
-        storage: StorageId { database: 0, owner: 0, number: 0 },
         columns: columns.iter().map(column).collect(),
-        indexes: Vec::new(),
-        checks: Vec::new(),
-        foreign_keys: Vec::new(),
-        has_disabled_triggers: false,
-        query: None,
-        updatable_columns: None,
-        on_commit: None,
-        is_invoker: false,
-        is_barrier: false,
-        row_deletion: None,
-        change_stream: None,
-        watchers: Vec::new(),
-        comment: None,
-        access: Default::default(),
+        ..Table::default()
     }
 }
 

@@ -49,7 +49,7 @@ struct Values {
     application_name: Arc<str>,
     /// `None` unless `SET ROLE` has named another role than the session's user.
     role: Option<Arc<str>>,
-    shows_notices: bool,
+
     escapes_bytes: bool,
     skips_foreign_keys: bool,
     switches: Switches,
@@ -102,7 +102,7 @@ impl Values {
             "application_name" => self.application_name = value.into(),
             "bytea_output" => self.escapes_bytes = value == "escape",
             "session_replication_role" => self.skips_foreign_keys = value == "replica",
-            "client_min_messages" => self.shows_notices = !matches!(value, "warning" | "error"),
+
             _ => self.switches.apply(name, value),
         }
         self.texts.insert(name.into(), value.into());
@@ -134,7 +134,7 @@ impl Variables {
             search_path: Arc::new([user.to_owned(), "public".to_owned()]),
             application_name: Arc::default(),
             role: None,
-            shows_notices: true,
+
             escapes_bytes: false,
             skips_foreign_keys: false,
             switches: Switches::default(),
@@ -153,15 +153,7 @@ impl Variables {
 
     /// Executes `SET` with its list of values, or `RESET` if there is none.
     pub(crate) fn set(&mut self, name: &str, values: Option<&[String]>, is_local: bool) -> SqlResult<()> {
-        let text = match (values, find_definition(name).map(|definition| definition.domain)) {
-            (None, _) => None,
-            (Some(names), Some(Domain::Path)) => {
-                Some(names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", "))
-            }
-            (Some(words), Some(Domain::DateStyle)) | (Some(words @ [_]), _) => Some(words.join(", ")),
-            (Some(_), _) => return Err(invalid_parameter(format!("SET {name} takes only one argument"))),
-        };
-        self.set_text(name, text.as_deref(), is_local)
+        self.set_text(name, setting_text(name, values)?.as_deref(), is_local)
     }
 
     /// Sets a variable as `set_config` does: a list is one text, as `SHOW` returns it. `None` resets it.
@@ -351,9 +343,36 @@ impl Variables {
         &self.current.application_name
     }
 
-    pub(crate) fn shows_notices(&self) -> bool {
-        self.current.shows_notices
+    /// Returns whether `client_min_messages` lets the client get a notice of this severity.
+    pub(crate) fn shows(&self, severity: &str) -> bool {
+        let rank = |name: &str| {
+            ["log", "notice", "warning", "error", "info"]
+                .iter()
+                .position(|own| own.eq_ignore_ascii_case(name))
+        };
+        rank(severity) >= rank(self.current.text("client_min_messages"))
     }
+
+    /// Fails if the modes differ from `old` in a way that a transaction with a snapshot or a savepoint cannot follow.
+    pub(crate) fn check_late_change(&self, old: &Variables) -> SqlResult<()> {
+        if self.isolation() != old.isolation() || (old.is_read_only() && !self.is_read_only()) {
+            let message = "the mode of a transaction must be set before any query or savepoint";
+            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        }
+        Ok(())
+    }
+}
+
+/// Joins the values of `SET` to the text that `set_config` would get.
+pub(crate) fn setting_text(name: &str, values: Option<&[String]>) -> SqlResult<Option<String>> {
+    Ok(match (values, find_definition(name).map(|definition| definition.domain)) {
+        (None, _) => None,
+        (Some(names), Some(Domain::Path)) => {
+            Some(names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", "))
+        }
+        (Some(words), Some(Domain::DateStyle)) | (Some(words @ [_]), _) => Some(words.join(", ")),
+        (Some(_), _) => return Err(invalid_parameter(format!("SET {name} takes only one argument"))),
+    })
 }
 
 fn unrecognized(name: &str) -> SqlError {

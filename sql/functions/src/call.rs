@@ -26,6 +26,13 @@ pub struct ResolvedFunction {
     pub body: FunctionBody,
 }
 
+impl ResolvedFunction {
+    /// Returns the OID of the function, if a user has defined it.
+    pub fn defined_oid(&self) -> Option<u32> {
+        if let FunctionBody::Defined(oid) = self.body { Some(oid) } else { None }
+    }
+}
+
 /// The arguments of one call, and the session that makes it.
 pub struct FunctionCall<'a> {
     pub values: &'a [Datum],
@@ -44,6 +51,8 @@ pub enum FunctionBody {
     Scalar(ScalarBody),
     Aggregate(fn() -> Box<dyn Accumulator>),
     Set(SetBody),
+    /// The function with this OID, which a user has defined. The engine runs it.
+    Defined(u32),
 }
 
 /// The state of an aggregate for one group of rows.

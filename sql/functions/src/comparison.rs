@@ -73,6 +73,7 @@ fn mixed_type(first: BaseType, second: BaseType) -> Option<SqlType> {
         (Timestamp, Date) => SqlType::TIMESTAMP,
         (TimestampTz, Date | Timestamp) => SqlType::TIMESTAMPTZ,
         (Interval, Time) => SqlType::INTERVAL,
+        (Composite(_), Record) => first.into(),
         _ if first.is_oid() && (second.is_oid() || matches!(second, Int2 | Int4 | Int8)) => SqlType::OID,
         _ => return None,
     })

@@ -121,7 +121,7 @@ fn write_argument(call: &FunctionCall<'_>, index: usize, json: &mut String) -> S
 /// Writes an argument that is not NULL as a key, and the next argument as its value.
 fn write_member(call: &FunctionCall<'_>, index: usize, json: &mut String) -> SqlResult<()> {
     let of = call.argument_type(index)?;
-    if of.element().is_some() || matches!(of.base, BaseType::Json | BaseType::Jsonb | BaseType::Record) {
+    if of.element().is_some() || matches!(of.base, BaseType::Json | BaseType::Jsonb) || of.base.is_row() {
         return Err(invalid_parameter("key value must be scalar, not array, composite, or json"));
     }
     write_json_string(&scalar_text(call.value(index), of, call.environment), json);

@@ -51,5 +51,7 @@ pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
 pub use collations::{Collation, text_of_key_function};
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
-    function_names, is_aggregate, is_set_returning, operator_symbols, resolve_function, resolve_operator,
+    function_names, is_aggregate, is_set_returning, operator_symbols, resolve_defined, resolve_function,
+    resolve_operator,
 };
+pub use signature::Declared;

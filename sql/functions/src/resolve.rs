@@ -6,7 +6,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType, cast, cast_context};
 
 use crate::call::{FunctionBody, ResolvedFunction};
 use crate::overloads::{Choice, choose, find_exact, instantiate};
-use crate::signature::{Signature, Signatures};
+use crate::signature::{Declared, Signature, Signatures, Volatility};
 
 /// PostgreSQL's limit for the arguments of one call.
 const MAX_ARGUMENTS: usize = 100;
@@ -64,10 +64,7 @@ pub fn resolve_function(name: &str, arguments: &[SqlType]) -> SqlResult<Resolved
     }
     let overloads = function_overloads(name);
     let choice = find_exact(overloads, arguments).map_or_else(|| choose(overloads, arguments), Choice::One);
-    let call = || {
-        let types: Vec<String> = arguments.iter().map(SqlType::to_string).collect();
-        format!("function {name}({})", types.join(", "))
-    };
+    let call = || describe_call(name, arguments);
     match choice {
         Choice::One(overload) => instantiate(overload, arguments),
         Choice::None if is_listed(MISSING, name) => Err(SqlError::unsupported(format!("function {name}"))),
@@ -75,11 +72,44 @@ pub fn resolve_function(name: &str, arguments: &[SqlType]) -> SqlResult<Resolved
             SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{} does not exist", call()))
                 .with_hint("No function has this name and these argument types. A cast may help.")
         }),
-        Choice::Ambiguous => {
-            Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("{} is not unique", call()))
-                .with_hint("Several functions fit equally well. Cast the arguments to choose one."))
-        }
+        Choice::Ambiguous => Err(ambiguous_function(name, arguments)),
     }
+}
+
+/// Chooses among functions of users. Each comes with its OID, its declared type for each argument, and its result.
+///
+/// The result is volatile and not strict. It is `None` if no function accepts the arguments.
+pub fn resolve_defined(
+    name: &str,
+    candidates: impl Iterator<Item = (u32, Vec<Declared>, Declared)>,
+    arguments: &[SqlType],
+) -> SqlResult<Option<ResolvedFunction>> {
+    let signature = |(oid, parameters, result)| Signature {
+        name: "function",
+        parameters,
+        result,
+        is_variadic: false,
+        is_strict: false,
+        is_cheap: false,
+        volatility: Volatility::Volatile,
+        columns: Vec::new(),
+        body: FunctionBody::Defined(oid),
+    };
+    let overloads = Vec::from_iter(candidates.map(signature));
+    match choose(&overloads, arguments) {
+        Choice::One(overload) => instantiate(overload, arguments).map(Some),
+        Choice::None => Ok(None),
+        Choice::Ambiguous => Err(ambiguous_function(name, arguments)),
+    }
+}
+
+fn describe_call(name: &str, arguments: &[SqlType]) -> String {
+    format!("function {name}({})", Vec::from_iter(arguments.iter().map(SqlType::to_string)).join(", "))
+}
+
+fn ambiguous_function(name: &str, arguments: &[SqlType]) -> SqlError {
+    SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("{} is not unique", describe_call(name, arguments)))
+        .with_hint("Several functions fit equally well. Cast the arguments to choose one.")
 }
 
 /// Treats the name of a type as a cast to that type, as in `date(created_at)`.

@@ -8,7 +8,7 @@ use crate::call::{Accumulator, FunctionBody, ScalarBody, SetBody};
 
 /// The declared type of an argument or a result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Declared {
+pub enum Declared {
     Type(SqlType),
     /// Accepts every type, independently of the other arguments.
     Any,

@@ -5,10 +5,12 @@
 
 mod googlesql;
 mod query;
+mod routine;
 mod schema;
 mod statement;
 
 pub use googlesql::*;
 pub use query::*;
+pub use routine::*;
 pub use schema::*;
 pub use statement::*;

@@ -6,8 +6,9 @@ mod call;
 mod change;
 mod change_stream;
 mod copy;
-mod enum_type;
+
 mod from;
+mod function;
 mod grant;
 mod operand;
 mod operator;
@@ -20,6 +21,8 @@ mod session;
 mod spanner;
 mod statement;
 mod table;
+mod trigger;
 mod type_name;
+mod user_type;
 
 pub(crate) use self::spanner::{NO_SKIP_RANGE, row_id_column};

@@ -9,6 +9,7 @@ mod googlesql_lexer;
 mod grammar;
 mod lexer;
 mod parser;
+pub mod plpgsql;
 mod quoting;
 mod stream_query;
 

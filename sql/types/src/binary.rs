@@ -2,7 +2,7 @@
 
 use crate::datum::Datum;
 use crate::datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
-use crate::datum::record::unreadable_record;
+use crate::datum::record::{RecordField, SqlRecord, unreadable_record};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
 use crate::numeric::Numeric;
@@ -18,15 +18,22 @@ use crate::{
 
 const JSONB_VERSION: u8 = 1;
 const NULL_LENGTH: i32 = -1;
+const MAX_FIELDS: u32 = 1600;
+const MAX_ROW_DEPTH: usize = 16;
 
 /// Reads a value that is not NULL, without applying a modifier.
 ///
-/// The labels of an enum type stay text until [`resolve_labels`](crate::resolve_labels) looks them up.
+/// Values of users' types are incomplete until [`resolve_user_type`](crate::resolve_user_type) has seen them.
 pub fn parse_binary(sql_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
+    parse_value(sql_type, bytes, 0)
+}
+
+/// Reads a value that lies within `depth` rows.
+fn parse_value(sql_type: SqlType, bytes: &[u8], depth: usize) -> SqlResult<Datum> {
     count_bytes(bytes.len())?;
     let base = sql_type.base;
     if sql_type.is_array {
-        return parse_array(base.into(), bytes);
+        return parse_array(base.into(), bytes, depth);
     }
     Ok(match base {
         BaseType::Name if bytes.len() > MAX_NAME_BYTES => {
@@ -87,6 +94,7 @@ pub fn parse_binary(sql_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
         BaseType::Int2Vector => parse_vector(SqlType::INT2, bytes)?,
         BaseType::OidVector => parse_vector(SqlType::OID, bytes)?,
         BaseType::Record => return Err(unreadable_record()),
+        BaseType::Composite(_) => parse_row(bytes, depth + 1)?,
     })
 }
 
@@ -107,7 +115,7 @@ fn parse_jsonb(mut bytes: &[u8]) -> SqlResult<Datum> {
 }
 
 fn parse_vector(element_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
-    let vector = parse_array(element_type, bytes)?;
+    let vector = parse_array(element_type, bytes, 0)?;
     let elements = vector.as_array().unwrap_or_default();
     if elements.contains(&Datum::Null) || !matches!(vector.dimensions(), [] | [Dimension { lower: 0, .. }]) {
         return Err(invalid(format!("invalid {}vector data", element_type.name())));
@@ -115,7 +123,7 @@ fn parse_vector(element_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
     Ok(vector)
 }
 
-fn parse_array(element_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
+fn parse_array(element_type: SqlType, mut bytes: &[u8], depth: usize) -> SqlResult<Datum> {
     let word = |bytes: &mut &[u8]| take_array(bytes).map(i32::from_be_bytes);
     let (count, flags, oid) = (word(&mut bytes)?, word(&mut bytes)?, word(&mut bytes)?.cast_unsigned());
     if !matches!(flags, 0 | 1) {
@@ -138,22 +146,39 @@ fn parse_array(element_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
     }
     let (mut elements, mut total_bytes) = (Vec::new(), 0);
     for _ in 0..element_count(&dimensions)? {
-        let element = match word(&mut bytes)? {
-            NULL_LENGTH => Datum::Null,
-            length => {
-                let element = bytes.split_off(..length.cast_unsigned() as usize);
-                parse_binary(
-                    element_type,
-                    element.ok_or_else(|| invalid("insufficient data left in message"))?,
-                )?
-            }
-        };
+        let element = parse_with_length(element_type, &mut bytes, depth)?;
         total_bytes += element.memory_bytes();
         check_value_size(total_bytes)?;
         elements.push(element);
     }
     check_consumed(bytes)?;
     SqlArray::new(&dimensions, elements).map(Datum::Array)
+}
+
+fn parse_with_length(sql_type: SqlType, bytes: &mut &[u8], depth: usize) -> SqlResult<Datum> {
+    match take_array(bytes).map(i32::from_be_bytes)? {
+        NULL_LENGTH => Ok(Datum::Null),
+        length => {
+            let value = bytes.split_off(..length.cast_unsigned() as usize);
+            parse_value(sql_type, value.ok_or_else(|| invalid("insufficient data left in message"))?, depth)
+        }
+    }
+}
+
+/// Reads a row whose fields have the types that the data names, and no names.
+fn parse_row(mut bytes: &[u8], depth: usize) -> SqlResult<Datum> {
+    let count = take_array(&mut bytes).map(u32::from_be_bytes)?;
+    if count > MAX_FIELDS || depth > MAX_ROW_DEPTH {
+        return Err(invalid("the row has too many fields, or is nested too deeply"));
+    }
+    let (mut fields, mut values) = (Vec::new(), Vec::new());
+    for _ in 0..count {
+        let sql_type = SqlType::try_from(take_array(&mut bytes).map(u32::from_be_bytes)?)?;
+        fields.push(RecordField { name: String::new(), sql_type, modifier: -1 });
+        values.push(parse_with_length(sql_type, &mut bytes, depth)?);
+    }
+    check_consumed(bytes)?;
+    SqlRecord::new(fields.into(), values).map(Datum::from)
 }
 
 /// Appends a value without its length. NULL appends nothing.

@@ -1,10 +1,14 @@
 //! Converts values from one type to another.
 
-use crate::coercion::{cast_context, cast_keeps_value};
+use std::sync::Arc;
+
+use crate::coercion::{CastContext, cast_context, cast_keeps_value};
 use crate::datum::Datum;
+use crate::datum::record::{RecordField, SqlRecord};
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
 use crate::json::Jsonb;
+use crate::modifier::apply_modifier;
 use crate::numeric::Numeric;
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
@@ -32,6 +36,17 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
             Ok(Datum::Int(char_to_byte(&text).cast_signed().into()))
         }
         (Datum::Text(text), _) => parse_text(to, &text, environment),
+        (Datum::Record(row), BaseType::Composite(oid)) => {
+            let fields = environment.row_fields(oid)?;
+            if fields.len() != row.values().len() {
+                return Err(impossible().with_detail(format!(
+                    "The row has {} fields instead of {}.",
+                    row.values().len(),
+                    fields.len()
+                )));
+            }
+            assign_fields(&row, fields, environment)
+        }
         (Datum::Bool(value), BaseType::Int4) => Ok(Datum::Int(value.into())),
         (Datum::Bool(value), BaseType::Text | BaseType::Varchar | BaseType::Bpchar) => {
             Ok(value.to_string().into())
@@ -65,12 +80,54 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
     }
 }
 
-/// Turns the labels in a value of an enum type, or in an array of one, into that type's values.
-pub fn resolve_labels(datum: Datum, sql_type: SqlType, environment: &dyn Environment) -> SqlResult<Datum> {
-    let Some(oid) = sql_type.enum_oid() else { return Ok(datum) };
+/// Converts a value as an assignment of PL/pgSQL does: through its text, unless a column would accept it.
+pub fn assign(
+    datum: Datum,
+    from: SqlType,
+    (to, modifier): (SqlType, i32),
+    environment: &dyn Environment,
+) -> SqlResult<Datum> {
+    let converted = match cast_context(from, to) {
+        _ if datum.is_null() => return Ok(datum),
+        Some(CastContext::Implicit | CastContext::Assignment) => cast(datum, from, to, environment)?,
+        _ => parse_text(to, &to_text(&datum, from, environment), environment)?,
+    };
+    if modifier < 0 { Ok(converted) } else { apply_modifier(converted, to, modifier, false) }
+}
+
+/// [Assigns](assign) the values of a row to other fields. Those without a value become NULL.
+pub fn assign_fields(
+    row: &SqlRecord,
+    fields: Arc<[RecordField]>,
+    environment: &dyn Environment,
+) -> SqlResult<Datum> {
+    let mut given = row.fields().iter().zip(row.values());
+    let convert = |to: &RecordField| match given.next() {
+        Some((from, value)) => assign(value.clone(), from.sql_type, (to.sql_type, to.modifier), environment),
+        None => Ok(Datum::Null),
+    };
+    let values = fields.iter().map(convert).collect::<SqlResult<_>>()?;
+    SqlRecord::new(fields, values).map(Datum::from)
+}
+
+/// Completes a value of a user's type that was read without the schema: as text, or by [`parse_binary`](crate::parse_binary).
+pub fn resolve_user_type(datum: Datum, sql_type: SqlType, environment: &dyn Environment) -> SqlResult<Datum> {
     match datum {
-        Datum::Text(label) => environment.enum_value(oid, &label),
-        other => other.map_elements(|element| resolve_labels(element, sql_type, environment)),
+        _ if !sql_type.base.is_user_defined() => Ok(datum),
+        Datum::Text(text) => parse_text(sql_type.base.into(), &text, environment),
+        Datum::Record(row) => {
+            let resolve = |(field, value): (&RecordField, &Datum)| {
+                resolve_user_type(value.clone(), field.sql_type, environment)
+            };
+            let values = row.fields().iter().zip(row.values()).map(resolve).collect::<SqlResult<_>>()?;
+            cast(
+                SqlRecord::new(row.fields().clone(), values)?.into(),
+                SqlType::RECORD,
+                sql_type.base.into(),
+                environment,
+            )
+        }
+        other => other.map_elements(|element| resolve_user_type(element, sql_type, environment)),
     }
 }
 

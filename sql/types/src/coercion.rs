@@ -58,6 +58,8 @@ fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
         | (Timestamp, TimestampTz)
         | (RegProc, RegProcedure)
         | (RegProcedure, RegProc)
+        | (Record, Composite(_))
+        | (Composite(_), Record)
         | (Time, Interval) => Implicit,
         (Text | Varchar | Bpchar, Char)
         | (Timestamp | TimestampTz, Date | Time | Timestamp)
@@ -77,7 +79,7 @@ pub fn cast_keeps_value(from: SqlType, to: SqlType) -> bool {
         _ if from == to => true,
         (Some(element), true) => cast_keeps_value(element, to.base.into()),
         (None, false) => match (from.base, to.base) {
-            (Int2, Int4 | Int8) | (Int4, Int8) | (Float4, Float8) => true,
+            (Int2, Int4 | Int8) | (Int4, Int8) | (Float4, Float8) | (Composite(_), Record) => true,
             (Unknown | Text | Varchar | Bpchar | Name | Char | Json, Text | Varchar) => true,
             (Oid, other) | (other, Oid | Int8) => other.is_oid() || (from.base, to.base) == (Oid, Int8),
             _ => false,

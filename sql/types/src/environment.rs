@@ -1,10 +1,13 @@
 //! The interface through which casts and functions read the state of the session.
 
+use std::sync::Arc;
+
 use crate::calendar::SessionZone;
 use crate::datum::Datum;
+use crate::datum::record::RecordField;
 use crate::error::{SqlError, SqlResult};
 use crate::interval_style::IntervalStyle;
-use crate::sql_state::SqlState;
+
 use crate::sql_type::BaseType;
 
 /// Gives conversions and functions the session's settings, time, random numbers and names of objects.
@@ -30,8 +33,13 @@ pub trait Environment: Send + Sync {
     fn object_name(&self, kind: BaseType, oid: u32) -> Option<String>;
     /// Finds the OID for the text of a type such as `regclass`.
     fn object_oid(&self, kind: BaseType, name: &str) -> SqlResult<u32>;
+    /// Returns the fields of a composite type. An environment without a schema has no such types.
+    fn row_fields(&self, type_oid: u32) -> SqlResult<Arc<[RecordField]>> {
+        Err(SqlError::undefined_type(type_oid))
+    }
+
     /// Finds the value with this label in an enum type. An environment without a schema has no such types.
     fn enum_value(&self, type_oid: u32, _label: &str) -> SqlResult<Datum> {
-        Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("type with OID {type_oid} does not exist")))
+        Err(SqlError::undefined_type(type_oid))
     }
 }

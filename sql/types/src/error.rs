@@ -23,6 +23,8 @@ pub struct ErrorFields {
     pub table: Option<String>,
     pub column: Option<String>,
     pub constraint: Option<String>,
+    /// Names the functions that were running, one in each line and the innermost first.
+    pub context: Option<String>,
 }
 
 /// An error for a client. The box keeps results small.
@@ -42,6 +44,7 @@ impl SqlError {
             table: None,
             column: None,
             constraint: None,
+            context: None,
         }))
     }
 
@@ -52,6 +55,10 @@ impl SqlError {
 
     pub fn internal(message: impl Into<String>) -> Self {
         Self::new(SqlState::INTERNAL_ERROR, message)
+    }
+
+    pub fn undefined_type(oid: u32) -> Self {
+        Self::new(SqlState::UNDEFINED_OBJECT, format!("type with OID {oid} does not exist"))
     }
 
     pub fn division_by_zero() -> Self {

@@ -26,7 +26,7 @@ mod text;
 
 pub use binary::{parse_binary, write_binary};
 pub use calendar::{Interval, SessionZone};
-pub use cast::{cast, resolve_labels};
+pub use cast::{assign, assign_fields, cast, resolve_user_type};
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
 pub use datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
 pub use datum::padding::pad;
@@ -46,7 +46,7 @@ pub use numeric::Numeric;
 pub use quote::{quote_identifier, quote_literal};
 pub use scan::decode_utf8;
 pub use sql_state::SqlState;
-pub use sql_type::{BaseType, SqlType, precision_and_scale};
+pub use sql_type::{BaseType, COMPOSITE_OIDS, SqlType, precision_and_scale};
 pub use stored::{read_stored, skip_stored, write_stored};
 pub use supervision::{
     LONG_WORK_STEPS, WorkStop, check_value_size, count_bytes, count_long_work, count_steps,

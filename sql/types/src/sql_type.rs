@@ -1,6 +1,6 @@
 //! The data types, with the OIDs, names and modifiers that PostgreSQL gives them.
 
-use std::fmt;
+use std::{fmt, ops::Range};
 
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,8 @@ const ALL_INTERVAL_FIELDS: i32 = 0x7fff << 16;
 const MAX_TEXT_LENGTH: i64 = 10_485_760;
 /// The OIDs of the types that users create begin here.
 const FIRST_ENUM_OID: u32 = 16_384;
+/// The OIDs of composite types and their arrays. The other types that users create have OIDs outside of this range.
+pub const COMPOSITE_OIDS: Range<u32> = 1 << 29..3 << 29;
 
 /// Describes a type and its array type, as their rows in `pg_type` do.
 struct Description {
@@ -41,6 +43,17 @@ const ANY_ENUM: Description = Description {
     category: b'E',
 };
 
+/// Describes what all composite types share. They have the category of `record`, so that the two can be mixed.
+const ANY_COMPOSITE: Description = Description {
+    base: BaseType::Composite(0),
+    oid: 0,
+    array_oid: 0,
+    array_name: "_composite",
+    sql_name: "composite",
+    length: -1,
+    category: b'P',
+};
+
 macro_rules! types {
     ($($base:ident $constant:ident $oid:literal $array_oid:literal $name:literal $sql_name:literal
         $length:literal $category:literal,)*) => {
@@ -50,6 +63,8 @@ macro_rules! types {
             $($base,)*
             /// An enum type with its OID, which is even. Its array type has the next OID.
             Enum(u32),
+            /// A composite type, or the row type of a table. Its OID is even too.
+            Composite(u32),
         }
 
         impl BaseType {
@@ -60,6 +75,7 @@ macro_rules! types {
                 match self {
                     $(Self::$base => &DESCRIPTIONS[Position::$base as usize],)*
                     Self::Enum(_) => &ANY_ENUM,
+                    Self::Composite(_) => &ANY_COMPOSITE,
                 }
             }
         }
@@ -126,6 +142,16 @@ impl BaseType {
         matches!(self, Self::Text | Self::Varchar | Self::Bpchar | Self::Name)
     }
 
+    /// Returns true for `record` and composite types.
+    pub fn is_row(self) -> bool {
+        matches!(self, Self::Record | Self::Composite(_))
+    }
+
+    /// Returns true for the types that only a schema can describe.
+    pub fn is_user_defined(self) -> bool {
+        matches!(self, Self::Enum(_) | Self::Composite(_))
+    }
+
     /// Returns true for `oid` and its aliases.
     pub fn is_oid(self) -> bool {
         self == Self::Oid || self.is_oid_alias()
@@ -162,7 +188,7 @@ impl SqlType {
     /// Returns the OID, which is zero for the arrays of `unknown` and `void`, since they do not exist.
     pub fn oid(self) -> u32 {
         match self.base {
-            BaseType::Enum(oid) => oid | u32::from(self.is_array),
+            BaseType::Enum(oid) | BaseType::Composite(oid) => oid | u32::from(self.is_array),
             _ if self.is_array => self.description().array_oid,
             _ => self.description().oid,
         }
@@ -173,7 +199,7 @@ impl SqlType {
         if let BaseType::Enum(oid) = self.base { Some(oid) } else { None }
     }
 
-    /// Finds a built-in type. `try_from` also accepts every OID that an enum type could have.
+    /// Finds a built-in type. `try_from` also accepts every OID that a user's type could have.
     pub fn from_oid(oid: u32) -> Option<Self> {
         Self::all().find(|sql_type| sql_type.oid() == oid)
     }
@@ -285,7 +311,7 @@ impl SqlType {
     pub fn display(self, modifier: i32) -> String {
         let name = self.description().sql_name;
         let mut text = match self.base {
-            BaseType::Enum(oid) => format!("{name}({oid})"),
+            BaseType::Enum(oid) | BaseType::Composite(oid) => format!("{name}({oid})"),
             BaseType::Varchar | BaseType::Bpchar if modifier > MODIFIER_OFFSET => {
                 format!("{name}({})", modifier - MODIFIER_OFFSET)
             }
@@ -335,9 +361,9 @@ impl TryFrom<u32> for SqlType {
 
     fn try_from(oid: u32) -> SqlResult<Self> {
         if oid >= FIRST_ENUM_OID {
-            return Ok(Self { base: BaseType::Enum(oid & !1), is_array: oid & 1 == 1 });
+            let base = if COMPOSITE_OIDS.contains(&oid) { BaseType::Composite } else { BaseType::Enum };
+            return Ok(Self { base: base(oid & !1), is_array: oid & 1 == 1 });
         }
-        let message = || format!("type with OID {oid} does not exist");
-        Self::from_oid(oid).ok_or_else(|| SqlError::new(SqlState::UNDEFINED_OBJECT, message()))
+        Self::from_oid(oid).ok_or_else(|| SqlError::undefined_type(oid))
     }
 }

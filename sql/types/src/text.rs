@@ -74,6 +74,7 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         BaseType::Int2Vector => parse_vector(BaseType::Int2, text)?,
         BaseType::OidVector => parse_vector(BaseType::Oid, text)?,
         BaseType::Record => return Err(unreadable_record()),
+        BaseType::Composite(oid) => record::parse(text, environment.row_fields(oid)?, environment)?,
     })
 }
 

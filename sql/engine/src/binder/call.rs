@@ -8,6 +8,7 @@ use super::{
     Binder, Typed,
     coercion::is_allowed,
     collations::{Derivation, chooses_key, distinct_order, order_arguments, text_of_key},
+    defined_calls::DefinedCall,
     error_at,
     from::column_in_slot,
     spanner::{is_shared_function, refuse_commit_timestamp},
@@ -20,7 +21,7 @@ use crate::{
 };
 
 /// Name, arguments and result of the functions that have effects on the session, or read stored data.
-const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 15] = [
+const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 16] = [
     (
         "shobj_description",
         SpecialFunction::Stored(StoredFunction::DatabaseComment),
@@ -28,6 +29,7 @@ const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 15] = [
         SqlType::TEXT,
     ),
     ("pg_export_snapshot", SpecialFunction::ExportSnapshot, &[], SqlType::TEXT),
+    ("pg_trigger_depth", SpecialFunction::TriggerDepth, &[], SqlType::INT4),
     ("nextval", SpecialFunction::NextValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("currval", SpecialFunction::CurrentValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("lastval", SpecialFunction::LastValue, &[], SqlType::INT8),
@@ -115,6 +117,17 @@ const COMPARE_ELEMENTS: [&str; 9] =
 impl Binder<'_> {
     pub(super) fn call(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
         let name = call.name.name.as_str();
+        let candidates = self.defined_candidates(call);
+        if !candidates.is_empty() && (call.name.schema.is_some() || !is_set_returning(name)) {
+            let arguments = self.expressions(&call.arguments)?;
+            return match self.defined_call(call, &candidates, &arguments, false)? {
+                Some(DefinedCall { function, call, modifier }) if function.returns_set => {
+                    self.add_set_call(at, |_| Ok((call, modifier)))
+                }
+                Some(DefinedCall { call, modifier, .. }) => Ok(call_value(call, modifier, at)),
+                None => check_form(call, at).and_then(|()| self.built_in_call(call, arguments, at)),
+            };
+        }
         check_form(call, at)?;
         if is_window_call(call) {
             return self.window_call(call, at);
@@ -123,9 +136,19 @@ impl Binder<'_> {
             return self.aggregate(call, at);
         }
         if is_set_returning(name) {
-            return self.set_call_in_select(call, at);
+            return self.add_set_call(at, |binder| binder.resolve_call(call, at));
         }
-        let arguments = self.expressions(&call.arguments)?;
+        self.expressions(&call.arguments).and_then(|arguments| self.built_in_call(call, arguments, at))
+    }
+
+    /// Binds a call of a built-in function that returns one value.
+    pub(super) fn built_in_call(
+        &mut self,
+        call: &CallExpr,
+        arguments: Vec<Typed>,
+        at: usize,
+    ) -> SqlResult<Typed> {
+        let name = call.name.name.as_str();
         match (name, arguments.len()) {
             ("coalesce" | "greatest" | "least", 1..) => self.choice(name, arguments, at),
             ("enum_range" | "enum_first" | "enum_last", 1) if arguments[0].sql_type.category() == b'E' => {
@@ -186,7 +209,11 @@ impl Binder<'_> {
 
     /// Binds `enum_range`, `enum_first` or `enum_last`, which depend only on the type of their argument.
     fn enum_labels(&self, name: &str, sql_type: SqlType, at: usize) -> SqlResult<Typed> {
-        let labels = self.state.schema.enum_of(sql_type).into_iter().flat_map(|found| &found.labels);
+        let labels = sql_type
+            .enum_oid()
+            .and_then(|oid| self.state.schema.types.get(&oid))
+            .into_iter()
+            .flat_map(|found| found.labels());
         self.count_work(labels.clone().count())?;
         let mut values = labels.map(|label| Datum::enum_value(label.rank, &label.text));
         let (value, result) = match name {
@@ -215,9 +242,7 @@ impl Binder<'_> {
         values: Vec<Typed>,
         at: usize,
     ) -> SqlResult<Typed> {
-        let sql_type = function.result;
-        let (call, modifier) = self.bind_arguments(function, values)?;
-        Ok(Typed { modifier, ..Typed::new(Scalar::Call(Box::new(call)), sql_type, at) })
+        self.bind_arguments(function, values).map(|(call, modifier)| call_value(call, modifier, at))
     }
 
     /// Returns a call, and the modifier of the rows that it passes from its arguments to its result.
@@ -348,14 +373,19 @@ impl Binder<'_> {
         Ok((Aggregate { call: bound, is_distinct: call.is_distinct, order, filter, slot: 0 }, modifier))
     }
 
-    fn set_call_in_select(&mut self, call: &CallExpr, at: usize) -> SqlResult<Typed> {
+    /// Adds a set-returning function to the select list. `bind` returns its call, and the modifier of its result.
+    fn add_set_call(
+        &mut self,
+        at: usize,
+        bind: impl FnOnce(&mut Self) -> SqlResult<(Call, i32)>,
+    ) -> SqlResult<Typed> {
         let level = self.level();
         let Some(mut calls) = level.set_calls.take() else {
             let message = format!("set-returning functions are not allowed in {}", level.clause);
             return Err(error_at(SqlState::FEATURE_NOT_SUPPORTED, message, at));
         };
         let clause = std::mem::replace(&mut level.clause, "the arguments of a set-returning function");
-        let (bound, modifier) = self.resolve_call(call, at)?;
+        let (bound, modifier) = bind(self)?;
         let (result, columns) = (bound.function.result, bound.function.columns.clone());
         self.count_work(calls.len())?;
         let slots = match calls.iter().find(|(other, _)| *other == bound) {
@@ -379,6 +409,11 @@ impl Binder<'_> {
     }
 }
 
+pub(super) fn call_value(call: Call, modifier: i32, at: usize) -> Typed {
+    let sql_type = call.function.result;
+    Typed { modifier, ..Typed::new(Scalar::Call(Box::new(call)), sql_type, at) }
+}
+
 /// Fails if a call names the wrong schema, or has a clause that its function does not accept.
 pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
     refuse_commit_timestamp(call, at)?;
@@ -399,6 +434,15 @@ pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
         ));
     }
 
+    if call.is_variadic || !call.argument_names.is_empty() {
+        let is_built_in = sql_functions::function_names().any(|own| own == name);
+        let missing = error_at(SqlState::UNDEFINED_FUNCTION, format!("function {name} does not exist"), at);
+        return Err(if is_built_in {
+            SqlError::unsupported("VARIADIC or a named argument for a built-in function").at(at)
+        } else {
+            missing
+        });
+    }
     let has_clauses = call.is_star || call.is_distinct || !call.order_by.is_empty() || call.filter.is_some();
     if has_clauses && call.over.is_none() && !is_aggregate(name) {
         return Err(error_at(

@@ -7,13 +7,20 @@ use sql_syntax::{
 };
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Binder, Typed, printer::print_expression, scope::table_relation};
+use super::{
+    Binder, Typed,
+    printer::print_expression,
+    scope::{NamedRelation, table_relation},
+};
 use crate::{
     plan::{BoundIndex, Scalar},
     schema::{Index, IndexValue, Table},
     stored_expression::StoredExpression,
     system::SessionState,
 };
+
+/// The names of the rows in the condition of a trigger, each with a position that no text has.
+pub(super) const TRIGGER_ROWS: [(usize, &str); 2] = [(usize::MAX - 1, "old"), (usize::MAX, "new")];
 
 /// The type and the modifier to which a value is converted. With `None`, it keeps its own type.
 type Target = Option<(SqlType, i32)>;
@@ -35,6 +42,20 @@ impl<'a> Binder<'a> {
             binder.add_relation(table_relation(state, table, name, first_slot))?;
         }
         Ok(binder)
+    }
+
+    /// Makes the old and the new row of a trigger visible.
+    fn add_trigger_rows(&mut self, table: &Table) -> SqlResult<()> {
+        self.push_level("trigger WHEN conditions");
+        for (position, name) in TRIGGER_ROWS {
+            let first_slot = self.allocate(table.columns.len())?.start;
+            let relation = NamedRelation { position, ..table_relation(self.state, table, name, first_slot) };
+            if let Some(notes) = &mut self.notes {
+                notes.add_relation(&relation, Some(table.oid), &relation.columns);
+            }
+            self.add_relation(relation)?;
+        }
+        Ok(())
     }
 
     fn row_value(&mut self, expr: &Expr, target: Target) -> SqlResult<(Scalar, SqlType)> {
@@ -84,15 +105,18 @@ pub(super) fn with_parameters(
     stored: &StoredExpression,
 ) -> SqlResult<(String, Vec<Typed>)> {
     let mut constants = Vec::new();
-    let text = state.spell(table, stored, true, |sql_type, value| {
-        constants.push(Typed::new(Scalar::Constant(value), sql_type, 0));
-        format!("${}", constants.len())
-    });
+    let text = state.spell(table, stored, true, Some(&mut constants));
     if constants.len() > u16::MAX.into() {
         let message = format!("an expression in a definition can have at most {} constants", u16::MAX);
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     }
-    Ok((text, constants))
+    Ok((
+        text,
+        constants
+            .into_iter()
+            .map(|(sql_type, value)| Typed::new(Scalar::Constant(value), sql_type, 0))
+            .collect(),
+    ))
 }
 
 /// Binds a stored expression, and returns it with its type. It fails only if the types of columns have changed.
@@ -105,7 +129,7 @@ pub(crate) fn bind_stored(
     let (text, constants) = with_parameters(state, table, expression)?;
     let mut binder =
         Binder::for_row(state, Some(table).filter(|_| !expression.columns().is_empty()), "definitions")?;
-    binder.constants = constants;
+    (binder.constants, binder.is_stored) = (constants, true);
     let parse = if expression.written().is_some() { googlesql::parse_expression } else { parse_expression };
     parse(&text).and_then(|expr| binder.row_value(&expr, target)).map_err(SqlError::without_position)
 }
@@ -134,4 +158,37 @@ pub(crate) fn bind_index(
         keys: keys.collect::<SqlResult<_>>()?,
         predicate: predicate.map_or(Vec::new(), Scalar::into_conjuncts),
     })
+}
+
+/// Checks the condition of a new trigger. Returns its stored form, and whether it reads the old and the new row.
+pub(crate) fn store_trigger_condition(
+    state: &SessionState,
+    table: &Table,
+    expr: &Expr,
+) -> SqlResult<(StoredExpression, [bool; 2])> {
+    let mut binder = Binder { notes: Some(Default::default()), ..Binder::new(state) };
+    binder.add_trigger_rows(table)?;
+    binder.condition("WHEN", expr)?;
+    if !binder.layout.subplans.is_empty() {
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "cannot use subquery in trigger WHEN condition",
+        ));
+    }
+    let reads = [0, 1].map(|row| binder.references.iter().any(|slot| slot / table.columns.len() == row));
+    let notes = binder.notes.take().unwrap_or_default();
+    Ok((print_expression(&binder, &notes, expr)?, reads))
+}
+
+pub(super) fn bind_trigger_condition(
+    state: &SessionState,
+    table: &Table,
+    stored: &StoredExpression,
+) -> SqlResult<Scalar> {
+    let (text, constants) = with_parameters(state, table, stored)?;
+    let mut binder = Binder { constants, is_stored: true, ..Binder::new(state) };
+    binder.add_trigger_rows(table)?;
+    parse_expression(&text)
+        .and_then(|expr| binder.condition("WHEN", &expr))
+        .map_err(SqlError::without_position)
 }

@@ -34,8 +34,10 @@ impl Binder<'_> {
         match &expr.kind {
             ExprKind::Literal(literal) => self.literal(literal, at),
             ExprKind::Parameter(number) => self.parameter(*number, at),
-            ExprKind::Column(path) => self.column(path, at).map(|column| column.value),
-            ExprKind::Star(qualifier) => self.whole_row(qualifier, at),
+            ExprKind::Column(path) => self.column_or_local(path, at).map(|column| column.value),
+            ExprKind::Star(qualifier) => {
+                self.starred_local(qualifier, at)?.map_or_else(|| self.whole_row(qualifier, at), Ok)
+            }
             ExprKind::Row(list) => self.row_items(list).and_then(|values| self.unnamed_row(values, at)),
             ExprKind::Field { row, name: Some(name) } => self.field(row, name, at),
             ExprKind::Field { name: None, .. } => {
@@ -121,6 +123,9 @@ impl Binder<'_> {
         if let Some(constant) = self.constants.get(number.wrapping_sub(1)) {
             return Ok(constant.clone());
         }
+        if let Some(locals) = self.locals.filter(|locals| (1..=locals.types.len()).contains(&number)) {
+            return self.local(locals, number - 1, at);
+        }
         let Some(types) = self.parameters.as_mut().filter(|_| number > 0) else {
             return Err(error_at(
                 SqlState::UNDEFINED_PARAMETER,
@@ -196,12 +201,13 @@ impl Binder<'_> {
     }
 
     fn cast_expression(&mut self, operand: &Expr, type_name: &TypeName, at: usize) -> SqlResult<Typed> {
-        let target = resolve_type(self.state, type_name)?;
+        let declared = resolve_type(self.state, type_name)?;
+        let target = declared.target();
         let value = match &operand.kind {
             ExprKind::Array(elements) if target.0.is_array => self.array(elements, target.0.element(), at)?,
             _ => self.expression(operand)?,
         };
-        self.cast(value, target, at)
+        self.cast(value, target, at).map(|value| self.checked(value, declared))
     }
 
     /// Binds a query inside an expression, and returns the outer slots that it reads.
@@ -293,6 +299,7 @@ fn first_column_name(query: &Query) -> Option<&str> {
             select.items.first().map(|item| item.alias.as_deref().unwrap_or_else(|| column_name(&item.expr)))
         }
         QueryBody::Values(_) => Some("column1"),
+        QueryBody::Change(_) => None,
         QueryBody::SetOperations { first, .. } => first_column_name(first),
     }
 }

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use sql_functions::is_set_returning;
-use sql_syntax::ast::{CallExpr, FromItem, Join, JoinCondition, JoinKind, QualifiedName, Query, TableAlias};
+use sql_functions::resolve_function;
+use sql_syntax::ast::{FromItem, Join, JoinCondition, JoinKind, QualifiedName, Query, TableAlias};
 use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Output, Typed, bind_index,
-    call::check_form,
     collations::Derivation,
     error_at,
+    function_sources::FunctionItem,
     query::BoundQuery,
     scope::{CommonSource, NamedRelation, find_column, in_slots, rename_columns, table_relation},
 };
@@ -18,7 +18,7 @@ use crate::{
     access::Privilege,
     etcd_table::etcd_table,
     plan::{
-        self, BoundIndex, Expand, Node, NodeKind, Scalar, SpecialFunction, StoredFunction, TableSlots,
+        self, BoundIndex, Call, Node, NodeKind, Scalar, SpecialFunction, StoredFunction, TableSlots,
         ViewAccess,
     },
     schema::{Relation, Table, undefined_relation},
@@ -66,9 +66,15 @@ impl Binder<'_> {
             FromItem::Subquery { query, alias, is_lateral } => {
                 self.subquery_source(query, alias, *is_lateral)
             }
-            FromItem::Function { call, alias, with_ordinality } => {
-                self.function_source(call, alias.as_ref(), *with_ordinality)
-            }
+            FromItem::Function { call, alias, with_ordinality } => self.function_source(
+                call,
+                FunctionItem {
+                    name: &call.name.name,
+                    alias: alias.as_ref(),
+                    position: call.name.position,
+                    has_ordinality: *with_ordinality,
+                },
+            ),
             FromItem::Join(join) => self.join_source(join),
         }
     }
@@ -168,7 +174,7 @@ impl Binder<'_> {
     }
 
     /// Makes the item of `FROM` at this position visible. `oid` is that of a table, a view or a system relation.
-    fn add_aliased(
+    pub(super) fn add_aliased(
         &mut self,
         mut relation: NamedRelation,
         alias: Option<&TableAlias>,
@@ -213,13 +219,28 @@ impl Binder<'_> {
                     }
                 }
                 CommonSource::Working(marker) => NodeKind::Working { marker, slots },
+                CommonSource::Nothing => {
+                    let message = format!("WITH query \"{}\" does not have a RETURNING clause", name.name);
+                    return Err(error_at(SqlState::FEATURE_NOT_SUPPORTED, message, name.position));
+                }
             };
             self.add_aliased(NamedRelation::new(&name.name, columns), alias, (name.position, None))?;
             return Ok(kind.into());
         }
+        if let Some(locals) = self.locals.filter(|_| name.schema.is_none())
+            && let Some((_, variable)) = locals.tables.iter().find(|(own, _)| *own == name.name)
+        {
+            let rows = self.local(locals, *variable, name.position)?;
+            let call = Call {
+                function: resolve_function("unnest", &[rows.sql_type])?,
+                arguments: vec![rows.scalar],
+            };
+            let item =
+                FunctionItem { name: &name.name, alias, position: name.position, has_ordinality: false };
+            return self.set_source(vec![(call, -1)], &name.name, item);
+        }
         let (oid, node, relation) = match self.readable(name)? {
             Readable::Table(table) => {
-                self.read_tables.push(table.oid);
                 let (node, relation) = if table.is_view() {
                     let (node, relation) =
                         self.view(&table).and_then(|bound| self.query_relation(bound, &name.name))?;
@@ -280,76 +301,6 @@ impl Binder<'_> {
         self.level().is_hidden = false;
         let (node, relation) = self.query_relation(bound, &alias.name)?;
         self.add_aliased(relation, Some(alias), (alias.position, None)).map(|()| node)
-    }
-
-    fn function_source(
-        &mut self,
-        call: &CallExpr,
-        alias: Option<&TableAlias>,
-        has_ordinality: bool,
-    ) -> SqlResult<Node> {
-        let (name, at) = (alias.map_or(&call.name.name, |alias| &alias.name), call.name.position);
-        self.level().clause = "functions in FROM";
-        self.operand_collation = Derivation::Default;
-        let (mut columns, kind) = if is_set_returning(&call.name.name) {
-            check_form(call, at)?;
-            if call.over.is_some() {
-                let message = "window functions are not allowed in functions in FROM";
-                return Err(SqlError::new(SqlState::WINDOWING_ERROR, message).at(at));
-            }
-            // Only in FROM, `unnest(a, b)` stands for `unnest(a)` beside `unnest(b)`.
-            let (parts, name) = if call.name.name == "unnest" && call.arguments.len() > 1 {
-                let bare = CallExpr { arguments: Vec::new(), ..call.clone() };
-                let part = |array| CallExpr { arguments: vec![array], ..bare.clone() };
-                (call.arguments.iter().cloned().map(part).collect(), &call.name.name)
-            } else {
-                (vec![call.clone()], name)
-            };
-            let calls: Vec<_> =
-                parts.iter().map(|part| Ok(self.resolve_call(part, at)?.0)).collect::<SqlResult<_>>()?;
-            let (mut columns, mut expand) =
-                (Vec::new(), Expand { input: Node::default(), calls: Vec::new(), ordinality: None });
-            for call in calls {
-                let mut described: Vec<(&str, SqlType)> = call.function.columns.clone();
-                if described.is_empty() {
-                    described.push((name, call.function.result));
-                }
-                let slots = self.allocate(described.len())?;
-                let placed = described.iter().zip(slots.clone());
-                columns.extend(placed.map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot)));
-                expand.calls.push((call, slots));
-            }
-            expand.ordinality = has_ordinality.then_some(self.next_slot());
-            (columns, NodeKind::Expand(Box::new(expand)))
-        } else {
-            let value = self.call(call, at)?;
-            let first_slot = self.allocate(1)?.start;
-            let row =
-                [value.scalar].into_iter().chain(has_ordinality.then_some(Scalar::Constant(1i64.into())));
-            (
-                vec![column_in_slot(name, value.sql_type, first_slot)],
-                NodeKind::Values {
-                    rows: vec![row.collect()],
-                    slots: first_slot..first_slot + 1 + usize::from(has_ordinality),
-                },
-            )
-        };
-        if columns.iter().any(|column| column.value.sql_type == SqlType::RECORD) {
-            return Err(SqlError::unsupported("a function in FROM that returns the type record").at(at));
-        }
-        for column in columns.iter_mut().filter(|column| column.value.sql_type.base.is_string()) {
-            column.value.collation = self.operand_collation.checked()?.implicit();
-        }
-        if has_ordinality {
-            columns.push(column_in_slot("ordinality", SqlType::INT8, self.allocate(1)?.start));
-        }
-        let is_scalar = columns.len() == 1;
-        self.add_aliased(
-            NamedRelation { is_scalar, ..NamedRelation::new(name, columns) },
-            alias,
-            (at, None),
-        )?;
-        Ok(kind.into())
     }
 
     fn join_source(&mut self, join: &Join) -> SqlResult<Node> {

@@ -7,7 +7,7 @@ use sql_syntax::ast::{
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Typed, bind_index, bind_row_expression, error_at,
+    Binder, Planned, Typed, bind_index, bind_row_expression, error_at,
     query::{BoundQuery, values_width},
     scope::table_relation,
     writable::Writable,
@@ -25,9 +25,6 @@ use crate::{
 
 /// The values and the columns of `RETURNING`, if the statement has this clause.
 type Returning = (Option<Vec<Scalar>>, Option<Vec<ResultColumn>>);
-
-/// A statement's action, and the columns of its result if it has one.
-type Planned = (Action, Option<Vec<ResultColumn>>);
 
 impl Binder<'_> {
     /// Binds `RETURNING`, which is the last clause.
@@ -69,7 +66,7 @@ impl Binder<'_> {
     pub(super) fn insert(&mut self, insert: &Insert) -> SqlResult<Planned> {
         self.push_level("VALUES");
         self.with_clause(insert.with.as_ref())?;
-        let common_reads = self.read_tables.len();
+
         let action = insert.on_conflict.as_ref().map(|on_conflict| &on_conflict.action);
         let writable = match action {
             Some(ConflictAction::Update { .. }) => {
@@ -82,6 +79,27 @@ impl Binder<'_> {
             (0..table.columns.len()).map(|at| self.default_of(&table, at)).collect();
         let node = match insert.source.as_deref() {
             None => Node::default(),
+            Some(Query { with: None, body: QueryBody::Values(rows), .. })
+                if let [row] = &rows[..]
+                    && row.iter().any(is_expansion) =>
+            {
+                let mut given = Vec::new();
+                for expr in row {
+                    match expr.kind {
+                        ExprKind::Default => given.push(None),
+                        _ => given.extend(self.row_items(std::slice::from_ref(expr))?.into_iter().map(Some)),
+                    }
+                }
+                fit_positions(&mut positions, given.len(), insert)?;
+                for (position, value) in
+                    positions.iter().zip(given).filter_map(|(position, value)| Some((*position, value?)))
+                {
+                    if accepts_value(&table, position, insert.overriding)? {
+                        outputs[position] = self.assign_column(&table, position, value)?;
+                    }
+                }
+                Node::default()
+            }
             Some(Query {
                 with: None,
                 body: QueryBody::Values(rows),
@@ -111,9 +129,9 @@ impl Binder<'_> {
             }
         };
         let target = self.add_target(&writable, insert.alias.as_deref())?;
-        self.read_tables.truncate(common_reads);
+
         self.written_key_slot = Some(target.key_slot());
-        let subplans = self.layout.subplans.len();
+
         let on_conflict = insert
             .on_conflict
             .as_ref()
@@ -121,11 +139,8 @@ impl Binder<'_> {
             .transpose()?;
         self.is_insert = true;
         let (returning, columns) = self.returning(&insert.returning, &writable, &target)?;
-        let has_subqueries = returning.iter().flatten().any(Scalar::has_subquery);
-        let reads_target = (writable.view.is_some() && has_subqueries)
-            || (self.layout.subplans.len() > subplans && self.read_tables.contains(&target.table.oid));
         let source = Rows { node, outputs };
-        Ok((Action::Insert(InsertPlan { target, source, on_conflict, reads_target, returning }), columns))
+        Ok((Action::Insert(InsertPlan { target, source, on_conflict, returning }), columns))
     }
 
     fn inserted_row(
@@ -151,8 +166,10 @@ impl Binder<'_> {
         writable: &Writable,
         target: &TableSlots,
     ) -> SqlResult<ConflictPlan> {
-        if target.table.is_topic() {
-            return Err(SqlError::unsupported("ON CONFLICT for a topic"));
+        if target.table.is_topic() || target.table.is_view() {
+            return Err(SqlError::unsupported(
+                "ON CONFLICT for a topic, or for a view with INSTEAD OF triggers",
+            ));
         }
         if writable.view.is_some() && clause.target.is_some() {
             return Err(SqlError::unsupported("ON CONFLICT with a key for a view"));
@@ -216,6 +233,12 @@ impl Binder<'_> {
         let target = self.add_target(&writable, alias)?;
         let rows = match &mut writable.view {
             Some(view) => std::mem::take(&mut view.source),
+            None if target.table.is_view() => {
+                let BoundQuery { node, outputs } = self.view(&target.table)?;
+                node.computing(
+                    target.columns().zip(outputs.into_iter().map(|output| output.value.scalar)).collect(),
+                )
+            }
             None => self.scan(target.clone())?,
         };
         let sources = self.sources(Some(rows), others)?;
@@ -294,13 +317,7 @@ impl Binder<'_> {
         let source = Rows { node: NodeKind::Input { slots }.into(), outputs };
         let target = self.add_target(&writable, None)?;
         Ok((
-            Action::Insert(InsertPlan {
-                target,
-                source,
-                on_conflict: None,
-                reads_target: false,
-                returning: None,
-            }),
+            Action::Insert(InsertPlan { target, source, on_conflict: None, returning: None }),
             Some(described),
         ))
     }
@@ -310,6 +327,11 @@ impl Binder<'_> {
 /// of JSON would be lost.
 fn takes_text(table: &Table, column: &Column) -> bool {
     (table.is_topic() || table.is_etcd()) && column.sql_type == SqlType::BYTEA
+}
+
+/// Returns whether an item of a list stands for all columns of a relation or a row.
+fn is_expansion(expr: &Expr) -> bool {
+    matches!(expr.kind, ExprKind::Star(_) | ExprKind::Field { name: None, .. })
 }
 
 /// Keeps as many target columns as there are values. Only an `INSERT` without a column list may have fewer values.

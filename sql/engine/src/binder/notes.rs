@@ -30,6 +30,8 @@ pub(super) struct Notes {
     pub(super) slots: BTreeMap<usize, NotedColumn>,
     /// The OIDs of the sequences that GoogleSQL names.
     pub(super) sequences: BTreeSet<u32>,
+    /// The OID of the user's function that each call names.
+    pub(super) functions: BTreeMap<usize, u32>,
     aliases: BTreeSet<String>,
 }
 

@@ -9,6 +9,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlType, cast, count_steps, quote_id
 
 use super::{
     Binder, Typed,
+    definitions::TRIGGER_ROWS,
     notes::{NotedRelation, Notes},
     resolve_type,
 };
@@ -212,6 +213,7 @@ impl Printer<'_> {
             Some(NotedRelation { is_scalar: true, column_names, .. }) => {
                 self.text(&quote_identifier(&column_names[0]))
             }
+            _ if TRIGGER_ROWS.iter().any(|(own, _)| own == relation) => self.text("*"),
             _ => self.text("*::record"),
         }
         Ok(())
@@ -223,9 +225,10 @@ impl Printer<'_> {
     }
 
     fn cast(&mut self, operand: &Expr, (sql_type, modifier): (SqlType, i32)) -> SqlResult<()> {
+        let is_domain = sql_type.enum_oid().is_some_and(|oid| self.binder.state.schema.domain(oid).is_some());
         // A string and NULL have got the type already.
         let has_type = |expr: &Expr, sql_type| match &expr.kind {
-            ExprKind::Literal(literal) => self
+            ExprKind::Literal(literal) if !is_domain => self
                 .binder
                 .literal(literal, expr.position)
                 .is_ok_and(|value| [SqlType::UNKNOWN, sql_type].contains(&value.sql_type)),
@@ -282,7 +285,7 @@ impl Printer<'_> {
                 (ExprKind::Call(call), [precision]) if operand.position == type_name.position => {
                     self.call(call).map(|()| self.text(&format!("({precision})")))?;
                 }
-                _ => self.cast(operand, resolve_type(self.binder.state, type_name)?)?,
+                _ => self.cast(operand, resolve_type(self.binder.state, type_name)?.shown())?,
             },
             ExprKind::Subscript { array, subscripts } => self.subscript(array, subscripts)?,
             _ => {
@@ -432,6 +435,21 @@ impl Printer<'_> {
 
     fn call(&mut self, call: &CallExpr) -> SqlResult<()> {
         match (call.name.name.as_str(), &call.arguments[..]) {
+            (_, list) if let Some(oid) = self.notes.functions.get(&call.name.position) => {
+                self.pieces.push(Piece::Function(*oid));
+                self.text("(");
+                for (place, argument) in list.iter().enumerate() {
+                    self.text(if place == 0 { "" } else { ", " });
+                    self.text(if call.is_variadic && place + 1 == list.len() { "VARIADIC " } else { "" });
+                    let name = (place + call.argument_names.len())
+                        .checked_sub(list.len())
+                        .map(|own| &call.argument_names[own]);
+                    self.text(&name.map_or(String::new(), |name| format!("{} => ", quote_identifier(name))));
+                    self.operand(argument, Place::Free)?;
+                }
+                self.text(")");
+                Ok(())
+            }
             (name, []) if SESSION_VALUES.contains(&name) => {
                 self.text(&name.to_uppercase());
                 Ok(())
@@ -452,6 +470,8 @@ impl Printer<'_> {
                 } else {
                     ""
                 };
+                self.pieces
+                    .extend(name.starts_with("uuid_").then(|| Piece::Extension("uuid-ossp".to_owned())));
                 let schema = if super::spanner::is_shared_function(call) { "spanner." } else { "" };
                 self.arguments(&format!("{schema}{}({start}", quote_identifier(name)), list, "")?;
                 self.call_clauses(call)

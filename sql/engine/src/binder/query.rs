@@ -1,7 +1,8 @@
 //! Binds queries: `WITH`, `VALUES`, set operations, `ORDER BY` and `LIMIT`.
 
+use sql_functions::Collation;
 use sql_syntax::ast::{
-    self, Expr, ExprKind, Literal, Query, QueryBody, SetOperation, SetOperator, WithClause,
+    self, Expr, ExprKind, Literal, Query, QueryBody, SetOperation, SetOperator, Statement, WithClause,
 };
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
@@ -9,9 +10,13 @@ use super::{
     Binder, Output, Typed, check_height,
     collations::Derivation,
     error_at,
+    from::column_in_slot,
     scope::{CommonSource, CommonTable, in_slots, rename_columns},
 };
-use crate::plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, Subplan};
+use crate::{
+    plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, Subplan},
+    results::ResultColumn,
+};
 
 /// A query whose outputs may still have the type `unknown`, so that the context can decide their types.
 pub(super) struct BoundQuery {
@@ -38,6 +43,7 @@ impl Binder<'_> {
             QueryBody::Values(rows) => {
                 self.values(rows).and_then(|bound| self.order_outputs(bound, query))?
             }
+            QueryBody::Change(_) => return Err(SqlError::internal("the query changes rows")),
             QueryBody::SetOperations { first, rest } => {
                 let bound = self.set_operations(first, rest)?;
                 self.order_outputs(bound, query)?
@@ -192,6 +198,10 @@ impl Binder<'_> {
                 let message = format!("WITH query name \"{}\" specified more than once", table.name);
                 return Err(error_at(SqlState::DUPLICATE_ALIAS, message, table.position));
             }
+            if let QueryBody::Change(statement) = &table.query.body {
+                self.changing_table(table, statement)?;
+                continue;
+            }
             let (mut bound, outer_slots) = self.with_outer_slots(|binder| {
                 let bound =
                     if with.is_recursive { binder.recursive(table)? } else { binder.query(&table.query)? };
@@ -219,6 +229,38 @@ impl Binder<'_> {
                 outer_slots,
             });
         }
+        Ok(())
+    }
+
+    /// Binds an `INSERT`, an `UPDATE` or a `DELETE` inside `WITH`.
+    fn changing_table(&mut self, table: &ast::CommonTable, statement: &Statement) -> SqlResult<()> {
+        if self.levels.len() > 1 || self.notes.is_some() {
+            let message = "WITH clause containing a data-modifying statement must be at the top level";
+            return Err(error_at(SqlState::FEATURE_NOT_SUPPORTED, message, table.position));
+        }
+        let (action, returned) = self.statement(statement)?;
+        self.levels.truncate(1);
+        (self.written_key_slot, self.is_insert) = (None, false);
+        let describe = |(slot, column): (usize, &ResultColumn)| {
+            let mut output = column_in_slot(&column.name, column.sql_type, slot);
+            output.value.modifier = column.modifier;
+            output.value.collation = Derivation::of_column(column.collation.map(Collation::name).as_deref());
+            output
+        };
+        let mut columns = Vec::from_iter(returned.iter().flatten().enumerate().map(describe));
+        rename_columns(&mut columns, &table.name, &table.columns)?;
+        let source = if returned.is_some() {
+            CommonSource::Subplan(self.layout.subplans.len())
+        } else {
+            CommonSource::Nothing
+        };
+        self.layout.subplans.push(Subplan { change: Some(action), is_fixed: true, ..Subplan::default() });
+        self.level().common_tables.push(CommonTable {
+            name: table.name.clone(),
+            columns,
+            source,
+            outer_slots: Vec::new(),
+        });
         Ok(())
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_syntax::ast::{Expr, ExprKind, Query};
-use sql_types::{BaseType, RecordField, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{BaseType, Environment, RecordField, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Output, Typed,
@@ -28,6 +28,9 @@ impl Binder<'_> {
     /// Returns the columns that `t.*` or `(row).*` stands for in a list. Other expressions give `None`.
     pub(super) fn expansion(&mut self, expr: &Expr) -> SqlResult<Option<Vec<Output>>> {
         let columns = match &expr.kind {
+            ExprKind::Star(qualifier) if let Some(row) = self.starred_local(qualifier, expr.position)? => {
+                self.field_values(&row)?
+            }
             ExprKind::Star(qualifier) => self.star(qualifier, expr.position)?,
             ExprKind::Field { row, name: None } => {
                 let row = self.expression(row)?;
@@ -141,20 +144,27 @@ impl Binder<'_> {
     /// Describes the fields of a row. The slot of each is its position in the row.
     pub(super) fn fields(&self, row: &Typed) -> SqlResult<Vec<Output>> {
         let at = row.position;
-        if row.sql_type != SqlType::RECORD {
-            let message = format!("type {} is not composite", row.sql_type);
-            return Err(error_at(SqlState::WRONG_OBJECT_TYPE, message, at));
-        }
-        let Some(row_type) = self.row_type(row.modifier) else {
-            return Err(SqlError::unsupported("selecting from a row whose fields are not known").at(at));
+        let fields = match (row.sql_type, self.row_type(row.modifier)) {
+            (SqlType::RECORD, Some(row_type)) => row_type.fields.clone(),
+            (SqlType::RECORD, None) => {
+                return Err(SqlError::unsupported("selecting from a row whose fields are not known").at(at));
+            }
+            (SqlType { base: BaseType::Composite(oid), is_array: false }, _) => self.state.row_fields(oid)?,
+            (other, _) => {
+                return Err(error_at(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("type {other} is not composite"),
+                    at,
+                ));
+            }
         };
-        self.count_work(row_type.fields.len())?;
+        self.count_work(fields.len())?;
         let describe = |(position, field): (usize, &RecordField)| {
             let value =
                 Typed { modifier: field.modifier, ..Typed::new(Scalar::Slot(position), field.sql_type, at) };
             Output { name: field.name.clone(), value, origin: (0, 0) }
         };
-        Ok(row_type.fields.iter().enumerate().map(describe).collect())
+        Ok(fields.iter().enumerate().map(describe).collect())
     }
 
     /// Makes one of the [fields](Self::fields) of a row read its value.
@@ -174,7 +184,9 @@ impl Binder<'_> {
     pub(super) fn null_test(&mut self, operand: &Expr, is_negated: bool) -> SqlResult<Scalar> {
         let Typed { scalar, sql_type, .. } = self.expression(operand)?;
         Ok(match (sql_type, is_negated) {
-            (SqlType::RECORD, _) => Scalar::Special(SpecialFunction::RowIsNull { is_negated }, vec![scalar]),
+            _ if sql_type.base.is_row() && !sql_type.is_array => {
+                Scalar::Special(SpecialFunction::RowIsNull { is_negated }, vec![scalar])
+            }
             (_, true) => Scalar::IsNull(Box::new(scalar)).negated(),
             (_, false) => Scalar::IsNull(Box::new(scalar)),
         })

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use sql_types::{SqlError, SqlResult, SqlType};
 
-use super::{Binder, bind_stored};
+use super::{Binder, bind_stored, definitions::bind_trigger_condition};
 use crate::{
     access::Privilege,
     plan::{Layout, Scalar, TableRules},
-    schema::{Column, ColumnDefault, Table},
+    schema::{Column, ColumnDefault, Table, Trigger, fields_of},
     system::SessionState,
 };
 
@@ -38,6 +38,7 @@ impl Binder<'_> {
                     pending.push(child.clone());
                 }
             }
+            self.layout.has_calls |= rules.defaults.iter().any(Scalar::has_call);
             self.layout.rules.insert(rules.table.oid, rules);
         }
         Ok(())
@@ -49,12 +50,18 @@ impl Binder<'_> {
     }
 }
 
-fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<TableRules> {
+pub(crate) fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<TableRules> {
     let stored = |expression: &_, target| {
         bind_stored(state, &table, expression, Some(target)).map(|(scalar, _)| scalar)
     };
     let default = |column: &Column| match &column.default {
-        ColumnDefault::Null | ColumnDefault::Generated(_) => Ok(Scalar::NULL),
+        ColumnDefault::Null => {
+            let of_domain =
+                column.domain.and_then(|oid| state.schema.domain(oid)?.value.default.expression());
+            of_domain
+                .map_or(Ok(Scalar::NULL), |expression| stored(expression, (column.sql_type, column.modifier)))
+        }
+        ColumnDefault::Generated(_) => Ok(Scalar::NULL),
         ColumnDefault::Expression(expression) => stored(expression, (column.sql_type, column.modifier)),
         ColumnDefault::Sequence(oid) | ColumnDefault::Identity { sequence: oid, .. } => {
             next_value(state, *oid, column)
@@ -77,7 +84,12 @@ fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<TableRules>
         let keys = child.foreign_keys.iter().enumerate().filter(|(_, key)| key.parent == table.oid);
         children.extend(keys.map(|(position, _)| (child.clone(), position)));
     }
-    Ok(TableRules { table, defaults, generated, checks, children })
+    let condition = |trigger: &Trigger| {
+        trigger.condition.as_ref().map(|stored| bind_trigger_condition(state, &table, stored)).transpose()
+    };
+    let trigger_conditions = table.triggers.iter().map(condition).collect::<SqlResult<_>>()?;
+    let fields = fields_of(if table.triggers.is_empty() { &[] } else { &table.columns });
+    Ok(TableRules { table, defaults, generated, checks, children, trigger_conditions, fields })
 }
 
 fn next_value(state: &SessionState, oid: u32, column: &Column) -> SqlResult<Scalar> {

@@ -74,6 +74,8 @@ pub(super) enum CommonSource {
     Subplan(usize),
     /// The last round of the recursive query that is being bound, with its marker.
     Working(usize),
+    /// A change without `RETURNING`, which nothing can read.
+    Nothing,
 }
 
 impl NamedRelation {

@@ -110,7 +110,7 @@ impl Binder<'_> {
                     outputs.extend(self.columns_of_star(row.as_ref(), excepted, replaced, expr.position)?)
                 }
                 ExprKind::Column(path) => {
-                    outputs.push(Output { name: name(), ..self.column(path, expr.position)? })
+                    outputs.push(Output { name: name(), ..self.column_or_local(path, expr.position)? })
                 }
                 _ => outputs.push(Output { name: name(), value: self.expression(expr)?, origin: (0, 0) }),
             }

@@ -56,11 +56,13 @@ impl Binder<'_> {
         let constant_bytes: usize = constants.iter().map(|constant| constant.scalar.memory_bytes()).sum();
         self.count_work(stored.0.len() + (text.len() + constant_bytes) / 128)?;
         let outer = (take(&mut self.levels), replace(&mut self.constants, constants), self.notes.take());
+        let names = (self.locals.take(), replace(&mut self.is_stored, true));
         self.views.push(view.oid);
         let parse = if stored.written().is_some() { sql_syntax::googlesql::parse_query } else { parse_query };
         let bound =
             parse(&text).and_then(|query| self.query(&query)).and_then(|bound| self.with_known_types(bound));
         self.views.pop();
+        (self.locals, self.is_stored) = names;
         (self.levels, self.constants, self.notes) = outer;
         let mut bound = bound.map_err(SqlError::without_position)?;
         // Another session may have changed a table below a temporary view.

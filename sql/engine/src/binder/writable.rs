@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{ColumnName, QualifiedName};
+use sql_syntax::ast::{ColumnName, QualifiedName, TriggerEvent, TriggerTiming};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Binder, error_at, from::Readable, scope::NamedRelation, view_changes::UpdatableView};
@@ -95,7 +95,16 @@ impl Binder<'_> {
                 return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
             }
         };
-        let writable = if named.is_view() {
+        let event = match privileges[0] {
+            Privilege::Insert => TriggerEvent::Insert,
+            Privilege::Update => TriggerEvent::Update,
+            _ => TriggerEvent::Delete,
+        };
+        let is_replaced = named
+            .triggers
+            .iter()
+            .any(|trigger| trigger.timing == TriggerTiming::InsteadOf && trigger.events.contains(&event));
+        let writable = if named.is_view() && !is_replaced {
             let view = self.updatable_view(&named)?.ok_or_else(|| {
                 let message = format!("cannot change the rows of view \"{}\"", name.name);
                 SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
@@ -103,7 +112,15 @@ impl Binder<'_> {
             })?;
             let accesses = &mut self.layout.view_accesses;
             let inner = accesses.iter().map(|access| &access.table).filter(|inner| inner.is_view());
-            self.layout.changed_views = inner.chain([&named]).map(|view| view.oid).collect();
+            if inner
+                .clone()
+                .any(|inner| inner.triggers.iter().any(|trigger| trigger.timing == TriggerTiming::InsteadOf))
+            {
+                return Err(SqlError::unsupported(
+                    "changing rows through a view that reads a view with INSTEAD OF triggers",
+                ));
+            }
+            self.layout.changed_views.extend(inner.chain([&named]).map(|view| view.oid));
             for access in
                 accesses.clone().iter().filter(|access| access.slots.contains(&view.target.first_slot))
             {

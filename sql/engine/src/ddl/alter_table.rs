@@ -88,7 +88,9 @@ pub(super) fn alter_table(
             }
             AlterTableAction::Tune { column: Some(column) } => change.table(oid)?.column(column).map(drop)?,
             AlterTableAction::Tune { column: None } => {}
-            AlterTableAction::SetTriggers { are_enabled } => set_triggers(change, oid, *are_enabled)?,
+            AlterTableAction::SetTriggers { choice, firing } => {
+                super::triggers::set_firing(change, oid, choice, *firing)?
+            }
             AlterTableAction::SetDeferral { constraint, deferral } => {
                 set_deferral(change, oid, constraint, deferral.map(Into::into))?
             }
@@ -186,15 +188,6 @@ fn drop_not_null(change: &mut Change<'_, '_>, oid: u32, name: &str) -> SqlResult
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
     table.columns[position].is_not_null = false;
-    Ok(())
-}
-
-fn set_triggers(change: &mut Change<'_, '_>, oid: u32, are_enabled: bool) -> SqlResult<()> {
-    if !change.state.rights.is_superuser() {
-        let message = "permission denied: only a superuser may switch the triggers of foreign keys";
-        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
-    }
-    change.table_mut(oid)?.has_disabled_triggers = !are_enabled;
     Ok(())
 }
 

@@ -18,7 +18,7 @@ use crate::{
     privileges::Protected,
     schema::{
         Column, DatabaseSchema, GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, Index, Namespace,
-        PG_CATALOG, PG_TEMP, PG_TEMP_NAME, Relation, Sequence, StorageId, Table, is_temporary,
+        OID_COUNT, PG_CATALOG, PG_TEMP, PG_TEMP_NAME, Relation, Sequence, StorageId, Table, is_temporary,
         undefined_relation,
     },
     schema_store::{oid_after, save_schema},
@@ -76,7 +76,7 @@ impl<'a, 'e> Change<'a, 'e> {
     /// Returns an OID for a part of the namespace, the table or the type `whole`.
     pub(super) fn new_oid(&mut self, whole: u32) -> RunResult<u32> {
         let oid = if is_temporary(whole) {
-            let next = oid_after(self.schema.next_temporary_oid, u32::MAX)?;
+            let next = oid_after(self.schema.next_temporary_oid, PG_TEMP + OID_COUNT)?;
             std::mem::replace(&mut self.schema.next_temporary_oid, next)
         } else {
             self.claim_oid()?
@@ -88,7 +88,7 @@ impl<'a, 'e> Change<'a, 'e> {
     fn claim_oid(&mut self) -> RunResult<u32> {
         for refusals in 0.. {
             let oid = self.schema.next_oid;
-            self.schema.next_oid = oid_after(oid, PG_TEMP)?;
+            self.schema.next_oid = oid_after(oid, OID_COUNT)?;
             if self.executor.try_claim(claim_key(self.schema.database.oid, &Claim::Oid(oid)))? {
                 break;
             }
@@ -140,12 +140,15 @@ impl<'a, 'e> Change<'a, 'e> {
 
     /// Returns the parts that every kind of definition has.
     pub(super) fn common_mut(&mut self, oid: u32) -> SqlResult<(&mut Access, &mut Option<String>)> {
-        let DatabaseSchema { namespaces, tables, sequences, enums, .. } = &mut self.schema;
+        let DatabaseSchema { namespaces, tables, sequences, types, functions, .. } = &mut self.schema;
         (tables.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment)))
             .or_else(|| {
                 sequences.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment))
             })
-            .or_else(|| enums.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment)))
+            .or_else(|| {
+                functions.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment))
+            })
+            .or_else(|| types.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment)))
             .or_else(|| {
                 namespaces.get_mut(&oid).map(Arc::make_mut).map(|own| (&mut own.access, &mut own.comment))
             })
@@ -209,9 +212,9 @@ impl<'a, 'e> Change<'a, 'e> {
         self.skip_or_fail(if_not_exists, error).map(|()| false)
     }
 
-    /// Fails if an enum type of the namespace has this name, which a new type or table then cannot have.
+    /// Fails if a type of the namespace has this name, which a new type or table then cannot have.
     pub(super) fn check_type_name(&self, namespace: u32, name: &str) -> SqlResult<()> {
-        if self.schema.enums.values().any(|other| other.namespace == namespace && other.name == name) {
+        if self.schema.types.values().any(|other| other.namespace == namespace && other.name == name) {
             return Err(duplicate_type(name));
         }
         Ok(())
@@ -312,7 +315,8 @@ impl<'a, 'e> Change<'a, 'e> {
             && is_shared(&old.namespaces, &self.schema.namespaces)
             && is_shared(&old.tables, &self.schema.tables)
             && is_shared(&old.sequences, &self.schema.sequences)
-            && is_shared(&old.enums, &self.schema.enums)
+            && is_shared(&old.types, &self.schema.types)
+            && is_shared(&old.functions, &self.schema.functions)
         {
             return Ok(Vec::new());
         }
@@ -329,7 +333,8 @@ impl<'a, 'e> Change<'a, 'e> {
             self.executor.drop_storage(storage);
         }
         self.schema.version = self.state.entropy.u64();
-        let changed = save_schema(self.executor.transaction, old, &mut self.schema, self.executor.tier)?;
+        let changed =
+            save_schema(&mut self.executor.transaction_mut(), old, &mut self.schema, self.executor.tier)?;
         if self.schema.stored_bytes > old.stored_bytes && changed.iter().any(|oid| is_temporary(*oid)) {
             self.executor.check_free_memory(self.schema.stored_bytes - old.stored_bytes)?;
         }

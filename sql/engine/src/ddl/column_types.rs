@@ -7,7 +7,9 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, cast_keeps_val
 
 use super::{
     change::Change,
-    columns::{bind_generated, bind_value, check_column_type, column_collation, is_assignable},
+    columns::{
+        bind_generated, bind_value, check_column_type, check_stored_type, column_collation, is_assignable,
+    },
     constraints::validate_check,
     expressions::reworded,
     foreign_keys::{check_parents_exist, check_types},
@@ -19,7 +21,7 @@ use crate::{
     binder::{bind_row_expression, resolve_type},
     interruption::RunResult,
     plan::Scalar,
-    schema::{Column, ColumnDefault, DatabaseSchema, Table},
+    schema::{Column, ColumnDefault, DatabaseSchema, DeclaredType, Table},
 };
 
 /// One `ALTER COLUMN .. TYPE` of a statement.
@@ -41,8 +43,10 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
     let mut conversions = Conversions::new();
     for type_change in changes {
         let position = old.column(type_change.column)?;
-        let (sql_type, modifier) = resolve_type(change.state, type_change.type_name)?;
-        let collation = column_collation(sql_type, type_change.collation)?;
+        let declared @ DeclaredType { sql_type, modifier, domain } =
+            resolve_type(change.state, type_change.type_name)?;
+        let collation = column_collation(&change.schema, declared, type_change.collation)?;
+        check_stored_type(&change.schema, sql_type)?;
         // In GoogleSQL, commit timestamps are an option that stays.
         let is_commit_timestamp = super::columns::is_commit_timestamp(type_change.type_name)
             || (change.schema.database.is_googlesql && old.columns[position].is_commit_timestamp);
@@ -51,8 +55,14 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
         if is_commit_timestamp && !old.columns[position].is_commit_timestamp {
             return Err(SqlError::unsupported("changing a column to spanner.commit_timestamp").into());
         }
-        let column =
-            Column { sql_type, modifier, collation, is_commit_timestamp, ..old.columns[position].clone() };
+        let column = Column {
+            sql_type,
+            modifier,
+            domain,
+            collation,
+            is_commit_timestamp,
+            ..old.columns[position].clone()
+        };
         check_column_type(&column.name, sql_type)?;
         if conversions
             .insert(position, conversion(change, &old, position, &column, type_change.using)?)
@@ -110,7 +120,9 @@ fn conversion(
 
 /// Returns true if every stored value of the old column is the right value of the new column too.
 fn keeps_values(old: &Column, new: &Column) -> bool {
-    if old.sql_type != new.sql_type {
+    if new.domain.is_some() && new.domain != old.domain {
+        return false;
+    } else if old.sql_type != new.sql_type {
         return new.modifier == -1
             && is_assignable(old.sql_type, new.sql_type)
             && cast_keeps_value(old.sql_type, new.sql_type);
@@ -142,7 +154,7 @@ fn check_default(change: &mut Change<'_, '_>, table: &Table, new: &Column) -> Ru
     Ok(())
 }
 
-/// Fails if a view or a generated column uses the column.
+/// Fails if a view, a trigger or a generated column uses the column.
 fn check_users(schema: &DatabaseSchema, table: &Table, position: usize) -> SqlResult<()> {
     let name = &table.columns[position].name;
     if let Some(view) =
@@ -151,6 +163,14 @@ fn check_users(schema: &DatabaseSchema, table: &Table, position: usize) -> SqlRe
         let message = "cannot alter type of a column used by a view or rule";
         let detail = format!("rule _RETURN on view {} depends on column \"{name}\"", view.name);
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+    }
+    if let Some(trigger) = table.triggers.iter().find(|trigger| trigger.uses(position)) {
+        let detail = format!("trigger {} on table {} depends on column \"{name}\"", trigger.name, table.name);
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "cannot alter type of a column used in a trigger definition",
+        )
+        .with_detail(detail));
     }
     for (_, column) in table.live_columns() {
         if let ColumnDefault::Generated(stored) = &column.default

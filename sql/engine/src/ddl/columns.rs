@@ -21,11 +21,13 @@ use super::{
 };
 use crate::{
     access::Privilege,
-    binder::{bind_stored, resolve_collation, resolve_type, store_expression},
+    binder::{bind_stored, resolve_collation, resolve_type, store_expression, table_rules},
     interruption::RunResult,
     plan::Scalar,
     results::ResultColumn,
-    schema::{Column, ColumnDefault, DatabaseSchema, Sequence, Table, is_temporary},
+    schema::{
+        Column, ColumnDefault, DatabaseSchema, DeclaredType, Sequence, Table, definition_of, is_temporary,
+    },
     stored_expression::StoredExpression,
 };
 
@@ -50,9 +52,23 @@ pub(super) fn check_column_type(name: &str, sql_type: SqlType) -> SqlResult<()> 
     Ok(())
 }
 
+/// Fails for the row type of a table. Stored values of that type would not follow the changes of its columns.
+pub(super) fn check_stored_type(schema: &DatabaseSchema, sql_type: SqlType) -> SqlResult<()> {
+    if definition_of(sql_type).is_some_and(|oid| schema.tables.contains_key(&oid)) {
+        return Err(SqlError::unsupported("storing values of the row type of a table")
+            .with_hint("Create a composite type."));
+    }
+    Ok(())
+}
+
 /// Returns the name that a column of this type stores for its collation. The default one has none.
-pub(super) fn column_collation(sql_type: SqlType, name: Option<&str>) -> SqlResult<Option<String>> {
-    let collation = name.map(|name| resolve_collation(name, sql_type)).transpose()?;
+pub(super) fn column_collation(
+    schema: &DatabaseSchema,
+    declared: DeclaredType,
+    name: Option<&str>,
+) -> SqlResult<Option<String>> {
+    let name = name.or_else(|| schema.domain(declared.domain?)?.value.collation.as_deref());
+    let collation = name.map(|name| resolve_collation(name, declared.sql_type)).transpose()?;
     Ok(collation.filter(|collation| *collation != Collation::default()).map(Collation::name))
 }
 
@@ -61,30 +77,18 @@ pub(super) fn duplicate_column(table: &Table, name: &str) -> SqlError {
     SqlError::new(SqlState::DUPLICATE_COLUMN, message)
 }
 
-/// Appends a column that is nullable and has no default.
-fn push_column(table: &mut Table, name: &str, (sql_type, modifier): (SqlType, i32)) -> SqlResult<()> {
+pub(super) fn push_column(table: &mut Table, new: Column) -> SqlResult<()> {
+    let name = &new.name;
     if table.columns.len() >= MAX_COLUMNS {
         let message = format!("tables can have at most {MAX_COLUMNS} columns");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
     }
-    if table.live_columns().any(|(_, column)| column.name == name) {
+    if table.live_columns().any(|(_, column)| column.name == *name) {
         let message = format!("column \"{name}\" specified more than once");
         return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
     }
-    check_column_type(name, sql_type)?;
-    table.columns.push(Column {
-        name: name.into(),
-        sql_type,
-        modifier,
-        collation: None,
-        is_not_null: false,
-        is_dropped: false,
-        default: ColumnDefault::Null,
-        is_commit_timestamp: false,
-        is_hidden: false,
-        missing_value: None,
-        comment: None,
-    });
+    check_column_type(name, new.sql_type)?;
+    table.columns.push(new);
     Ok(())
 }
 
@@ -95,8 +99,14 @@ pub(super) fn push_result_columns(
     columns: &[ResultColumn],
 ) -> SqlResult<()> {
     for (position, column) in columns.iter().enumerate() {
-        push_column(table, names.get(position).unwrap_or(&column.name), (column.sql_type, column.modifier))?;
-        table.columns[position].collation = column.collation.map(Collation::name);
+        let (name, declared) = (
+            names.get(position).unwrap_or(&column.name),
+            DeclaredType { modifier: column.modifier, ..column.sql_type.into() },
+        );
+        push_column(
+            table,
+            Column { collation: column.collation.map(Collation::name), ..Column::new(name, declared) },
+        )?;
     }
     Ok(())
 }
@@ -129,12 +139,15 @@ pub(super) fn define_columns(
                 let message = "array of serial is not implemented";
                 return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).at(name.position).into());
             }
-            Some(sql_type) => (sql_type, sql_type.modifier(&name.modifiers)?),
+            Some(sql_type) => {
+                DeclaredType { modifier: sql_type.modifier(&name.modifiers)?, ..sql_type.into() }
+            }
             None => resolve_type(change.state, name)?,
         };
         check_column_name(&change.schema, &definition.name)?;
         super::googlesql::check_new_column(&change.schema, &table, &definition.name)?;
-        push_column(&mut table, &definition.name, column_type)?;
+        check_stored_type(&change.schema, column_type.sql_type)?;
+        push_column(&mut table, Column::new(&definition.name, column_type))?;
     }
     // An expression may use a later column or its sequence, so expressions are planned after this loop.
     for (position, definition) in (first..).zip(definitions) {
@@ -158,8 +171,11 @@ pub(super) fn define_columns(
         table.columns[position].is_commit_timestamp = is_commit_timestamp(&definition.type_name);
         table.columns[position].is_hidden = definition.is_hidden;
         table.columns[position].default = default;
-        table.columns[position].collation =
-            column_collation(table.columns[position].sql_type, definition.collation.as_deref())?;
+        table.columns[position].collation = column_collation(
+            &change.schema,
+            table.columns[position].declared(),
+            definition.collation.as_deref(),
+        )?;
     }
     for (position, definition) in (first..).zip(definitions) {
         match &definition.default {
@@ -198,7 +214,7 @@ pub(super) fn column_default(
     column: &Column,
     source: &Expr,
 ) -> SqlResult<ColumnDefault> {
-    if source.kind == ExprKind::Literal(Literal::Null) {
+    if source.kind == ExprKind::Literal(Literal::Null) && column.domain.is_none() {
         return Ok(ColumnDefault::Null);
     }
     if let Some(name) = nextval_argument(source)
@@ -210,6 +226,16 @@ pub(super) fn column_default(
     {
         return Ok(ColumnDefault::Sequence(sequence));
     }
+    stored_default(change, table, column, source)
+}
+
+/// Works like [`column_default`], but always keeps the expression.
+pub(super) fn stored_default(
+    change: &Change<'_, '_>,
+    table: &Table,
+    column: &Column,
+    source: &Expr,
+) -> SqlResult<ColumnDefault> {
     let reference = || {
         SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cannot use column reference in DEFAULT expression")
     };
@@ -308,6 +334,11 @@ pub(super) fn add_column(
     super::googlesql::check_unread_column(change, oid, position)?;
     let table = change.table(oid)?;
     let column = &table.columns[position];
+    if column.domain.is_some() && column.default == ColumnDefault::Null {
+        // The domain may have a default, and must accept the value.
+        let default = table_rules(change.state, table.clone())?.defaults.swap_remove(position);
+        return rewrite(change, &table, &[(position, &default)]);
+    }
     let scalar = match &column.default {
         ColumnDefault::Null => return set_missing_value(change, &table, position, &Datum::Null),
         ColumnDefault::Expression(stored) | ColumnDefault::Generated(stored) => {
@@ -317,7 +348,11 @@ pub(super) fn add_column(
             return number_rows(change, &table, position, *sequence);
         }
     };
-    if matches!(column.default, ColumnDefault::Expression(_)) && !scalar.is_volatile() {
+    if matches!(column.default, ColumnDefault::Expression(_))
+        && !scalar.is_volatile()
+        && column.domain.is_none()
+        && !column.sql_type.base.is_row()
+    {
         let value = change.executor.evaluate(&scalar, &[])?;
         return set_missing_value(change, &table, position, &value);
     }

@@ -8,6 +8,7 @@ use super::{
     extensions::owned_extension,
     names::{ConstraintPlace, require_constraint},
     owners::owned_definition,
+    triggers::owned_trigger,
 };
 use crate::interruption::RunResult;
 
@@ -38,6 +39,10 @@ pub(super) fn comment(
                 _ => change.require_table(table)?,
             };
             &mut change.column_mut(table.oid, table.column(column)?)?.comment
+        }
+        CommentTarget::Trigger { table, trigger } => {
+            let (oid, place) = owned_trigger(change, table, trigger)?;
+            &mut change.table_mut(oid)?.triggers[place].comment
         }
         CommentTarget::Constraint { table, constraint } => {
             let table = change.table_mut(change.require_table(table)?.oid)?;

@@ -17,6 +17,8 @@ pub(crate) fn can_load(state: &SessionState, table: &Table) -> bool {
     let mut constraints = unique_keys.chain(table.foreign_keys.iter().map(|key| (key.oid, key.deferral)));
     !(is_temporary(table.oid) || table.is_topic() || table.is_etcd())
         && table.watchers.is_empty()
+        && table.triggers.is_empty()
+        && !table.is_view()
         && !table.columns.iter().any(|column| column.is_commit_timestamp)
         && !table.indexes.iter().any(|index| index.is_building)
         && !constraints.any(|(oid, deferral)| state.constraint_modes.defers(oid, deferral))

@@ -7,7 +7,7 @@ use sql_types::{SqlError, SqlState};
 
 use super::{
     change::Change,
-    columns::{check_column_name, define_columns, push_result_columns},
+    columns::{check_column_name, check_stored_type, define_columns, push_result_columns},
     constraints::add_constraints,
     owners::new_access,
     temporary::commit_action,
@@ -25,7 +25,7 @@ pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) ->
 
 /// Creates a table from a query. Returns the number of rows if the query has run.
 pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableAs) -> RunResult<Option<u64>> {
-    let mut query = bind_query(change.state, &create.query)?;
+    let mut query = bind_query(change.state, &create.query, change.executor.locals())?;
     let columns = query.columns.clone().unwrap_or_default();
     let Some(oid) = add_table(change, &create.name, create.if_not_exists, create.on_commit)? else {
         return Ok(None);
@@ -34,11 +34,10 @@ pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableA
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified").into());
     }
     push_result_columns(change.table_mut(oid)?, &create.columns, &columns)?;
-    change
-        .table(oid)?
-        .columns
-        .iter()
-        .try_for_each(|column| check_column_name(&change.schema, &column.name))?;
+    change.table(oid)?.columns.iter().try_for_each(|column| {
+        check_column_name(&change.schema, &column.name)
+            .and_then(|()| check_stored_type(&change.schema, column.sql_type))
+    })?;
     if !create.with_data {
         return Ok(None);
     }
@@ -68,21 +67,9 @@ pub(super) fn add_table(
         namespace,
         name: name.name.clone(),
         storage: change.new_storage(oid),
-        columns: Vec::new(),
-        indexes: Vec::new(),
-        checks: Vec::new(),
-        foreign_keys: Vec::new(),
-        has_disabled_triggers: false,
-        query: None,
-        updatable_columns: None,
         on_commit: commit_action(namespace, on_commit)?,
-        is_invoker: false,
-        is_barrier: false,
-        row_deletion: None,
-        change_stream: None,
-        watchers: Vec::new(),
-        comment: None,
         access: new_access(change, ObjectKind::Table, namespace)?,
+        ..Table::default()
     };
     change.schema.tables.insert(oid, Arc::new(table));
     Ok(Some(oid))

@@ -34,13 +34,13 @@ pub(super) fn create_database(
     if name.contains('/') {
         return Err(SqlError::unsupported("a slash in the name of a database").into());
     }
-    if find_database(executor.transaction, name, executor.tier)?.is_some() {
+    if find_database(&executor.transaction(), name, executor.tier)?.is_some() {
         let message = format!("database \"{name}\" already exists");
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message).into());
     }
     executor.lock(NEXT_DATABASE_OID.to_vec(), LockMode::Update);
     add_database(
-        executor.transaction,
+        &mut executor.transaction_mut(),
         Database { name: name.into(), is_googlesql, access, ..Database::default() },
         executor.tier,
     )
@@ -55,7 +55,7 @@ pub(super) fn change_database(
     let found = if name == change.schema.database.name {
         Some(change.schema.database.clone())
     } else {
-        find_database(change.executor.transaction, name, change.executor.tier)?
+        find_database(&change.executor.transaction(), name, change.executor.tier)?
     };
     let mut database = found.ok_or_else(|| undefined_database(name))?;
     require_database_owner(change.executor, &database)?;
@@ -69,7 +69,7 @@ pub(super) fn store_database(change: &mut Change<'_, '_>, database: Database) ->
         return Ok(());
     }
     for key in replace_database(
-        change.executor.transaction,
+        &mut change.executor.transaction_mut(),
         &database,
         change.state.entropy.u64(),
         change.executor.tier,
@@ -92,7 +92,7 @@ fn require_database_owner(executor: &Executor<'_>, database: &Database) -> SqlRe
 
 /// Drops a database even if other sessions use it. Their next statements fail.
 pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: bool) -> RunResult<()> {
-    let Some(database) = find_database(executor.transaction, name, executor.tier)? else {
+    let Some(database) = find_database(&executor.transaction(), name, executor.tier)? else {
         return Ok(Change::new(executor, LockMode::AccessExclusive)
             .skip_or_fail(if_exists, undefined_database(name))?);
     };
@@ -103,11 +103,11 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
     if database.oid == DEFAULT_DATABASE_OID {
         return Err(SqlError::unsupported(format_args!("dropping the database \"{name}\"")).into());
     }
-    let schema = load_schema(executor.transaction, &database, executor.tier)?;
+    let schema = load_schema(&executor.transaction(), &database, executor.tier)?;
     for storage in storages(&schema) {
         executor.drop_storage(storage);
     }
-    for key in remove_database(executor.transaction, &schema)? {
+    for key in remove_database(&mut executor.transaction_mut(), &schema)? {
         executor.lock(key, LockMode::AccessExclusive);
     }
     Ok(())

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use sql_syntax::ast::QualifiedName;
-use sql_types::{BaseType, SqlError, SqlResult, SqlState, quote_identifier};
+use sql_types::{SqlError, SqlResult, SqlState, quote_identifier};
 
 use super::change::{Change, RelationId};
 use crate::{
@@ -23,6 +23,10 @@ pub(super) enum Object {
     Table(u32),
     Sequence(u32),
     Type(u32),
+    /// The attributes of a composite type, or the checks of a domain.
+    TypeParts(u32),
+    Function(u32),
+    Trigger(u32, u32),
     Column(u32, usize),
     Default(u32, usize),
     Index(u32, u32),
@@ -112,8 +116,10 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
             let sequences = schema.sequences.values().filter(|sequence| sequence.namespace == oid);
             let mut relations: Vec<_> = tables.map(|table| (table.oid, Object::Table(table.oid))).collect();
             relations.extend(sequences.map(|sequence| (sequence.oid, Object::Sequence(sequence.oid))));
-            let types = schema.enums.values().filter(|enum_type| enum_type.namespace == oid);
+            let types = schema.types.values().filter(|enum_type| enum_type.namespace == oid);
             relations.extend(types.map(|enum_type| (enum_type.oid, Object::Type(enum_type.oid))));
+            let functions = schema.functions.values().filter(|function| function.namespace == oid);
+            relations.extend(functions.map(|function| (function.oid, Object::Function(function.oid))));
             relations.sort_unstable();
             found.users = relations.into_iter().map(|(_, relation)| relation).collect();
         }
@@ -132,8 +138,9 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
                     .filter(|index| !index.is_plain())
                     .map(|index| Object::Index(oid, index.oid)),
             );
+            found.owned.extend(table.triggers.iter().map(|trigger| Object::Trigger(oid, trigger.oid)));
             found.users = references(oid, &|_| true);
-            found.users.extend(expressions_with(change, oid));
+            found.users.extend(users_of(change, oid));
         }
         Object::Column(oid, position) => {
             let table = schema.table(oid)?;
@@ -147,30 +154,51 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
                 }
             }
             found.users.extend(references(oid, &|key| key.parent_columns.contains(&position)));
+            found.users.extend(
+                table
+                    .triggers
+                    .iter()
+                    .filter(|trigger| trigger.uses(position))
+                    .map(|trigger| Object::Trigger(oid, trigger.oid)),
+            );
             let views =
                 schema.views_with(|query| query.read_columns().any(|column| column == (oid, position)));
             found.users.extend(views.map(|view| Object::Table(view.oid)));
         }
-        Object::Sequence(oid) => found.users = expressions_with(change, oid),
+        Object::Sequence(oid) | Object::Function(oid) => found.users = users_of(change, oid),
         Object::Type(oid) => {
-            for table in schema.tables.values() {
-                let columns =
-                    table.live_columns().filter(|(_, column)| column.sql_type.enum_oid() == Some(oid));
-                found.users.extend(columns.map(|(position, _)| Object::Column(table.oid, position)));
-            }
-            found.users.extend(expressions_with(change, oid));
+            (found.owned, found.users) = (vec![Object::TypeParts(oid)], users_of(change, oid))
         }
         Object::Constraint(table, oid) => {
             found.owned.extend(schema.table(table)?.index(oid).map(|_| Object::Index(table, oid)));
         }
         Object::Index(table, oid) => found.users = references(table, &|key| key.parent_index == oid),
-        Object::Default(..) => {}
+        Object::Default(..) | Object::TypeParts(_) | Object::Trigger(..) => {}
     }
     Ok(found)
 }
 
-/// Lists the defaults, generated columns, checks, indexes and views that name an enum type or a relation.
-fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
+/// Lists the objects that name a type, a function or a relation.
+fn users_of(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
+    let (schema, mut users) = (&change.schema, Vec::new());
+    for table in schema.tables.values() {
+        let columns = table.live_columns().filter(|(_, column)| column.declared().definition() == Some(oid));
+        users.extend(columns.map(|(position, _)| {
+            if table.is_view() { Object::Table(table.oid) } else { Object::Column(table.oid, position) }
+        }));
+    }
+    let functions = schema.functions.values().filter(|function| function.objects().any(|used| used == oid));
+    users.extend(functions.map(|function| Object::Function(function.oid)));
+    for found in schema.types.values().filter(|found| found.objects().contains(&oid)) {
+        let is_based = found.domain().is_some_and(|domain| domain.value.declared().definition() == Some(oid));
+        users.push(if is_based { Object::Type(found.oid) } else { Object::TypeParts(found.oid) });
+    }
+    users.extend(expressions_with(change, oid));
+    users
+}
+
+/// Lists the defaults, generated columns, checks, indexes, triggers and views that name a definition.
+pub(super) fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
     let names_it = |stored: &StoredExpression| stored.objects().any(|object| object == oid);
     let mut users = Vec::new();
     for table in change.schema.tables.values() {
@@ -188,6 +216,8 @@ fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
         users.extend(checks.map(|check| Object::Constraint(table.oid, check.oid)));
         let indexes = table.indexes.iter().filter(|index| index.expressions().any(names_it));
         users.extend(indexes.map(|index| Object::Index(table.oid, index.oid)));
+        let triggers = table.triggers.iter().filter(|trigger| trigger.objects().any(|used| used == oid));
+        users.extend(triggers.map(|trigger| Object::Trigger(table.oid, trigger.oid)));
     }
     users.extend(change.schema.views_with(names_it).map(|view| Object::Table(view.oid)));
     users
@@ -235,7 +265,16 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
             let sequence = change.sequence(oid)?;
             format!("sequence {}", relation(RelationId::Sequence(oid), sequence.namespace, &sequence.name))
         }
-        Object::Type(oid) => format!("type {}", change.state.type_name(BaseType::Enum(oid).into())),
+        Object::Type(oid) | Object::TypeParts(oid) => {
+            let found = schema.types.get(&oid).ok_or_else(|| SqlError::undefined_type(oid))?;
+            format!("type {}", change.state.type_name(found.sql_type()))
+        }
+        Object::Function(oid) => format!("function {}", change.state.function_signature(oid)),
+        Object::Trigger(table, oid) => format!(
+            "trigger {} on {}",
+            part_name(schema.table(table)?, oid),
+            describe(change, Object::Table(table))?
+        ),
         Object::Column(table, position) => {
             let column = &schema.table(table)?.columns[position];
             format!("column {} of {}", column.name, describe(change, Object::Table(table))?)
@@ -255,9 +294,16 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
     })
 }
 
-/// Returns the name of the table's index, check or foreign key with this OID.
+/// Returns the name of the table's index, check, foreign key or trigger with this OID.
 fn part_name(table: &Table, oid: u32) -> &str {
     let check = || table.checks.iter().find(|check| check.oid == oid).map(|check| &*check.name);
     let key = || table.foreign_keys.iter().find(|key| key.oid == oid).map(|key| &*key.name);
-    table.index(oid).map(|index| &*index.name).or_else(check).or_else(key).unwrap_or_default()
+    let trigger = || table.triggers.iter().find(|trigger| trigger.oid == oid).map(|trigger| &*trigger.name);
+    table
+        .index(oid)
+        .map(|index| &*index.name)
+        .or_else(check)
+        .or_else(key)
+        .or_else(trigger)
+        .unwrap_or_default()
 }

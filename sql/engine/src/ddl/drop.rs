@@ -122,23 +122,38 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
                 change.schema.tables.remove(&oid);
             }
             Object::Type(oid) => {
-                change.schema.enums.remove(&oid);
+                change.schema.types.remove(&oid);
             }
             Object::Sequence(oid) => {
                 change.schema.sequences.remove(&oid);
+            }
+            Object::Function(oid) => {
+                change.schema.functions.remove(&oid);
+            }
+            Object::TypeParts(oid) if objects.contains(&Object::Type(oid)) => {}
+            Object::TypeParts(oid) => {
+                return Err(SqlError::unsupported(format_args!(
+                    "CASCADE to a part of the {}",
+                    describe(change, Object::Type(oid))?
+                ))
+                .into());
             }
             Object::Column(table, _)
             | Object::Default(table, _)
             | Object::Index(table, _)
             | Object::Constraint(table, _)
+            | Object::Trigger(table, _)
                 if objects.contains(&Object::Table(table)) => {}
             Object::Column(table, position) => {
                 let column = change.column_mut(table, position)?;
                 column.name = format!("........pg.dropped.{}........", position + 1);
                 column.is_dropped = true;
                 column.is_not_null = false;
-                column.missing_value = None;
+                (column.missing_value, column.domain) = (None, None);
                 column.comment = None;
+            }
+            Object::Trigger(table, oid) => {
+                change.table_mut(table)?.triggers.retain(|trigger| trigger.oid != oid)
             }
             Object::Default(table, position) => {
                 change.column_mut(table, position)?.default = ColumnDefault::Null

@@ -84,11 +84,16 @@ pub(super) fn grant(change: &mut Change<'_, '_>, statement: &GrantStatement) -> 
                 }
             }
         }
-        GrantTarget::AllIn(names) => {
+        GrantTarget::AllIn { schemas: names, is_procedure } => {
             for name in names {
                 let (schema, wanted) = (&change.schema, (statement.kind, user_namespace(change, name)?));
                 let is_meant = |oid: &u32| {
                     Protected::definition(schema, *oid).is_some_and(|own| (own.kind, own.namespace) == wanted)
+                        && schema
+                            .functions
+                            .get(oid)
+                            .zip(*is_procedure)
+                            .is_none_or(|(own, is_procedure)| own.is_procedure == is_procedure)
                 };
                 oids.extend(schema.accesses().map(|(oid, _)| oid).filter(is_meant));
             }
@@ -162,7 +167,8 @@ pub(super) fn replace_placeholders(
             change.namespace_mut(namespace.oid)?.default_grants = default_grants;
         }
     }
-    for old in databases(change.executor.transaction, change.executor.tier)? {
+    let all = databases(&change.executor.transaction(), change.executor.tier)?;
+    for old in all {
         let mut database = old.clone();
         database.access.replace_holders(&ids);
         database.default_grants.iter_mut().for_each(|entry| entry.replace_holders(&ids));

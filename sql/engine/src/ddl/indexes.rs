@@ -274,7 +274,7 @@ pub(super) fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: 
         return Ok(());
     }
     let table = change.table(oid)?;
-    let add_entries = |loader: &mut Loader<'_>| {
+    let add_entries = |loader: &mut Loader<'_, '_>| {
         loader.executor.for_each_row(&table, |row| loader.add_entry(&index, &row.values, &row.key))
     };
     change.executor.load(&table, add_entries).map(drop).map_err(as_failed_build)
@@ -289,6 +289,9 @@ fn check_column_count(count: usize) -> SqlResult<()> {
 }
 
 fn check_key_type(sql_type: SqlType) -> SqlResult<()> {
+    if sql_type.base.is_row() {
+        return Err(SqlError::unsupported("an index on values of a composite type"));
+    }
     if !sql_type.is_comparable() {
         let message =
             format!("data type {sql_type} has no default operator class for access method \"btree\"");

@@ -11,14 +11,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kv::LockMode;
-use sql_syntax::ast::SchemaStatement;
+use sql_syntax::ast::{SchemaStatement, TriggerAction, TriggerStatement};
 use sql_types::SqlError;
 
 use super::change::Change;
 use crate::{
     interruption::RunResult,
     keys::{Claim, claim_key, database_key},
-    schema::{DatabaseSchema, Index, Table, is_temporary},
+    privileges::Protected,
+    schema::{DatabaseSchema, Index, Table, Trigger, is_temporary},
     stored_expression::StoredExpression,
 };
 
@@ -28,6 +29,7 @@ pub(super) fn mode_of(statement: &SchemaStatement) -> LockMode {
         SchemaStatement::CreateIndex(_)
         | SchemaStatement::CreateTable(_)
         | SchemaStatement::Grant(_)
+        | SchemaStatement::Trigger(TriggerStatement { action: TriggerAction::Create(_), .. })
         | SchemaStatement::Comment { .. } => LockMode::ShareRowExclusive,
         _ => LockMode::AccessExclusive,
     }
@@ -67,7 +69,8 @@ fn names_of(schema: &DatabaseSchema, oid: u32) -> BTreeSet<(u32, &str)> {
     let mut names = BTreeSet::new();
     names.extend(schema.namespaces.get(&oid).map(|namespace| (0, &*namespace.name)));
     names.extend(schema.sequences.get(&oid).map(|sequence| (sequence.namespace, &*sequence.name)));
-    names.extend(schema.enums.get(&oid).map(|enum_type| (enum_type.namespace, &*enum_type.name)));
+    names.extend(schema.types.get(&oid).map(|found| (found.namespace, &*found.name)));
+    names.extend(schema.functions.get(&oid).map(|function| (function.namespace, &*function.name)));
     if let Some(table) = schema.tables.get(&oid) {
         let of_indexes = table.indexes.iter().map(|index| &*index.name);
         names.extend(of_indexes.chain([&*table.name]).map(|name| (table.namespace, name)));
@@ -77,31 +80,42 @@ fn names_of(schema: &DatabaseSchema, oid: u32) -> BTreeSet<(u32, &str)> {
 
 /// Returns the OIDs of the definitions that the changed definition `oid` uses. Both tables of a foreign key count as changed.
 fn used_by(schema: &DatabaseSchema, oid: u32) -> Vec<u32> {
-    let mut used = Vec::from_iter(schema.enums.get(&oid).map(|enum_type| enum_type.namespace));
+    let mut used = Vec::new();
+    used.extend(
+        schema
+            .types
+            .get(&oid)
+            .into_iter()
+            .flat_map(|found| found.objects().into_iter().chain([found.namespace])),
+    );
+    used.extend(
+        schema
+            .functions
+            .get(&oid)
+            .into_iter()
+            .flat_map(|function| function.objects().chain([function.namespace])),
+    );
     if let Some(sequence) = schema.sequences.get(&oid) {
         used.extend([sequence.namespace].into_iter().chain(sequence.owner.map(|(table, _)| table)));
     }
     if let Some(table) = schema.tables.get(&oid) {
-        used.extend(used_by_table(schema, table));
+        used.extend(used_by_table(table));
     }
+    // An expression may also name a system relation or an index, which have no definitions of their own.
+    used.retain(|oid| Protected::definition(schema, *oid).is_some());
     used
 }
 
-fn used_by_table(schema: &DatabaseSchema, table: &Table) -> Vec<u32> {
+fn used_by_table(table: &Table) -> Vec<u32> {
     let mut used = Vec::new();
     for (_, column) in table.live_columns() {
-        used.extend(column.default.objects().into_iter().chain(column.sql_type.enum_oid()));
+        used.extend(column.default.objects().into_iter().chain(column.declared().definition()));
     }
     let checks = table.checks.iter().map(|check| &check.expression).chain(&table.query);
     used.extend(
         checks.chain(table.indexes.iter().flat_map(Index::expressions)).flat_map(StoredExpression::objects),
     );
-    // An expression may also name a system relation or an index, which have no definitions of their own.
-    used.retain(|oid| {
-        schema.enums.contains_key(oid)
-            || schema.sequences.contains_key(oid)
-            || schema.tables.contains_key(oid)
-    });
+    used.extend(table.triggers.iter().flat_map(Trigger::objects));
     used.push(table.namespace);
     used
 }

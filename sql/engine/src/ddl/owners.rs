@@ -9,7 +9,8 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use super::{
     change::{Change, RelationId, undefined_namespace, wrong_kind},
     databases::change_database,
-    enum_types,
+    functions::find_function,
+    user_types,
 };
 use crate::{
     access::{Access, DATABASE_OWNER, Holder, Privilege},
@@ -76,7 +77,10 @@ pub(super) fn owned_definition(change: &Change<'_, '_>, object: &ObjectName) -> 
             let oid = user_namespace(change, name)?;
             change.require_owner(oid).map(|()| oid)
         }
-        ObjectName::Type(name) => Ok(enum_types::require(change, name)?.oid),
+        ObjectName::Type(name) => Ok(user_types::require(change, name)?.oid),
+        ObjectName::Function(name) => {
+            find_function(change, name).and_then(|found| change.require_owner(found.oid).map(|()| found.oid))
+        }
         ObjectName::Relation(kind, name) => match change.require(name)? {
             RelationId::Index { .. } => Err(wrong_kind(name, RelationKind::Table)),
             found if *kind == RelationKind::Table || found.kind() == *kind => Ok(found.definition()),

@@ -8,10 +8,14 @@ use sql_types::{SqlError, SqlResult};
 use super::{
     change::{Change, RelationId, wrong_kind},
     columns::{check_column_name, duplicate_column},
+    functions::check_signature,
     names::{ConstraintPlace, check_constraint_name, require_constraint},
     owners::{check_unlinked, user_namespace, with_sequences},
 };
-use crate::{access::Privilege, schema::is_temporary};
+use crate::{
+    access::Privilege,
+    schema::{Function, is_temporary},
+};
 
 /// Renames a relation. As in PostgreSQL, `ALTER TABLE` and `ALTER INDEX` rename relations of any kind.
 pub(super) fn rename_relation(
@@ -110,6 +114,12 @@ pub(super) fn set_namespace(
     }
     check_unlinked(change, first, "change schema")?;
     change.require_privilege(namespace, Privilege::Create)?;
+    if let Some(function) = change.schema.functions.get(&first) {
+        let moved = Function { namespace, ..Function::clone(function) };
+        check_signature(change, &moved)?;
+        change.schema.functions.insert(first, Arc::new(moved));
+        return Ok(());
+    }
     for oid in oids {
         let indexes = change.schema.tables.get(&oid).into_iter().flat_map(|table| &table.indexes);
         for name in indexes.map(|index| &*index.name).chain([change.protected(oid)?.name]) {
@@ -119,7 +129,7 @@ pub(super) fn set_namespace(
         let schema = &mut change.schema;
         schema.tables.entry(oid).and_modify(|own| Arc::make_mut(own).namespace = namespace);
         schema.sequences.entry(oid).and_modify(|own| Arc::make_mut(own).namespace = namespace);
-        schema.enums.entry(oid).and_modify(|own| Arc::make_mut(own).namespace = namespace);
+        schema.types.entry(oid).and_modify(|own| Arc::make_mut(own).namespace = namespace);
     }
     Ok(())
 }

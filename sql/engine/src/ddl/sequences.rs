@@ -203,7 +203,8 @@ pub(super) fn apply_options(
     }
     let sequence = change.sequence(oid)?;
     // Nodes reserve numbers in advance, so the current number is known only while none are reserved.
-    let stored = change.executor.transaction.get(&storage_prefix(sequence.storage), change.executor.tier)?;
+    let stored =
+        change.executor.transaction().get(&storage_prefix(sequence.storage), change.executor.tier)?;
     Ok(validate(&sequence, stored.is_none().then_some(sequence.first), options)?)
 }
 
@@ -221,7 +222,7 @@ fn skipped_numbers(options: &SequenceOptions, old: Option<[i64; 2]>) -> SqlResul
 }
 
 fn requested_type(change: &Change<'_, '_>, options: &SequenceOptions) -> SqlResult<Option<SqlType>> {
-    options.type_name.as_ref().map(|name| Ok(resolve_type(change.state, name)?.0)).transpose()
+    options.type_name.as_ref().map(|name| Ok(resolve_type(change.state, name)?.sql_type)).transpose()
 }
 
 fn type_range(sql_type: SqlType) -> SqlResult<(i64, i64)> {

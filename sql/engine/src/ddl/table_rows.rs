@@ -61,7 +61,7 @@ pub(super) fn rewrite_with(
     }
     replace_storage(change, old.oid)?;
     let (table, schema) = (change.table(old.oid)?, &change.schema);
-    let copy = |loader: &mut Loader<'_>| {
+    let copy = |loader: &mut Loader<'_, '_>| {
         let executor = loader.executor;
         executor.for_each_row(old, |row| {
             let mut values = convert(executor, row.values)?;
@@ -70,6 +70,8 @@ pub(super) fn rewrite_with(
                     *value = Datum::Null;
                 } else if column.is_not_null && value.is_null() {
                     return Err(contains_nulls(schema, &table, position).into());
+                } else {
+                    executor.check_type(value, column.declared())?;
                 }
             }
             loader.add_row(&values)

@@ -2,27 +2,28 @@
 
 use std::collections::BTreeSet;
 
-use sql_syntax::ast::{QualifiedName, RelationKind};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_syntax::ast::{QualifiedName, RelationKind, TriggerTiming};
+use sql_types::{SqlError, SqlState};
 
 use super::{
     change::{Change, RelationId, wrong_kind},
     sequences::restart,
     table_rows::replace_storage,
 };
-use crate::access::Privilege;
+use crate::{access::Privilege, interruption::RunResult};
 
+/// Returns the OIDs of the emptied tables, whose triggers with `AFTER` have yet to fire.
 pub(super) fn truncate(
     change: &mut Change<'_, '_>,
     names: &[QualifiedName],
     restart_identity: bool,
     cascade: bool,
-) -> SqlResult<()> {
+) -> RunResult<Vec<u32>> {
     let mut tables = BTreeSet::new();
     let mut pending = Vec::new();
     for name in names {
         let RelationId::Table(oid) = change.require_with(name, Privilege::Truncate)? else {
-            return Err(wrong_kind(name, RelationKind::Table));
+            return Err(wrong_kind(name, RelationKind::Table).into());
         };
         let table = change.table(oid)?;
         if tables.insert(table.oid) {
@@ -36,7 +37,7 @@ pub(super) fn truncate(
                     continue;
                 }
                 if !cascade {
-                    return Err(still_referenced(&parent.name, &child.name));
+                    return Err(still_referenced(&parent.name, &child.name).into());
                 }
                 change.require_privilege(child.oid, Privilege::Truncate)?;
                 change.inform(format!("truncate cascades to table \"{}\"", child.name));
@@ -44,9 +45,11 @@ pub(super) fn truncate(
             }
         }
     }
+    let oids = Vec::from_iter(tables.iter().copied());
+    change.executor.fire_truncate(&oids, TriggerTiming::Before)?;
     for oid in &tables {
         if !change.table(*oid)?.watchers.is_empty() {
-            return Err(SqlError::unsupported("TRUNCATE of a table that a change stream watches"));
+            return Err(SqlError::unsupported("TRUNCATE of a table that a change stream watches").into());
         }
         replace_storage(change, *oid)?;
     }
@@ -56,7 +59,7 @@ pub(super) fn truncate(
             restart(change, sequence.oid, None)?;
         }
     }
-    Ok(())
+    Ok(oids)
 }
 
 fn still_referenced(parent: &str, child: &str) -> SqlError {

@@ -33,8 +33,11 @@ impl Executor<'_> {
                 PUBLIC => table.name.clone(),
                 namespace => format!("{}.{}", schema.namespace_name(namespace), table.name),
             };
-            let mut row =
-                vec![self.writer.placeholder(), table.oid.into(), Datum::bytes(&key[STORAGE_PREFIX_BYTES..])];
+            let mut row = vec![
+                self.writer().placeholder(),
+                table.oid.into(),
+                Datum::bytes(&key[STORAGE_PREFIX_BYTES..]),
+            ];
             row.extend(
                 describe(stream, name, table, &columns)
                     .into_iter()
@@ -43,9 +46,13 @@ impl Executor<'_> {
             let is_written = |position| old.is_none() || assigned.contains(position);
             let mut written = Vec::from_iter(columns.0.iter().map(is_written));
             let record_key = index_prefix(records, index, &row[..KEY_COLUMNS]);
-            let earlier = self.transaction.written_value(&record_key);
+            let earlier = self
+                .transaction()
+                .written_value(&record_key)
+                .map(|stored| StoredRow::decode(schema, records, Default::default(), stored));
+            let has_earlier = earlier.is_some();
             if let Some(earlier) = earlier {
-                let mut earlier = StoredRow::decode(schema, records, Default::default(), earlier)?.values;
+                let mut earlier = earlier?.values;
                 let flags = earlier[WRITTEN].as_array().unwrap_or_default();
                 written
                     .iter_mut()
@@ -68,7 +75,7 @@ impl Executor<'_> {
             if row[OLD_VALUES] != row[NEW_VALUES] || is_rewritten {
                 self.note_commit_timestamps(records, &record_key, &row)?;
                 self.write(record_key, Some(encode(&row)?))?;
-            } else if earlier.is_some() {
+            } else if has_earlier {
                 self.write(record_key, None)?;
             }
         }

@@ -73,13 +73,13 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         for (column, value) in table.columns.iter().zip(row) {
             let Some((micros, _)) = value.as_timestamp() else { continue };
-            let (name, is_pending) = (&column.name, micros == self.writer.placeholder_micros());
+            let (name, is_pending) = (&column.name, micros == self.writer().placeholder_micros());
             // A later commit could otherwise write the same key.
             let latest =
-                || self.state.now().max(self.transaction.snapshot_timestamp().cast_signed() + UNIX_EPOCH);
+                || self.state.now().max(self.transaction().snapshot_timestamp().cast_signed() + UNIX_EPOCH);
             match (column.is_commit_timestamp, is_pending) {
                 (true, true) => {
-                    _ = self.writer.pending_rows.entry(table.oid).or_default().insert(key.to_vec())
+                    _ = self.writer_mut().pending_rows.entry(table.oid).or_default().insert(key.to_vec())
                 }
                 (true, false) if micros > latest() => {
                     return Err(refusal(format!("column \"{name}\" cannot have a time in the future")));
@@ -97,7 +97,7 @@ impl Executor<'_> {
 
     /// Fails if one of these tables has a placeholder.
     pub(super) fn check_no_placeholders(&self, tables: &BTreeSet<u32>) -> SqlResult<()> {
-        let Some(oid) = tables.iter().find(|oid| self.writer.pending_rows.contains_key(oid)) else {
+        let Some(oid) = tables.iter().find(|oid| self.writer().pending_rows.contains_key(oid)) else {
             return Ok(());
         };
         let name = &self.state.schema.table(*oid)?.name;
@@ -108,12 +108,10 @@ impl Executor<'_> {
 
     /// Returns what the commit must do about the rows with placeholders.
     pub(crate) fn pending_work(&self) -> RunResult<PendingWork> {
-        let mut work = PendingWork::default();
-        for (oid, keys) in &self.writer.pending_rows {
+        let (mut work, transaction) = (PendingWork::default(), self.transaction());
+        for (oid, keys) in &self.writer().pending_rows {
             // The transaction may have deleted a row since, or an earlier run of a statement has written it.
-            for (key, stored) in
-                keys.iter().filter_map(|key| Some((key, self.transaction.written_value(key)?)))
-            {
+            for (key, stored) in keys.iter().filter_map(|key| Some((key, transaction.written_value(key)?))) {
                 self.count_row()?;
                 let table = self.state.schema.table(*oid)?;
                 let row = StoredRow::decode(&self.state.schema, table, key.clone().into(), stored)?;
@@ -134,7 +132,7 @@ impl Executor<'_> {
         row: &StoredRow,
         fields: &mut Vec<(Vec<u8>, TimestampField)>,
     ) -> RunResult<()> {
-        let (placeholder, micros) = (self.writer.placeholder(), self.writer.placeholder_micros());
+        let (placeholder, micros) = (self.writer().placeholder(), self.writer().placeholder_micros());
         let positions = Vec::from_iter((0..row.values.len()).filter(|at| row.values[*at] == placeholder));
         positions.iter().try_for_each(|position| check_not_computed(table, *position))?;
         let with_time = |micros| {

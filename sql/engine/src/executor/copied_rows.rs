@@ -25,7 +25,7 @@ pub(crate) enum CopyStep {
 impl Executor<'_> {
     pub(crate) fn is_empty(&self, table: &Table) -> RunResult<bool> {
         let (from, to) = prefix_range(storage_prefix(table.storage));
-        Ok(self.transaction.scan(&from, &to, self.tier)?.next().transpose()?.is_none())
+        Ok(self.transaction().scan(&from, &to, self.tier)?.next().transpose()?.is_none())
     }
 
     /// Runs [`CopyStep::Collect`], and returns the new blocks.
@@ -58,6 +58,6 @@ impl Executor<'_> {
             self.write_row(rules, None, row?, &[], &mut queue)?;
         }
         self.follow_references(&plan.layout, queue)?;
-        self.run_due_checks()
+        self.run_due_checks(0)
     }
 }

@@ -5,9 +5,10 @@
 
 use bytes::Bytes;
 use kv::LockMode;
+use sql_syntax::ast::TriggerEvent;
 use sql_types::Datum;
 
-use super::{Executor, ReadCheck};
+use super::{Executor, ReadCheck, triggers::TriggerCall};
 use crate::{
     index_entries::index_prefix,
     interruption::RunResult,
@@ -38,11 +39,18 @@ pub(super) enum DeferredCause {
     Removal,
     /// A second row has got the values of a unique constraint.
     Duplicate,
+    /// A constraint trigger has not fired yet. The values are its old and its new row.
+    Trigger(TriggerEvent),
 }
 
 impl DeferredCheck {
     pub(crate) fn is_due(&self, state: &SessionState) -> bool {
         !state.constraint_modes.defers(self.constraint, self.deferral)
+    }
+
+    /// Returns whether the check must run only once.
+    pub(crate) fn is_trigger(&self) -> bool {
+        matches!(self.cause, DeferredCause::Trigger(_))
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
@@ -80,6 +88,19 @@ impl Executor<'_> {
         })
     }
 
+    pub(super) fn defer_trigger(
+        &self,
+        TriggerCall { table, trigger, event, rows, .. }: TriggerCall<'_>,
+    ) -> RunResult<()> {
+        self.defer(DeferredCheck {
+            table: table.oid,
+            constraint: trigger.oid,
+            deferral: trigger.deferral,
+            values: rows.into(),
+            cause: DeferredCause::Trigger(event),
+        })
+    }
+
     fn defer(&self, check: DeferredCheck) -> RunResult<()> {
         self.memory.borrow_mut().add(check.memory_bytes())?;
         self.effects.borrow_mut().deferred_checks.push(check);
@@ -111,23 +132,24 @@ impl Executor<'_> {
     ) -> RunResult<bool> {
         let (from, to) = prefix_range(index_prefix(table, index, values));
         let has_more = self
-            .transaction
+            .transaction()
             .scan(&from, &to, self.tier)?
             .take(count + 1)
             .collect::<Result<Vec<_>, _>>()?
             .len()
             > count;
-        if !index.storage.is_some_and(|storage| self.writer.created.contains(&storage)) {
+        if !index.storage.is_some_and(|storage| self.writer().created.contains(&storage)) {
             self.lock_in(table, &from, LockMode::Update)?;
             self.check(ReadCheck::Range(from, to))?;
         }
         Ok(has_more)
     }
 
-    /// Runs the checks of this run that wait only for the end of their statement.
-    pub(super) fn run_due_checks(&mut self) -> RunResult<()> {
-        let checks = &mut self.effects.get_mut().deferred_checks;
-        let due: Vec<_> = checks.extract_if(.., |check| check.is_due(self.state)).collect();
+    /// Runs the checks that wait only for the end of their statement. The `earlier` ones belong to other statements.
+    pub(super) fn run_due_checks(&mut self, earlier: usize) -> RunResult<()> {
+        let due = Vec::from_iter(
+            self.effects.borrow_mut().deferred_checks.extract_if(earlier.., |check| check.is_due(self.state)),
+        );
         self.run_checks(&due)
     }
 
@@ -137,6 +159,18 @@ impl Executor<'_> {
         for check in checks {
             self.count_row()?;
             let Some(table) = schema.tables.get(&check.table) else { continue };
+            if let (DeferredCause::Trigger(event), [old, new]) = (&check.cause, &check.values[..])
+                && let Some(trigger) = table.triggers.iter().find(|trigger| trigger.oid == check.constraint)
+            {
+                let call = TriggerCall {
+                    table,
+                    trigger,
+                    event: *event,
+                    rows: [old.clone(), new.clone()],
+                    transitions: Default::default(),
+                };
+                self.with_changes(true, || self.call_trigger(call))?;
+            }
             if let Some(index) = table.index(check.constraint)
                 && self.has_more_entries(table, index, &check.values, 1)?
             {

@@ -90,7 +90,7 @@ impl Executor<'_> {
             let mut memory = self.services.memory.reservation();
             let (mut rows, rest) = self.read_page(&keys, direction, &mut |bytes| memory.add(bytes))?;
             let end = rest.as_deref().map_or_else(|| to.to_vec(), row_key);
-            for change in self.transaction.scan(&row_key(&keys.start), &end, self.tier)? {
+            for change in self.transaction().scan(&row_key(&keys.start), &end, self.tier)? {
                 self.count_row()?;
                 let (key, row) = change?;
                 rows.insert(key, row);
@@ -132,7 +132,8 @@ impl Executor<'_> {
         let rest = rest?;
         let keys = KeyInterval { start: keys.start.clone(), end: rest.clone().or_else(|| keys.end.clone()) };
         let condition = KeysCondition { keys, revision, count: rows.len() as u64 };
-        let (reads, memory) = &mut *self.writer.etcd_reads.lock();
+        let writer = self.writer();
+        let (reads, memory) = &mut *writer.etcd_reads.lock();
         memory.add(reads.add(condition))?;
         Ok((rows, rest))
     }

@@ -22,19 +22,19 @@ impl Facts for Executor<'_> {
     fn statistics(&self, table: &Table) -> SqlResult<Option<TableStatistics>> {
         let schema = &self.state.schema;
         let read =
-            |tier| self.services.statistics.of(self.transaction, (&schema.database, table.storage), tier);
+            |tier| self.services.statistics.of(&self.transaction(), (&schema.database, table.storage), tier);
         let found = match read(ReadTier::Memory) {
             Err(KvError::WouldBlock) => count_long_work().map(|()| read(ReadTier::Disk))?,
             found => found,
         };
         let own = self
-            .writer
+            .writer()
             .summaries
             .get(&table.storage)
             .map(|own| TableStatistics { rows: own.rows, summary: Some(own.clone()) });
         let known = own.or(found.map_err(sql_error)?).unwrap_or(TableStatistics { rows: 0.0, summary: None });
         let rows = known.rows
-            + self.writer.row_changes.get(&table.storage).map_or(0.0, |changes| changes.growth as f64);
+            + self.writer().row_changes.get(&table.storage).map_or(0.0, |changes| changes.growth as f64);
         let Some(summary) =
             known.summary.filter(|summary| summary.rows > 0.0 && rows <= MAX_GROWTH * summary.rows)
         else {
@@ -46,8 +46,8 @@ impl Facts for Executor<'_> {
     }
 
     fn value(&self, scalar: &Scalar, row: &[Datum]) -> Option<Datum> {
-        let lacks_parameter = self.attempts.parameters.is_empty()
-            && scalar.any(&mut |part| matches!(part, Scalar::Parameter(_)));
+        let lacks_parameter =
+            self.parameters.is_empty() && scalar.any(&mut |part| matches!(part, Scalar::Parameter(_)));
         if lacks_parameter { None } else { self.evaluate(scalar, row).ok() }
     }
 }

@@ -82,9 +82,10 @@ impl Executor<'_> {
         })?;
         for row in rows {
             self.check(ReadCheck::Key(row.key.to_vec()))?;
-            let effects = self.effects.get_mut();
+            let mut effects = self.effects.borrow_mut();
             let locks = if is_blocked { &mut effects.locks } else { &mut effects.optional_locks };
             locks.push((row.key.to_vec(), LockMode::Share));
+            drop(effects);
             if let Some(entry) = self.entry_of(table, index, &row.values, &row.key)?
                 && !self.has_entry(index, &entry)?
             {

@@ -25,16 +25,16 @@ const READ_BYTES: usize = 16 << 10;
 const LOADS_PER_STEP: usize = 32;
 
 /// Collects the keys for the new storage of one table and its indexes.
-pub(crate) struct Loader<'l> {
+pub(crate) struct Loader<'l, 'e> {
     /// Reads the source of the rows.
-    pub(crate) executor: &'l Executor<'l>,
+    pub(crate) executor: &'l Executor<'e>,
     table: &'l Table,
     keys: &'l mut dyn FnMut(Vec<Datum>) -> RunResult<()>,
     row_ids: RowIds,
     rows: u64,
 }
 
-impl Loader<'_> {
+impl Loader<'_, '_> {
     /// Adds a row with all its index entries. Only the unique keys are checked.
     pub(crate) fn add_row(&mut self, values: &[Datum]) -> RunResult<()> {
         let table = self.table;
@@ -73,7 +73,7 @@ impl Executor<'_> {
     pub(crate) fn load(
         &mut self,
         table: &Table,
-        fill: impl FnOnce(&mut Loader<'_>) -> RunResult<()>,
+        fill: impl FnOnce(&mut Loader<'_, '_>) -> RunResult<()>,
     ) -> RunResult<u64> {
         let space = &self.services.spill;
         let (mut sorter, mut bytes) = (KeySorter::by_key(space), 0);
@@ -81,10 +81,11 @@ impl Executor<'_> {
             bytes += row.iter().map(Datum::memory_bytes).sum::<usize>();
             Ok(sorter.push(row)?)
         };
-        let mut loader = Loader { executor: self, table, keys, row_ids: self.writer.row_ids, rows: 0 };
+        let row_ids = self.writer().row_ids;
+        let mut loader = Loader { executor: self, table, keys, row_ids, rows: 0 };
         fill(&mut loader)?;
         let Loader { row_ids, rows, .. } = loader;
-        self.writer.row_ids = row_ids;
+        self.writer_mut().row_ids = row_ids;
         let mut sorted = sorter.finish()?;
         while let Some(prefix) = sorted.peek().map(|row| key_of(row)[..STORAGE_PREFIX_BYTES].to_vec()) {
             let is_large = bytes > space.step_bytes / LOADS_PER_STEP && !is_temporary(table.oid);
@@ -103,7 +104,7 @@ impl Executor<'_> {
                 }
             }
             if let Some(file) = file {
-                self.transaction.fill_prefix(prefix, Arc::new(file.finish()?));
+                self.transaction_mut().fill_prefix(prefix, Arc::new(file.finish()?));
             }
         }
         if rows > 0 {

@@ -1,7 +1,7 @@
 //! Collects the locks of a run. The session takes them afterwards, except for those whose outcome the run needs.
 
 use kv::LockMode;
-use sql_syntax::ast::LockWait;
+use sql_syntax::ast::{LockWait, QualifiedName, TableLockMode};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Effects, Executor, ReadCheck, frame::Frame};
@@ -10,6 +10,7 @@ use crate::{
     keys::{advisory_key, definition_key, prefix_range, table_prefix, use_key},
     plan::{AdvisoryCall, RowLock},
     schema::Table,
+    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_table},
 };
 
 /// Number of the locks that a transaction takes for its changes. The leader of the first range has all locks in its memory.
@@ -27,10 +28,10 @@ impl Executor<'_> {
     pub(super) fn lock_read(&self, key: &[u8]) -> SqlResult<()> {
         if self.attempts.is_exclusive {
             self.check(ReadCheck::Key(key.to_vec()))?;
-        } else if !self.writer.locks_reads {
+        } else if !self.writer().locks_reads {
             return Ok(());
         }
-        if self.effects.borrow().locks.len() + self.transaction.lock_count() < MAX_ROW_LOCKS {
+        if self.effects.borrow().locks.len() + self.transaction().lock_count() < MAX_ROW_LOCKS {
             self.memory.borrow_mut().add(64 + key.len())?;
             self.lock(key.to_vec(), LockMode::NoKeyUpdate);
         }
@@ -54,7 +55,7 @@ impl Executor<'_> {
             }
         }
         mode == LockMode::Presence
-            || (*changed < MAX_ROW_LOCKS && locks.len() + self.transaction.lock_count() < MAX_ROW_LOCKS)
+            || (*changed < MAX_ROW_LOCKS && locks.len() + self.transaction().lock_count() < MAX_ROW_LOCKS)
     }
 
     pub(super) fn definition_key(&self, oid: u32) -> Vec<u8> {
@@ -63,8 +64,47 @@ impl Executor<'_> {
 
     /// Lets changes of a definition wait until this transaction has ended.
     pub(super) fn protect_definition(&self, oid: u32) -> SqlResult<()> {
-        self.lock(self.definition_key(oid), LockMode::RowExclusive);
-        self.check(ReadCheck::Key(self.definition_key(oid)))
+        self.use_definition(oid, Some(LockMode::RowExclusive)).and_then(|()| self.use_definition(oid, None))
+    }
+
+    /// Locks a definition, or checks it if there is no mode. The statements of a loop do that only once.
+    pub(super) fn use_definition(&self, oid: u32, mode: Option<LockMode>) -> SqlResult<()> {
+        let is_new = self.effects.borrow_mut().used_definitions.insert((oid, mode));
+        match mode {
+            _ if !is_new => {}
+            Some(mode) => self.lock(self.definition_key(oid), mode),
+            None => self.check(ReadCheck::Key(self.definition_key(oid)))?,
+        }
+        Ok(())
+    }
+
+    /// Runs `LOCK TABLE` in a function.
+    pub(super) fn lock_tables(
+        &self,
+        names: &[QualifiedName],
+        mode: TableLockMode,
+        waits: bool,
+    ) -> SqlResult<()> {
+        let mode = lock_mode(mode);
+        for name in names {
+            let Some(oid) = lockable_table(self.state, name, mode)? else { continue };
+            self.note_explicit_lock(&self.definition_key(oid), mode);
+            if waits {
+                self.use_definition(oid, Some(mode))?;
+            } else {
+                self.memory.borrow_mut().add(128)?;
+                self.effects.borrow_mut().immediate_locks.push((self.definition_key(oid), mode));
+            }
+            announce_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
+            check_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
+        }
+        Ok(())
+    }
+
+    fn note_explicit_lock(&self, key: &[u8], mode: LockMode) {
+        if !self.attempts.has_new_lock.get() && !self.transaction().holds(key, mode) {
+            self.attempts.has_new_lock.set(true);
+        }
     }
 
     /// Locks a definition that a schema change changes in this `mode`. Without a mode, the change only uses it.
@@ -72,7 +112,8 @@ impl Executor<'_> {
         let key = self.definition_key(oid);
         let Some(mode) = mode else {
             self.protect_definition(oid)?;
-            return self.write(use_key(&key, &self.writer.id.to_be_bytes()), None);
+            let id = self.writer().id;
+            return self.write(use_key(&key, &id.to_be_bytes()), None);
         };
         let (from, to) = prefix_range(use_key(&key, &[]));
         self.lock(key, mode);
@@ -95,13 +136,13 @@ impl Executor<'_> {
         if self.attempts.skipped.borrow().contains(&key) || !self.try_lock(&key, LockMode::Update)? {
             return Ok(false);
         }
-        self.effects.get_mut().optional_locks.push((key.clone(), LockMode::Update));
+        self.effects.borrow_mut().optional_locks.push((key.clone(), LockMode::Update));
         self.write(key, None).map(|()| true)
     }
 
     /// Takes a lock at once. Returns `false` if it is not free.
     fn try_lock(&self, key: &[u8], mode: LockMode) -> RunResult<bool> {
-        Ok(self.transaction.holds(key, mode) || self.wait(Wait::RowLock(key.to_vec(), mode))?)
+        Ok(self.transaction().holds(key, mode) || self.wait(Wait::RowLock(key.to_vec(), mode))?)
     }
 
     /// Asks for the locks of the current row. Returns `false` if the row is left out, because others have locked it.
@@ -118,6 +159,9 @@ impl Executor<'_> {
             let key = frame.row_key(target).to_vec();
             let check = if *mode == LockMode::KeyShare { ReadCheck::NotDeleted } else { ReadCheck::Key };
             self.check(check(key.clone()))?;
+            if *wait != LockWait::SkipLocked {
+                self.note_explicit_lock(&key, *mode);
+            }
             let mut effects = self.effects.borrow_mut();
             if *mode == LockMode::KeyShare {
                 effects.key_shared_rows.push(key.clone());
@@ -168,7 +212,7 @@ impl Executor<'_> {
     /// Waits, or ends this run so that the session can wait. Returns `false` if a lock is refused.
     pub(super) fn wait(&self, wait: Wait) -> RunResult<bool> {
         self.memory.borrow_mut().add(128)?;
-        let is_granted = (self.host)(self.transaction, &wait)?;
+        let is_granted = (self.host)(&self.transaction(), &wait)?;
         self.attempts.record(wait, is_granted);
         Ok(is_granted)
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use kv::LockMode;
+use sql_syntax::ast::TriggerEvent;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
@@ -33,26 +34,24 @@ fn positions(assignments: Option<&Vec<(usize, Scalar)>>) -> Vec<usize> {
 
 impl Executor<'_> {
     /// Passes the rows of `RETURNING` to `returned`, and returns the number of changed rows.
-    pub(super) fn insert(
+    pub(super) fn insert<'p>(
         &mut self,
         plan: &InsertPlan,
-        frame: &mut Frame<'_>,
+        frame: &mut Frame<'p>,
+        queue: &mut ReferenceQueue<'p>,
         returned: RowSink<'_>,
     ) -> RunResult<u64> {
-        let layout = frame.layout;
-        let rules = rules_of(layout, plan.target.table.oid)?;
-        let mut rows = self.collect(&plan.source, frame)?;
-        if plan.reads_target && rows.count > 1 {
-            // The subquery would see the earlier rows of this statement, which it must not.
-            let feature = "an INSERT of several rows that reads its table in ON CONFLICT or RETURNING";
-            return Err(SqlError::unsupported(feature).into());
-        }
-        let (mut queue, mut count) = (ReferenceQueue::new(), 0);
+        let rules = rules_of(frame.layout, plan.target.table.oid)?;
         let update = plan.on_conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
         let (mut written, assigned) = (BTreeSet::new(), positions(update.map(|update| &update.assignments)));
+        self.begin_change(rules, TriggerEvent::Insert, &[])?;
+        update.map(|_| self.begin_change(rules, TriggerEvent::Update, &assigned)).transpose()?;
+        let (mut rows, mut count) = (self.collect(&plan.source, frame)?, 0);
         for row in rows.drain() {
             let mut row = row?;
-            self.complete_row(rules, &mut row)?;
+            if !self.prepare_row(rules, None, &mut row, &[])? {
+                continue;
+            }
             let conflict = plan.on_conflict.as_ref();
             let old = conflict
                 .map(|conflict| self.find_conflict(&rules.table, conflict, &row))
@@ -68,18 +67,35 @@ impl Executor<'_> {
                     continue;
                 };
                 row = updated;
+                if !self.prepare_row(rules, Some(old), &mut row, &assigned)? {
+                    continue;
+                }
             }
             // Programs read `xmax` to learn whether a row was updated.
             frame.slots[plan.target.key_slot()] = Datum::Int(old.is_some().into());
             self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, returned)?;
-            let key = self.write_row(rules, old, row, &assigned, &mut queue)?;
-            if update.is_some() {
-                written.insert(key);
+            if !rules.table.is_view() {
+                let key = self.write_row(rules, old, row, &assigned, queue)?;
+                written.extend(update.map(|_| key));
             }
             count += 1;
         }
-        self.follow_references(layout, queue)?;
         Ok(count)
+    }
+
+    /// Fires the triggers before a row is written, and completes it. Returns `false` if a trigger leaves it out.
+    pub(super) fn prepare_row(
+        &self,
+        rules: &TableRules,
+        old: Option<&StoredRow>,
+        row: &mut Vec<Datum>,
+        assigned: &[usize],
+    ) -> RunResult<bool> {
+        let is_wanted = self.fire_before_row(rules, old.map(|old| &old.values[..]), Some(row), assigned)?;
+        if is_wanted && !rules.table.is_view() {
+            self.complete_row(rules, row)?;
+        }
+        Ok(is_wanted)
     }
 
     /// Returns the row that has a unique key of `row`. Asks for its lock first, because `DO UPDATE` may fail on it.
@@ -142,11 +158,11 @@ impl Executor<'_> {
         for (position, scalar) in assignments {
             row[*position] = self.value(scalar, frame)?;
         }
-        self.complete_row(rules_of(frame.layout, target.table.oid)?, &mut row)?;
+
         Ok(row)
     }
 
-    /// Evaluates `RETURNING` for `row`. The slots are afterwards as before, because a join may still use them.
+    /// Evaluates `RETURNING` for `row`.
     pub(super) fn add_returned(
         &self,
         returning: Option<&[Scalar]>,
@@ -163,43 +179,74 @@ impl Executor<'_> {
     }
 
     /// Passes the rows of `RETURNING` to `returned`, and returns the number of changed rows.
-    pub(super) fn change(
+    pub(super) fn change<'p>(
         &mut self,
         plan: &ChangePlan,
-        frame: &mut Frame<'_>,
+        frame: &mut Frame<'p>,
+        queue: &mut ReferenceQueue<'p>,
         returned: RowSink<'_>,
     ) -> RunResult<u64> {
         let (layout, target) = (frame.layout, &plan.target);
+        let (rules, assigned) = (rules_of(layout, target.table.oid)?, positions(plan.assignments.as_ref()));
+        let is_view = rules.table.is_view();
+        self.begin_change(
+            rules,
+            if plan.assignments.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete },
+            &assigned,
+        )?;
+        // `RETURNING` may also read the rows of other tables.
+        let source_slots = plan.returning.iter().flat_map(|_| Vec::from_iter(plan.source.slots().iter()));
+        let other_slots = Vec::from_iter(source_slots.filter(|slot| !target.columns().contains(slot)));
         let (mut changes, mut seen) = (Vec::new(), BTreeSet::new());
         self.run(&plan.source, frame, &mut |frame| {
             let key = Bytes::copy_from_slice(frame.row_key(target));
             // A join can find a row several times.
-            if seen.insert(key.clone()) {
-                let mut old = StoredRow { key, values: frame.slots[target.columns()].to_vec() };
-                let mut new = plan
+            if is_view || seen.insert(key.clone()) {
+                let old = StoredRow { key, values: frame.slots[target.columns()].to_vec() };
+                let new = plan
                     .assignments
                     .as_ref()
                     .map(|list| self.assigned_row(target, list, frame))
                     .transpose()?;
-                let shown = new.as_mut().unwrap_or(&mut old.values);
-                self.add_returned(plan.returning.as_deref(), target, shown, frame, returned)?;
-                self.keep(&old)?;
-                new.iter().try_for_each(|new| self.memory.borrow_mut().add_row(new))?;
-                changes.push((old, new));
+                let others = Vec::from_iter(frame.save(&other_slots));
+                [&old.values, &others]
+                    .into_iter()
+                    .chain(&new)
+                    .try_for_each(|row| self.row_memory.borrow_mut().add_row(row))?;
+                changes.push((old, new, others));
             }
             Ok(Flow::Continue)
         })?;
-        let (rules, mut queue, count) =
-            (rules_of(layout, target.table.oid)?, ReferenceQueue::new(), changes.len());
-        let assigned = positions(plan.assignments.as_ref());
-        for (old, new) in changes {
-            match new {
-                Some(new) => self.write_row(rules, Some(old), new, &assigned, &mut queue).map(drop)?,
-                None => self.delete_row(rules, old, &mut queue)?,
+        let (has_other_changes, mut count) =
+            (layout.subplans.iter().any(|subplan| subplan.change.is_some()), 0);
+        for (mut old, mut new, others) in changes {
+            // Of several changes of a row in one statement, only the first takes place.
+            if has_other_changes && !is_view && self.is_outdated(&rules.table, &old)? {
+                continue;
             }
+            let is_wanted = match &mut new {
+                Some(new) => self.prepare_row(rules, Some(&old), new, &assigned)?,
+                None => self.fire_before_row(rules, Some(&old.values), None, &[])?,
+            };
+            if !is_wanted {
+                continue;
+            }
+            frame.restore(&other_slots, &others);
+            self.add_returned(
+                plan.returning.as_deref(),
+                target,
+                new.as_mut().unwrap_or(&mut old.values),
+                frame,
+                returned,
+            )?;
+            match new {
+                _ if is_view => {}
+                Some(new) => self.write_row(rules, Some(old), new, &assigned, queue).map(drop)?,
+                None => self.delete_row(rules, old, queue)?,
+            }
+            count += 1;
         }
-        self.follow_references(layout, queue)?;
-        Ok(count as u64)
+        Ok(count)
     }
 
     /// Computes the generated columns of a row, and checks the constraints that concern only this row.
@@ -207,6 +254,12 @@ impl Executor<'_> {
         let table = &*rules.table;
         for (position, scalar) in &rules.generated {
             row[*position] = self.value_for_row(scalar, row)?;
+        }
+        for (position, column) in table
+            .live_columns()
+            .filter(|(_, column)| column.domain.is_some() || column.sql_type.base.is_row())
+        {
+            self.check_type(&row[position], column.declared())?;
         }
         let violation = |code, message, row: &[Datum]| {
             let values = self.describe_values(table, table.live_columns().map(|(position, _)| position), row);

@@ -68,6 +68,13 @@ impl Executor<'_> {
         let layout =
             bind_changed_tables(state, tables.into_iter().map(|((_, privilege), table)| (table, privilege)))?;
         self.begin_accesses(&layout)?;
+        if let Some(rules) = layout.rules.values().find(|rules| !rules.table.triggers.is_empty()) {
+            return Err(SqlError::unsupported(format_args!(
+                "a mutation of the table \"{}\", which has triggers,",
+                rules.table.name
+            ))
+            .into());
+        }
         let (mut queue, mut checks) = (ReferenceQueue::new(), ReferenceQueue::new());
         for mutation in mutations.decode() {
             let TableMutation { table, change } = mutation?;
@@ -100,7 +107,7 @@ impl Executor<'_> {
             self.follow_actions(&layout, &mut queue, &mut checks)?;
         }
         self.follow_references(&layout, checks)?;
-        self.run_due_checks()
+        self.run_due_checks(0)
     }
 
     /// Returns a value for each column of the table that a mutation names.
@@ -114,7 +121,7 @@ impl Executor<'_> {
         for (position, value) in positions.iter().zip(values) {
             let column = &table.columns[*position];
             given[*position] = Some(match value {
-                pending if pending == PENDING_COMMIT_TIMESTAMP => self.writer.placeholder(),
+                pending if pending == PENDING_COMMIT_TIMESTAMP => self.writer().placeholder(),
                 value => apply_modifier(value, column.sql_type, column.modifier, false)?,
             });
         }

@@ -25,7 +25,7 @@ impl Executor<'_> {
     pub(crate) fn split(&self, storage: StorageId, splitting: &Splitting) -> RunResult<Vec<Partition>> {
         let (prefix, end) = prefix_range(storage_prefix(storage));
         let (mut partitions, mut from, mut bytes) = (Vec::new(), splitting.from.clone(), 0);
-        for found in self.transaction.scan(&[&prefix[..], &splitting.from].concat(), &end, self.tier)? {
+        for found in self.transaction().scan(&[&prefix[..], &splitting.from].concat(), &end, self.tier)? {
             let (key, value) = self.count_row().and(found.map_err(Into::into))?;
             if bytes >= splitting.bytes.max(1) {
                 let to = key[STORAGE_PREFIX_BYTES..].to_vec();

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use kv::LockMode;
-use sql_syntax::Dialect;
+use sql_syntax::{Dialect, ast::TriggerEvent};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck, deferred::DeferredCause, frame::Flow, modify::rules_of};
@@ -80,7 +80,9 @@ impl Executor<'_> {
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<Bytes> {
         let table = &*rules.table;
+        old.iter().try_for_each(|old| self.check_current(table, old, "updated"))?;
         let new = StoredRow { key: self.replace_row(table, old.as_ref(), &values, assigned)?, values };
+        self.queue_after_row(rules, [old.as_ref().map(|old| &old.values[..]), Some(&new.values)], assigned)?;
         for (child, position) in &rules.children {
             let key = &child.foreign_keys[*position];
             if let Some(old) =
@@ -118,7 +120,9 @@ impl Executor<'_> {
         row: StoredRow,
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
+        self.check_current(&rules.table, &row, "deleted")?;
         self.remove_row(&rules.table, &row)?;
+        self.queue_after_row(rules, [Some(&row.values), None], &[])?;
         for (child, position) in &rules.children {
             let key = &child.foreign_keys[*position];
             self.enqueue(ReferenceTask { child, key, row: row.clone(), event: Event::ParentDeleted }, queue)?;
@@ -223,8 +227,8 @@ impl Executor<'_> {
                 Ok(())
             };
         };
-        let marker = reference_key(&referenced, &self.writer.id.to_be_bytes());
-        if self.writer.created.contains(&parent.storage) {
+        let marker = reference_key(&referenced, &self.writer().id.to_be_bytes());
+        if self.writer().created.contains(&parent.storage) {
             return Ok(());
         }
         // `FOR UPDATE` locks the key of the row, so that key is locked too. All writers lock it before the entry.
@@ -269,7 +273,7 @@ impl Executor<'_> {
         row: &StoredRow,
     ) -> RunResult<()> {
         let Some(referenced) = referenced_key(parent, key, &row.values)? else { return Ok(()) };
-        if self.transaction.get(&referenced, self.tier)?.is_none() {
+        if self.transaction().get(&referenced, self.tier)?.is_none() {
             return Err(self.missing_parent(table, key, parent, row).into());
         }
         Ok(())
@@ -330,10 +334,20 @@ impl Executor<'_> {
     ) -> RunResult<()> {
         let ReferenceTask { child, key, row, event } = task;
         let is_replaced = self.watch_removed_key(key, parent, &row.values)?;
+        let (rules, deletes) = (
+            rules_of(layout, child.oid)?,
+            action == ForeignKeyAction::Cascade && matches!(event, Event::ParentDeleted),
+        );
+        self.begin_change(
+            rules,
+            if deletes { TriggerEvent::Delete } else { TriggerEvent::Update },
+            &key.columns,
+        )?;
         for old in self.children(child, key, &row.values, false)? {
-            let rules = rules_of(layout, child.oid)?;
-            if action == ForeignKeyAction::Cascade && matches!(event, Event::ParentDeleted) {
-                self.delete_row(rules, old, queue)?;
+            if deletes {
+                if self.fire_before_row(rules, Some(&old.values), None, &[])? {
+                    self.delete_row(rules, old, queue)?;
+                }
                 continue;
             }
             self.lock_in(child, &old.key, LockMode::NoKeyUpdate)?;
@@ -352,10 +366,16 @@ impl Executor<'_> {
             if !is_replaced && !differ(&key.columns, &old.values, &new) {
                 return Err(self.still_referenced(child, key, parent, &row.values).into());
             }
-            self.complete_row(rules, &mut new)?;
-            self.write_row(rules, Some(old), new, &key.columns, queue)?;
+            if self.prepare_row(rules, Some(&old), &mut new, &key.columns)? {
+                self.write_row(rules, Some(old), new, &key.columns, queue)?;
+            }
         }
-        Ok(())
+        // A trigger may have kept a row, which would have no parent.
+        if child.triggers.is_empty() {
+            Ok(())
+        } else {
+            self.check_unreferenced(child, key, parent, &row.values, true)
+        }
     }
 
     /// Converts a value of the parent's column `source` for the child's column `position`, which may be narrower.

@@ -43,9 +43,7 @@ impl Executor<'_> {
         match scalar {
             Scalar::Constant(value) => Ok(value.clone()),
             Scalar::Slot(slot) => Ok(frame.slots[*slot].clone()),
-            Scalar::Parameter(number) => {
-                Ok(self.attempts.parameters.get(*number).cloned().unwrap_or_default())
-            }
+            Scalar::Parameter(number) => Ok(self.parameters.get(*number).cloned().unwrap_or_default()),
             Scalar::Operand => Ok(frame.operand.clone()),
             Scalar::Compare(comparison, pair) => {
                 Ok(compare(*comparison, &self.value(&pair[0], frame)?, &self.value(&pair[1], frame)?).into())
@@ -164,7 +162,7 @@ impl Executor<'_> {
         match scalar {
             Scalar::Slot(slot) => Some(&frame.slots[*slot]),
             Scalar::Constant(value) => Some(value),
-            Scalar::Parameter(number) => self.attempts.parameters.get(*number),
+            Scalar::Parameter(number) => self.parameters.get(*number),
             Scalar::Once(number, _) => frame.constants.get(*number)?.as_ref(),
             _ => None,
         }
@@ -208,14 +206,17 @@ impl Executor<'_> {
     }
 
     fn call(&self, function: &ResolvedFunction, values: &[Datum]) -> RunResult<Datum> {
-        let FunctionBody::Scalar(body) = function.body else {
-            return Err(SqlError::internal(format!("{} returns no single value", function.name)).into());
-        };
         if function.is_strict && values.iter().any(Datum::is_null) {
             return Ok(Datum::Null);
         }
-        self.count_call(function, values)?;
-        let value = body(&self.function_call(function, values))?;
+        let value = match function.body {
+            FunctionBody::Scalar(body) => {
+                self.count_call(function, values)?;
+                body(&self.function_call(function, values))?
+            }
+            FunctionBody::Defined(oid) => self.call_defined(oid, function, values)?,
+            _ => return Err(SqlError::internal(format!("{} returns no single value", function.name)).into()),
+        };
         self.count_value(&value).map(|()| value)
     }
 
@@ -323,7 +324,7 @@ impl Executor<'_> {
     fn special(&self, function: SpecialFunction, values: Vec<Datum>) -> RunResult<Datum> {
         let known = |values: Vec<Datum>| values.into_iter().filter(|value| !value.is_null());
         Ok(match function {
-            SpecialFunction::CommitTimestamp => self.writer.placeholder(),
+            SpecialFunction::CommitTimestamp => self.writer().placeholder(),
             SpecialFunction::Greatest => {
                 known(values).reduce(|best, next| next.max(best)).unwrap_or_default()
             }
@@ -336,7 +337,13 @@ impl Executor<'_> {
                 let fields = if let Datum::Record(row) = &values[0] { row.values() } else { &values };
                 fields.iter().all(|field| field.is_null() != is_negated).into()
             }
+            SpecialFunction::CheckType(declared) => {
+                self.check_type(&values[0], declared).map(|()| values[0].clone())?
+            }
             _ if values.iter().any(Datum::is_null) => Datum::Null,
+            SpecialFunction::Reshape => self.reshape(&values[0], &values[1])?,
+            SpecialFunction::RunBlock => self.run_block(values[0].as_str().unwrap_or_default())?,
+            SpecialFunction::TriggerDepth => Datum::Int(self.nesting.trigger_depth as i64),
             SpecialFunction::Sort => {
                 let mut elements = values[0].as_array().unwrap_or_default().to_vec();
                 sort_in_steps(&mut elements, Datum::cmp).map(|()| Datum::array(elements))?

@@ -24,7 +24,13 @@ use crate::{
 pub(super) type RowVisitor<'v> = &'v mut dyn FnMut(Bytes, Bytes) -> RunResult<Flow>;
 
 impl Executor<'_> {
+    /// Returns the value that a key has now.
     pub(super) fn read_key(&self, key: &[u8]) -> RunResult<Option<Bytes>> {
+        self.read_key_in(None, key)
+    }
+
+    /// Returns the value that a key had at the start of the running statement `view`, or else has now.
+    fn read_key_in(&self, view: Option<usize>, key: &[u8]) -> RunResult<Option<Bytes>> {
         self.count_row()?;
         if is_etcd_key(key) {
             return self.read_etcd_key(key);
@@ -32,12 +38,13 @@ impl Executor<'_> {
             self.check(ReadCheck::Key(key.to_vec()))?;
         }
         self.lock_read(key)?;
-        Ok(self.transaction.get(key, self.tier)?)
+        self.old_value(view, key).map_or_else(|| Ok(self.transaction().get(key, self.tier)?), Ok)
     }
 
     /// Visits the keys with `from <= key < to`.
     fn read_range(
         &self,
+        view: Option<usize>,
         (mut from, mut to): (Vec<u8>, Vec<u8>),
         direction: ScanDirection,
         visit: RowVisitor<'_>,
@@ -49,15 +56,21 @@ impl Executor<'_> {
             return self.read_etcd_range((&from, &to), direction, visit);
         }
         let (is_serializable, mut last) = (self.is_serializable(), Bytes::new());
-        let result = for_each(self.transaction.scan_in(direction, &from, &to, self.tier)?, |found| {
+        let mut visit = |key: Bytes, value| {
             self.count_row()?;
-            let (key, value) = found?;
             if is_serializable {
                 last = key.clone();
             }
             self.lock_read(&key)?;
             visit(key, value)
-        });
+        };
+        let result = match view {
+            Some(view) => self.scan_view(view, (&from, &to), direction, &mut visit),
+            None => for_each(self.transaction().scan_in(direction, &from, &to, self.tier)?, |found| {
+                let (key, value) = found?;
+                visit(key, value)
+            }),
+        };
         if is_serializable {
             match (&result, direction) {
                 (Ok(Flow::Stop), ScanDirection::Forward) => to = [&last[..], &[0]].concat(),
@@ -72,6 +85,7 @@ impl Executor<'_> {
     /// Returns the key and the stored form of the row that an entry of `index` stands for.
     fn row_of_entry(
         &self,
+        view: Option<usize>,
         table: &Table,
         index: &Index,
         key: Bytes,
@@ -85,7 +99,7 @@ impl Executor<'_> {
         let missing = || {
             SqlError::new(SqlState::DATA_CORRUPTED, format!("index \"{}\" names a missing row", index.name))
         };
-        let stored = self.read_key(&row_key)?.ok_or_else(missing)?;
+        let stored = self.read_key_in(view, &row_key)?.ok_or_else(missing)?;
         Ok((row_key.into(), stored))
     }
 
@@ -96,7 +110,7 @@ impl Executor<'_> {
         index: &Index,
         key: Vec<u8>,
     ) -> RunResult<Option<(Bytes, Bytes)>> {
-        self.read_key(&key)?.map(|value| self.row_of_entry(table, index, key.into(), value)).transpose()
+        self.read_key(&key)?.map(|value| self.row_of_entry(None, table, index, key.into(), value)).transpose()
     }
 
     /// Visits the rows whose entries of `index` are in `range`. Without an index, `range` has keys of rows.
@@ -107,9 +121,9 @@ impl Executor<'_> {
         range: (Vec<u8>, Vec<u8>),
         visit: RowVisitor<'_>,
     ) -> RunResult<Flow> {
-        let Some(index) = index else { return self.read_range(range, ScanDirection::Forward, visit) };
-        self.read_range(range, ScanDirection::Forward, &mut |key, value| {
-            let (key, stored) = self.row_of_entry(table, index, key, value)?;
+        let Some(index) = index else { return self.read_range(None, range, ScanDirection::Forward, visit) };
+        self.read_range(None, range, ScanDirection::Forward, &mut |key, value| {
+            let (key, stored) = self.row_of_entry(None, table, index, key, value)?;
             visit(key, stored)
         })
     }
@@ -130,7 +144,8 @@ impl Executor<'_> {
         let decode = &mut |key, stored: Bytes| {
             visit(StoredRow::decode(&self.state.schema, table, key, &stored)?).map(|()| Flow::Continue)
         };
-        self.read_range(prefix_range(storage_prefix(table.storage)), ScanDirection::Forward, decode).map(drop)
+        self.read_range(None, prefix_range(storage_prefix(table.storage)), ScanDirection::Forward, decode)
+            .map(drop)
     }
 
     pub(super) fn scan<'p>(
@@ -179,7 +194,7 @@ impl Executor<'_> {
                         )?;
                         return consume(frame);
                     }
-                    Some(index) => self.row_of_entry(table, index, key, value)?,
+                    Some(index) => self.row_of_entry(self.nesting.view, table, index, key, value)?,
                     None => (key, value),
                 };
                 decode_into(
@@ -226,6 +241,7 @@ impl Executor<'_> {
     ) -> RunResult<Flow> {
         let Some(index) = path.index.map(|position| &table.indexes[position]) else {
             return self.read_range(
+                self.nesting.view,
                 self.clip(table.storage, prefix_range(storage_prefix(table.storage))),
                 path.direction,
                 visit,
@@ -240,10 +256,10 @@ impl Executor<'_> {
             if is_lookup {
                 let prefix = index_prefix(table, index, &values.equal);
                 return self
-                    .read_key(&prefix)?
+                    .read_key_in(self.nesting.view, &prefix)?
                     .map_or(Ok(Flow::Continue), |value| visit(prefix.into(), value));
             }
-            self.read_range(values.range(table, index, path), path.direction, visit)
+            self.read_range(self.nesting.view, values.range(table, index, path), path.direction, visit)
         };
         let Some(list_position) = path.equal.iter().position(|equal| matches!(equal, KeyValue::List(_)))
         else {

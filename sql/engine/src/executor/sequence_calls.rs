@@ -44,7 +44,7 @@ impl Executor<'_> {
         if *used == drawn.len() {
             let sequences = &self.services.sequences;
             if drawn.is_empty() {
-                let stored = self.transaction.get(&storage_prefix(sequence.storage), self.tier)?;
+                let stored = self.transaction().get(&storage_prefix(sequence.storage), self.tier)?;
                 sequences.drop_older(sequence, generation_of(stored.as_deref())?);
             }
             self.memory.borrow_mut().add(16)?;

@@ -100,7 +100,10 @@ impl Executor<'_> {
                 self.limit(input, offset.as_ref(), count.as_ref(), frame, consume)
             }
             NodeKind::Renew { input, subplans } => {
-                frame.common_rows.retain(|subplan, _| !subplans.contains(subplan));
+                let layout = frame.layout;
+                frame.common_rows.retain(|subplan, _| {
+                    !subplans.contains(subplan) || layout.subplans[*subplan].change.is_some()
+                });
                 self.run(input, frame, consume)
             }
             NodeKind::Combine(combine) => self.combine(combine, frame, consume),
@@ -180,8 +183,13 @@ impl Executor<'_> {
             let values = self.values(&call.arguments, frame)?;
             self.count_call(&call.function, &values)?;
             let is_empty = call.function.is_strict && values.iter().any(Datum::is_null);
-            let rows = match call.function.body {
-                FunctionBody::Set(body) if !is_empty => body(&self.function_call(&call.function, &values))?,
+            let rows: Box<dyn Iterator<Item = SqlResult<Vec<Datum>>>> = match call.function.body {
+                FunctionBody::Set(body) if !is_empty => {
+                    Box::new(body(&self.function_call(&call.function, &values))?.map(Ok))
+                }
+                FunctionBody::Defined(oid) if !is_empty => {
+                    Box::new(self.call_defined_set(oid, &call.function, &values)?)
+                }
                 _ => Box::new(std::iter::empty()),
             };
             sets.push((rows.fuse(), slots));
@@ -190,7 +198,7 @@ impl Executor<'_> {
             let mut has_row = false;
             for (rows, slots) in &mut sets {
                 frame.set_null(slots.clone());
-                if let Some(row) = rows.next() {
+                if let Some(row) = rows.next().transpose()? {
                     row.iter().try_for_each(|value| self.count_value(value))?;
                     frame.set_row(slots.start, &row);
                     has_row = true;

@@ -45,24 +45,30 @@ impl RowIds {
 
 impl Executor<'_> {
     pub(crate) fn create_storage(&mut self, owner: u32) -> StorageId {
-        // The highest number belongs to the keys of references.
-        let number = self.state.entropy.u64().min(u64::MAX - 1);
+        let (mut numbers, mut effects) =
+            (self.attempts.storage_numbers.borrow_mut(), self.effects.borrow_mut());
+        if effects.used_storage_numbers == numbers.len() {
+            // The highest number belongs to the keys of references.
+            numbers.push(self.state.entropy.u64().min(u64::MAX - 1));
+        }
+        let number = numbers[effects.used_storage_numbers];
+        effects.used_storage_numbers += 1;
         let storage = StorageId { database: self.state.schema.database.oid, owner, number };
-        self.transaction.create_prefix(storage_prefix(storage));
-        self.writer.created.insert(storage);
+        self.transaction_mut().create_prefix(storage_prefix(storage));
+        self.writer_mut().created.insert(storage);
         storage
     }
 
     pub(crate) fn drop_storage(&mut self, storage: StorageId) {
-        self.transaction.drop_prefix(storage_prefix(storage));
+        self.transaction_mut().drop_prefix(storage_prefix(storage));
         if !is_temporary(storage.owner) {
-            self.transaction.drop_prefix(summary_key(storage));
+            self.transaction_mut().drop_prefix(summary_key(storage));
         }
     }
 
     /// Locks a key of a table or of one of its indexes, unless only this transaction can see the table.
     pub(super) fn lock_in(&self, table: &Table, key: &[u8], mode: LockMode) -> RunResult<()> {
-        if !self.writer.created.contains(&table.storage)
+        if !self.writer().created.contains(&table.storage)
             && !is_temporary(table.storage.owner)
             && self.needs_row_lock(table, mode)
         {
@@ -74,15 +80,19 @@ impl Executor<'_> {
 
     pub(super) fn write(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) -> RunResult<()> {
         self.count_row()?;
-        let value = if is_etcd_key(&key) { Some(self.etcd_change(&key, value)?) } else { value };
+        let value = if is_etcd_key(&key) {
+            Some(self.etcd_change(&key, value)?)
+        } else {
+            self.keep_old_value(&key).map(|()| value)?
+        };
         if let Some(value) = value.as_ref().filter(|_| key.first() == Some(&PRIVATE_KEYS)) {
             self.check_free_memory(key.len() + value.len())?;
         }
         match value {
-            Some(value) => self.transaction.put(key, value)?,
-            None => self.transaction.delete(key)?,
+            Some(value) => self.transaction_mut().put(key, value)?,
+            None => self.transaction_mut().delete(key)?,
         }
-        Ok(self.writer.memory.resize(self.transaction.memory_bytes())?)
+        Ok(self.writer_mut().memory.resize(self.transaction().memory_bytes())?)
     }
 
     /// Fails unless a temporary object may grow. It stays after its transaction, so even a small change needs room.
@@ -121,7 +131,7 @@ impl Executor<'_> {
                 )?;
                 old.key.to_vec()
             }
-            (_, None) => self.writer.row_ids.next_key(table, &self.state.clock),
+            (_, None) => self.writer_mut().row_ids.next_key(table, &self.state.clock),
         };
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
             let is_same =
@@ -160,7 +170,8 @@ impl Executor<'_> {
     }
 
     pub(super) fn count_changes(&mut self, table: &Table, rows: u64, growth: i64) {
-        let changes = self.effects.get_mut().row_changes.entry(table.storage).or_default();
+        let mut effects = self.effects.borrow_mut();
+        let changes = effects.row_changes.entry(table.storage).or_default();
         (changes.changed, changes.growth) = (changes.changed + rows, changes.growth + growth);
         changes.inserted += growth.max(0).cast_unsigned();
     }
@@ -192,12 +203,15 @@ impl Executor<'_> {
             Entry::Vacant(place) => place.insert(Rc::new(bind_index(self.state, table, index, 0)?)).clone(),
         };
         let mut row = row.to_vec();
-        for condition in &bound.predicate {
-            if self.value_for_row(condition, &mut row)?.as_bool() != Some(true) {
-                return Ok(None);
+        // The row and its entries are written one after the other, so nothing else may change the table now.
+        self.with_changes(false, || {
+            for condition in &bound.predicate {
+                if self.value_for_row(condition, &mut row)?.as_bool() != Some(true) {
+                    return Ok(None);
+                }
             }
-        }
-        bound.keys.iter().map(|key| self.value_for_row(key, &mut row)).collect::<RunResult<_>>().map(Some)
+            bound.keys.iter().map(|key| self.value_for_row(key, &mut row)).collect::<RunResult<_>>().map(Some)
+        })
     }
 
     /// Returns the entry that a row has in a secondary index, if it has one.
@@ -251,7 +265,7 @@ impl Executor<'_> {
     /// Locks the unique key of the index's `values`, and fails if a row has it.
     fn claim_key(&self, table: &Table, index: &Index, key: &[u8], values: &[Datum]) -> RunResult<()> {
         if self.read_key(key)?.is_none() {
-            let is_new_index = index.storage.is_some_and(|storage| self.writer.created.contains(&storage));
+            let is_new_index = index.storage.is_some_and(|storage| self.writer().created.contains(&storage));
             return if is_new_index { Ok(()) } else { self.lock_in(table, key, LockMode::Update) };
         }
         self.lock_in(table, key, LockMode::Presence)?;

@@ -23,13 +23,13 @@ const SAMPLE_ENTRIES: usize = 1000;
 
 impl StoredFacts for Executor<'_> {
     fn databases(&self) -> RunResult<Vec<Database>> {
-        databases(self.transaction, self.tier)
+        databases(&self.transaction(), self.tier)
     }
 
     fn last_value(&self, sequence: &Sequence) -> RunResult<Option<i64>> {
         let has =
             |privilege| self.state.rights.has(&self.state.schema, Protected::sequence(sequence), privilege);
-        let stored = self.transaction.get_committed(&storage_prefix(sequence.storage), self.tier)?;
+        let stored = self.transaction().get_committed(&storage_prefix(sequence.storage), self.tier)?;
         Ok(self
             .services
             .sequences
@@ -38,7 +38,7 @@ impl StoredFacts for Executor<'_> {
     }
 
     fn counts(&self, table: &Table) -> RunResult<TableCounts> {
-        Ok(self.services.statistics.counts(self.transaction, table.storage, self.tier)?)
+        Ok(self.services.statistics.counts(&self.transaction(), table.storage, self.tier)?)
     }
 }
 
@@ -63,7 +63,8 @@ impl Executor<'_> {
                     return Ok(self.last_value(sequence)?.into());
                 }
                 self.state.rights.require(schema, Protected::sequence(sequence), Privilege::Select)?;
-                let stored = self.transaction.get_committed(&storage_prefix(sequence.storage), self.tier)?;
+                let stored =
+                    self.transaction().get_committed(&storage_prefix(sequence.storage), self.tier)?;
                 self.last_value(sequence)?
                     .map_or_else(|| unused_number(sequence, stored.as_deref()), Ok)?
                     .into()
@@ -84,7 +85,8 @@ impl Executor<'_> {
 
     /// Offers the current snapshot to other transactions until this one ends, and returns its name.
     pub(super) fn export_snapshot(&self) -> String {
-        let (mut export, timestamp) = (self.writer.export.lock(), self.transaction.snapshot_timestamp());
+        let writer = self.writer();
+        let (mut export, timestamp) = (writer.export.lock(), self.transaction().snapshot_timestamp());
         export.take_if(|(own, _)| *own != timestamp);
         let add = || {
             self.services.exported_snapshots.add(
@@ -102,7 +104,7 @@ impl Executor<'_> {
         let Some(database) = self.databases()?.into_iter().find(is_meant) else {
             return name_or_oid.as_str().map_or(Ok(None), |name| Err(undefined_database(name).into()));
         };
-        let schema = load_schema(self.transaction, &database, self.tier)?;
+        let schema = load_schema(&self.transaction(), &database, self.tier)?;
         let sizes =
             schema.tables.values().map(|table| Ok(self.size(table, None)? + self.indexes_size(table)?));
         Ok(Some(schema.stored_bytes as i64 + sizes.sum::<RunResult<i64>>()?))
@@ -120,7 +122,7 @@ impl Executor<'_> {
             && counts.rows > SAMPLE_ENTRIES as f64
             && index.is_none_or(|index| index.predicate.is_none());
         let ((from, to), mut bytes) = (prefix_range(storage_prefix(storage)), 0);
-        for (count, entry) in self.transaction.scan(&from, &to, self.tier)?.enumerate() {
+        for (count, entry) in self.transaction().scan(&from, &to, self.tier)?.enumerate() {
             if has_estimate && count == SAMPLE_ENTRIES {
                 return Ok((bytes as f64 * counts.rows / count as f64) as i64);
             }

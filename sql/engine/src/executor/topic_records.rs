@@ -9,7 +9,7 @@ use sql_types::{
 
 use super::{Executor, RowSink, frame::Frame};
 use crate::{
-    interruption::{RunResult, sql_error},
+    interruption::{RunResult, Wait, sql_error},
     plan::InsertPlan,
 };
 
@@ -22,6 +22,9 @@ impl Executor<'_> {
         returned: RowSink<'_>,
     ) -> RunResult<u64> {
         let name = &plan.target.table.name;
+        if !self.attempts.has_topic_barrier.get() {
+            self.wait(Wait::Topics)?;
+        }
         let (writer, mut count) = (self.topic_writer(name)?, 0);
         for row in self.collect(&plan.source, frame)?.drain() {
             let mut row = row?;
@@ -40,9 +43,10 @@ impl Executor<'_> {
                 partition: partition.as_int(),
                 timestamp_ms: unix_millis(timestamp),
             };
-            let chosen = writer.add(self.transaction, record).map_err(|error| record_error(name, error))?;
+            let chosen =
+                writer.add(&mut self.transaction_mut(), record).map_err(|error| record_error(name, error))?;
             *partition = Datum::Int(chosen as i64);
-            self.writer.memory.resize(self.transaction.memory_bytes())?;
+            self.writer_mut().memory.resize(self.transaction().memory_bytes())?;
             self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, returned)?;
             count += 1;
         }

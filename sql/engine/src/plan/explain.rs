@@ -45,23 +45,25 @@ pub(crate) fn explain(
     options: ExplainOptions,
     mut measurements: Option<Measurements>,
 ) -> Vec<String> {
-    let (target, node) = match &plan.action {
-        Action::Select(rows) => (None, &rows.node),
-        Action::Insert(insert) => (Some(&insert.target), &insert.source.node),
-        Action::Change(change) => (Some(&change.target), &change.source),
-    };
     let above = |title, entry: Entry| Entry {
         title,
         estimate: entry.estimate,
         measurement: entry.measurement,
         inputs: vec![entry],
     };
-    let mut root = entry(node, &mut measurements);
-    if let Some(target) = target {
-        let (first, rest) = plan.command().split_at(1);
-        root = above(format!("{first}{} on {}", rest.to_lowercase(), target.table.name), root);
-    }
+    let of_action = |action: &Action, measurements: &mut _| match action.parts() {
+        (None, node) => entry(node, measurements),
+        (Some(target), node) => {
+            let (first, rest) = action.command().split_at(1);
+            above(
+                format!("{first}{} on {}", rest.to_lowercase(), target.table.name),
+                entry(node, measurements),
+            )
+        }
+    };
+    let mut root = of_action(&plan.action, &mut measurements);
     for (number, subplan) in plan.layout.subplans.iter().enumerate() {
+        root.inputs.extend(subplan.change.iter().map(|action| of_action(action, &mut measurements)));
         // A rule that merges a subplan into its reader leaves an empty one.
         if !matches!(subplan.rows.node.kind, NodeKind::OneRow) {
             let title =

@@ -6,7 +6,10 @@ use sql_functions::ResolvedFunction;
 use sql_types::{BaseType, Datum, RecordField, SqlType, count_bytes, write_stored};
 
 use super::slots::Slots;
-use crate::{schema::Sequence, system::SystemFunction};
+use crate::{
+    schema::{DeclaredType, Sequence},
+    system::SystemFunction,
+};
 
 /// Estimated memory of an expression without its operands.
 pub(crate) const EXPRESSION_BYTES: usize = 128;
@@ -105,7 +108,10 @@ pub(crate) struct Call {
 impl PartialEq for Call {
     fn eq(&self, other: &Call) -> bool {
         let (own, others) = (&self.function, &other.function);
-        own.name == others.name && own.arguments == others.arguments && self.arguments == other.arguments
+        own.name == others.name
+            && own.defined_oid() == others.defined_oid()
+            && own.arguments == others.arguments
+            && self.arguments == other.arguments
     }
 }
 
@@ -151,6 +157,13 @@ pub(crate) enum SpecialFunction {
     LastValue,
     SetValue,
     ExportSnapshot,
+    /// Returns its argument, unless that violates the domains of this type.
+    CheckType(DeclaredType),
+    /// Takes a row, and gives it the fields of a second one.
+    Reshape,
+    TriggerDepth,
+    /// Runs the text of `DO`.
+    RunBlock,
     Advisory(AdvisoryCall),
     Stored(StoredFunction),
 }
@@ -389,6 +402,14 @@ impl Scalar {
         self.children_mut().into_iter().for_each(|child| child.substitute(value_of));
     }
 
+    /// Returns whether the expression may call a function of a user.
+    pub(crate) fn has_call(&self) -> bool {
+        self.any(&mut |part| match part {
+            Scalar::Call(call) => call.function.defined_oid().is_some(),
+            other => matches!(other, Scalar::Special(SpecialFunction::CheckType(_), _)),
+        })
+    }
+
     pub(crate) fn has_subquery(&self) -> bool {
         self.any(&mut |part| matches!(part, Scalar::Subquery(_)))
     }
@@ -432,8 +453,8 @@ impl Scalar {
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
         use SpecialFunction::{
-            Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LastValue, NextValue, SetValue, Sleep,
-            Stored,
+            Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LastValue, NextValue, RunBlock,
+            SetValue, Sleep, Stored, TriggerDepth,
         };
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
@@ -451,6 +472,8 @@ impl Scalar {
                         | CurrentValue
                         | LastValue
                         | SetValue
+                        | RunBlock
+                        | TriggerDepth
                         | ExportSnapshot
                         | Advisory(_)
                         | Stored(_)
@@ -467,7 +490,7 @@ impl Scalar {
         let varies = |one: &SqlType, other: &SqlType| {
             let has_text =
                 matches!(one.base, Date | Time | Timestamp | Interval | Record) || one.base.is_oid_alias();
-            one.base == TimestampTz || one.enum_oid().is_some() || (has_text && other.base.is_string())
+            one.base == TimestampTz || one.base.is_user_defined() || (has_text && other.base.is_string())
         };
         !self.is_volatile()
             && !self.any(&mut |part| match part {

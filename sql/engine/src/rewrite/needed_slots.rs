@@ -18,7 +18,8 @@ pub(super) fn mark(plan: &mut Plan, is_chosen: bool) -> SqlResult<()> {
         slots: vec![false; plan.layout.slot_count],
         subplans: vec![false; plan.layout.subplans.len()],
     };
-    if let Action::Change(change) = &plan.action {
+    for action in plan.actions() {
+        let Action::Change(change) = action else { continue };
         let columns =
             change.target.table.live_columns().map(|(position, _)| change.target.first_slot + position);
         columns.chain([change.target.key_slot()]).for_each(|slot| needs.slots[slot] = true);

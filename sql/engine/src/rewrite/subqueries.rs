@@ -30,6 +30,10 @@ pub(super) fn merge(plan: &mut Plan, stack: StackLimit) -> SqlResult<()> {
         scalars.into_iter().for_each(|scalar| outputs.pin_for_subqueries(scalar));
         outputs.collect(tree, false, stack)?;
     }
+    // The triggers of a view get its rows from these slots.
+    for target in plan.actions().filter_map(|action| action.parts().0) {
+        outputs.values.retain(|slot, _| !target.columns().contains(slot));
+    }
     // A value reads only lower slots than its own, so one ascending pass resolves all chains.
     let mut merged = BTreeMap::new();
     for (slot, mut value) in outputs.values {

@@ -60,7 +60,7 @@ impl SqlSession {
             let gather = |executor: &Executor<'_>| {
                 count_long_work()?;
                 let (entropy, now_us) = (&executor.state.entropy, executor.state.clock.wall_micros());
-                TableSummary::gather(executor.transaction, &executor.state.schema, table, entropy, now_us)
+                TableSummary::gather(&executor.transaction(), &executor.state.schema, table, entropy, now_us)
                     .map_err(Interruption::into_error)
             };
             let summary = self.with_executor(&mut Attempts::default(), gather).await?;

@@ -41,8 +41,9 @@ impl SqlSession {
         parameters: Vec<Datum>,
         is_last: bool,
     ) -> SqlResult<StatementOutcome> {
-        let attempts = Attempts::with(parameters, Vec::new());
+        let mut attempts = Attempts::with(parameters, Vec::new());
         match statement {
+            Statement::Call(_) | Statement::Do(_) => self.run_statement(prepared, attempts, is_last).await,
             Statement::Commit => self.end(true).await,
             Statement::Rollback => self.end(false).await,
             Statement::Schema(change) => {
@@ -96,6 +97,7 @@ impl SqlSession {
                     return Err(read_only_error("COPY FROM"));
                 }
                 // A batch without rows checks the permission, and keeps the definition of the table as it is.
+                attempts.precedes_batch = true;
                 let columns = into_rows(self.run_statement(prepared, attempts, false).await?)?.columns;
                 Ok(StatementOutcome::CopyIn(CopyTarget::new(prepared.clone(), columns, options.clone())))
             }
@@ -281,7 +283,7 @@ impl SqlSession {
         self.take_snapshot().await?;
         let types: Vec<_> = types
             .iter()
-            .map(|name| Ok(Some(resolve_type(&self.state, name)?.0)))
+            .map(|name| Ok(Some(resolve_type(&self.state, name)?.sql_type)))
             .collect::<SqlResult<_>>()?;
         let prepared = self.prepare(statement, &types).await?;
         self.add_prepared(name, prepared).map(|()| StatementOutcome::done("PREPARE"))
@@ -366,7 +368,7 @@ impl SqlSession {
         let transaction = self.transaction()?;
         let locks = match &output {
             JobOutput::Plan(plan, _) if leaves_locks => {
-                plan.skipping_locks().map(|(_, locks)| CursorLocks::new(locks, transaction))
+                plan.skipping_locks().map(|(.., locks)| CursorLocks::new(locks, transaction))
             }
             _ => None,
         };

@@ -67,7 +67,10 @@ impl SqlSession {
             let (kept, is_due) =
                 (block.checks_before_savepoint(), |check: &DeferredCheck| check.is_due(&self.state));
             let mut due = Vec::from_iter(
-                block.deferred_checks.list[..kept].iter().filter(|check| is_due(check)).cloned(),
+                block.deferred_checks.list[..kept]
+                    .iter()
+                    .filter(|check| is_due(check) && !check.is_trigger())
+                    .cloned(),
             );
             due.extend(block.deferred_checks.take(kept, is_due));
             self.run_checks(due).await?;
@@ -76,8 +79,13 @@ impl SqlSession {
     }
 
     pub(super) async fn run_deferred_checks(&mut self) -> SqlResult<()> {
-        let all = self.block().deferred_checks.take(0, |_| true);
-        self.run_checks(all).await
+        // A trigger may cause further checks.
+        while self.block().deferred_checks.position() > 0 {
+            let all = self.block().deferred_checks.take(0, |_| true);
+            self.run_checks(all).await?;
+            self.supervisor().share_worker().await;
+        }
+        Ok(())
     }
 
     async fn run_checks(&mut self, due_checks: Vec<DeferredCheck>) -> SqlResult<()> {
@@ -103,7 +111,10 @@ fn deferrable_constraints(
                 .filter(|index| index.is_constraint())
                 .map(|index| (&index.name, index.oid, index.deferral));
             let foreign_keys = table.foreign_keys.iter().map(|key| (&key.name, key.oid, key.deferral));
-            keys.chain(foreign_keys).chain(table.checks.iter().map(|check| (&check.name, check.oid, None)))
+            let triggers = table.triggers.iter().filter(|trigger| trigger.is_constraint);
+            keys.chain(foreign_keys)
+                .chain(triggers.map(|trigger| (&trigger.name, trigger.oid, trigger.deferral)))
+                .chain(table.checks.iter().map(|check| (&check.name, check.oid, None)))
         });
         let found: Vec<_> = all.filter(|(own, ..)| **own == name.name).collect();
         if are_deferred && found.iter().any(|(.., deferral)| deferral.is_none()) {

@@ -7,10 +7,7 @@ use kv::{KvSavepoint, KvTransaction, SnapshotPin};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{
-    SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks, roles::authorize_variables,
-    streams::Stream,
-};
+use super::{SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks, streams::Stream};
 use crate::{
     constraint_modes::ConstraintModes,
     executor::WriterState,
@@ -289,15 +286,9 @@ impl SqlSession {
     ) -> SqlResult<()> {
         let mut changed = self.state.variables.clone();
         change(&mut changed)?;
-        authorize_variables(&self.state.rights, Some(&self.state.variables), &changed)?;
-        let old = &self.state.variables;
-        let is_late =
-            self.block.as_ref().is_some_and(|block| block.has_results || !block.savepoints.is_empty());
-        if is_late
-            && (changed.isolation() != old.isolation() || (old.is_read_only() && !changed.is_read_only()))
-        {
-            let message = "the mode of a transaction must be set before any query or savepoint";
-            return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+        self.state.rights.authorize_variables(Some(&self.state.variables), &changed)?;
+        if self.block.as_ref().is_some_and(|block| block.has_results || !block.savepoints.is_empty()) {
+            changed.check_late_change(&self.state.variables)?;
         }
         // The reservation shrinks only at the end of the transaction, because a rollback restores larger values.
         let bytes = VARIABLE_VERSIONS * changed.memory_bytes_beyond(None);

@@ -11,7 +11,7 @@ use sql_types::{Datum, SqlResult};
 
 use super::{
     PreparedSql, SqlSession,
-    run::{Job, JobOutput, Work},
+    run::{Job, JobOutput},
 };
 use crate::{
     ddl::can_load,
@@ -79,14 +79,16 @@ impl SqlSession {
             copy.collected = self.with_executor(&mut attempts, is_empty).await?.then(Vec::new);
         }
         let Some(blocks) = &mut copy.collected else {
-            return if attempts.input.is_empty() {
+            (attempts.follows_batch, attempts.precedes_batch) = (true, !is_last);
+            return if attempts.input.is_empty() && table.triggers.is_empty() {
                 Ok(())
             } else {
                 self.run_statement(&copy.statement, attempts, false).await.map(drop)
             };
         };
-        if let JobOutput::Blocks(new) =
-            self.run_step(&plan, CopyStep::Collect(blocks.last().cloned()), attempts).await?
+        if let JobOutput::Blocks(new) = self
+            .run_step(Job::Copy(plan.clone(), CopyStep::Collect(blocks.last().cloned())), attempts)
+            .await?
         {
             blocks.extend(new);
         }
@@ -107,27 +109,18 @@ impl SqlSession {
         let lock = [(definition_key(self.state.schema.database.oid, table), LockMode::ShareRowExclusive)];
         let before = self.transaction()?.savepoint();
         if self.lock(&lock, false).await?.is_empty() {
-            let output = self.run_step(plan, CopyStep::Load(blocks.clone()), Attempts::default()).await?;
+            let output = self
+                .run_step(Job::Copy(plan.clone(), CopyStep::Load(blocks.clone())), Attempts::default())
+                .await?;
             if matches!(output, JobOutput::SchemaChange(outcome) if outcome.schema.is_some()) {
                 return Ok(());
             }
             self.transaction()?.release_locks(before);
         }
         for part in blocks.chunks(BLOCKS_PER_STEP) {
-            self.run_step(plan, CopyStep::Insert(part.to_vec()), Attempts::default()).await?;
+            self.run_step(Job::Copy(plan.clone(), CopyStep::Insert(part.to_vec())), Attempts::default())
+                .await?;
         }
         Ok(())
-    }
-
-    async fn run_step(
-        &mut self,
-        plan: &Arc<Plan>,
-        step: CopyStep,
-        mut attempts: Attempts,
-    ) -> SqlResult<JobOutput> {
-        attempts.sequence_values = self.sequence_values.clone();
-        let (output, effects) =
-            self.run_until_valid(Work::Job(Job::Copy(plan.clone(), step)), &mut attempts).await?;
-        self.apply(effects).await.map(|()| output)
     }
 }

@@ -43,6 +43,14 @@ impl StatementHost<'_> {
             Wait::Sleep(time) => {
                 self.supervisor.wait_for(runtime::time::sleep(*time), None).await.map(|()| true)
             }
+            Wait::Topics => {
+                let barrier = kv::with_patience(&self.services.clock, || self.rights.store.catalog_barrier());
+                self.supervisor
+                    .wait_for(barrier, None)
+                    .await?
+                    .map(|()| true)
+                    .map_err(|cause| sql_error(cause.into()))
+            }
             Wait::Etcd => {
                 let etcd = self.rights.etcd()?;
                 let barrier = kv::with_patience(&self.services.clock, || etcd.barrier());

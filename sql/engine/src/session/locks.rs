@@ -5,19 +5,17 @@
 
 use std::collections::BTreeSet;
 
-use kv::{KvError, KvSavepoint, LockMode};
+use kv::{KvError, KvSavepoint, KvTransaction, LockMode};
 use sql_syntax::ast::{QualifiedName, TableLockMode};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome};
+use super::{SqlSession, StatementOutcome, run::lost_error};
 use crate::{
-    access::Privilege,
     executor::{Attempts, Effects},
     interruption::sql_error,
-    keys::{Claim, claim_key, definition_key, prefix_range, storage_prefix},
-    privileges::Protected,
-    schema::{Relation, is_temporary, undefined_relation},
-    system::find_relation,
+    keys::definition_key,
+    system::SessionState,
+    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_table},
     variables::Isolation,
 };
 
@@ -145,6 +143,11 @@ impl SqlSession {
         }
     }
 
+    fn transaction_and_state(&mut self) -> SqlResult<(&mut KvTransaction, &SessionState)> {
+        let open = self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
+        Ok((&mut open.transaction, &self.state))
+    }
+
     /// Runs `LOCK TABLE`. It returns nothing about the data, so a later statement still takes the snapshot.
     pub(super) async fn lock_tables(
         &mut self,
@@ -159,88 +162,24 @@ impl SqlSession {
         let (mode, database) = (lock_mode(mode), self.state.schema.database.oid);
         for name in names {
             // While the statement waits, another table may get the name.
-            while let Some(oid) = self.lockable_table(name, mode)? {
+            while let Some(oid) = lockable_table(&self.state, name, mode)? {
                 if !self.lock(&[(definition_key(database, oid), mode)], waits).await?.is_empty() {
                     let message = format!("could not obtain lock on relation \"{}\"", name.name);
                     return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
                 }
-                self.announce_table_lock(oid, mode)?;
+                let (transaction, state) = self.transaction_and_state()?;
+                announce_table_lock(transaction, state, oid, mode)?;
                 if !self.may_refresh() {
                     break;
                 }
                 self.refresh().await?;
-                if self.lockable_table(name, mode)? == Some(oid) {
-                    self.check_table_lock(oid, mode)?;
+                if lockable_table(&self.state, name, mode)? == Some(oid) {
+                    let (transaction, state) = self.transaction_and_state()?;
+                    check_table_lock(transaction, state, oid, mode)?;
                     break;
                 }
             }
         }
         Ok(StatementOutcome::done("LOCK TABLE"))
-    }
-
-    /// Returns the OID of a table that the client may lock. Returns `None` for a system relation or a temporary one, which no other session changes.
-    fn lockable_table(&self, name: &QualifiedName, mode: LockMode) -> SqlResult<Option<u32>> {
-        let (schema, rights) = (&self.state.schema, &self.state.rights);
-        for namespace in schema.namespaces_for(name, self.state.search_path()) {
-            let table = match schema.relation_in(namespace, &name.name) {
-                Some(Relation::Table(table)) if is_temporary(table.oid) => return Ok(None),
-                Some(Relation::Table(table)) => table,
-                Some(Relation::View(_)) => return Err(SqlError::unsupported("LOCK TABLE of a view")),
-                Some(_) => {
-                    let message = format!("cannot lock relation \"{}\"", name.name);
-                    return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
-                }
-                None if find_relation(namespace, &name.name).is_some() => return Ok(None),
-                None => continue,
-            };
-            let weaker = match mode {
-                LockMode::AccessShare => Privilege::Select,
-                LockMode::RowExclusive => Privilege::Insert,
-                _ => Privilege::Delete,
-            };
-            if ![weaker, Privilege::Delete].iter().any(|it| rights.has(schema, Protected::table(table), *it))
-            {
-                rights.require(schema, Protected::table(table), Privilege::Update)?;
-            }
-            return Ok(Some(table.oid));
-        }
-        Err(undefined_relation(name))
-    }
-
-    /// Lets writers that have begun before this transaction's commit see that they must run again.
-    fn announce_table_lock(&mut self, oid: u32, mode: LockMode) -> SqlResult<()> {
-        if mode.conflicts_with(LockMode::RowExclusive) && !self.state.variables.is_read_only() {
-            let key = definition_key(self.state.schema.database.oid, oid);
-            let transaction = self.transaction()?;
-            transaction.delete([&key[..], &transaction.id().to_be_bytes()].concat()).map_err(sql_error)?;
-        }
-        Ok(())
-    }
-
-    /// Lets the commit fail if a new leader has forgotten the lock of a table, and another transaction has then passed it.
-    fn check_table_lock(&mut self, oid: u32, mode: LockMode) -> SqlResult<()> {
-        let (schema, is_read_only) = (self.state.schema.clone(), self.state.variables.is_read_only());
-        let transaction = self.transaction()?;
-        if mode.conflicts_with(LockMode::RowExclusive) {
-            let (from, to) = prefix_range(storage_prefix(schema.table(oid)?.storage));
-            transaction.check_range(&from, &to);
-        }
-        if mode.conflicts_with(mode) && !is_read_only {
-            transaction.delete(claim_key(schema.database.oid, &Claim::TableLock(oid))).map_err(sql_error)?;
-        }
-        Ok(())
-    }
-}
-
-fn lock_mode(mode: TableLockMode) -> LockMode {
-    match mode {
-        TableLockMode::AccessShare => LockMode::AccessShare,
-        TableLockMode::RowShare => LockMode::RowShare,
-        TableLockMode::RowExclusive => LockMode::RowExclusive,
-        TableLockMode::ShareUpdateExclusive => LockMode::ShareUpdateExclusive,
-        TableLockMode::Share => LockMode::TableShare,
-        TableLockMode::ShareRowExclusive => LockMode::ShareRowExclusive,
-        TableLockMode::Exclusive => LockMode::Exclusive,
-        TableLockMode::AccessExclusive => LockMode::AccessExclusive,
     }
 }

@@ -1,6 +1,6 @@
 //! Parses and prepares statements, and keeps their plans until the schema or the statistics change.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::MemoryReservation;
 use core_types::ReadTier;
@@ -17,22 +17,14 @@ use crate::{
     binder::bind_statement,
     executor::{Attempts, Executor, refuse_waits},
     limits::{QueryMemory, Reservation},
-    optimizer::Assumptions,
     plan::Plan,
-    planner::complete_plan,
+    planner::{CachedPlan, estimated_memory},
     results::ResultColumn,
     schema::FIRST_USER_OID,
-    statistics::RECHECK_TIME,
-    switches::Switches,
 };
 
 /// Total length of the texts whose statements and plans a session remembers, for clients that name no statements.
 const MAX_RECENT_BYTES: usize = 16 << 10;
-
-/// Returns the estimated memory of the tree and the plan of a text. The parser limits the number of tokens.
-fn estimated_memory(text_bytes: usize) -> usize {
-    1024 + text_bytes + (128 * text_bytes).min(320 << 20)
-}
 
 /// A statement with correct syntax. Its clones share one cached plan.
 #[derive(Clone, Debug)]
@@ -47,23 +39,11 @@ struct Parsed {
     change_stream: Option<String>,
     text_bytes: usize,
     shown_text: Arc<str>,
-    plan: ConnectionMutex<Option<CachedPlan>>,
+    plan: ConnectionMutex<Option<(Arc<CachedPlan>, DeclaredTypes)>>,
 }
 
-/// A plan, with everything that it depends on.
-#[derive(Debug)]
-struct CachedPlan {
-    plan: Arc<Plan>,
-    /// The schema's version, the generation of the statistics, and the session's switches.
-    versions: (u64, u64, Switches),
-    /// The time since boot at which the plan was made.
-    made_at: Duration,
-    assumptions: Arc<Assumptions>,
-    search_path: Arc<[String]>,
-    declared_types: Option<Vec<Option<TypeTree>>>,
-    /// Accounts for the parts of the plan that the estimate for its text does not cover.
-    _memory: MemoryReservation,
-}
+/// The types that a client has declared for the parameters. `None` if the statement cannot have parameters.
+type DeclaredTypes = Option<Vec<Option<TypeTree>>>;
 
 /// The kinds of statements that Spanner's requests tell apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,8 +127,7 @@ impl ParsedStatement {
 #[derive(Clone, Debug)]
 pub struct PreparedSql {
     parsed: ParsedStatement,
-    /// The types that the client has declared. `None` if the statement cannot have parameters.
-    declared_types: Option<Vec<Option<TypeTree>>>,
+    declared_types: DeclaredTypes,
     parameter_types: Vec<SqlType>,
     pub(super) columns: Option<Arc<[ResultColumn]>>,
     /// Accounts for the statement as long as a name or a portal refers to it.
@@ -175,7 +154,7 @@ impl PreparedSql {
     pub fn is_plain_query(&self) -> bool {
         let Some(parsed) = &self.parsed.0 else { return false };
         matches!(parsed.statement, Statement::Query(_))
-            && parsed.plan.lock().as_ref().is_some_and(|known| known.plan.is_plain_query())
+            && parsed.plan.lock().as_ref().is_some_and(|(known, _)| known.plan.is_plain_query())
     }
 
     pub(super) fn statement(&self) -> Option<&Statement> {
@@ -230,10 +209,10 @@ impl StatementCache {
 
 /// Returns whether preparing the statement also plans it. `COPY FROM` is planned only when it runs.
 fn has_plan(statement: &Statement) -> bool {
-    use Statement::{CopyTo, Declare, Delete, Explain, Insert, Query, Update};
+    use Statement::{Call, CopyTo, Declare, Delete, Explain, Insert, Query, Update};
     matches!(
         statement,
-        Query(_) | Insert(_) | Update(_) | Delete(_) | Declare { .. } | CopyTo { .. } | Explain(..)
+        Query(_) | Insert(_) | Update(_) | Delete(_) | Call(_) | Declare { .. } | CopyTo { .. } | Explain(..)
     )
 }
 
@@ -367,52 +346,29 @@ impl SqlSession {
     async fn cached_plan(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Arc<Plan>> {
         let parsed =
             prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
-        let (variables, now) = (&self.state.variables, self.services.clock.time_since_boot());
-        let versions =
-            (self.state.schema.version, self.services.statistics.generation(), variables.switches());
-        let key = (versions, variables.search_path(), &prepared.declared_types);
-        let is_current = |known: &&CachedPlan| {
-            (known.versions, &known.search_path, &known.declared_types) == key
-                && now < known.made_at + RECHECK_TIME
+        let is_current = |(known, types): &&(Arc<CachedPlan>, _)| {
+            known.is_current(&self.state, &self.services) && *types == prepared.declared_types
         };
-        let known = parsed
-            .plan
-            .lock()
-            .as_ref()
-            .filter(is_current)
-            .map(|known| (known.plan.clone(), known.assumptions.clone()));
-        if let Some((plan, assumptions)) = known {
+        let known = parsed.plan.lock().as_ref().filter(is_current).map(|(known, _)| known.clone());
+        if let Some(known) = known {
             // Without parameters, the statement is only described.
-            let is_checked = !assumptions.is_empty() && !attempts.parameters.is_empty();
-            if !is_checked || self.with_executor(attempts, |executor| Ok(assumptions.hold(executor))).await? {
-                return Ok(plan);
+            let is_checked = !known.assumptions.is_empty() && !attempts.parameters.is_empty();
+            if !is_checked
+                || self.with_executor(attempts, |executor| Ok(known.assumptions.hold(executor))).await?
+            {
+                return Ok(known.plan.clone());
             }
         }
         let plan = |executor: &Executor<'_>| {
             count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
-            let mut plan =
-                bind_statement(executor.state, &parsed.statement, prepared.declared_types.as_deref())?;
-            let assumptions = complete_plan(&mut plan, versions.2, executor)?;
-            Ok((Arc::new(plan), Arc::new(assumptions)))
+            let plan = bind_statement(executor.state, &parsed.statement, prepared.declared_types.as_deref())?;
+            CachedPlan::new(plan, executor, estimated_memory(parsed.text_bytes) / 2)
         };
-        let planned = self.with_executor(attempts, plan).await;
-        let (plan, assumptions) = planned.map_err(|error| self.state.schema.name_types(error))?;
-        let search_path = self.state.variables.search_path();
-        let covered_bytes = estimated_memory(parsed.text_bytes) / 2;
-        let path_bytes: usize = search_path.iter().map(|name| size_of::<String>() + name.len()).sum();
-        let memory =
-            self.services.memory.keep((plan.expanded_bytes + path_bytes).saturating_sub(covered_bytes), 0)?;
-        let (search_path, declared_types) = (search_path.clone(), prepared.declared_types.clone());
-        *parsed.plan.lock() = Some(CachedPlan {
-            plan: plan.clone(),
-            versions,
-            made_at: now,
-            assumptions,
-            search_path,
-            declared_types,
-            _memory: memory,
-        });
-        Ok(plan)
+        let known = Arc::new(
+            self.with_executor(attempts, plan).await.map_err(|error| self.state.schema.name_types(error))?,
+        );
+        *parsed.plan.lock() = Some((known.clone(), prepared.declared_types.clone()));
+        Ok(known.plan.clone())
     }
 
     /// Runs `work` with an executor that can evaluate expressions and read, but cannot wait.

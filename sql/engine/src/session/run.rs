@@ -43,6 +43,10 @@ use crate::{
 const PLACE_PATIENCE: Duration = Duration::from_millis(100);
 /// Number of times that a statement runs again with data from other nodes. Then it waits for them on a thread instead.
 const MAX_FETCHES: u32 = 8;
+/// Memory of waiting notices beyond which the session drops further ones.
+const MAX_NOTICE_BYTES: usize = 4 << 20;
+/// Number of times that a statement runs again because its functions have read rows after they have taken a lock.
+const MAX_LATE_SNAPSHOTS: u32 = 8;
 
 /// The work that one run executes.
 #[derive(Clone)]
@@ -160,39 +164,61 @@ impl SqlSession {
         mut attempts: Attempts,
         is_last: bool,
     ) -> SqlResult<JobOutput> {
-        attempts.sequence_values = self.sequence_values.clone();
         let commits = is_last && !self.block().is_explicit;
         let may_retry = commits && !self.block().has_statements;
+        attempts.may_end_transaction =
+            may_retry && matches!(prepared.statement(), Some(Statement::Call(_) | Statement::Do(_)));
+        attempts.sequence_values = self.sequence_values.clone();
         loop {
             let result = self.run_until_valid(Work::Statement(prepared), &mut attempts).await;
             let block = self.block();
             block.has_results |= block.open.is_some();
-            let (output, effects) = result?;
-            if let JobOutput::SchemaChange(SchemaChangeOutcome { schema: Some(schema), .. }) = &output {
-                self.state.schema = Arc::new(schema.clone());
-            }
+            let (output, mut effects) = result?;
+            let (suspended, earlier_notices) = (effects.suspended.take(), self.notices.len());
             self.apply(effects).await?;
-            let commits = commits && !matches!(output, JobOutput::Stream(_));
-            match if commits { self.commit_block().await } else { Ok(()) } {
+            let ended = match &suspended {
+                Some(suspended) if !suspended.is_commit => {
+                    self.end_block(false);
+                    Ok(())
+                }
+                _ if commits && !matches!(output, JobOutput::Stream(_)) => self.commit_block().await,
+                _ => Ok(()),
+            };
+            match ended {
                 Err(error) if error.code == SqlState::SERIALIZATION_FAILURE && may_retry => {
-                    attempts.forget_etcd_revision();
-                    self.notices.clear()
+                    attempts.begin_again();
+                    self.notices.truncate(earlier_notices);
+                }
+                Ok(()) if suspended.is_some() => {
+                    self.state.statement_time = self.state.now();
+                    attempts = Attempts::with(std::mem::take(&mut attempts.parameters), Vec::new());
+                    (attempts.resumed, attempts.may_end_transaction) = (suspended, true);
+                    attempts.sequence_values = self.sequence_values.clone();
+                    self.adopt_role();
+                    self.supervisor().share_worker().await;
                 }
                 result => return result.map(|()| output),
             }
         }
     }
 
-    /// Runs deferred checks or a step of the commit.
-    pub(super) async fn run_without_statement(&mut self, job: Job) -> SqlResult<()> {
-        self.run_until_valid(Work::Job(job), &mut Attempts::default()).await.map(drop)
+    /// Runs a part of a statement, deferred checks or a step of the commit.
+    pub(super) async fn run_step(&mut self, job: Job, mut attempts: Attempts) -> SqlResult<JobOutput> {
+        attempts.sequence_values = self.sequence_values.clone();
+        let (output, effects) = self.run_until_valid(Work::Job(job), &mut attempts).await?;
+        self.apply(effects).await.map(|()| output)
     }
 
-    /// Resolves enum parameters and authorizes a schema change. Returns the tier from which the first run may read.
+    /// Runs a job that has no input and no result.
+    pub(super) async fn run_without_statement(&mut self, job: Job) -> SqlResult<()> {
+        self.run_step(job, Attempts::default()).await.map(drop)
+    }
+
+    /// Completes the parameters of users' types, and authorizes a schema change. Returns the tier from which the first run may read.
     async fn admit(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<ReadTier> {
         let types = prepared.parameter_types();
-        if types.iter().any(|sql_type| sql_type.enum_oid().is_some()) {
-            self.supervisor().run(|| attempts.resolve_labels(types, &self.state)).await?;
+        if types.iter().any(|sql_type| sql_type.base.is_user_defined()) {
+            self.supervisor().run(|| attempts.resolve_user_type(types, &self.state)).await?;
         }
         let fills_index =
             matches!(attempts.index_build, Some(IndexBuild { stage: BuildStage::Fill { .. }, .. }));
@@ -218,6 +244,7 @@ impl SqlSession {
         };
         let (mut has_waited, mut has_newest_rows, mut place, mut fetches) = (false, false, None, 0);
         let mut earlier = EarlierLocks::new(self.transaction()?.savepoint());
+        let mut late_snapshots = 0;
         let advisory_start = self.services.advisory_locks.lock().position();
         loop {
             let job = match &work {
@@ -225,10 +252,10 @@ impl SqlSession {
                 Work::Read(read) => Job::Read(Box::pin(self.bind_read(read)).await?),
                 Work::Job(job) => job.clone(),
             };
-            self.state.deferred_settings.get_mut().clear();
+            self.state.deferred_settings.lock().clear();
             self.services.advisory_locks.lock().undo_run(advisory_start);
             let is_plan = matches!(job, Job::Plan(_));
-            earlier.is_query = matches!(&job, Job::Plan(plan) if matches!(plan.action, Action::Select(_)));
+            earlier.is_query = matches!(&job, Job::Plan(plan) if plan.layout.rules.is_empty() && !plan.layout.has_calls && !plan.writes_topic());
             if matches!(&job, Job::Plan(plan) if plan.is_long()) {
                 tier = ReadTier::Disk;
             }
@@ -270,7 +297,7 @@ impl SqlSession {
                     true
                 }
                 Err(Interruption::Error(error)) if !may_depend_on_others(&error, &job) => {
-                    return Err(self.state.schema.name_types(error));
+                    return Err(self.failure(error, effects));
                 }
                 Err(Interruption::NeedsWait(wait)) => {
                     let is_granted = Box::pin(self.wait(&wait)).await?;
@@ -305,8 +332,15 @@ impl SqlSession {
                 {
                     true
                 }
+                _ if effects.reads_after_lock
+                    && late_snapshots < MAX_LATE_SNAPSHOTS
+                    && self.refresh_after_locks(attempts).await? =>
+                {
+                    late_snapshots += 1;
+                    true
+                }
                 Ok(output) => return Ok((output, effects)),
-                Err(Interruption::Error(error)) => return Err(self.state.schema.name_types(error)),
+                Err(Interruption::Error(error)) => return Err(self.failure(error, effects)),
             };
             self.transaction()?.undo(earlier.start);
             self.supervisor().check_stop()?;
@@ -321,6 +355,39 @@ impl SqlSession {
                 }
                 self.refresh().await?;
             }
+        }
+    }
+
+    /// Returns the error of a statement's last run. The client gets its notices first.
+    fn failure(&mut self, error: SqlError, effects: Effects) -> SqlError {
+        self.add_notices(effects.notices);
+        self.state.schema.name_types(error)
+    }
+
+    /// Returns whether the statement must run again, so that its functions see what the earlier holders of their locks have committed.
+    async fn refresh_after_locks(&mut self, attempts: &mut Attempts) -> SqlResult<bool> {
+        if self.state.variables.isolation() != Isolation::ReadCommitted {
+            return Ok(false);
+        }
+        attempts.has_new_lock.set(false);
+        let (supervisor, transaction) = (self.supervisor(), self.transaction()?);
+        let snapshot = transaction.snapshot_timestamp();
+        supervisor.wait_for(transaction.barrier(), None).await?.map_err(sql_error)?;
+        match transaction.refresh().await {
+            Err(KvError::Conflict) => Ok(true),
+            other => other.map(|()| transaction.snapshot_timestamp() != snapshot).map_err(sql_error),
+        }
+    }
+
+    /// Keeps notices for the client. A procedure that commits in a loop cannot collect any number of them.
+    fn add_notices(&mut self, notices: Vec<Notice>) {
+        let bytes: usize = if notices.is_empty() {
+            0
+        } else {
+            self.notices.iter().map(|notice| 256 + notice.error.message.len()).sum()
+        };
+        if bytes < MAX_NOTICE_BYTES {
+            self.notices.extend(notices);
         }
     }
 
@@ -363,24 +430,16 @@ impl SqlSession {
             return Ok(Job::SchemaChange(prepared.clone()));
         }
         let plan = self.plan(prepared, attempts).await?;
+        if let Some(command) =
+            self.state.variables.is_read_only().then(|| plan.writing_command(is_temporary)).flatten()
+        {
+            return Err(read_only_error(command));
+        }
         if plan.writes_topic() {
-            Box::pin(self.await_topics()).await?;
+            Box::pin(self.wait(&Wait::Topics)).await?;
+            attempts.record(Wait::Topics, true);
         }
-        match plan.action {
-            _ if !self.state.variables.is_read_only() => Ok(Job::Plan(plan)),
-            _ if plan.writes_topic() => Err(read_only_error(plan.command())),
-            Action::Select(_) if !plan.layout.locked_tables.iter().all(|oid| is_temporary(*oid)) => {
-                Err(read_only_error("SELECT FOR UPDATE"))
-            }
-            _ if plan.layout.rules.keys().all(|oid| is_temporary(*oid)) => Ok(Job::Plan(plan)),
-            _ => Err(read_only_error(plan.command())),
-        }
-    }
-
-    /// Waits until this node knows all changes of topics. Otherwise records could go to a deleted topic of the same name.
-    async fn await_topics(&self) -> SqlResult<()> {
-        let barrier = kv::with_patience(&self.services.clock, || self.state.rights.store.catalog_barrier());
-        self.supervisor().wait_for(barrier, None).await?.map_err(|cause| sql_error(cause.into()))
+        Ok(Job::Plan(plan))
     }
 
     /// Runs a job once on this thread.
@@ -493,11 +552,12 @@ impl SqlSession {
         if !effects.deferred_checks.is_empty() {
             self.block().deferred_checks.add(effects.deferred_checks)?;
         }
-        for error in effects.notices {
-            let is_warning = error.code == SqlState::WARNING;
-            if is_warning || self.state.variables.shows_notices() {
-                self.notices.push(Notice { severity: if is_warning { "WARNING" } else { "NOTICE" }, error });
-            }
+        self.add_notices(effects.notices);
+        if let Some(schema) = effects.schema {
+            self.state.schema = schema;
+        }
+        if let Some(role_changes) = effects.role_changes {
+            self.state.role_changes = role_changes;
         }
         if let Some(values) = effects.sequence_values {
             self.sequence_values = Arc::new(values);
@@ -505,7 +565,7 @@ impl SqlSession {
         for (sequence, number, is_used) in effects.set_values {
             Box::pin(self.engine.sequences.set(&self.client, &sequence, number, is_used)).await?;
         }
-        let settings = std::mem::take(self.state.deferred_settings.get_mut());
+        let settings = std::mem::take(&mut *self.state.deferred_settings.lock());
         for (name, value, is_local) in settings {
             self.change_variables(|variables| variables.set_text(&name, Some(&value), is_local))?;
         }
@@ -516,10 +576,12 @@ impl SqlSession {
 /// Returns whether an open transaction may be removing the cause of an error.
 ///
 /// These errors are about a number of rows (class 21), a value (22) or a constraint (23). In a schema change, they may also be
-/// about dependent objects (2B) or definitions (42).
+/// about dependent objects (2B) or definitions (42). A function may fail in any way because of its rows.
 fn may_depend_on_others(error: &SqlError, job: &Job) -> bool {
     match (job, error.code.0) {
         (Job::IndexBuild(_), _) => false,
+        (_, [b'5', b'3' | b'4' | b'7', ..]) => false,
+        _ if error.context.is_some() => true,
         (_, [b'2', b'1'..=b'3', ..]) | (Job::SchemaChange(_), [b'2', b'B', ..] | [b'4', b'2', ..]) => true,
         _ => false,
     }
@@ -532,9 +594,10 @@ pub(super) fn lost_error() -> SqlError {
 fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> StatementOutcome {
     let PlanOutput { rows, changed, .. } = output;
     let tag = match plan.action {
+        _ if let Some(command) = plan.layout.routine_command => CommandTag::Fixed(command.to_owned()),
         Action::Select(_) => CommandTag::Counted("SELECT"),
         Action::Insert(_) => CommandTag::Fixed(format!("INSERT 0 {changed}")),
-        Action::Change(_) => CommandTag::Fixed(format!("{} {changed}", plan.command())),
+        Action::Change(_) => CommandTag::Fixed(format!("{} {changed}", plan.action.command())),
     };
     let columns = match (plan.columns.clone(), &tag) {
         (None, CommandTag::Fixed(tag)) => return StatementOutcome::done(tag),

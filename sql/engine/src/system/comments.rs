@@ -2,8 +2,9 @@
 
 use super::{
     definitions::constraints,
-    layouts::{PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_TYPE},
+    layouts::{PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE},
     names::Names,
+    triggers::all_triggers,
 };
 
 /// A comment with the key that it has in `pg_description`.
@@ -29,7 +30,11 @@ pub(super) fn comments(names: Names<'_>) -> impl Iterator<Item = Comment<'_>> {
         columns
             .map(|(position, column)| (PG_CLASS, table.oid, position as i64 + 1, column.comment.as_deref()))
     });
-    let types = schema.enums.values().map(|found| (PG_TYPE, found.oid, 0, found.comment.as_deref()));
+    let types =
+        schema.types.values().map(|found| (PG_TYPE, found.sql_type().oid(), 0, found.comment.as_deref()));
+    let functions = schema.functions.values().map(|found| (PG_PROC, found.oid, 0, found.comment.as_deref()));
+    let triggers =
+        all_triggers(schema).map(|(_, found)| (PG_TRIGGER, found.oid, 0, found.comment.as_deref()));
     let extensions = schema
         .namespaces
         .values()
@@ -37,6 +42,8 @@ pub(super) fn comments(names: Names<'_>) -> impl Iterator<Item = Comment<'_>> {
         .map(|found| (PG_EXTENSION, found.oid, 0, found.comment.as_deref()));
     let all = namespaces
         .chain(types)
+        .chain(functions)
+        .chain(triggers)
         .chain(extensions)
         .chain(tables)
         .chain(sequences)

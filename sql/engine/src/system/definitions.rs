@@ -4,7 +4,10 @@ use sql_types::{quote_identifier, quote_literal};
 
 use super::{names::Names, session_state::SessionState};
 use crate::{
-    schema::{Check, Column, ColumnDefault, Deferral, ForeignKey, ForeignKeyAction, Index, IndexKind, Table},
+    schema::{
+        Check, Column, ColumnDefault, DatabaseSchema, Deferral, Domain, ForeignKey, ForeignKeyAction, Index,
+        IndexKind, Table, UserType,
+    },
     stored_expression::order_text,
 };
 
@@ -86,6 +89,12 @@ pub(super) fn constraints(names: Names<'_>) -> impl Iterator<Item = Constraint<'
             rule,
         })
     })
+}
+
+/// Lists the checks of all domains.
+pub(super) fn domain_checks(schema: &DatabaseSchema) -> impl Iterator<Item = (&UserType, &Domain, &Check)> {
+    let domains = schema.types.values().filter_map(|found| Some((&**found, found.domain()?)));
+    domains.flat_map(|(found, domain)| domain.checks.iter().map(move |check| (found, domain, check)))
 }
 
 /// Returns the letter of an action in `pg_constraint`, and its keywords.

@@ -2,13 +2,18 @@
 
 use std::collections::BTreeSet;
 
+use sql_types::SqlType;
+
 use super::{
-    layouts::{PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_REWRITE, PG_TYPE, Rows},
+    layouts::{
+        PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_PROC, PG_REWRITE, PG_TRIGGER,
+        PG_TYPE, Rows,
+    },
     schema_rows::{defaults, is_identity},
     session_state::SessionState,
 };
 use crate::{
-    schema::{DatabaseSchema, IndexKind, Table},
+    schema::{DatabaseSchema, Domain, IndexKind, Table, TypeKind, UserType, row_type_of},
     stored_expression::StoredExpression,
 };
 
@@ -31,8 +36,11 @@ impl Dependencies<'_> {
     /// Adds a normal dependency on each of these definitions.
     fn add_uses(&mut self, user: Address, oids: impl IntoIterator<Item = u32>) {
         for oid in BTreeSet::from_iter(oids) {
+            if let Some(found) = self.schema.types.get(&oid) {
+                self.add(user, (PG_TYPE, found.sql_type().oid(), 0), "n");
+            }
             let class = match oid {
-                _ if self.schema.enums.contains_key(&oid) => PG_TYPE,
+                _ if self.schema.functions.contains_key(&oid) => PG_PROC,
                 _ if self.schema.namespaces.contains_key(&oid) => PG_NAMESPACE,
                 _ if self.schema.tables.contains_key(&oid) || self.schema.sequences.contains_key(&oid) => {
                     PG_CLASS
@@ -57,10 +65,40 @@ impl Dependencies<'_> {
         }
     }
 
+    fn add_array_type(&mut self, element: SqlType) {
+        self.add((PG_TYPE, element.array().oid(), 0), (PG_TYPE, element.oid(), 0), "i");
+    }
+
+    fn add_type(&mut self, found: &UserType) {
+        let user = (PG_TYPE, found.sql_type().oid(), 0);
+        self.add_array_type(found.sql_type());
+        self.add_uses(user, [found.namespace]);
+        match &found.kind {
+            TypeKind::Enum(_) => {}
+            TypeKind::Composite(_) => {
+                self.add((PG_CLASS, found.oid, 0), user, "i");
+                self.add_uses(user, found.objects());
+            }
+            TypeKind::Domain(Domain { value, checks }) => {
+                self.add_uses(user, value.default.objects().into_iter().chain(value.declared().definition()));
+                for check in checks {
+                    self.add((PG_CONSTRAINT, check.oid, 0), user, "a");
+                    self.add_uses((PG_CONSTRAINT, check.oid, 0), check.expression.objects());
+                }
+            }
+        }
+    }
+
     fn add_table(&mut self, table: &Table) {
         self.add_uses((PG_CLASS, table.oid, 0), [table.namespace]);
         for (position, column) in table.live_columns() {
-            self.add_uses((PG_CLASS, table.oid, position + 1), column.sql_type.enum_oid());
+            self.add_uses((PG_CLASS, table.oid, position + 1), column.declared().definition());
+        }
+        self.add_array_type(row_type_of(table.oid));
+        self.add((PG_TYPE, row_type_of(table.oid).oid(), 0), (PG_CLASS, table.oid, 0), "i");
+        for trigger in &table.triggers {
+            self.add((PG_TRIGGER, trigger.oid, 0), (PG_CLASS, table.oid, 0), "a");
+            self.add_uses((PG_TRIGGER, trigger.oid, 0), trigger.objects());
         }
         for index in &table.indexes {
             let mut user = (PG_CLASS, index.oid, 0);
@@ -115,9 +153,9 @@ pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
             );
         }
     }
-    for found in schema.enums.values() {
-        all.add_uses((PG_TYPE, found.oid, 0), [found.namespace]);
-        all.add((PG_TYPE, found.oid + 1, 0), (PG_TYPE, found.oid, 0), "i");
+    schema.types.values().for_each(|found| all.add_type(found));
+    for function in schema.functions.values() {
+        all.add_uses((PG_PROC, function.oid, 0), function.objects().chain([function.namespace]));
     }
     for namespace in schema.namespaces.values() {
         namespace

@@ -6,7 +6,7 @@ use super::{names::Names, session_state::SessionState};
 use crate::{
     rows::read_value,
     schema::{IndexValue, IndexedColumn, Table},
-    stored_expression::{Piece, StoredExpression},
+    stored_expression::{FUNCTION_BY_OID, Piece, StoredExpression},
 };
 
 impl SessionState {
@@ -17,7 +17,7 @@ impl SessionState {
         expression: &StoredExpression,
         is_pretty: bool,
     ) -> String {
-        self.spell(table, expression, is_pretty, |sql_type, value| self.literal(sql_type, &value))
+        self.spell(table, expression, is_pretty, None)
     }
 
     /// Spells a column of an index, without its order.
@@ -33,13 +33,13 @@ impl SessionState {
         }
     }
 
-    /// Works like [`SessionState::expression_text`], but `constant` spells the values.
+    /// Works like [`SessionState::expression_text`], or for the binder if there is a list for the `constants`. These then become parameters.
     pub(crate) fn spell(
         &self,
         table: &Table,
         expression: &StoredExpression,
         is_pretty: bool,
-        mut constant: impl FnMut(SqlType, Datum) -> String,
+        mut constants: Option<&mut Vec<(SqlType, Datum)>>,
     ) -> String {
         if let Some(text) = expression.written() {
             return text.to_owned();
@@ -48,10 +48,17 @@ impl SessionState {
         for piece in &expression.0 {
             let spelled = match piece {
                 Piece::Optional(_) if is_pretty => continue,
-                Piece::Value(sql_type, stored) => constant(
-                    *sql_type,
-                    read_value(&self.schema, *sql_type, &mut &stored[..]).unwrap_or_default(),
-                ),
+                Piece::Value(sql_type, stored) => {
+                    let value = read_value(&self.schema, *sql_type, &mut &stored[..]).unwrap_or_default();
+                    match &mut constants {
+                        Some(list) => {
+                            list.push((*sql_type, value));
+                            format!("${}", list.len())
+                        }
+                        None => self.literal(*sql_type, &value),
+                    }
+                }
+                Piece::Function(oid) if constants.is_some() => format!("{FUNCTION_BY_OID}.\"{oid}\""),
                 Piece::Alias(name) if self.piece_text(table, name) == text[last_start..] => continue,
                 _ => self.piece_text(table, piece),
             };
@@ -66,8 +73,22 @@ impl SessionState {
         match piece {
             Piece::Text(text) | Piece::Written(text) => text.clone(),
             Piece::Optional(parenthesis) => parenthesis.to_string(),
+            // Only the table that stands for a domain has no OID.
+            Piece::Column(_) if table.oid == 0 => "VALUE".to_owned(),
             Piece::Column(position) => quote_identifier(&table.columns[*position].name),
             Piece::Type(sql_type, modifier) => self.cast_name(*sql_type, *modifier),
+            Piece::Function(oid) => {
+                self.names().function_name(*oid).unwrap_or_else(|| format!("\"{oid} (dropped)\""))
+            }
+            Piece::Extension(name) => {
+                let hidden = self
+                    .schema
+                    .extension(name)
+                    .filter(|namespace| !self.names().path(true).contains(namespace));
+                hidden.map_or(String::new(), |namespace| {
+                    format!("{}.", quote_identifier(self.schema.namespace_name(namespace)))
+                })
+            }
             Piece::Value(..) => String::new(),
             Piece::Alias(name) => format!(" AS {}", self.piece_text(table, name)),
             Piece::ColumnOf(oid, position) => {

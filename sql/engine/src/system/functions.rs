@@ -8,15 +8,17 @@ use sql_types::{
 
 use super::{
     comments::comments,
-    definitions::{constraint_text, constraints, index_text},
+    definitions::{Constraint, Rule, constraint_text, constraints, domain_checks, index_text},
     layouts::{LAYOUTS, PG_CLASS, find_layout},
     privilege_functions::has_privilege,
     roles::{initial_grants, role_name},
+    routines::{arguments_text, definition_text, result_text},
     session_state::SessionState,
     sessions::{blocking_process_ids, signal},
+    triggers::{all_triggers, trigger_text},
     type_facts::procedures,
 };
-use crate::schema::{PG_CATALOG, PG_TEMP_NAME};
+use crate::schema::{self, PG_CATALOG, PG_TEMP_NAME};
 
 /// PostgreSQL's number for the encoding UTF8.
 const UTF8: i64 = 6;
@@ -88,9 +90,11 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     to_regnamespace(TEXT) -> REGNAMESPACE =
         |state, values| find_object(state, BaseType::RegNamespace, values);
     to_regtype(TEXT) -> REGTYPE = |state, values| find_object(state, BaseType::RegType, values);
+    to_regproc(TEXT) -> REGPROC = |state, values| find_object(state, BaseType::RegProc, values);
+    to_regprocedure(TEXT) -> REGPROCEDURE = |state, values| find_object(state, BaseType::RegProcedure, values);
     pg_table_is_visible(OID) -> BOOL = is_table_visible;
     pg_type_is_visible(OID) -> BOOL = is_type_visible;
-    pg_function_is_visible(OID) -> BOOL = |_, values| built_in(procedures().any(|own| own.oid == oid(values)));
+    pg_function_is_visible(OID) -> BOOL = is_function_visible;
     pg_collation_is_visible(OID) -> BOOL =
         |_, values| built_in(Collation::all().any(|own| own.oid() == oid(values)));
 
@@ -147,13 +151,16 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_ruledef(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_ruledef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_statisticsobjdef_columns(OID) -> TEXT = |_, _| Ok(Datum::Null);
-    pg_get_triggerdef(OID) -> TEXT = |_, _| Ok(Datum::Null);
-    pg_get_triggerdef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
+    // The body of each function is a text.
+    pg_get_function_sqlbody(OID) -> TEXT = |_, _| Ok(Datum::Null);
 
-    // Clients name these in queries that often never call them, so only a call is refused.
-    pg_get_function_arguments(OID) -> TEXT = |_, _| refuse("describing a function");
-    pg_get_function_identity_arguments(OID) -> TEXT = |_, _| refuse("describing a function");
-    pg_get_function_result(OID) -> TEXT = |_, _| refuse("describing a function");
+    pg_get_triggerdef(OID) -> TEXT = trigger_definition;
+    pg_get_triggerdef(OID, BOOL) -> TEXT = trigger_definition;
+    pg_get_functiondef(OID) -> TEXT = |state, values| describe(state, values, |own| definition_text(state, own).into());
+    pg_get_function_arguments(OID) -> TEXT = |state, values| describe(state, values, |own| arguments_text(state, own, true).into());
+    pg_get_function_identity_arguments(OID) -> TEXT =
+        |state, values| describe(state, values, |own| arguments_text(state, own, false).into());
+    pg_get_function_result(OID) -> TEXT = |state, values| describe(state, values, |own| result_text(state, own).into());
 };
 
 /// Returns the first argument, which is an OID.
@@ -217,8 +224,13 @@ fn encoding_name(_: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
 
 /// Looks up a name, and returns NULL if no object has it.
 fn find_object(state: &SessionState, kind: BaseType, values: &[Datum]) -> SqlResult<Datum> {
-    const MISSING: [SqlState; 3] =
-        [SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_OBJECT, SqlState::INVALID_SCHEMA_NAME];
+    const MISSING: [SqlState; 5] = [
+        SqlState::UNDEFINED_FUNCTION,
+        SqlState::AMBIGUOUS_FUNCTION,
+        SqlState::UNDEFINED_TABLE,
+        SqlState::UNDEFINED_OBJECT,
+        SqlState::INVALID_SCHEMA_NAME,
+    ];
     match state.names().object_oid(kind, text(values, 0)) {
         Err(error) if MISSING.contains(&error.code) => Ok(Datum::Null),
         found => found.map(Datum::from),
@@ -234,6 +246,30 @@ fn is_type_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     Ok(state.schema.type_with_oid(oid(values)).map(|found| state.names().is_type_visible(found)).into())
 }
 
+fn is_function_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    match state.schema.functions.get(&oid(values)) {
+        Some(function) => Ok(state.names().is_function_visible(function).into()),
+        None => built_in(procedures().any(|own| own.oid == oid(values))),
+    }
+}
+
+/// Returns a text about a user's function, or NULL for an unknown OID.
+fn describe(
+    state: &SessionState,
+    values: &[Datum],
+    text: impl Fn(&schema::Function) -> Datum,
+) -> SqlResult<Datum> {
+    match state.schema.functions.get(&oid(values)) {
+        None if procedures().any(|own| own.oid == oid(values)) => refuse("describing a built-in function"),
+        found => Ok(found.map(|function| text(function)).into()),
+    }
+}
+
+fn trigger_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let found = all_triggers(&state.schema).find(|(_, trigger)| trigger.oid == oid(values));
+    Ok(found.map(|(table, trigger)| trigger_text(state, table, trigger, is_true(values, 1))).into())
+}
+
 fn format_type(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let modifier = values[1].as_int().map(|modifier| modifier as i32);
     Ok(match state.schema.type_with_oid(oid(values)) {
@@ -243,7 +279,8 @@ fn format_type(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
             if found.is_array { "bpchar[]" } else { "bpchar" }.into()
         }
         Some(found) => state.names().type_name(found, modifier.unwrap_or(-1)).into(),
-        None => if oid(values) == 0 { "-" } else { "???" }.into(),
+        None if oid(values) == 0 => "-".into(),
+        None => state.names().object_name(BaseType::RegType, oid(values)).as_deref().unwrap_or("???").into(),
     })
 }
 
@@ -261,6 +298,18 @@ fn vector_types(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
 }
 
 fn constraint_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    if let Some((_, domain, check)) =
+        domain_checks(&state.schema).find(|(.., check)| check.oid == oid(values))
+    {
+        let constraint = Constraint {
+            oid: check.oid,
+            name: &check.name,
+            comment: None,
+            table: &domain.table(),
+            rule: Rule::Check(check),
+        };
+        return Ok(constraint_text(state, constraint, is_true(values, 1)).into());
+    }
     let found = constraints(state.names()).find(|constraint| constraint.oid == oid(values));
     Ok(found.map(|constraint| constraint_text(state, constraint, is_true(values, 1))).into())
 }

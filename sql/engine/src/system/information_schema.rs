@@ -9,20 +9,22 @@ use super::{
     schema_rows::{is_identity, namespaces},
     session_state::SessionState,
 };
-use crate::schema::{Column, ColumnDefault, Deferral, IndexKind, PG_CATALOG, Table, is_temporary};
+use crate::schema::{
+    Column, ColumnDefault, DeclaredType, Deferral, IndexKind, PG_CATALOG, Table, is_temporary,
+};
 
 /// The modifier of `char` and `varchar` exceeds the length by this number.
 const LENGTH_OFFSET: i32 = 4;
 
 /// Sets the three columns that name an object: `PREFIX_catalog`, `PREFIX_schema` and `PREFIX_name`.
-fn set_name(row: &mut Row<'_>, state: &SessionState, prefix: &str, namespace: u32, name: &str) {
+pub(super) fn set_name(row: &mut Row<'_>, state: &SessionState, prefix: &str, namespace: u32, name: &str) {
     row.set(&format!("{prefix}_catalog"), state.schema.database.name.as_str());
     row.set(&format!("{prefix}_schema"), state.schema.namespace_name(namespace));
     row.set(&format!("{prefix}_name"), name);
 }
 
 /// Adds a row with the name of an object, as `set_name` spells it.
-fn add_named<'a>(
+pub(super) fn add_named<'a>(
     rows: &'a mut Rows,
     state: &SessionState,
     prefix: &str,
@@ -113,15 +115,37 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
                     "is_updatable",
                     !table.is_view() || table.updatable_columns.iter().flatten().any(|own| *own == position),
                 );
-            let (type_namespace, type_name) = state.names().type_entry(column.sql_type);
-            set_name(&mut row, state, "udt", type_namespace, &type_name);
-            set_type(&mut row, column.sql_type, column.modifier);
+            set_declared_type(&mut row, state, "udt", column.declared());
+            if let Some((found, domain)) = state.schema.domains_from(column.domain).next() {
+                set_name(&mut row, state, "domain", found.namespace, &found.name);
+                row.set("is_nullable", !column.is_not_null && !domain.value.is_not_null);
+            }
             set_default(&mut row, state, table, column);
             if let Some(name) = &column.collation {
                 set_name(&mut row, state, "collation", PG_CATALOG, name);
             }
         }
     }
+}
+
+pub(super) fn domains(state: &SessionState, rows: &mut Rows) {
+    for (found, domain) in state.schema.types.values().filter_map(|found| Some((found, found.domain()?))) {
+        let mut row = add_named(rows, state, "domain", found.namespace, &found.name);
+        set_declared_type(&mut row, state, "udt", domain.value.declared());
+        row.set("domain_default", default_text(state, &domain.table(), &domain.value));
+    }
+}
+
+/// Describes the type of the values. The columns with its name begin with `prefix`.
+pub(super) fn set_declared_type(
+    row: &mut Row<'_>,
+    state: &SessionState,
+    prefix: &str,
+    declared: DeclaredType,
+) {
+    let (namespace, name) = state.names().type_entry(declared.sql_type);
+    set_name(row, state, prefix, namespace, &name);
+    set_type(row, declared.sql_type, declared.modifier);
 }
 
 pub(super) fn set_type(row: &mut Row<'_>, sql_type: SqlType, modifier: i32) {
@@ -132,7 +156,7 @@ pub(super) fn set_type(row: &mut Row<'_>, sql_type: SqlType, modifier: i32) {
     row.set("data_type", sql_type.to_string());
     let modifier = (modifier >= 0).then_some(modifier);
     match sql_type.base {
-        BaseType::Enum(_) => {
+        BaseType::Enum(_) | BaseType::Composite(_) => {
             row.set("data_type", "USER-DEFINED");
         }
         BaseType::Text | BaseType::Varchar | BaseType::Bpchar => {

@@ -18,6 +18,8 @@ pub(super) const PG_TYPE: u32 = 1247;
 pub(super) const PG_EXTENSION: u32 = 3079;
 pub(super) const PG_ATTRDEF: u32 = 2604;
 pub(super) const PG_REWRITE: u32 = 2618;
+pub(super) const PG_PROC: u32 = 1255;
+pub(super) const PG_TRIGGER: u32 = 2620;
 
 /// A system relation without its rows.
 #[derive(Debug)]

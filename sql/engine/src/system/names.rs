@@ -1,5 +1,6 @@
 //! Converts between the OIDs and the names of relations, types, functions and namespaces.
 
+use sql_syntax::ast::QualifiedName;
 use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, quote_identifier};
 
 use super::{
@@ -7,12 +8,9 @@ use super::{
     type_facts::procedures,
 };
 use crate::{
-    schema::{DatabaseSchema, Index, PG_CATALOG, Relation, Table},
+    schema::{DatabaseSchema, Function, Index, PG_CATALOG, PSEUDO_TYPES, Relation, Table, TypeKind},
     variables::split_identifiers,
 };
-
-/// OID of the type `trigger`, which has no values. Consoles name it when they list functions.
-const TRIGGER_TYPE: u32 = 2279;
 
 /// Resolves and spells the names of a schema's objects with one session's search path.
 #[derive(Clone, Copy)]
@@ -46,6 +44,10 @@ impl<'a> Names<'a> {
             Some((table.namespace, &table.name))
         } else if let Some(sequence) = self.schema.sequences.get(&oid) {
             Some((sequence.namespace, &sequence.name))
+        } else if let Some(found) =
+            self.schema.types.get(&oid).filter(|found| matches!(found.kind, TypeKind::Composite(_)))
+        {
+            Some((found.namespace, &found.name))
         } else if let Some(layout) = LAYOUTS.iter().find(|layout| layout.oid == oid) {
             Some((layout.namespace, layout.name))
         } else {
@@ -86,33 +88,61 @@ impl<'a> Names<'a> {
     /// Returns true if the search path finds the type by its unqualified name.
     pub(super) fn is_type_visible(self, sql_type: SqlType) -> bool {
         let is_found = |name| self.schema.find_type(name, self.search_path) == Some(sql_type.base.into());
-        self.schema.enum_of(sql_type).is_none_or(|found| is_found(&found.name))
+        self.schema.name_of_type(sql_type).is_none_or(|(_, name)| is_found(name))
     }
 
     /// Spells a type as `format_type` does.
     pub(super) fn type_name(self, sql_type: SqlType, modifier: i32) -> String {
-        let name = match self.schema.enum_of(sql_type) {
+        let name = match self.schema.name_of_type(sql_type) {
             None => return sql_type.display(modifier),
-            Some(found) if self.is_type_visible(sql_type) => quote_identifier(&found.name),
-            Some(found) => self.qualified(found.namespace, &found.name),
+            Some((_, name)) if self.is_type_visible(sql_type) => quote_identifier(name),
+            Some((namespace, name)) => self.qualified(namespace, name),
         };
         if sql_type.is_array { format!("{name}[]") } else { name }
     }
 
     /// Returns the namespace and the name that a type has in `pg_type`.
     pub(super) fn type_entry(self, sql_type: SqlType) -> (u32, String) {
-        match self.schema.enum_of(sql_type) {
+        match self.schema.name_of_type(sql_type) {
             None => (PG_CATALOG, sql_type.name().into()),
-            Some(found) if sql_type.is_array => (found.namespace, format!("_{}", found.name)),
-            Some(found) => (found.namespace, found.name.clone()),
+            Some((namespace, name)) => {
+                (namespace, format!("{}{name}", if sql_type.is_array { "_" } else { "" }))
+            }
         }
+    }
+
+    /// Returns true if the search path finds a function by its unqualified name.
+    pub(super) fn is_function_visible(self, function: &Function) -> bool {
+        let name = QualifiedName { schema: None, name: function.name.clone(), position: 0 };
+        self.schema.functions_named(&name, self.search_path).iter().any(|found| found.oid == function.oid)
+    }
+
+    /// Spells the name of a user's function, with its namespace only if that is needed.
+    pub(super) fn function_name(self, oid: u32) -> Option<String> {
+        let function = self.schema.functions.get(&oid)?;
+        Some(if self.is_function_visible(function) {
+            quote_identifier(&function.name)
+        } else {
+            self.qualified(function.namespace, &function.name)
+        })
+    }
+
+    /// Spells types as `regprocedure` does between its parentheses.
+    fn type_list(self, oids: impl IntoIterator<Item = u32>) -> String {
+        Vec::from_iter(oids.into_iter().filter_map(|oid| self.object_name(BaseType::RegType, oid))).join(",")
     }
 
     /// Returns the text of an alias of `oid`, such as `regclass`.
     pub(super) fn object_name(self, kind: BaseType, oid: u32) -> Option<String> {
         match kind {
             BaseType::RegClass => self.relation(oid).map(|(namespace, name)| self.shortest(namespace, name)),
-            BaseType::RegType if oid == TRIGGER_TYPE => Some("trigger".to_owned()),
+            BaseType::RegType if let Some((name, ..)) = PSEUDO_TYPES.iter().find(|own| own.1 == oid) => {
+                Some((*name).to_owned())
+            }
+            BaseType::RegProc if self.schema.functions.contains_key(&oid) => self.function_name(oid),
+            BaseType::RegProcedure if let Some(function) = self.schema.functions.get(&oid) => {
+                Some(format!("{}({})", self.function_name(oid)?, self.type_list(function.input_types())))
+            }
             BaseType::RegType => self.schema.type_with_oid(oid).map(|sql_type| self.type_name(sql_type, -1)),
             BaseType::RegProc => procedures().find(|own| own.oid == oid).map(|own| own.name),
             BaseType::RegProcedure => {
@@ -144,6 +174,28 @@ impl<'a> Names<'a> {
 
     fn procedure_oid(self, text: &str, name: &str, arguments: Option<&str>) -> SqlResult<u32> {
         let (namespace, name) = self.split_name(name)?;
+        let mut defined = self.schema.functions_named(
+            &QualifiedName { schema: namespace.clone(), name: name.clone(), position: 0 },
+            self.search_path,
+        );
+        if let Some(list) = arguments.filter(|_| !defined.is_empty()) {
+            let types = list
+                .split(',')
+                .filter(|given| !given.trim().is_empty())
+                .map(|given| type_oid(self, given))
+                .collect::<SqlResult<Vec<_>>>()?;
+            defined.retain(|function| function.input_types() == types);
+        }
+        match defined[..] {
+            [] => {}
+            [only] => return Ok(only.oid),
+            _ => {
+                return Err(SqlError::new(
+                    SqlState::AMBIGUOUS_FUNCTION,
+                    format!("more than one function named \"{text}\""),
+                ));
+            }
+        }
         let spell = |given: &str| {
             type_oid(self, given)
                 .ok()
@@ -197,8 +249,8 @@ impl<'a> Names<'a> {
 fn type_oid(names: Names<'_>, text: &str) -> SqlResult<u32> {
     let name =
         sql_syntax::parse_type_name(text, &names.schema.database.name).map_err(SqlError::without_position)?;
-    if name.name == "trigger" && !name.is_array {
-        return Ok(TRIGGER_TYPE);
+    if let Some((_, oid, _)) = PSEUDO_TYPES.iter().find(|own| own.0 == name.name && !name.is_array) {
+        return Ok(*oid);
     }
     let found = names.schema.find_type(&name.name, names.search_path);
     let found = found.map(|found| if name.is_array { found.array() } else { found });

@@ -6,7 +6,7 @@ use sql_types::{Datum, SqlType};
 
 use super::{
     comments::comments,
-    definitions::{Rule, action_names, constraints, default_text, index_text},
+    definitions::{Rule, action_names, constraints, default_text, domain_checks, index_text},
     layouts::{LAYOUTS, Row, Rows, column_number},
     roles::VisibleRoles,
     session_state::SessionState,
@@ -16,8 +16,8 @@ use super::{
 use crate::{
     interruption::RunResult,
     schema::{
-        ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn, Namespace,
-        PG_CATALOG, Sequence, Table, is_temporary,
+        Column, ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn,
+        Namespace, PG_CATALOG, Sequence, Table, TypeKind, UserType, is_temporary, row_type_of,
     },
 };
 
@@ -33,11 +33,15 @@ pub(super) fn namespaces(schema: &DatabaseSchema) -> impl Iterator<Item = u32> {
     [PG_CATALOG, INFORMATION_SCHEMA].into_iter().chain(schema.namespaces.keys().copied())
 }
 
-/// Returns the tables at either end of a foreign key. PostgreSQL gives them triggers, and psql looks for
+/// Returns the tables with triggers, and those at either end of a foreign key. PostgreSQL gives these triggers, and psql looks for
 /// foreign keys only in tables with triggers.
 fn tables_with_triggers(schema: &DatabaseSchema) -> BTreeSet<u32> {
     let tables = schema.tables.values();
-    tables.flat_map(|table| table.foreign_keys.iter().flat_map(|key| [table.oid, key.parent])).collect()
+    let own = tables.clone().filter(|table| !table.triggers.is_empty()).map(|table| table.oid);
+    tables
+        .flat_map(|table| table.foreign_keys.iter().flat_map(|key| [table.oid, key.parent]))
+        .chain(own)
+        .collect()
 }
 
 fn column_numbers(positions: &[usize]) -> Datum {
@@ -88,6 +92,7 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
         let owner = roles.owner(&table.access).0;
         add_class(rows, table.oid, table.namespace, &table.name, kind, table.columns.len())
             .set("relam", method)
+            .set("reltype", row_type_of(table.oid).oid())
             .set("reltuples", f64::from(estimate as f32))
             .set("relhasrules", table.is_view())
             .set("relhasindex", !table.indexes.is_empty())
@@ -115,6 +120,11 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
             .set("relowner", roles.owner(&sequence.access).0)
             .set("relacl", roles.access_list(&sequence.access));
     }
+    for (found, attributes) in composite_types(&state.schema) {
+        add_class(rows, found.oid, found.namespace, &found.name, "c", attributes.len())
+            .set("reltype", found.sql_type().oid())
+            .set("relowner", roles.owner(&found.access).0);
+    }
     for layout in LAYOUTS.iter() {
         let (kind, method) = if layout.is_view { ("v", 0) } else { ("r", HEAP) };
         add_class(rows, layout.oid, layout.namespace, layout.name, kind, layout.columns.len())
@@ -141,11 +151,35 @@ fn add_attribute<'a>(
     row
 }
 
+fn add_column<'a>(rows: &'a mut Rows, relation: u32, position: usize, column: &Column) -> Row<'a> {
+    let (mut row, (shown, modifier)) =
+        (add_attribute(rows, relation, position, &column.name, column.sql_type), column.declared().shown());
+    row.set("atttypid", shown.oid())
+        .set("atttypmod", modifier)
+        .set("attcollation", collation_of_column(column));
+    row
+}
+
+pub(super) fn composite_types(schema: &DatabaseSchema) -> impl Iterator<Item = (&UserType, &[Column])> {
+    schema.types.values().filter_map(|found| {
+        if let TypeKind::Composite(attributes) = &found.kind {
+            Some((&**found, &attributes[..]))
+        } else {
+            None
+        }
+    })
+}
+
 pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
+    for (found, attributes) in composite_types(&state.schema) {
+        attributes
+            .iter()
+            .enumerate()
+            .for_each(|(position, column)| _ = add_column(rows, found.oid, position, column));
+    }
     for table in state.schema.tables.values() {
         for (position, column) in table.columns.iter().enumerate() {
-            let mut row = add_attribute(rows, table.oid, position, &column.name, column.sql_type);
-            row.set("atttypmod", column.modifier).set("attcollation", collation_of_column(column));
+            let mut row = add_column(rows, table.oid, position, column);
             if column.is_dropped {
                 row.set("atttypid", 0).set("attstattarget", 0).set("attisdropped", true);
                 continue;
@@ -245,6 +279,21 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
+    for (found, domain, check) in domain_checks(&state.schema) {
+        let mut row = rows.add();
+        row.set("oid", check.oid)
+            .set("conname", check.name.as_str())
+            .set("connamespace", found.namespace)
+            .set("contype", "c");
+        row.set("conrelid", 0)
+            .set("contypid", found.oid)
+            .set("convalidated", !check.is_not_valid)
+            .set("connoinherit", false);
+        row.set("confupdtype", " ")
+            .set("confdeltype", " ")
+            .set("confmatchtype", " ")
+            .set("conbin", state.expression_text(&domain.table(), &check.expression, false));
+    }
     for constraint in constraints(state.names()) {
         let positions = constraint.rule.positions();
         let mut row = rows.add();

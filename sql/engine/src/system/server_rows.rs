@@ -3,42 +3,55 @@
 use std::collections::BTreeMap;
 
 use sql_functions::Collation;
+use sql_syntax::ast::ObjectKind;
 use sql_types::{BaseType, CastContext, Datum, SqlType, cast_context};
 
 use super::{
+    definitions::default_text,
     layouts::Rows,
     roles::VisibleRoles,
+    routines::{LANGUAGES, add_to_pg_proc},
     schema_rows::{BTREE, HEAP},
     session_state::SessionState,
     type_facts::{
         ARRAY_OPERATOR_CLASS, ENUM_OPERATOR_CLASS, OPERATOR_CLASSES, PATTERN_CLASSES, Procedure, collation,
-        io_functions, procedures, storage,
+        collation_of_column, io_functions, procedures, storage,
     },
 };
 use crate::{
-    schema::{EXTENSIONS, find_extension},
+    privileges::Protected,
+    schema::{EXTENSIONS, PSEUDO_TYPES, definition_of, find_extension},
     variables::Domain,
 };
 
 pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
-    let enums = state.schema.enums.values().flat_map(|found| [found.sql_type(), found.sql_type().array()]);
-    let roles = VisibleRoles::new(state);
-    for sql_type in SqlType::all().chain(enums) {
-        let (namespace, name) = state.names().type_entry(sql_type);
-        let kind = match sql_type.base {
+    let (schema, roles) = (&state.schema, VisibleRoles::new(state));
+    for shown in SqlType::all().chain(schema.user_types().flat_map(|found| [found, found.array()])) {
+        let (namespace, name) = state.names().type_entry(shown);
+        let domain = shown.enum_oid().and_then(|oid| schema.domain(oid)).filter(|_| !shown.is_array);
+        // A domain has the properties of the type of its values.
+        let sql_type = domain.map_or(shown, |domain| domain.value.sql_type);
+        let kind = match shown.base {
             BaseType::Unknown | BaseType::Void | BaseType::Record => "p",
-            BaseType::Enum(_) if !sql_type.is_array => "e",
+            _ if shown.is_array => "b",
+            _ if domain.is_some() => "d",
+            BaseType::Enum(_) => "e",
+            BaseType::Composite(_) => "c",
             _ => "b",
         };
         let (is_by_value, alignment, strategy) = storage(sql_type);
         let (_, [input, output, receive, send]) = io_functions(sql_type);
-        let element = if sql_type == SqlType::NAME { Some(SqlType::CHAR) } else { sql_type.element() };
+        let element = if sql_type == SqlType::NAME { Some(SqlType::CHAR) } else { shown.element() };
         let mut row = rows.add();
-        if let Some(found) = state.schema.enum_of(sql_type) {
-            row.set("typowner", roles.owner(&found.access).0)
-                .set("typacl", (!sql_type.is_array).then(|| roles.access_list(&found.access)));
+        if let Some((oid, found)) =
+            definition_of(shown).and_then(|oid| Some((oid, Protected::definition(schema, oid)?)))
+        {
+            let has_grants = !shown.is_array && found.kind == ObjectKind::Type;
+            row.set("typowner", roles.owner(found.access).0)
+                .set("typacl", has_grants.then(|| roles.access_list(found.access)))
+                .set("typrelid", if kind == "c" { oid } else { 0 });
         }
-        row.set("oid", sql_type.oid())
+        row.set("oid", shown.oid())
             .set("typname", name)
             .set("typnamespace", namespace)
             .set("typlen", sql_type.length())
@@ -47,7 +60,7 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
             .set("typcategory", char::from(sql_type.category()).to_string())
             .set("typispreferred", sql_type.is_preferred())
             .set("typelem", element.map_or(0, SqlType::oid))
-            .set("typarray", if sql_type.is_array { 0 } else { sql_type.array().oid() })
+            .set("typarray", if shown.is_array { 0 } else { shown.array().oid() })
             .set("typinput", input)
             .set("typoutput", output)
             .set("typreceive", receive)
@@ -55,12 +68,40 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
             .set("typalign", alignment)
             .set("typstorage", strategy)
             .set("typcollation", collation(sql_type));
+        if let Some(domain) = domain {
+            let (value, default) = (&domain.value, default_text(state, &domain.table(), &domain.value));
+            let (base, modifier) = value.declared().shown();
+            row.set("typbasetype", base.oid())
+                .set("typtypmod", modifier)
+                .set("typndims", i32::from(base.is_array))
+                .set("typnotnull", value.is_not_null)
+                .set("typispreferred", false)
+                .set("typcollation", collation_of_column(value))
+                .set("typdefaultbin", default.clone())
+                .set("typdefault", default);
+        }
+    }
+    for (name, oid, _) in PSEUDO_TYPES {
+        let mut row = rows.add();
+        row.set("oid", oid)
+            .set("typname", name)
+            .set("typlen", 4)
+            .set("typbyval", true)
+            .set("typtype", "p")
+            .set("typcategory", "P")
+            .set("typispreferred", false);
+        row.set("typalign", "i").set("typstorage", "p");
+        for column in
+            ["typelem", "typarray", "typinput", "typoutput", "typreceive", "typsend", "typcollation"]
+        {
+            row.set(column, 0);
+        }
     }
 }
 
 pub(super) fn pg_enum(state: &SessionState, rows: &mut Rows) {
-    for enum_type in state.schema.enums.values() {
-        for (label, number) in enum_type.labels.iter().zip(1u32..) {
+    for enum_type in state.schema.types.values() {
+        for (label, number) in enum_type.labels().iter().zip(1u32..) {
             let mut row = rows.add();
             row.set("oid", label.oid).set("enumtypid", enum_type.oid);
             row.set("enumsortorder", f64::from(number)).set("enumlabel", label.text.as_str());
@@ -68,8 +109,9 @@ pub(super) fn pg_enum(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-/// Lists only the functions that have an OID. It has the arguments of those that take one value of a listed type.
-pub(super) fn pg_proc(_: &SessionState, rows: &mut Rows) {
+/// Lists the users' functions, and the few built-in ones that have an OID. Of these, only the name and a single argument are known.
+pub(super) fn pg_proc(state: &SessionState, rows: &mut Rows) {
+    add_to_pg_proc(state, rows);
     let types = BTreeMap::from_iter(SqlType::all().map(|sql_type| (sql_type.to_string(), sql_type.oid())));
     for Procedure { oid, name, arguments } in procedures() {
         let arguments = types.get(&arguments).map(|oid| Datum::vector(vec![(*oid).into()]));
@@ -124,9 +166,15 @@ pub(super) fn pg_am(_: &SessionState, rows: &mut Rows) {
     }
 }
 
-/// Lists the language of the built-in functions.
 pub(super) fn pg_language(_: &SessionState, rows: &mut Rows) {
     rows.add().set("oid", 12).set("lanname", "internal");
+    for (oid, name) in LANGUAGES {
+        rows.add()
+            .set("oid", oid)
+            .set("lanname", name)
+            .set("lanpltrusted", true)
+            .set("lanispl", name == "plpgsql");
+    }
 }
 
 pub(super) fn pg_opclass(_: &SessionState, rows: &mut Rows) {

@@ -5,13 +5,19 @@ use std::sync::Arc;
 use runtime::{Clock, Entropy, sync::ConnectionMutex};
 use sql_syntax::Dialect;
 use sql_types::{
-    BaseType, Datum, Environment, IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, SqlType,
+    BaseType, Datum, Environment, IntervalStyle, RecordField, SessionZone, SqlError, SqlResult, SqlState,
+    SqlType,
 };
 
 use super::names::Names;
 use crate::{
-    activity::Activity, constraint_modes::ConstraintModes, key_operations::Partition, privileges::Rights,
-    role_changes::RoleChanges, schema::DatabaseSchema, variables::Variables,
+    activity::Activity,
+    constraint_modes::ConstraintModes,
+    key_operations::Partition,
+    privileges::Rights,
+    role_changes::RoleChanges,
+    schema::{DatabaseSchema, fields_of},
+    variables::Variables,
 };
 
 /// The start of the year 2000, from which SQL's times count, in microseconds since 1970.
@@ -21,6 +27,9 @@ const EPOCH_MICROS: i64 = 946_684_800_000_000;
 pub(super) fn sql_time(wall_micros: u64) -> i64 {
     i64::try_from(wall_micros).unwrap_or(i64::MAX) - EPOCH_MICROS
 }
+
+/// The name of a variable, its value, and `is_local`.
+pub(crate) type Setting = (String, String, bool);
 
 /// The parts of a session that expressions depend on. Times are microseconds since 2000.
 pub(crate) struct SessionState {
@@ -40,9 +49,11 @@ pub(crate) struct SessionState {
     pub(crate) statement_time: i64,
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
-    /// The name, value and `is_local` of the running statement's calls of `set_config`. A statement may be
+    /// The running statement's calls of `set_config`, and `SET` in its functions. A statement may be
     /// run several times, so the session passes them to `Variables::set_text` only after the last run.
-    pub(crate) deferred_settings: ConnectionMutex<Vec<(String, String, bool)>>,
+    pub(crate) deferred_settings: Arc<ConnectionMutex<Vec<Setting>>>,
+    /// The names and values that the `SET` clauses of the running functions have, outermost first. They win over the others.
+    pub(crate) function_settings: Vec<(String, String)>,
 }
 
 impl SessionState {
@@ -60,6 +71,7 @@ impl SessionState {
             role_changes: self.role_changes.clone(),
             activity: self.activity.clone(),
             deferred_settings: Default::default(),
+            function_settings: self.function_settings.clone(),
             ..*self
         }
     }
@@ -82,6 +94,16 @@ impl SessionState {
         self.names().type_name(sql_type, -1)
     }
 
+    /// Works like [`SessionState::type_name`], also for the types that only parameters have.
+    pub(crate) fn name_of_type_oid(&self, oid: u32) -> String {
+        self.names().object_name(BaseType::RegType, oid).unwrap_or_default()
+    }
+
+    /// Spells the name of a function with the types of its inputs.
+    pub(crate) fn function_signature(&self, oid: u32) -> String {
+        self.names().object_name(BaseType::RegProcedure, oid).unwrap_or_default()
+    }
+
     pub(crate) fn has_relation(&self, oid: u32) -> bool {
         self.names().relation(oid).is_some()
     }
@@ -91,16 +113,24 @@ impl SessionState {
     }
 
     /// Returns the variables as they will be after the running statement.
-    pub(super) fn pending_variables(&self) -> SqlResult<Variables> {
+    pub(crate) fn pending_variables(&self) -> SqlResult<Variables> {
         let mut variables = self.variables.clone();
         for (name, value, is_local) in &*self.deferred_settings.lock() {
             variables.set_text(name, Some(value), *is_local)?;
         }
+        self.function_settings
+            .iter()
+            .try_for_each(|(name, value)| variables.set_text(name, Some(value), true))?;
         Ok(variables)
     }
 
     /// Checks a value, records it for the end of the statement, and returns it as `SHOW` will.
-    pub(super) fn defer_setting(&self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<String> {
+    pub(crate) fn defer_setting(&self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<String> {
+        if self.function_settings.iter().any(|(own, _)| own.eq_ignore_ascii_case(name)) {
+            return Err(SqlError::unsupported(format_args!(
+                "changing {name} within a function that fixes it"
+            )));
+        }
         let mut variables = self.pending_variables()?;
         variables.set_text(name, value, is_local)?;
         let (name, value) = variables.show(name)?;
@@ -145,12 +175,13 @@ impl Environment for SessionState {
         self.entropy.fill(bytes);
     }
 
+    fn row_fields(&self, type_oid: u32) -> SqlResult<Arc<[RecordField]>> {
+        self.schema.attributes(BaseType::Composite(type_oid).into()).map(fields_of)
+    }
+
     fn enum_value(&self, type_oid: u32, text: &str) -> SqlResult<Datum> {
-        let Some(enum_type) = self.schema.enums.get(&type_oid) else {
-            let message = format!("type with OID {type_oid} does not exist");
-            return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-        };
-        let found = enum_type.labels.iter().find(|label| label.text == text);
+        let enum_type = self.schema.types.get(&type_oid).ok_or_else(|| SqlError::undefined_type(type_oid))?;
+        let found = enum_type.labels().iter().find(|label| label.text == text);
         found.map(|label| Datum::enum_value(label.rank, text)).ok_or_else(|| {
             let name = self.type_name(enum_type.sql_type());
             let message = format!("invalid input value for enum {name}: \"{text}\"");

@@ -25,14 +25,18 @@ pub(crate) fn spanner_definitions(state: &SessionState) -> SqlResult<Vec<String>
     );
     statements
         .extend(namespaces.map(|namespace| format!("CREATE SCHEMA {}", quote_identifier(&namespace.name))));
-    statements.extend(schema.enums.values().map(|found| {
-        let labels = Vec::from_iter(found.labels.iter().map(|label| quote_literal(&label.text)));
-        format!(
-            "CREATE TYPE {} AS ENUM ({})",
-            names.shortest(found.namespace, &found.name),
-            labels.join(", ")
-        )
-    }));
+    statements.extend(
+        schema.types.values().filter(|found| matches!(found.kind, crate::schema::TypeKind::Enum(_))).map(
+            |found| {
+                let labels = Vec::from_iter(found.labels().iter().map(|label| quote_literal(&label.text)));
+                format!(
+                    "CREATE TYPE {} AS ENUM ({})",
+                    names.shortest(found.namespace, &found.name),
+                    labels.join(", ")
+                )
+            },
+        ),
+    );
     let columns = schema.tables.values().flat_map(|table| &table.columns);
     let identities = BTreeSet::from_iter(columns.filter_map(|column| match column.default {
         ColumnDefault::Identity { sequence, .. } => Some(sequence),

@@ -80,7 +80,7 @@ pub(super) fn collation(sql_type: SqlType) -> u32 {
 /// Returns `typbyval`, `typalign` and `typstorage`, which describe how PostgreSQL stores the type.
 pub(super) fn storage(sql_type: SqlType) -> (bool, &'static str, &'static str) {
     let is_wide = SqlType::from(sql_type.base).length() == 8
-        || matches!(sql_type.base, BaseType::Interval | BaseType::Record);
+        || matches!(sql_type.base, BaseType::Interval | BaseType::Record | BaseType::Composite(_));
     let alignment = match sql_type.length() {
         _ if is_wide => "d",
         -1 | 4 => "i",
@@ -105,7 +105,7 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
         BaseType::Enum(_) => ("enum_", [3506, 3507, 3532, 3533]),
         BaseType::Unknown => ("unknown", [109, 110, 2416, 2417]),
         BaseType::Void => ("void_", [2298, 2299, 3120, 3121]),
-        BaseType::Record => ("record_", [2290, 2291, 2402, 2403]),
+        BaseType::Record | BaseType::Composite(_) => ("record_", [2290, 2291, 2402, 2403]),
         BaseType::Bool => ("bool", [1242, 1243, 2436, 2437]),
         BaseType::Int2 => ("int2", [38, 39, 2404, 2405]),
         BaseType::Int4 => ("int4", [42, 43, 2406, 2407]),

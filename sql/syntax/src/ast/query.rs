@@ -1,6 +1,6 @@
 //! Expressions, queries and the statements that change rows. They contain each other.
 
-use super::googlesql::GoogleSqlExpr;
+use super::{googlesql::GoogleSqlExpr, statement::Statement};
 
 /// Names a table, an index, a sequence or a function. The parser checks and removes a leading database name.
 #[derive(Clone, Debug, PartialEq)]
@@ -168,6 +168,10 @@ pub enum Quantifier {
 pub struct CallExpr {
     pub name: QualifiedName,
     pub arguments: Vec<Expr>,
+    /// The names of the last arguments, if these have the form `name => value`.
+    pub argument_names: Vec<String>,
+    /// `true` if `VARIADIC` stands before the last argument.
+    pub is_variadic: bool,
     /// Marks `name(*)`, which has no arguments.
     pub is_star: bool,
     pub is_distinct: bool,
@@ -211,6 +215,8 @@ pub enum QueryBody {
     Values(Vec<Vec<Expr>>),
     /// A chain of set operations, which apply from left to right. `rest` is empty only if `first` has clauses of its own.
     SetOperations { first: Box<Query>, rest: Vec<SetOperation> },
+    /// An `INSERT`, an `UPDATE` or a `DELETE` inside `WITH`.
+    Change(Box<Statement>),
 }
 
 /// Combines the rows so far with those of `right`.
@@ -308,6 +314,8 @@ impl FromItem {
 pub struct TableAlias {
     pub name: String,
     pub columns: Vec<String>,
+    /// The type of each column, after a function that returns `record`.
+    pub types: Vec<TypeName>,
     pub position: usize,
 }
 

@@ -1,6 +1,9 @@
 //! Statements that change the schema.
 
-use super::query::{Expr, QualifiedName, Query, TypeName};
+use super::{
+    query::{Expr, QualifiedName, Query, TypeName},
+    routine::{FunctionName, FunctionStatement, TriggerChoice, TriggerStatement},
+};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum SchemaStatement {
@@ -80,6 +83,33 @@ pub enum SchemaStatement {
         name: QualifiedName,
         labels: Vec<String>,
     },
+    /// `CREATE TYPE .. AS (..)`. The attributes have only names, types and collations.
+    CreateComposite {
+        name: QualifiedName,
+        attributes: Vec<ColumnDefinition>,
+    },
+    AddAttribute {
+        name: QualifiedName,
+        attribute: ColumnDefinition,
+    },
+    RenameAttribute {
+        name: QualifiedName,
+        attribute: String,
+        new_name: String,
+    },
+    /// `CREATE DOMAIN`, as the definition of a column named `value` with its checks.
+    CreateDomain {
+        name: QualifiedName,
+        value: ColumnDefinition,
+        checks: Vec<TableConstraint>,
+    },
+    /// `ALTER DOMAIN`, as an action on that column.
+    AlterDomain {
+        name: QualifiedName,
+        action: AlterTableAction,
+    },
+    Function(FunctionStatement),
+    Trigger(TriggerStatement),
     /// `ALTER TYPE .. ADD VALUE`.
     AddEnumLabel {
         name: QualifiedName,
@@ -101,6 +131,8 @@ pub enum SchemaStatement {
         new_name: String,
     },
     DropType {
+        /// `true` after `DROP DOMAIN`.
+        is_domain: bool,
         names: Vec<QualifiedName>,
         if_exists: bool,
         cascade: bool,
@@ -391,9 +423,10 @@ pub enum AlterTableAction {
     Tune {
         column: Option<String>,
     },
-    /// `ENABLE TRIGGER ALL` or `DISABLE TRIGGER ALL`.
+    /// `ENABLE TRIGGER` or `DISABLE TRIGGER`. `firing` is the letter for `pg_trigger.tgenabled`.
     SetTriggers {
-        are_enabled: bool,
+        choice: TriggerChoice,
+        firing: char,
     },
     AddConstraint(TableConstraint),
     /// Adds, replaces or drops the row deletion policy. `has_one` says whether the table must have one before.
@@ -431,6 +464,7 @@ pub enum CommentTarget {
     Extension(String),
     Column { table: QualifiedName, column: String },
     Constraint { table: QualifiedName, constraint: String },
+    Trigger { table: QualifiedName, trigger: String },
 }
 
 /// Names an object that has an owner.
@@ -439,7 +473,9 @@ pub enum ObjectName {
     Database(String),
     Schema(String),
     Relation(RelationKind, QualifiedName),
+    /// Also names a domain.
     Type(QualifiedName),
+    Function(FunctionName),
 }
 
 /// The kinds of objects that have privileges. A view counts as a table.
@@ -469,7 +505,11 @@ pub struct GrantStatement {
 pub enum GrantTarget {
     Named(Vec<ObjectName>),
     /// `ALL .. IN SCHEMA`.
-    AllIn(Vec<String>),
+    AllIn {
+        schemas: Vec<String>,
+        /// Chooses functions or procedures, unless both are meant.
+        is_procedure: Option<bool>,
+    },
     /// The objects that these roles create later, in these schemas or else in any.
     Later {
         creators: Vec<RoleName>,

@@ -1,6 +1,6 @@
 //! Statements, and the parts of those that control the session.
 
-use super::query::{Delete, Expr, Insert, QualifiedName, Query, TypeName, Update};
+use super::query::{CallExpr, Delete, Expr, Insert, QualifiedName, Query, TypeName, Update};
 use super::schema::SchemaStatement;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -10,6 +10,9 @@ pub enum Statement {
     Update(Box<Update>),
     Delete(Box<Delete>),
     Schema(Box<SchemaStatement>),
+    /// `DO`, with its text in PL/pgSQL.
+    Do(String),
+    Call(Box<CallExpr>),
     /// `CREATE`, `ALTER` or `DROP` of a role or a user. A name of `None` stands for `CURRENT_USER`.
     Role {
         name: Option<String>,

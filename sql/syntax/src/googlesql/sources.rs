@@ -57,7 +57,7 @@ fn join(parser: &mut Parser<'_>, left: FromItem) -> SqlResult<Join> {
 }
 
 pub(super) fn table_alias(name: String, position: usize) -> TableAlias {
-    TableAlias { name, columns: Vec::new(), position }
+    TableAlias { name, columns: Vec::new(), types: Vec::new(), position }
 }
 
 fn item(parser: &mut Parser<'_>) -> SqlResult<FromItem> {
@@ -145,6 +145,6 @@ pub(super) fn unnest_item(array: Expr, name: String, offset: Option<String>, pos
             QualifiedName { schema: None, name: "unnest".to_owned(), position },
             vec![array],
         ),
-        alias: Some(TableAlias { name, columns: offset.into_iter().collect(), position }),
+        alias: Some(TableAlias { columns: offset.into_iter().collect(), ..table_alias(name, position) }),
     }
 }

@@ -34,7 +34,11 @@ const IDENTITY_ACTIONS: &[&str] = &[
 impl Parser<'_> {
     pub(super) fn parse_alter(&mut self) -> SqlResult<SchemaStatement> {
         self.refuse_any("ALTER ", &["table all in tablespace", "index all in tablespace"])?;
-        if self.eat_phrase("default privileges") {
+        if self.is_at_routine_word() {
+            return self.parse_alter_function();
+        } else if self.peek() == "trigger" {
+            return self.parse_alter_trigger();
+        } else if self.eat_phrase("default privileges") {
             return self.parse_default_privileges();
         } else if self.eat("database") {
             let object = ObjectName::Database(self.parse_name()?);
@@ -114,7 +118,7 @@ impl Parser<'_> {
         })
     }
 
-    fn parse_rename_action(&mut self) -> SqlResult<AlterTableAction> {
+    pub(super) fn parse_rename_action(&mut self) -> SqlResult<AlterTableAction> {
         let is_constraint = !self.eat("column") && self.eat("constraint");
         let name = self.parse_name()?;
         self.expect("to")?;
@@ -126,14 +130,12 @@ impl Parser<'_> {
         })
     }
 
-    fn parse_table_action(&mut self, table: &str) -> SqlResult<AlterTableAction> {
+    pub(super) fn parse_table_action(&mut self, table: &str) -> SqlResult<AlterTableAction> {
         if let Some(action) = self.parse_spanner_action()? {
             return Ok(action);
         }
-        if self.is_at("enable trigger all") || self.is_at("disable trigger all") {
-            let are_enabled = self.advance() == "enable";
-            self.skip(2);
-            return Ok(AlterTableAction::SetTriggers { are_enabled });
+        if let Some(action) = self.parse_trigger_switch()? {
+            return Ok(action);
         }
         if self.eat_phrase("cluster on") || self.eat_phrase("replica identity using index") {
             return self.parse_name().map(|_| AlterTableAction::Tune { column: None });
@@ -206,7 +208,7 @@ impl Parser<'_> {
         Ok(AlterTableAction::AlterIdentity { column, is_always, options })
     }
 
-    fn parse_column_action(&mut self, column: String) -> SqlResult<AlterTableAction> {
+    pub(super) fn parse_column_action(&mut self, column: String) -> SqlResult<AlterTableAction> {
         self.refuse_any("ALTER COLUMN with ", &["drop expression", "options"])?;
         if IDENTITY_ACTIONS.iter().any(|action| self.is_at(action)) {
             return self.parse_identity_actions(column);

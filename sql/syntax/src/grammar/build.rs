@@ -16,6 +16,8 @@ pub(crate) fn build_cast(operand: Expr, type_name: TypeName, position: usize) ->
 pub(crate) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box<CallExpr> {
     let order_by = Vec::new();
     Box::new(CallExpr {
+        argument_names: Vec::new(),
+        is_variadic: false,
         name,
         arguments,
         is_star: false,

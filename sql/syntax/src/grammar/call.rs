@@ -18,7 +18,7 @@ impl Parser<'_> {
             call.arguments = self.parse_interval_fields(position)?;
         } else if !call.is_star && self.peek() != ")" {
             call.is_distinct = !self.eat("all") && self.eat("distinct");
-            call.arguments = self.parse_list(Self::parse_argument)?;
+            self.parse_list(|parser| parser.add_argument(&mut call))?;
             call.order_by = self.parse_order_by()?;
         }
         self.expect(")")?;
@@ -27,6 +27,21 @@ impl Parser<'_> {
         }
         self.parse_call_clauses(&mut call)?;
         Ok(Expr { kind: ExprKind::Call(call), position })
+    }
+
+    /// Parses an argument, which may have a name, or follow `VARIADIC`.
+    fn add_argument(&mut self, call: &mut CallExpr) -> SqlResult<()> {
+        let position = self.position();
+        if std::mem::replace(&mut call.is_variadic, self.eat("variadic")) {
+            return Err(invalid("VARIADIC must stand before the last argument", position));
+        }
+        if self.is_at_named_argument() {
+            call.argument_names.push(self.parse_label()?);
+            self.skip(1);
+        } else if !call.argument_names.is_empty() {
+            return Err(invalid("positional argument cannot follow named argument", position));
+        }
+        self.parse_expr().map(|value| call.arguments.push(value))
     }
 
     fn parse_argument(&mut self) -> SqlResult<Expr> {

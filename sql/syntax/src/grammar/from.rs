@@ -146,7 +146,18 @@ impl Parser<'_> {
         let list = after_as + usize::from(self.is_name_at(after_as));
         let has_type = matches!(self.token(list + 2).kind, TokenKind::Word(_) | TokenKind::Quoted(_));
         if list > 0 && self.peek_at(list) == "(" && self.is_name_at(list + 1) && has_type {
-            return Err(self.unsupported("a column definition list"));
+            self.eat("as");
+            let position = self.position();
+            let name = if self.peek() == "(" { call.name.name.clone() } else { self.parse_name()? };
+            let (columns, types) = self
+                .parse_enclosed_list(|parser| Ok((parser.parse_name()?, parser.parse_type()?)))?
+                .into_iter()
+                .unzip();
+            return Ok(FromItem::Function {
+                call,
+                alias: Some(TableAlias { name, columns, types, position }),
+                with_ordinality,
+            });
         }
         Ok(FromItem::Function { call, alias: self.parse_alias()?, with_ordinality })
     }
@@ -156,6 +167,11 @@ impl Parser<'_> {
             return Ok(None);
         }
         let position = self.position();
-        Ok(Some(TableAlias { name: self.parse_name()?, columns: self.parse_optional_names()?, position }))
+        Ok(Some(TableAlias {
+            name: self.parse_name()?,
+            columns: self.parse_optional_names()?,
+            types: Vec::new(),
+            position,
+        }))
     }
 }

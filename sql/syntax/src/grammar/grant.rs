@@ -10,12 +10,12 @@ use crate::parser::{Parser, set_once};
 /// Lists the kinds of objects that have no privileges here.
 #[rustfmt::skip]
 const MISSING_TARGETS: &[&str] = &[
-    "all functions", "all procedures", "all routines", "domain", "foreign data wrapper", "foreign server", "function",
-    "language", "large object", "parameter", "procedure", "routine", "tablespace",
+    "foreign data wrapper", "foreign server", "language", "large object", "parameter", "tablespace",
 ];
 
 /// The word for one object of each kind.
-const SINGULARS: [(&str, ObjectKind); 5] = [
+const SINGULARS: [(&str, ObjectKind); 6] = [
+    ("domain", ObjectKind::Type),
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("sequence", ObjectKind::Sequence),
@@ -105,16 +105,33 @@ impl Parser<'_> {
     }
 
     fn parse_grant_target(&mut self) -> SqlResult<(ObjectKind, GrantTarget)> {
-        for (words, kind) in [("all tables", ObjectKind::Table), ("all sequences", ObjectKind::Sequence)] {
-            if self.eat_phrase(words) {
-                self.expect_phrase("in schema")?;
-                return Ok((kind, GrantTarget::AllIn(self.parse_list(Self::parse_name)?)));
-            }
+        let is_procedure = ["all functions", "all procedures"]
+            .iter()
+            .position(|words| self.is_at(words))
+            .map(|place| place == 1);
+        if self.eat("all") {
+            let kind =
+                if self.eat("procedures") { Some(ObjectKind::Function) } else { self.parse_kind(&PLURALS) };
+            let kind = kind
+                .filter(|kind| !matches!(kind, ObjectKind::Schema | ObjectKind::Type))
+                .ok_or_else(|| self.syntax_error())?;
+            self.expect_phrase("in schema")?;
+            return Ok((
+                kind,
+                GrantTarget::AllIn { schemas: self.parse_list(Self::parse_name)?, is_procedure },
+            ));
         }
         // A single word names a table, even if it is also a kind of object.
         let mut kind = ObjectKind::Table;
         if !["to", "from", ",", "."].contains(&self.peek_at(1)) {
             self.refuse_any("a privilege ON ", MISSING_TARGETS)?;
+            if self.is_at_routine_word() {
+                let is_procedure = self.parse_routine_word();
+                let names = self.parse_list(|parser| {
+                    parser.parse_function_name(is_procedure).map(ObjectName::Function)
+                })?;
+                return Ok((ObjectKind::Function, GrantTarget::Named(names)));
+            }
             kind = self.parse_kind(&SINGULARS).unwrap_or(kind);
         }
         let name = |parser: &mut Self| {

@@ -6,7 +6,7 @@ use super::build::{build_literal, build_query, build_table_query};
 use crate::Dialect;
 use crate::ast::{
     CommonTable, Distinct, Expr, ExprKind, Literal, LockStrength, LockWait, LockingClause, OrderItem, Query,
-    QueryBody, Select, SelectItem, SetOperation, SetOperator, WithClause,
+    QueryBody, Select, SelectItem, SetOperation, SetOperator, Statement, WithClause,
 };
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, QUERY_LEVELS, SET_OPERATION_LEVELS, invalid};
@@ -110,8 +110,10 @@ impl Parser<'_> {
         self.expect("as")?;
         let is_materialized = !self.eat_clause("not", "materialized")? && self.eat("materialized");
         self.expect("(")?;
-        self.refuse_any("WITH containing ", &["insert", "update", "delete", "merge"])?;
-        let query = self.parse_query()?;
+        let query = match self.parse_query_or_change()? {
+            Statement::Query(query) => query,
+            change => build_query(QueryBody::Change(Box::new(change))),
+        };
         self.expect(")")?;
         self.refuse_any("WITH with ", &["search", "cycle"])?;
         Ok(CommonTable { name, columns, query, is_materialized, position })

@@ -11,12 +11,12 @@ use crate::parser::Parser;
 /// Lists the kinds of objects that are not supported.
 #[rustfmt::skip]
 const MISSING_OBJECTS: &[&str] = &[
-    "access method", "aggregate", "cast", "collation", "constraint trigger", "conversion",
-    "default conversion", "domain", "event trigger", "extension",
-    "foreign data wrapper", "foreign table", "function", "group", "language", "large object",
-    "materialized view", "operator", "owned", "policy", "procedural language", "procedure", "publication",
-    "recursive view", "role", "routine", "rule", "server", "statistics", "subscription", "system",
-    "tablespace", "text search", "transform", "trigger", "trusted", "type", "user mapping", "user",
+    "access method", "aggregate", "cast", "collation", "conversion",
+    "default conversion", "event trigger", "extension",
+    "foreign data wrapper", "foreign table", "group", "language", "large object",
+    "materialized view", "operator", "owned", "policy", "procedural language", "publication",
+    "recursive view", "role", "rule", "server", "statistics", "subscription", "system",
+    "tablespace", "text search", "transform", "trusted", "type", "user mapping", "user",
 ];
 
 /// Returns the value of an option that is on or off.
@@ -32,7 +32,7 @@ impl Parser<'_> {
     pub(super) fn parse_schema_statement(&mut self) -> SqlResult<SchemaStatement> {
         match self.advance() {
             "create" => self.parse_create(),
-            "alter" if self.peek() == "type" => self.parse_alter_type(),
+            "alter" if matches!(self.peek(), "type" | "domain") => self.parse_alter_type(),
             "alter" => self.parse_alter(),
             "drop" => self.parse_drop(),
             "truncate" => self.parse_truncate(),
@@ -83,6 +83,12 @@ impl Parser<'_> {
         let is_unlogged = !is_temporary && self.eat("unlogged");
         match self.peek() {
             "view" if !is_unlogged => self.parse_create_view(is_replacing, is_temporary),
+            "function" | "procedure" if !is_unlogged && !is_temporary => {
+                self.parse_create_function(is_replacing)
+            }
+            "trigger" | "constraint" if !is_unlogged && !is_temporary => {
+                self.parse_create_trigger(is_replacing)
+            }
             _ if is_replacing => Err(self.unknown_object("CREATE ")),
             "table" => self.parse_create_table(is_temporary),
             "sequence" => {
@@ -95,6 +101,7 @@ impl Parser<'_> {
             _ if is_temporary => Err(self.unknown_object("CREATE TEMPORARY ")),
             "index" | "unique" if !is_unlogged => self.parse_create_index(),
             "type" if !is_unlogged => self.parse_create_type(),
+            "domain" if !is_unlogged => self.parse_create_domain(),
             "extension" if !is_unlogged => self.parse_create_extension(),
             "schema" if !is_unlogged => self.parse_create_schema(),
             "database" if !is_unlogged => self.parse_create_database(),
@@ -287,10 +294,15 @@ impl Parser<'_> {
             let if_exists = self.eat_phrase("if exists");
             let names = self.parse_list(Self::parse_object_name)?;
             Ok(SchemaStatement::Drop { kind, names, if_exists, cascade: self.parse_cascade() })
-        } else if self.eat("type") {
+        } else if self.is_at_routine_word() {
+            self.parse_drop_function()
+        } else if self.peek() == "trigger" {
+            self.parse_drop_trigger()
+        } else if matches!(self.peek(), "type" | "domain") {
+            let is_domain = self.advance() == "domain";
             let if_exists = self.eat_phrase("if exists");
             let names = self.parse_list(Self::parse_object_name)?;
-            Ok(SchemaStatement::DropType { names, if_exists, cascade: self.parse_cascade() })
+            Ok(SchemaStatement::DropType { is_domain, names, if_exists, cascade: self.parse_cascade() })
         } else if self.eat("schema") {
             let if_exists = self.eat_phrase("if exists");
             let names = self.parse_list(Self::parse_name)?;
@@ -330,14 +342,21 @@ impl Parser<'_> {
             let constraint = self.parse_name()?;
             self.expect("on")?;
             if self.is_name_at(1) && self.peek() == "domain" {
-                return Err(self.unsupported("a domain"));
+                return Err(self.unsupported("a comment on a constraint of a domain"));
             }
             CommentTarget::Constraint { table: self.parse_object_name()?, constraint }
         } else if self.eat("schema") {
             CommentTarget::Object(ObjectName::Schema(self.parse_name()?))
         } else if self.eat("database") {
             CommentTarget::Object(ObjectName::Database(self.parse_name()?))
-        } else if self.eat("type") {
+        } else if self.is_at_routine_word() {
+            let is_procedure = self.parse_routine_word();
+            CommentTarget::Object(ObjectName::Function(self.parse_function_name(is_procedure)?))
+        } else if self.eat("trigger") {
+            let trigger = self.parse_name()?;
+            self.expect("on")?;
+            CommentTarget::Trigger { table: self.parse_object_name()?, trigger }
+        } else if self.eat("type") || self.eat("domain") {
             CommentTarget::Object(ObjectName::Type(self.parse_object_name()?))
         } else if self.eat("extension") {
             CommentTarget::Extension(self.parse_name()?)

@@ -167,7 +167,7 @@ impl Parser<'_> {
         Ok(parse_zone_interval(&text, unit_micros)?.name().to_owned())
     }
 
-    fn parse_setting_name(&mut self) -> SqlResult<String> {
+    pub(super) fn parse_setting_name(&mut self) -> SqlResult<String> {
         let mut name = self.parse_name()?;
         while self.eat(".") {
             name.push('.');

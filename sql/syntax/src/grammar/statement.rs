@@ -9,7 +9,7 @@ use crate::parser::Parser;
 /// Lists the first words of the unsupported statements.
 #[rustfmt::skip]
 const MISSING_STATEMENTS: &[&str] = &[
-    "call", "checkpoint", "cluster", "do", "import foreign schema", "listen", "load",
+    "checkpoint", "cluster", "import foreign schema", "listen", "load",
     "notify", "reassign owned", "refresh materialized view", "reindex", "security label",
 ];
 
@@ -59,6 +59,8 @@ impl Parser<'_> {
                 self.parse_schema_statement().map(|statement| Statement::Schema(Box::new(statement)))
             }
             "grant" | "revoke" => self.parse_grant().map(|statement| Statement::Schema(Box::new(statement))),
+            "do" => self.parse_do(),
+            "call" => self.parse_procedure_call(),
             "prepare" => self.parse_prepare(),
             "execute" => self.parse_execute(),
             "deallocate" | "close" => self.parse_deallocate_or_close(),

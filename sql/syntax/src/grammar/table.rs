@@ -134,6 +134,16 @@ impl Parser<'_> {
         constraints: &mut Vec<TableConstraint>,
     ) -> SqlResult<ColumnDefinition> {
         let name = self.parse_name()?;
+        self.parse_column_after(name, table, constraints)
+    }
+
+    /// Works like [`Parser::parse_column`], after the name.
+    pub(super) fn parse_column_after(
+        &mut self,
+        name: String,
+        table: &str,
+        constraints: &mut Vec<TableConstraint>,
+    ) -> SqlResult<ColumnDefinition> {
         let type_name = self.parse_type()?;
         self.refuse_any("a column with ", &["compression", "options"])?;
         let conflict = |problem: &str, position| {

@@ -23,7 +23,7 @@ fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
     }
 }
 
-fn build_named_type(name: QualifiedName, modifiers: Vec<i64>) -> TypeName {
+pub(super) fn build_named_type(name: QualifiedName, modifiers: Vec<i64>) -> TypeName {
     let position = name.position;
     let name = match (name.schema.filter(|schema| schema != "pg_catalog"), name.name.as_str()) {
         (Some(schema), name) => format!("{schema}.{name}"),

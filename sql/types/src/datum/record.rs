@@ -62,7 +62,7 @@ impl SqlRecord {
         &self.values
     }
 
-    pub(crate) fn fields(&self) -> &[RecordField] {
+    pub fn fields(&self) -> &Arc<[RecordField]> {
         &self.fields
     }
 

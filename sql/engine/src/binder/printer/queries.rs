@@ -51,6 +51,7 @@ impl<'a> Printer<'a> {
                     self.arguments(if place == 0 { "VALUES (" } else { ", (" }, row, ")")?;
                 }
             }
+            QueryBody::Change(_) => return Err(lacks_note()),
             QueryBody::SetOperations { first, rest } => self.set_operations(first, rest, names_view)?,
         }
         self.order("\n  ORDER BY ", &query.order_by)?;
@@ -233,6 +234,9 @@ impl<'a> Printer<'a> {
             (FromItem::Subquery { query, alias: given, is_lateral }, _) => {
                 self.subquery(if *is_lateral { "LATERAL (" } else { "(" }, query)?;
                 self.text(&alias(&given.columns));
+            }
+            (FromItem::Function { alias: Some(given), .. }, _) if !given.types.is_empty() => {
+                return Err(SqlError::unsupported("a column definition list in a view"));
             }
             (FromItem::Function { call, with_ordinality, .. }, _) => {
                 self.call(call)?;

@@ -1,0 +1,177 @@
+//! Binds a function in a `FROM` clause. If its result is a row, each field becomes a column.
+
+use sql_functions::is_set_returning;
+use sql_syntax::ast::{CallExpr, TableAlias};
+use sql_types::{RecordField, SqlError, SqlResult, SqlState, SqlType};
+
+use super::{
+    Binder, Output, Typed,
+    call::{call_value, check_form},
+    collations::Derivation,
+    defined_calls::DefinedCall,
+    error_at,
+    from::column_in_slot,
+    resolve_type,
+    scope::{NamedRelation, in_slots},
+};
+use crate::plan::{Call, Expand, Node, NodeKind, Scalar, SpecialFunction};
+
+/// The parts of an item of `FROM` around its call.
+#[derive(Clone, Copy)]
+pub(super) struct FunctionItem<'a> {
+    pub(super) name: &'a str,
+    pub(super) alias: Option<&'a TableAlias>,
+    pub(super) position: usize,
+    pub(super) has_ordinality: bool,
+}
+
+impl Binder<'_> {
+    pub(super) fn function_source(&mut self, call: &CallExpr, item: FunctionItem<'_>) -> SqlResult<Node> {
+        let (mut column, at) = (item.alias.map_or(item.name, |alias| &alias.name).to_owned(), item.position);
+        self.level().clause = "functions in FROM";
+        self.operand_collation = Derivation::Default;
+        let candidates = self.defined_candidates(call);
+        let value = if !candidates.is_empty() && (call.name.schema.is_some() || !is_set_returning(item.name))
+        {
+            let arguments = self.expressions(&call.arguments)?;
+            match self.defined_call(call, &candidates, &arguments, false)? {
+                Some(DefinedCall { function, call, modifier }) => {
+                    let output = function
+                        .parameters
+                        .iter()
+                        .find(|parameter| parameter.is_output() && !parameter.name.is_empty());
+                    column = output.map_or(column, |parameter| parameter.name.clone());
+                    if function.returns_set {
+                        return self.set_source(vec![(call, modifier)], &column, item);
+                    }
+                    call_value(call, modifier, at)
+                }
+                None => check_form(call, at).and_then(|()| self.built_in_call(call, arguments, at))?,
+            }
+        } else if is_set_returning(item.name) {
+            let calls = self.built_in_set_calls(call, at)?;
+            let column = if calls.len() > 1 { item.name } else { &column };
+            return self.set_source(calls, column, item);
+        } else {
+            self.call(call, at)?
+        };
+        let slots = self.allocate(1 + usize::from(item.has_ordinality))?;
+        let mut result = column_in_slot(&column, value.sql_type, slots.start);
+        result.value.modifier = value.modifier;
+        let row =
+            [value.scalar].into_iter().chain(item.has_ordinality.then_some(Scalar::Constant(1i64.into())));
+        let ordinality = item.has_ordinality.then_some(slots.start + 1);
+        self.add_function(
+            NodeKind::Values { rows: vec![row.collect()], slots }.into(),
+            vec![result],
+            ordinality,
+            item,
+        )
+    }
+
+    fn built_in_set_calls(&mut self, call: &CallExpr, at: usize) -> SqlResult<Vec<(Call, i32)>> {
+        check_form(call, at)?;
+        if call.over.is_some() {
+            return Err(error_at(
+                SqlState::WINDOWING_ERROR,
+                "window functions are not allowed in functions in FROM",
+                at,
+            ));
+        } else if call.name.name != "unnest" || call.arguments.len() < 2 {
+            return Ok(vec![self.resolve_call(call, at)?]);
+        }
+        // Only in FROM, `unnest(a, b)` stands for `unnest(a)` beside `unnest(b)`.
+        let bare = CallExpr { arguments: Vec::new(), ..call.clone() };
+        call.arguments
+            .iter()
+            .map(|array| self.resolve_call(&CallExpr { arguments: vec![array.clone()], ..bare.clone() }, at))
+            .collect()
+    }
+
+    /// Binds set-returning functions, each with the modifier of its result. A result without names becomes this `column`.
+    pub(super) fn set_source(
+        &mut self,
+        calls: Vec<(Call, i32)>,
+        column: &str,
+        item: FunctionItem<'_>,
+    ) -> SqlResult<Node> {
+        let (mut columns, mut expand) =
+            (Vec::new(), Expand { input: Node::default(), calls: Vec::new(), ordinality: None });
+        for (call, modifier) in calls {
+            let slots = self.allocate(call.function.columns.len().max(1))?;
+            let named = call.function.columns.iter().zip(slots.clone());
+            columns.extend(named.map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot)));
+            if call.function.columns.is_empty() {
+                let only = column_in_slot(column, call.function.result, slots.start);
+                columns.push(Output { value: Typed { modifier, ..only.value }, ..only });
+            }
+            expand.calls.push((call, slots));
+        }
+        let ordinality = item.has_ordinality.then(|| self.allocate(1)).transpose()?.map(|slots| slots.start);
+        expand.ordinality = ordinality;
+        self.add_function(NodeKind::Expand(Box::new(expand)).into(), columns, ordinality, item)
+    }
+
+    /// Makes the results of a function visible, and returns the step that also takes their rows apart.
+    fn add_function(
+        &mut self,
+        mut node: Node,
+        results: Vec<Output>,
+        ordinality: Option<usize>,
+        item: FunctionItem<'_>,
+    ) -> SqlResult<Node> {
+        let (mut columns, mut computed, mut is_scalar) = (Vec::new(), Vec::new(), true);
+        for mut result in results {
+            result.value.position = item.position;
+            if let Some(alias) = item.alias.filter(|alias| !alias.types.is_empty()) {
+                let (slot, row) = (self.allocate(1)?.start, self.reshaped(result.value, alias)?);
+                result.value = Typed { scalar: Scalar::Slot(slot), ..row };
+                node = node.computing(vec![(slot, row.scalar)]);
+            }
+            if !result.value.sql_type.base.is_row() || result.value.sql_type.is_array {
+                columns.push(result);
+                continue;
+            } else if result.value.sql_type == SqlType::RECORD && result.value.modifier < 0 {
+                return Err(error_at(
+                    SqlState::SYNTAX_ERROR,
+                    "a column definition list is required for functions returning \"record\"",
+                    item.position,
+                ));
+            }
+            let fields = self.field_values(&result.value)?;
+            let slots = self.allocate(fields.len())?;
+            columns.extend(in_slots(&fields, slots.start));
+            computed.extend(slots.zip(fields.into_iter().map(|field| field.value.scalar)));
+            is_scalar = false;
+        }
+        for column in columns.iter_mut().filter(|column| column.value.sql_type.base.is_string()) {
+            column.value.collation = self.operand_collation.checked()?.implicit();
+        }
+        columns.extend(ordinality.map(|slot| column_in_slot("ordinality", SqlType::INT8, slot)));
+        let relation = NamedRelation {
+            is_scalar: is_scalar && columns.len() == 1,
+            ..NamedRelation::new(item.name, columns)
+        };
+        self.add_aliased(relation, item.alias, (item.position, None)).map(|()| node.computing(computed))
+    }
+
+    /// Gives a `record` the fields of a column definition list.
+    fn reshaped(&mut self, row: Typed, alias: &TableAlias) -> SqlResult<Typed> {
+        if row.sql_type != SqlType::RECORD {
+            return Err(SqlError::new(
+                SqlState::SYNTAX_ERROR,
+                "a column definition list is only allowed for functions returning \"record\"",
+            )
+            .at(alias.position));
+        }
+        let mut fields = Vec::new();
+        for (name, type_name) in alias.columns.iter().zip(&alias.types) {
+            let (sql_type, modifier) = resolve_type(self.state, type_name)?.target();
+            fields.push(RecordField { name: name.clone(), sql_type, modifier });
+        }
+        let (modifier, nulls) = (self.add_row_type(fields.clone().into())?, vec![Scalar::NULL; fields.len()]);
+        let scalar =
+            Scalar::Special(SpecialFunction::Reshape, vec![row.scalar, Scalar::Row(fields.into(), nulls)]);
+        Ok(Typed { scalar, modifier, ..row })
+    }
+}

@@ -1,0 +1,123 @@
+//! Keeps the compiled bodies of the functions that a session has called, with the plans of their statements.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use core_types::MemoryReservation;
+use runtime::sync::Mutex;
+use sql_syntax::{
+    STEPS_PER_TEXT_BYTE,
+    plpgsql::{Header, Program, compile, compile_sql},
+};
+use sql_types::{SqlError, SqlResult, count_steps};
+
+use crate::{
+    binder::LocalType,
+    executor::Executor,
+    planner::{CachedPlan, estimated_memory},
+    schema::{Function, ParameterType},
+    system::SessionState,
+};
+
+/// Total length of the bodies that a session remembers.
+const MAX_CACHED_BYTES: usize = 128 << 10;
+/// Counts for each function in addition to the length of its body.
+const FUNCTION_BYTES: usize = 256;
+
+/// The first variables of a trigger's function. Those without a name have the rows of the transition tables.
+#[rustfmt::skip]
+const TRIGGER_VARIABLES: [&str; 14] = [
+    "", "", "old", "new", "tg_name", "tg_when", "tg_level", "tg_op", "tg_relid", "tg_relname", "tg_table_name",
+    "tg_table_schema", "tg_nargs", "tg_argv",
+];
+pub(super) const TRANSITION_VARIABLES: [usize; 2] = [0, 1];
+
+/// The compiled body of a function, or of `DO`.
+pub(super) struct Routine {
+    pub(super) function: Option<Arc<Function>>,
+    pub(super) program: Program,
+    /// The plans, by the numbers of their statements.
+    pub(super) plans: Mutex<BTreeMap<usize, Arc<StatementPlan>>>,
+    _memory: MemoryReservation,
+}
+
+/// The plan of a statement, with the positions and the types of the variables that it reads.
+pub(super) struct StatementPlan {
+    pub(super) cached: CachedPlan,
+    pub(super) variables: Vec<(usize, LocalType)>,
+}
+
+/// The routines of a session, by the OIDs of the function and of its trigger. Each trigger has other row types.
+#[derive(Default)]
+pub(crate) struct RoutineCache {
+    routines: BTreeMap<(u32, u32), Arc<Routine>>,
+    bytes: usize,
+}
+
+/// Compiles the body of a function. That finds the errors of syntax, but no wrong names.
+pub(crate) fn compile_function(state: &SessionState, function: &Function) -> SqlResult<Program> {
+    count_steps(STEPS_PER_TEXT_BYTE * function.body.len())?;
+    let parameters =
+        function.parameters.iter().filter(|parameter| function.is_plpgsql || parameter.is_input());
+    let names = Vec::from_iter(parameters.map(|parameter| parameter.name.as_str()));
+    let variables = if function.result == ParameterType::TRIGGER { &TRIGGER_VARIABLES[..] } else { &names };
+    let header = Header { label: &function.name, variables, database: &state.schema.database.name };
+    let program = if function.is_plpgsql {
+        compile(&header, &function.body)
+    } else {
+        compile_sql(&header, &function.body, !function.returns_set && !function.returns_nothing())
+    };
+    program.map_err(|error| in_body(error, &function.name, &function.body))
+}
+
+/// Replaces the position of an error with its line, because the client would look for it in the wrong text.
+fn in_body(mut error: SqlError, name: &str, body: &str) -> SqlError {
+    let line = 1 + body.bytes().take(error.position.unwrap_or(0)).filter(|byte| *byte == b'\n').count();
+    error.context = Some(format!("compilation of function \"{name}\" near line {line}"));
+    error.without_position()
+}
+
+impl Routine {
+    fn new(
+        function: Option<Arc<Function>>,
+        body: &str,
+        executor: &Executor<'_>,
+        compile: impl FnOnce() -> SqlResult<Program>,
+    ) -> SqlResult<Routine> {
+        let _memory = executor.services.memory.keep(estimated_memory(body.len()), 0)?;
+        Ok(Routine { function, program: compile()?, plans: Mutex::default(), _memory })
+    }
+
+    pub(super) fn of_block(body: &str, executor: &Executor<'_>) -> SqlResult<Routine> {
+        count_steps(STEPS_PER_TEXT_BYTE * body.len())?;
+        let header = Header {
+            label: "inline_code_block",
+            variables: &[],
+            database: &executor.state.schema.database.name,
+        };
+        Routine::new(None, body, executor, || {
+            compile(&header, body).map_err(|error| in_body(error, header.label, body))
+        })
+    }
+}
+
+impl Executor<'_> {
+    /// Returns the compiled form of a function, for the trigger with this OID or for 0.
+    pub(super) fn compiled(&self, function: &Arc<Function>, trigger: u32) -> SqlResult<Arc<Routine>> {
+        let (key, bytes) = ((function.oid, trigger), FUNCTION_BYTES + function.body.len());
+        let is_current =
+            |known: &Arc<Routine>| known.function.as_ref().is_some_and(|own| Arc::ptr_eq(own, function));
+        if let Some(known) = self.services.routines.lock().routines.get(&key).cloned().filter(is_current) {
+            return Ok(known);
+        }
+        let routine = Arc::new(Routine::new(Some(function.clone()), &function.body, self, || {
+            compile_function(self.state, function)
+        })?);
+        let mut cache = self.services.routines.lock();
+        if cache.bytes + bytes > MAX_CACHED_BYTES {
+            *cache = RoutineCache::default();
+        }
+        cache.bytes += bytes;
+        cache.routines.insert(key, routine.clone());
+        Ok(routine)
+    }
+}

@@ -1,0 +1,280 @@
+//! Fires the triggers of the tables that a statement changes. Those with `AFTER` wait until it has changed all its rows.
+
+use sql_syntax::ast::{TriggerEvent, TriggerTiming};
+use sql_types::{Datum, SqlError, SqlRecord, SqlResult, SqlState};
+
+use super::{Executor, modify::rules_of};
+use crate::{
+    binder::table_rules,
+    interruption::RunResult,
+    plan::{Layout, TableRules},
+    schema::{Table, Trigger},
+};
+
+/// Holds what the function of a trigger gets.
+pub(super) struct TriggerCall<'t> {
+    pub(super) table: &'t Table,
+    pub(super) trigger: &'t Trigger,
+    pub(super) event: TriggerEvent,
+    /// The old and the new row, or NULL.
+    pub(super) rows: [Datum; 2],
+    /// The arrays of all old and all new rows, for the transition tables.
+    pub(super) transitions: [Datum; 2],
+}
+
+/// Collects what the triggers with `AFTER` need.
+#[derive(Default)]
+pub(super) struct AfterTriggers {
+    tables: Vec<ChangedTable>,
+    rows: Vec<RowEvent>,
+}
+
+/// One kind of change that a statement makes in one table.
+struct ChangedTable {
+    oid: u32,
+    event: TriggerEvent,
+    assigned: Vec<usize>,
+    /// The old and the new rows, if a trigger has transition tables.
+    rows: [Vec<Datum>; 2],
+}
+
+/// A call of a row's trigger that has not run yet.
+struct RowEvent {
+    /// The position of its [`ChangedTable`].
+    change: usize,
+    /// The position among the table's triggers.
+    trigger: usize,
+    rows: [Datum; 2],
+}
+
+/// The old and the new row of a change, with a value for each column. An insert lacks the first, and a deletion the second.
+type ChangedRow<'r> = [Option<&'r [Datum]>; 2];
+
+fn event_of(row: ChangedRow<'_>) -> TriggerEvent {
+    match row {
+        [None, _] => TriggerEvent::Insert,
+        [_, None] => TriggerEvent::Delete,
+        _ => TriggerEvent::Update,
+    }
+}
+
+/// Converts rows to values of the table's row type, which has no dropped columns.
+fn records(rules: &TableRules, rows: ChangedRow<'_>) -> SqlResult<[Datum; 2]> {
+    let record = |row: Option<&[Datum]>| {
+        let Some(row) = row else { return Ok(Datum::Null) };
+        let values = rules.table.live_columns().map(|(position, _)| row[position].clone());
+        SqlRecord::new(rules.fields.clone(), values.collect()).map(Datum::from)
+    };
+    Ok([record(rows[0])?, record(rows[1])?])
+}
+
+impl Executor<'_> {
+    /// Lists the enabled triggers for an event, with their positions. `assigned` has the columns that an update sets.
+    fn triggers_for<'t>(
+        &self,
+        table: &'t Table,
+        (timing, is_for_each_row): (TriggerTiming, bool),
+        event: TriggerEvent,
+        assigned: &'t [usize],
+    ) -> impl Iterator<Item = (usize, &'t Trigger)> + use<'t> {
+        let firing = if self.state.variables.skips_foreign_keys() { 'R' } else { 'O' };
+        table.triggers.iter().enumerate().filter(move |(_, trigger)| {
+            let is_assigned = |position: &usize| {
+                let sources = table.columns[*position].default.source_columns();
+                assigned.contains(position) || sources.iter().any(|source| assigned.contains(source))
+            };
+            (trigger.timing, trigger.is_for_each_row) == (timing, is_for_each_row)
+                && [firing, 'A'].contains(&trigger.firing)
+                && trigger.events.contains(&event)
+                && (event != TriggerEvent::Update
+                    || trigger.columns.is_empty()
+                    || trigger.columns.iter().any(is_assigned))
+        })
+    }
+
+    fn condition_holds(&self, rules: &TableRules, trigger: usize, rows: ChangedRow<'_>) -> RunResult<bool> {
+        let Some(condition) = &rules.trigger_conditions[trigger] else { return Ok(true) };
+        let mut slots = rows
+            .map(|row| row.map_or_else(|| vec![Datum::Null; rules.table.columns.len()], <[Datum]>::to_vec))
+            .concat();
+        Ok(self.value_for_row(condition, &mut slots)?.as_bool() == Some(true))
+    }
+
+    /// Fires the statement's triggers with one `timing` for which `is_wanted` holds.
+    fn fire_statement(
+        &self,
+        rules: &TableRules,
+        timing: TriggerTiming,
+        change: &ChangedTable,
+        is_wanted: impl Fn(&Trigger) -> bool,
+    ) -> RunResult<()> {
+        let (table, event) = (&*rules.table, change.event);
+        for (position, trigger) in self.triggers_for(table, (timing, false), event, &change.assigned) {
+            if is_wanted(trigger) && self.condition_holds(rules, position, [None; 2])? {
+                let transitions = change.rows.clone().map(Datum::array);
+                self.call_trigger(TriggerCall {
+                    table,
+                    trigger,
+                    event,
+                    rows: Default::default(),
+                    transitions,
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Notes that the statement changes a table in this way. The first such call fires the triggers before the statement.
+    pub(super) fn begin_change(
+        &self,
+        rules: &TableRules,
+        event: TriggerEvent,
+        assigned: &[usize],
+    ) -> RunResult<()> {
+        let oid = rules.table.oid;
+        if rules.table.triggers.is_empty() || self.change_position(oid, event).is_some() {
+            return Ok(());
+        }
+        let change = ChangedTable { oid, event, assigned: assigned.to_vec(), rows: Default::default() };
+        let is_first = self.locals().is_some() || !self.attempts.follows_batch;
+        self.fire_statement(rules, TriggerTiming::Before, &change, |_| is_first)?;
+        self.after_triggers.borrow_mut().tables.push(change);
+        Ok(())
+    }
+
+    fn change_position(&self, oid: u32, event: TriggerEvent) -> Option<usize> {
+        self.after_triggers
+            .borrow()
+            .tables
+            .iter()
+            .position(|change| (change.oid, change.event) == (oid, event))
+    }
+
+    /// Fires the triggers before a row's change, or those that replace it in a view. They may change `new`.
+    /// Returns `false` if one of them leaves the row out.
+    pub(super) fn fire_before_row(
+        &self,
+        rules: &TableRules,
+        old: Option<&[Datum]>,
+        mut new: Option<&mut [Datum]>,
+        assigned: &[usize],
+    ) -> RunResult<bool> {
+        let (table, event) = (&*rules.table, event_of([old, new.as_deref()]));
+        let timing = if table.is_view() { TriggerTiming::InsteadOf } else { TriggerTiming::Before };
+        for (position, trigger) in self.triggers_for(table, (timing, true), event, assigned) {
+            let rows = [old, new.as_deref()];
+            if !self.condition_holds(rules, position, rows)? {
+                continue;
+            }
+            let call = TriggerCall {
+                table,
+                trigger,
+                event,
+                rows: records(rules, rows)?,
+                transitions: Default::default(),
+            };
+            let Datum::Record(returned) = self.call_trigger(call)? else { return Ok(false) };
+            if let Some(new) = &mut new {
+                table
+                    .live_columns()
+                    .zip(returned.values())
+                    .for_each(|((position, _), value)| new[position] = value.clone());
+            }
+        }
+        Ok(true)
+    }
+
+    /// Remembers the change of a row for the triggers with `AFTER`.
+    pub(super) fn queue_after_row(
+        &self,
+        rules: &TableRules,
+        rows: ChangedRow<'_>,
+        assigned: &[usize],
+    ) -> RunResult<()> {
+        let (table, event) = (&*rules.table, event_of(rows));
+        let Some(change) = self.change_position(table.oid, event) else { return Ok(()) };
+        let has_transitions =
+            table.triggers.iter().any(|trigger| trigger.has_transitions() && trigger.events.contains(&event));
+        let mut triggers = Vec::new();
+        for (position, _) in self.triggers_for(table, (TriggerTiming::After, true), event, assigned) {
+            triggers.extend(self.condition_holds(rules, position, rows)?.then_some(position));
+        }
+        if triggers.is_empty() && !has_transitions {
+            return Ok(());
+        }
+        let (rows, mut after) = (records(rules, rows)?, self.after_triggers.borrow_mut());
+        self.row_memory.borrow_mut().add_row(&rows)?;
+        self.row_memory.borrow_mut().add(2 * size_of::<RowEvent>() * triggers.len())?;
+        for (all, row) in after.tables[change]
+            .rows
+            .iter_mut()
+            .zip(&rows)
+            .filter(|(_, row)| has_transitions && !row.is_null())
+        {
+            all.push(row.clone());
+        }
+        after.rows.extend(triggers.into_iter().map(|trigger| RowEvent {
+            change,
+            trigger,
+            rows: rows.clone(),
+        }));
+        Ok(())
+    }
+
+    /// Fires the triggers with `AFTER`: first those of rows, and then those of the statement.
+    pub(super) fn fire_after(&self, layout: &Layout) -> RunResult<()> {
+        let AfterTriggers { tables, rows } = self.after_triggers.take();
+        let transitions = Vec::from_iter(tables.iter().map(|change| change.rows.clone().map(Datum::array)));
+        for RowEvent { change, trigger, rows } in rows {
+            let (table, event) = (&*rules_of(layout, tables[change].oid)?.table, tables[change].event);
+            let call = TriggerCall {
+                table,
+                trigger: &table.triggers[trigger],
+                event,
+                rows,
+                transitions: transitions[change].clone(),
+            };
+            if self.state.constraint_modes.defers(call.trigger.oid, call.trigger.deferral) {
+                self.defer_trigger(call)?;
+            } else {
+                self.call_trigger(call)?;
+            }
+        }
+        let is_last = self.locals().is_some() || !self.attempts.precedes_batch;
+        for change in tables.iter().rev() {
+            // Each batch of a COPY has transition tables of its own.
+            let is_wanted =
+                |trigger: &Trigger| is_last || (trigger.has_transitions() && !change.rows[1].is_empty());
+            self.fire_statement(rules_of(layout, change.oid)?, TriggerTiming::After, change, is_wanted)?;
+        }
+        Ok(())
+    }
+
+    /// Fires the triggers of `TRUNCATE` for these tables.
+    pub(crate) fn fire_truncate(&self, oids: &[u32], timing: TriggerTiming) -> RunResult<()> {
+        let schema = self.effects.borrow().schema.clone();
+        for oid in oids {
+            let table = self.state.schema.table(*oid)?;
+            if table.triggers.iter().any(|trigger| trigger.events.contains(&TriggerEvent::Truncate)) {
+                let change = ChangedTable {
+                    oid: *oid,
+                    event: TriggerEvent::Truncate,
+                    assigned: Vec::new(),
+                    rows: Default::default(),
+                };
+                let rules = table_rules(self.state, table.clone())?;
+                self.with_changes(true, || self.fire_statement(&rules, timing, &change, |_| true))?;
+            }
+        }
+        if self.effects.borrow().schema.as_ref().map(|later| later.version)
+            != schema.map(|earlier| earlier.version)
+        {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "a trigger of TRUNCATE cannot change the schema",
+            )
+            .into());
+        }
+        Ok(())
+    }
+}

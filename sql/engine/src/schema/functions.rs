@@ -1,0 +1,197 @@
+//! The definition of a function or a procedure. Its body is text, whose names are resolved when it runs.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use sql_functions::Declared;
+use sql_syntax::ast::{ParameterMode, QualifiedName};
+use sql_types::{RecordField, SqlType};
+
+use super::{DatabaseSchema, DeclaredType, PG_TEMP};
+use crate::{access::Access, stored_expression::StoredExpression};
+
+/// OID of the type `trigger`, which has no values.
+pub(crate) const TRIGGER_TYPE: u32 = 2279;
+
+/// The types that only parameters and results can have, each with its OID and the arguments that it accepts.
+pub(crate) const PSEUDO_TYPES: [(&str, u32, Declared); 7] = [
+    ("trigger", TRIGGER_TYPE, Declared::Type(SqlType::VOID)),
+    ("anyelement", 2283, Declared::AnyElement),
+    ("anyarray", 2277, Declared::AnyArray),
+    ("anynonarray", 2776, Declared::AnyNonArray),
+    ("anyenum", 3500, Declared::AnyEnum),
+    ("anycompatible", 5077, Declared::Compatible),
+    ("anycompatiblearray", 5078, Declared::CompatibleArray),
+];
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Function {
+    pub(crate) oid: u32,
+    pub(crate) namespace: u32,
+    pub(crate) name: String,
+    pub(crate) is_procedure: bool,
+    pub(crate) parameters: Vec<Parameter>,
+    /// The type of the result, or of each value in the set. It is `record` for several outputs.
+    pub(crate) result: ParameterType,
+    pub(crate) returns_set: bool,
+    /// `false` for the language SQL.
+    pub(crate) is_plpgsql: bool,
+    pub(crate) body: String,
+    /// Immutable (`i`), stable (`s`) or volatile (`v`).
+    pub(crate) volatility: char,
+    pub(crate) is_strict: bool,
+    pub(crate) is_security_definer: bool,
+    /// The names and values of the variables that are set while the function runs.
+    pub(crate) settings: Vec<(String, String)>,
+    /// Only the catalog shows this and the next three properties.
+    pub(crate) is_leakproof: bool,
+    pub(crate) parallel: char,
+    pub(crate) cost: f32,
+    pub(crate) rows: f32,
+    pub(crate) comment: Option<String>,
+    pub(crate) access: Access,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Parameter {
+    /// Empty if the parameter has no name.
+    pub(crate) name: String,
+    pub(crate) mode: ParameterMode,
+    pub(crate) declared: ParameterType,
+    pub(crate) default: Option<StoredExpression>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum ParameterType {
+    Known(DeclaredType),
+    /// The OID of one of the [`PSEUDO_TYPES`].
+    Pseudo(u32),
+}
+
+impl ParameterType {
+    pub(crate) const TRIGGER: ParameterType = ParameterType::Pseudo(TRIGGER_TYPE);
+
+    pub(crate) fn oid(self) -> u32 {
+        match self {
+            ParameterType::Known(declared) => declared.shown().0.oid(),
+            ParameterType::Pseudo(oid) => oid,
+        }
+    }
+
+    /// Returns the form in which the choice among overloads needs the type.
+    pub(crate) fn accepted(self) -> Declared {
+        match self {
+            ParameterType::Known(declared) => Declared::Type(declared.sql_type),
+            ParameterType::Pseudo(oid) => {
+                PSEUDO_TYPES.iter().find(|own| own.1 == oid).map_or(Declared::Any, |own| own.2)
+            }
+        }
+    }
+
+    pub(crate) fn is_polymorphic(self) -> bool {
+        !matches!(self.accepted(), Declared::Type(_))
+    }
+
+    /// Returns the type in a call whose polymorphic types have this `element`.
+    pub(crate) fn in_call(self, element: SqlType) -> DeclaredType {
+        match (self, self.accepted()) {
+            (ParameterType::Known(declared), _) => declared,
+            (_, Declared::AnyArray | Declared::CompatibleArray) => element.array().into(),
+            _ => element.into(),
+        }
+    }
+}
+
+impl Parameter {
+    pub(crate) fn is_input(&self) -> bool {
+        !matches!(self.mode, ParameterMode::Out | ParameterMode::Table)
+    }
+
+    pub(crate) fn is_output(&self) -> bool {
+        !matches!(self.mode, ParameterMode::In | ParameterMode::Variadic)
+    }
+}
+
+impl Function {
+    pub(crate) fn inputs(&self) -> impl Iterator<Item = &Parameter> {
+        self.parameters.iter().filter(|parameter| parameter.is_input())
+    }
+
+    /// Returns the OIDs of the types of the inputs. Together with the name, they identify the function in its namespace.
+    pub(crate) fn input_types(&self) -> Vec<u32> {
+        self.inputs().map(|parameter| parameter.declared.oid()).collect()
+    }
+
+    /// Returns the word by which messages call the function.
+    pub(crate) fn noun(&self) -> &'static str {
+        if self.is_procedure { "procedure" } else { "function" }
+    }
+
+    /// Returns the type that the polymorphic types stand for, in a call whose inputs have these types.
+    pub(crate) fn element_type(&self, arguments: &[SqlType]) -> SqlType {
+        let found = self.inputs().zip(arguments).find(|(parameter, _)| parameter.declared.is_polymorphic());
+        found.map_or(SqlType::TEXT, |(parameter, given)| match parameter.declared.accepted() {
+            Declared::AnyArray | Declared::CompatibleArray => given.element().unwrap_or(*given),
+            _ => *given,
+        })
+    }
+
+    /// Describes the output parameters as the fields of a row.
+    pub(crate) fn output_fields(&self, element: SqlType) -> Arc<[RecordField]> {
+        let field = |(parameter, number): (&Parameter, usize)| RecordField {
+            name: if parameter.name.is_empty() { format!("column{number}") } else { parameter.name.clone() },
+            sql_type: parameter.declared.in_call(element).sql_type,
+            modifier: -1,
+        };
+        self.parameters.iter().filter(|parameter| parameter.is_output()).zip(1..).map(field).collect()
+    }
+
+    /// Returns whether the result is a row of the output parameters.
+    pub(crate) fn returns_outputs(&self) -> bool {
+        self.parameters.iter().filter(|parameter| parameter.is_output()).count()
+            > usize::from(!self.is_procedure)
+    }
+
+    /// Returns whether the result is `void`, as it is for a procedure without outputs.
+    pub(crate) fn returns_nothing(&self) -> bool {
+        self.result == ParameterType::Known(SqlType::VOID.into())
+    }
+
+    /// Returns whether the default of a parameter calls a function of a user. Such calls must not form a cycle.
+    pub(crate) fn has_calls_in_defaults(&self, schema: &DatabaseSchema) -> bool {
+        self.objects().any(|oid| schema.functions.contains_key(&oid))
+    }
+
+    /// Lists the OIDs of the definitions that the parameters and the result name.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = u32> {
+        let types = self.parameters.iter().map(|parameter| parameter.declared).chain([self.result]);
+        let defaults = self
+            .parameters
+            .iter()
+            .flat_map(|parameter| &parameter.default)
+            .flat_map(StoredExpression::objects);
+        types.filter_map(|declared| declared.in_call(SqlType::TEXT).definition()).chain(defaults)
+    }
+}
+
+impl DatabaseSchema {
+    /// Lists the functions and procedures with this name along the search path. An earlier one hides those with equal inputs.
+    pub(crate) fn functions_named(
+        &self,
+        name: &QualifiedName,
+        search_path: &[String],
+    ) -> Vec<&Arc<Function>> {
+        let named = Vec::from_iter(self.functions.values().filter(|function| function.name == name.name));
+        let mut found: Vec<&Arc<Function>> = Vec::new();
+        let namespaces = if named.is_empty() { Vec::new() } else { self.namespaces_for(name, search_path) };
+        // Everyone may create temporary functions, so these could otherwise replace those that others call.
+        for namespace in namespaces.into_iter().filter(|oid| *oid != PG_TEMP || name.schema.is_some()) {
+            let is_visible = |function: &&&Arc<Function>| {
+                function.namespace == namespace
+                    && found.iter().all(|earlier| earlier.input_types() != function.input_types())
+            };
+            found.extend(Vec::from_iter(named.iter().filter(is_visible).copied()));
+        }
+        found
+    }
+}

@@ -1,0 +1,91 @@
+//! Finds the tables of `LOCK TABLE`, and lets their locks hold even if a new leader forgets them.
+
+use kv::{KvTransaction, LockMode};
+use sql_syntax::ast::{QualifiedName, TableLockMode};
+use sql_types::{SqlError, SqlResult, SqlState};
+
+use crate::{
+    access::Privilege,
+    interruption::sql_error,
+    keys::{Claim, claim_key, definition_key, prefix_range, storage_prefix},
+    privileges::Protected,
+    schema::{Relation, is_temporary, undefined_relation},
+    system::{SessionState, find_relation},
+};
+
+/// Returns the OID of a table that the client may lock. Returns `None` for a system relation or a temporary one, which no other session changes.
+pub(crate) fn lockable_table(
+    state: &SessionState,
+    name: &QualifiedName,
+    mode: LockMode,
+) -> SqlResult<Option<u32>> {
+    let (schema, rights) = (&state.schema, &state.rights);
+    for namespace in schema.namespaces_for(name, state.search_path()) {
+        let table = match schema.relation_in(namespace, &name.name) {
+            Some(Relation::Table(table)) if is_temporary(table.oid) => return Ok(None),
+            Some(Relation::Table(table)) => table,
+            Some(Relation::View(_)) => return Err(SqlError::unsupported("LOCK TABLE of a view")),
+            Some(_) => {
+                let message = format!("cannot lock relation \"{}\"", name.name);
+                return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+            }
+            None if find_relation(namespace, &name.name).is_some() => return Ok(None),
+            None => continue,
+        };
+        let weaker = match mode {
+            LockMode::AccessShare => Privilege::Select,
+            LockMode::RowExclusive => Privilege::Insert,
+            _ => Privilege::Delete,
+        };
+        if ![weaker, Privilege::Delete].iter().any(|it| rights.has(schema, Protected::table(table), *it)) {
+            rights.require(schema, Protected::table(table), Privilege::Update)?;
+        }
+        return Ok(Some(table.oid));
+    }
+    Err(undefined_relation(name))
+}
+
+/// Lets writers that have begun before this transaction's commit see that they must run again.
+pub(crate) fn announce_table_lock(
+    transaction: &mut KvTransaction,
+    state: &SessionState,
+    oid: u32,
+    mode: LockMode,
+) -> SqlResult<()> {
+    if mode.conflicts_with(LockMode::RowExclusive) && !state.variables.is_read_only() {
+        let key = definition_key(state.schema.database.oid, oid);
+        transaction.delete([&key[..], &transaction.id().to_be_bytes()].concat()).map_err(sql_error)?;
+    }
+    Ok(())
+}
+
+/// Lets the commit fail if a new leader has forgotten the lock of a table, and another transaction has then passed it.
+pub(crate) fn check_table_lock(
+    transaction: &mut KvTransaction,
+    state: &SessionState,
+    oid: u32,
+    mode: LockMode,
+) -> SqlResult<()> {
+    let (schema, is_read_only) = (&state.schema, state.variables.is_read_only());
+    if mode.conflicts_with(LockMode::RowExclusive) {
+        let (from, to) = prefix_range(storage_prefix(schema.table(oid)?.storage));
+        transaction.check_range(&from, &to);
+    }
+    if mode.conflicts_with(mode) && !is_read_only {
+        transaction.delete(claim_key(schema.database.oid, &Claim::TableLock(oid))).map_err(sql_error)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn lock_mode(mode: TableLockMode) -> LockMode {
+    match mode {
+        TableLockMode::AccessShare => LockMode::AccessShare,
+        TableLockMode::RowShare => LockMode::RowShare,
+        TableLockMode::RowExclusive => LockMode::RowExclusive,
+        TableLockMode::ShareUpdateExclusive => LockMode::ShareUpdateExclusive,
+        TableLockMode::Share => LockMode::TableShare,
+        TableLockMode::ShareRowExclusive => LockMode::ShareRowExclusive,
+        TableLockMode::Exclusive => LockMode::Exclusive,
+        TableLockMode::AccessExclusive => LockMode::AccessExclusive,
+    }
+}
