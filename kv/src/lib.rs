@@ -42,6 +42,7 @@
 mod attempt;
 mod background;
 mod calls;
+mod change_feed;
 mod changes;
 mod checks;
 mod client;
@@ -104,6 +105,7 @@ mod versions;
 mod watch;
 mod window;
 
+pub use change_feed::ChangedKeys;
 pub use changes::check_sizes;
 pub use client::{KvClient, KvStore};
 pub use error::KvError;

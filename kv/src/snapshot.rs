@@ -136,7 +136,7 @@ impl<'a> Snapshot<'a> {
     }
 
     /// Returns the prepared parts of a replica. Those that have committed within this snapshot have their timestamp fields filled.
-    fn prepared(self, replica: &Replica) -> Result<Vec<Arc<Prepared>>, KvError> {
+    pub(crate) fn prepared(self, replica: &Replica) -> Result<Vec<Arc<Prepared>>, KvError> {
         let mut parts = replica.prepared();
         for part in parts.iter_mut().filter(|part| part.has_fields()) {
             if let Some(timestamp) = self.committed_at(part)? {

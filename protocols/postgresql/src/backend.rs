@@ -1,7 +1,7 @@
 //! Encodes the messages of the server. Each function appends one message.
 
 use bytes::BufMut;
-use sql::{ResultColumn, TransactionStatus};
+use sql::{Notification, ResultColumn, TransactionStatus};
 use sql_types::{SqlError, SqlType};
 
 use crate::{
@@ -71,6 +71,14 @@ pub(crate) fn parameter_status(out: &mut Vec<u8>, name: &str, value: &str) {
     put_message(out, b'S', |out| {
         put_string(out, name);
         put_string(out, value);
+    });
+}
+
+pub(crate) fn notification_response(out: &mut Vec<u8>, notification: &Notification) {
+    put_message(out, b'A', |out| {
+        out.extend_from_slice(&notification.process_id.to_be_bytes());
+        put_string(out, &notification.channel);
+        put_string(out, &notification.payload);
     });
 }
 

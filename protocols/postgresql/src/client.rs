@@ -13,6 +13,9 @@ use crate::{
 /// Size from which a message or a row of COPY is decoded on a statement thread.
 const LONG_INPUT_BYTES: usize = 256 << 10;
 
+/// Number of notifications after which the session looks for a message of its client.
+const NOTIFICATIONS_PER_TURN: usize = 10_000;
+
 pub(crate) struct Client<'a> {
     pub(crate) service: &'a Service,
     pub(crate) input: &'a mut Input,
@@ -112,6 +115,18 @@ impl Client<'_> {
         }
     }
 
+    /// Adds the notifications that have arrived. While the client does not read, they wait in the session.
+    pub(crate) async fn put_notifications(&mut self) {
+        for _ in 0..NOTIFICATIONS_PER_TURN {
+            let Some(notification) = self.session.take_notification() else { return };
+            backend::notification_response(&mut self.output.buffer, &notification);
+            if self.output.is_full() {
+                self.output.send().await;
+            }
+        }
+        self.session.notification_signal().iter().for_each(|signal| signal.notify_one());
+    }
+
     /// Tells the client of an error, and aborts the transaction. A fatal error is returned instead.
     pub(crate) fn report(&mut self, failure: Failure) -> Result<(), Failure> {
         self.put_notices();
@@ -130,6 +145,7 @@ impl Client<'_> {
             self.report(error.into())?;
         }
         self.put_notices();
+        self.put_notifications().await;
         for (name, value) in self.session.take_changed_parameters() {
             backend::parameter_status(&mut self.output.buffer, name, &value);
         }

@@ -48,8 +48,16 @@ pub(crate) async fn answer_all(mut client: Client<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the next message. Fails if the client is idle in a transaction for longer than its settings allow.
+/// Returns the next message, and sends notifications until then. Fails if the client is idle in a transaction for longer than its settings allow.
 async fn receive_in_time(client: &mut Client<'_>) -> Result<Option<Bytes>, Failure> {
+    while let Some(signal) = client.session.notification_signal() {
+        runtime::select! {
+            message = client.receive() => return message,
+            () = signal.notified() => {}
+        }
+        client.put_notifications().await;
+        client.output.send().await;
+    }
     let Some(limit) = client.session.idle_timeout() else { return client.receive().await };
     // The time in which the client reads its answers does not count.
     if client.output.is_full() {

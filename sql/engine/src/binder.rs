@@ -13,6 +13,7 @@ mod function_sources;
 mod googlesql;
 mod grouping;
 mod locals;
+mod merge;
 mod modify;
 mod notes;
 mod printer;
@@ -50,7 +51,7 @@ pub(crate) use self::{
 };
 use crate::{
     limits::StackLimit,
-    plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar},
+    plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar, SpecialFunction},
     results::ResultColumn,
     schema::{ColumnDefault, DeclaredType},
     system::SessionState,
@@ -284,7 +285,11 @@ impl<'a> Binder<'a> {
             Statement::Delete(delete) => self.delete(delete),
             Statement::CopyFrom { table, columns, .. } => self.copy_from(table, columns),
             Statement::Call(call) => self.procedure_call(call),
-            Statement::Do(body) => Ok(self.block(body)),
+            Statement::Do(body) => Ok(self.command("DO", SpecialFunction::RunBlock, &[body])),
+            Statement::Notify { channel, payload } => {
+                Ok(self.command("NOTIFY", SpecialFunction::Notify, &[channel, payload]))
+            }
+            Statement::Merge(merge) => self.merge(merge),
             Statement::Explain(explained, _) => self.statement(explained),
             _ => Err(SqlError::internal("the statement has no plan")),
         }

@@ -14,6 +14,7 @@ use crate::{
     advisory::AdvisoryLocks,
     exported_snapshots::ExportedSnapshots,
     keys::{DEFINITIONS_END, STORAGES},
+    notifications::Listeners,
     privileges::resource,
     schema::DatabaseSchema,
     schema_store::MAX_SCHEMA_BYTES,
@@ -93,6 +94,7 @@ pub struct SqlEngine {
     pub(crate) parked_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Arc<AdvisoryLocks>,
     pub(crate) activity: Arc<Activity>,
+    pub(crate) listeners: Arc<Listeners>,
     /// The schema that was loaded last, by the OID of its database.
     schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
 }
@@ -125,6 +127,7 @@ impl SqlEngine {
             entropy,
             memory: MemoryShares::new(MemoryPool::new(settings.query_memory_bytes)),
             sequences: Arc::default(),
+            listeners: Arc::default(),
             exported_snapshots: ExportedSnapshots::default(),
             threads: Arc::new(ComputeQueue::new(MAX_THREADS)),
             schemas: Arc::default(),
@@ -141,7 +144,7 @@ impl SqlEngine {
         self.store.state_machine()
     }
 
-    /// Renews locks and statistics, removes old versions of rows, and delivers the outbox, until `is_stopped` returns `true`.
+    /// Renews locks and statistics, removes old versions of rows, and delivers the outbox and notifications, until `is_stopped` returns `true`.
     /// Every node must run it.
     pub async fn run_background(&self, store: &Store, group: GroupId, is_stopped: impl Fn() -> bool + Send) {
         let (client, node) = (self.client(store, group), store.catalog.cluster().local);
@@ -150,6 +153,7 @@ impl SqlEngine {
         runtime::select! {
             () = client.run_background(is_stopped) => {}
             () = deliverer.run() => {}
+            () = self.listeners.run_background(&client) => {}
             () = self.advisory_locks.run_background(&client, node) => {}
             () = self.statistics.run_background(&client, &self.threads, &self.entropy) => {}
         }

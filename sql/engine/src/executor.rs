@@ -22,6 +22,7 @@ mod key_set;
 mod large_values;
 mod loader;
 mod locks;
+mod merge;
 mod modify;
 mod mutations;
 mod nesting;
@@ -84,6 +85,7 @@ use crate::{
     exported_snapshots::{Export, ExportedSnapshots},
     interruption::{Interruption, LockName, RunResult, Wait},
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
+    notifications::Notification,
     plan::{Action, BoundIndex, Layout, Measurements, Node, Plan, RowLock, Scalar, ViewAccess},
     privileges::Protected,
     results::Notice,
@@ -292,6 +294,7 @@ pub(crate) struct Effects {
     /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
     pub(crate) key_shared_rows: Vec<Vec<u8>>,
     pub(crate) notices: Vec<Notice>,
+    pub(crate) notifications: Vec<Notification>,
     /// The schema and the changes of roles that the run leaves, if it has changed them.
     pub(crate) schema: Option<Arc<DatabaseSchema>>,
     pub(crate) role_changes: Option<RoleChanges>,
@@ -517,6 +520,7 @@ impl<'a> Executor<'a> {
             }
             Action::Insert(insert) => self.insert(insert, frame, queue, sink),
             Action::Change(change) => self.change(change, frame, queue, sink),
+            Action::Merge(merge) => self.merge(merge, frame, queue),
         }
     }
 

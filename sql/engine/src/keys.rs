@@ -3,7 +3,7 @@
 //! ```text
 //! 0 name                               a database
 //! 1 database                           the version of its schema
-//! 1 database OID                       the definition of a namespace, table, sequence or enum type
+//! 1 database OID                       the definition of a namespace, table, sequence, type or function
 //! 3 key of a definition, transaction   never has a value; deleted by a transaction that begins to use the definition
 //! 4                                    the OID of the next database
 //! 5 database key                       the holders of an advisory lock
@@ -13,6 +13,7 @@
 //! 9 storage                            the summary of a table's rows, for the optimizer
 //! 10 key                               a record of a protocol, such as an instance of Spanner
 //! 11 random number                     never has a value; the fence of a transaction whose commit timestamp is needed
+//! 12 database transaction number text   never has a value; a notification, which listeners read from the history
 //! 16 storage  primary key or row id    a row: all its values
 //! 16 storage  values [row's key]       an index entry; see `index_entries.rs`
 //! 16 storage                           the current number of a sequence
@@ -41,6 +42,7 @@ const CLAIM: u8 = 8;
 const SUMMARY: u8 = 9;
 pub(crate) const PROTOCOL_RECORDS: [u8; 1] = [10];
 const FENCE: u8 = 11;
+pub(crate) const NOTIFICATION: u8 = 12;
 const STORAGE: u8 = 16;
 
 /// Bound after the keys of databases and definitions. Every writer checks some of them, and few transactions change them.
@@ -129,6 +131,32 @@ pub(crate) fn advisory_key(database: u32, numbers: impl Iterator<Item = i64>) ->
 
 pub(crate) fn uncommitted_header_key(database: u32, transaction: TransactionId) -> Vec<u8> {
     [&[UNCOMMITTED_HEADER][..], &database.to_be_bytes(), &transaction.to_be_bytes()].concat()
+}
+
+/// Returns the key that a transaction deletes to send its notification with this number. The text has the channel and the payload.
+pub(crate) fn notification_key(
+    database: u32,
+    transaction: TransactionId,
+    number: u32,
+    text: &str,
+) -> Vec<u8> {
+    [
+        &[NOTIFICATION][..],
+        &database.to_be_bytes(),
+        &transaction.to_be_bytes(),
+        &number.to_be_bytes(),
+        text.as_bytes(),
+    ]
+    .concat()
+}
+
+/// Returns the database and the text of a [`notification_key`].
+pub(crate) fn split_notification_key(key: &[u8]) -> Option<(u32, &str)> {
+    let (database, rest) = key.get(1..)?.split_first_chunk()?;
+    Some((
+        u32::from_be_bytes(*database),
+        str::from_utf8(rest.get(size_of::<TransactionId>() + size_of::<u32>()..)?).ok()?,
+    ))
 }
 
 pub(crate) fn fence_key(number: u128) -> Vec<u8> {

@@ -36,6 +36,7 @@ mod key_operations;
 mod keys;
 mod limits;
 mod majority;
+mod notifications;
 mod optimizer;
 mod plan;
 mod planner;
@@ -74,6 +75,7 @@ pub use key_operations::{
 pub use kv::MAX_WINDOW_BYTES;
 pub use limits::Canceller;
 pub use majority::await_majority;
+pub use notifications::Notification;
 pub use protocol_records::ProtocolRecords;
 pub use results::{Notice, ResultColumn, ResultRows};
 pub use session::{

@@ -18,7 +18,7 @@ use std::{
     sync::Arc,
 };
 
-use sql_syntax::ast::LockWait;
+use sql_syntax::ast::{LockWait, TriggerEvent};
 use sql_types::{RecordField, SqlResult, SqlType};
 
 pub(crate) use self::{
@@ -71,7 +71,7 @@ pub(crate) struct Layout {
     pub(crate) has_calls: bool,
     /// The OIDs of the namespaces in which names of functions were found. The client needs `USAGE` on them.
     pub(crate) used_namespaces: BTreeSet<u32>,
-    /// `CALL` or `DO`, if the query stands for such a statement.
+    /// `CALL`, `DO` or `NOTIFY`, if the query stands for such a statement.
     pub(crate) routine_command: Option<&'static str>,
 }
 
@@ -126,6 +126,7 @@ pub(crate) enum Action {
     Insert(InsertPlan),
     /// `UPDATE`, or `DELETE` if there are no assignments.
     Change(ChangePlan),
+    Merge(MergePlan),
 }
 
 #[derive(Debug)]
@@ -161,6 +162,25 @@ pub(crate) struct ChangePlan {
     pub(crate) returning: Option<Vec<Scalar>>,
 }
 
+#[derive(Debug)]
+pub(crate) struct MergePlan {
+    pub(crate) target: TableSlots,
+    /// Produces each row of the source with its match. Without one, the key of the target is NULL.
+    pub(crate) source: Node,
+    pub(crate) branches: Vec<MergeBranch>,
+}
+
+/// One `WHEN` of `MERGE`.
+#[derive(Debug)]
+pub(crate) struct MergeBranch {
+    pub(crate) is_matched: bool,
+    pub(crate) condition: Option<Scalar>,
+    /// `None` stands for `DO NOTHING`.
+    pub(crate) event: Option<TriggerEvent>,
+    /// An insert assigns all columns.
+    pub(crate) assignments: Vec<(usize, Scalar)>,
+}
+
 /// The expressions outside the steps of a tree: the outputs of a query, assignments or `RETURNING`.
 type Outputs<'a> = Vec<&'a mut Scalar>;
 
@@ -170,7 +190,8 @@ impl Action {
         match self {
             Action::Select(rows) => (None, &rows.node),
             Action::Insert(insert) => (Some(&insert.target), &insert.source.node),
-            Action::Change(change) => (Some(&change.target), &change.source),
+            Action::Change(ChangePlan { target, source, .. })
+            | Action::Merge(MergePlan { target, source, .. }) => (Some(target), source),
         }
     }
 
@@ -181,13 +202,14 @@ impl Action {
             Action::Insert(_) => "INSERT",
             Action::Change(ChangePlan { assignments: Some(_), .. }) => "UPDATE",
             Action::Change(_) => "DELETE",
+            Action::Merge(_) => "MERGE",
         }
     }
 
     /// Returns whether a subquery may run after the action has changed a row.
     fn has_late_subquery(&self) -> bool {
         match self {
-            Action::Select(_) => false,
+            Action::Select(_) | Action::Merge(_) => false,
             Action::Insert(InsertPlan { on_conflict, returning, .. }) => {
                 let updates = on_conflict.iter().flat_map(|conflict| &conflict.update);
                 let scalars = updates.flat_map(|update| {
@@ -218,6 +240,13 @@ impl Action {
                 let values = assignments.iter_mut().flat_map(|list| assigned(list));
                 (source, values.chain(returning.iter_mut().flatten()).collect())
             }
+            Action::Merge(MergePlan { source, branches, .. }) => (
+                source,
+                branches
+                    .iter_mut()
+                    .flat_map(|branch| assigned(&mut branch.assignments).chain(&mut branch.condition))
+                    .collect(),
+            ),
         }
     }
 }
@@ -281,7 +310,7 @@ impl Plan {
         let mut node = match &self.action {
             _ if !self.layout.subplans.is_empty() || self.layout.has_calls => return None,
             Action::Select(Rows { node, .. }) | Action::Change(ChangePlan { source: node, .. }) => node,
-            Action::Insert(_) => return None,
+            Action::Insert(_) | Action::Merge(_) => return None,
         };
         loop {
             node = match &node.kind {

@@ -18,6 +18,7 @@ mod index_build;
 mod key_operations;
 mod locks;
 mod monitoring;
+mod notifications;
 mod prepared;
 mod ranges;
 mod result_reads;
@@ -46,7 +47,12 @@ use sql_syntax::{
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
-use self::{control::Block, cursor_locks::CursorLocks, prepared::StatementCache};
+use self::{
+    control::Block,
+    cursor_locks::CursorLocks,
+    notifications::{Channels, Subscription},
+    prepared::StatementCache,
+};
 pub use self::{
     copy::CopyTarget,
     prepared::{ParsedStatement, PreparedSql, StatementKind},
@@ -86,7 +92,8 @@ pub struct SessionStart {
     pub process_id: i32,
     /// The client's end of the connection.
     pub address: Option<SocketAddr>,
-    /// Gets a permit from `pg_terminate_backend`. The caller must then drop the session, and close its connection.
+    /// Gets a permit from `pg_terminate_backend`, or if the session has missed notifications.
+    /// The caller must then drop the session, and close its connection.
     pub termination: Arc<Notify>,
 }
 
@@ -178,6 +185,10 @@ pub struct SqlSession {
     sequence_values: Arc<SequenceValues>,
     registration: Registration,
     notices: Vec<Notice>,
+    channels: Channels,
+    /// Exists while the session listens to a channel.
+    subscription: Option<Subscription>,
+    termination: Arc<Notify>,
     /// The variables as the client knows them.
     reported: Option<Variables>,
 }
@@ -284,7 +295,7 @@ impl SqlEngine {
             address,
             started_at: state.now(),
             canceller: services.canceller.clone(),
-            termination,
+            termination: termination.clone(),
             status: Default::default(),
         };
         let mut session = SqlSession {
@@ -306,6 +317,9 @@ impl SqlEngine {
             first_closed_portal: None,
             sequence_values: Arc::default(),
             notices: Vec::new(),
+            channels: Channels::default(),
+            subscription: None,
+            termination,
             reported: None,
         };
         session.show_idle();
@@ -338,7 +352,7 @@ impl SqlSession {
         self.begin_statement(statement)?;
         self.show_active(prepared);
         let outcome = match statement {
-            Statement::Query(_) | Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_) => {
+            _ if statement.is_query_or_change() => {
                 self.run_statement(prepared, Attempts::with(parameters, Vec::new()), is_last).await
             }
             // The future is large, and most statements do not need it.

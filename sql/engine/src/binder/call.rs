@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Name, arguments and result of the functions that have effects on the session, or read stored data.
-const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 16] = [
+const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 17] = [
     (
         "shobj_description",
         SpecialFunction::Stored(StoredFunction::DatabaseComment),
@@ -29,6 +29,7 @@ const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 16] = [
         SqlType::TEXT,
     ),
     ("pg_export_snapshot", SpecialFunction::ExportSnapshot, &[], SqlType::TEXT),
+    ("pg_notify", SpecialFunction::Notify, &[SqlType::TEXT, SqlType::TEXT], SqlType::VOID),
     ("pg_trigger_depth", SpecialFunction::TriggerDepth, &[], SqlType::INT4),
     ("nextval", SpecialFunction::NextValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("currval", SpecialFunction::CurrentValue, &[SqlType::REGCLASS], SqlType::INT8),

@@ -198,10 +198,18 @@ impl Binder<'_> {
         Ok((Action::Select(Rows { node, outputs }), function.returns_outputs().then_some(columns)))
     }
 
-    /// Binds `DO` as a query without a result.
-    pub(super) fn block(&mut self, body: &str) -> Planned {
-        (self.layout.routine_command, self.layout.has_calls) = (Some("DO"), true);
-        let outputs = vec![Scalar::Special(SpecialFunction::RunBlock, vec![Scalar::Constant(body.into())])];
+    /// Binds `DO` or `NOTIFY` as a query without a result, which calls a function with some texts.
+    pub(super) fn command(
+        &mut self,
+        name: &'static str,
+        function: SpecialFunction,
+        texts: &[&str],
+    ) -> Planned {
+        (self.layout.routine_command, self.layout.has_calls) = (Some(name), true);
+        let outputs = vec![Scalar::Special(
+            function,
+            texts.iter().map(|text| Scalar::Constant((*text).into())).collect(),
+        )];
         (Action::Select(Rows { node: Node::default(), outputs }), None)
     }
 

@@ -90,7 +90,7 @@ impl Binder<'_> {
                         _ => given.extend(self.row_items(std::slice::from_ref(expr))?.into_iter().map(Some)),
                     }
                 }
-                fit_positions(&mut positions, given.len(), insert)?;
+                fit_positions(&mut positions, given.len(), &insert.columns)?;
                 for (position, value) in
                     positions.iter().zip(given).filter_map(|(position, value)| Some((*position, value?)))
                 {
@@ -108,7 +108,7 @@ impl Binder<'_> {
                 offset: None,
                 locking,
             }) if order_by.is_empty() && locking.is_empty() => {
-                fit_positions(&mut positions, values_width(rows)?, insert)?;
+                fit_positions(&mut positions, values_width(rows)?, &insert.columns)?;
                 let slots = self.allocate(positions.len())?;
                 positions
                     .iter()
@@ -119,7 +119,7 @@ impl Binder<'_> {
             }
             Some(query) => {
                 let BoundQuery { node, outputs: given } = self.query(query)?;
-                fit_positions(&mut positions, given.len(), insert)?;
+                fit_positions(&mut positions, given.len(), &insert.columns)?;
                 for (position, output) in positions.iter().zip(given) {
                     if accepts_value(&table, *position, insert.overriding)? {
                         outputs[*position] = self.assign_column(&table, *position, output.value)?;
@@ -143,7 +143,7 @@ impl Binder<'_> {
         Ok((Action::Insert(InsertPlan { target, source, on_conflict, returning }), columns))
     }
 
-    fn inserted_row(
+    pub(super) fn inserted_row(
         &mut self,
         table: &Table,
         positions: &[usize],
@@ -194,7 +194,11 @@ impl Binder<'_> {
         Ok(ConflictPlan { indexes, update: Some(ConflictUpdate { excluded, assignments, condition }) })
     }
 
-    fn assignments(&mut self, writable: &Writable, list: &[Assignment]) -> SqlResult<Vec<(usize, Scalar)>> {
+    pub(super) fn assignments(
+        &mut self,
+        writable: &Writable,
+        list: &[Assignment],
+    ) -> SqlResult<Vec<(usize, Scalar)>> {
         let table = &writable.table;
         self.level().clause = "UPDATE";
         let mut assignments: Vec<(usize, Scalar)> = Vec::new();
@@ -335,10 +339,14 @@ fn is_expansion(expr: &Expr) -> bool {
 }
 
 /// Keeps as many target columns as there are values. Only an `INSERT` without a column list may have fewer values.
-fn fit_positions(positions: &mut Vec<usize>, values: usize, insert: &Insert) -> SqlResult<()> {
+pub(super) fn fit_positions(
+    positions: &mut Vec<usize>,
+    values: usize,
+    columns: &[ColumnName],
+) -> SqlResult<()> {
     let message = if values > positions.len() {
         "INSERT has more expressions than target columns"
-    } else if values < insert.columns.len() {
+    } else if values < columns.len() {
         "INSERT has more target columns than expressions"
     } else {
         positions.truncate(values);

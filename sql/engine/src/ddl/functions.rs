@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use sql_syntax::{
     ast::{
         CreateFunction, FunctionName, FunctionOptions, FunctionParameter, FunctionStatement, ObjectKind,
-        ParameterMode, SettingChange, Statement, TypeSource,
+        ParameterMode, SettingChange, TypeSource,
     },
     plpgsql::{Program, Source, Step},
 };
@@ -408,12 +408,8 @@ fn result_columns(state: &SessionState, function: &Function, program: &Program) 
             continue;
         };
         last.clear();
-        if let Ok(
-            statement @ (Statement::Query(_)
-            | Statement::Insert(_)
-            | Statement::Update(_)
-            | Statement::Delete(_)),
-        ) = sql.statement.as_deref()
+        if let Ok(statement) = sql.statement.as_deref()
+            && statement.is_query_or_change()
         {
             let (plan, _) = bind_in_function(
                 state,

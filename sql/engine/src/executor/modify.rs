@@ -28,7 +28,7 @@ pub(super) fn rules_of(layout: &Layout, table: u32) -> SqlResult<&TableRules> {
         .ok_or_else(|| SqlError::internal(format!("the plan lacks the rules of table {table}")))
 }
 
-fn positions(assignments: Option<&Vec<(usize, Scalar)>>) -> Vec<usize> {
+pub(super) fn positions(assignments: Option<&Vec<(usize, Scalar)>>) -> Vec<usize> {
     assignments.into_iter().flatten().map(|(position, _)| *position).collect()
 }
 
@@ -148,7 +148,7 @@ impl Executor<'_> {
     }
 
     /// Returns the current row of `target` after the assignments.
-    fn assigned_row(
+    pub(super) fn assigned_row(
         &self,
         target: &TableSlots,
         assignments: &[(usize, Scalar)],

@@ -14,6 +14,7 @@ use super::{
 };
 use crate::{
     interruption::{Interruption, RunResult, Wait},
+    notifications::Notification,
     plan::{
         Comparison, ElementTest, Layout, Quantified, Scalar, SpecialFunction, StoredFunction, Subquery,
         SubqueryKind,
@@ -336,6 +337,15 @@ impl Executor<'_> {
             SpecialFunction::RowIsNull { is_negated } => {
                 let fields = if let Datum::Record(row) = &values[0] { row.values() } else { &values };
                 fields.iter().all(|field| field.is_null() != is_negated).into()
+            }
+            SpecialFunction::Notify => {
+                let [channel, payload] = [0, 1].map(|position| values[position].as_str().unwrap_or_default());
+                let notification = Notification::new(channel, payload, self.state.process_id)?;
+                if self.effects.borrow().notifications.last() != Some(&notification) {
+                    self.memory.borrow_mut().add(notification.memory_bytes())?;
+                    self.effects.borrow_mut().notifications.push(notification);
+                }
+                "".into()
             }
             SpecialFunction::CheckType(declared) => {
                 self.check_type(&values[0], declared).map(|()| values[0].clone())?

@@ -162,6 +162,7 @@ pub(crate) enum SpecialFunction {
     /// Takes a row, and gives it the fields of a second one.
     Reshape,
     TriggerDepth,
+    Notify,
     /// Runs the text of `DO`.
     RunBlock,
     Advisory(AdvisoryCall),
@@ -453,7 +454,7 @@ impl Scalar {
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
         use SpecialFunction::{
-            Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LastValue, NextValue, RunBlock,
+            Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LastValue, NextValue, Notify, RunBlock,
             SetValue, Sleep, Stored, TriggerDepth,
         };
         self.any(&mut |part| match part {
@@ -474,6 +475,7 @@ impl Scalar {
                         | SetValue
                         | RunBlock
                         | TriggerDepth
+                        | Notify
                         | ExportSnapshot
                         | Advisory(_)
                         | Stored(_)

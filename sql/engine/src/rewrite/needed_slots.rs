@@ -2,7 +2,7 @@
 
 use sql_types::SqlResult;
 
-use crate::plan::{Action, JoinKind, Node, NodeKind, Plan, Scalar};
+use crate::plan::{Action, ChangePlan, JoinKind, MergePlan, Node, NodeKind, Plan, Scalar};
 
 /// Marks the slots and the subplans that the visited steps read.
 struct Needs {
@@ -19,10 +19,12 @@ pub(super) fn mark(plan: &mut Plan, is_chosen: bool) -> SqlResult<()> {
         subplans: vec![false; plan.layout.subplans.len()],
     };
     for action in plan.actions() {
-        let Action::Change(change) = action else { continue };
-        let columns =
-            change.target.table.live_columns().map(|(position, _)| change.target.first_slot + position);
-        columns.chain([change.target.key_slot()]).for_each(|slot| needs.slots[slot] = true);
+        let (Action::Change(ChangePlan { target, .. }) | Action::Merge(MergePlan { target, .. })) = action
+        else {
+            continue;
+        };
+        let columns = target.table.live_columns().map(|(position, _)| target.first_slot + position);
+        columns.chain([target.key_slot()]).for_each(|slot| needs.slots[slot] = true);
     }
     for position in (0..plan.tree_count()).rev() {
         if needs.subplans.get(position) == Some(&false) {

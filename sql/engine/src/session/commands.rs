@@ -43,7 +43,12 @@ impl SqlSession {
     ) -> SqlResult<StatementOutcome> {
         let mut attempts = Attempts::with(parameters, Vec::new());
         match statement {
-            Statement::Call(_) | Statement::Do(_) => self.run_statement(prepared, attempts, is_last).await,
+            Statement::Listen(channel) => {
+                self.listen(channel).await.map(|()| StatementOutcome::done("LISTEN"))
+            }
+            Statement::Call(_) | Statement::Do(_) | Statement::Notify { .. } => {
+                self.run_statement(prepared, attempts, is_last).await
+            }
             Statement::Commit => self.end(true).await,
             Statement::Rollback => self.end(false).await,
             Statement::Schema(change) => {
@@ -196,8 +201,10 @@ impl SqlSession {
                 self.cursors.clear();
                 Ok(StatementOutcome::done("CLOSE CURSOR ALL"))
             }
-            // LISTEN is refused, so a session listens to nothing.
-            Statement::UnlistenAll => Ok(StatementOutcome::done("UNLISTEN")),
+            Statement::Unlisten(channel) => {
+                self.unlisten(channel.as_deref());
+                Ok(StatementOutcome::done("UNLISTEN"))
+            }
             _ => Err(SqlError::internal("the statement needs a snapshot")),
         }
     }
@@ -256,6 +263,7 @@ impl SqlSession {
             self.require_alone("DISCARD ALL")?;
             self.services.advisory_locks.lock().unlock_all();
             self.cursors.clear();
+            self.unlisten(None);
             self.remove_all_prepared();
             self.state.variables.set("role", None, false)?;
             self.state.variables.reset_all();

@@ -2,12 +2,19 @@
 //!
 //! Every statement runs in a transaction. Without `BEGIN`, that transaction is implicit, and ends at the next sync.
 
+use std::sync::Arc;
+
 use core_types::MemoryReservation;
 use kv::{KvSavepoint, KvTransaction, SnapshotPin};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome, TransactionStatus, constraints::DeferredChecks, streams::Stream};
+use super::{
+    SqlSession, StatementOutcome, TransactionStatus,
+    constraints::DeferredChecks,
+    notifications::{Channels, SentNotifications},
+    streams::Stream,
+};
 use crate::{
     constraint_modes::ConstraintModes,
     executor::WriterState,
@@ -34,6 +41,8 @@ pub(super) struct Block {
     /// Exists from the first statement that needs a snapshot.
     pub(super) open: Option<OpenTransaction>,
     variables_at_start: Variables,
+    channels_at_start: Channels,
+    pub(super) notifications: SentNotifications,
     pub(super) deferred_checks: DeferredChecks,
     savepoints: Vec<Savepoint>,
 }
@@ -67,6 +76,8 @@ struct Savepoint {
     advisory_position: usize,
     deferred_checks: usize,
     role_changes: usize,
+    notifications: usize,
+    channels: Channels,
     constraint_modes: ConstraintModes,
     /// The number of cursors that the session had declared.
     declared_cursors: u64,
@@ -86,6 +97,8 @@ impl SqlSession {
                 has_results: false,
                 open: None,
                 variables_at_start: self.state.variables.clone(),
+                channels_at_start: self.channels.clone(),
+                notifications: SentNotifications::new(&self.services.memory),
                 deferred_checks: DeferredChecks::new(&self.services.memory),
                 savepoints: Vec::new(),
             }
@@ -121,6 +134,9 @@ impl SqlSession {
         let outcome =
             if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) };
         self.release_advisory_locks().await;
+        if self.subscription.is_some() && self.block.is_none() {
+            Box::pin(self.catch_up_with_notifications()).await;
+        }
         self.show_idle();
         outcome
     }
@@ -147,7 +163,7 @@ impl SqlSession {
         open.is_some_and(|open| open.transaction.has_private_changes())
     }
 
-    /// Does what waits for the commit: deferred checks, changes of roles, and `ON COMMIT`. Adds the new version of a changed
+    /// Does what waits for the commit: deferred checks, changes of roles, `ON COMMIT` and notifications. Adds the new version of a changed
     /// schema to the transaction, and the check that its advisory locks are still held.
     async fn prepare_commit(&mut self) -> SqlResult<()> {
         if self.running_stream().is_some() {
@@ -161,6 +177,9 @@ impl SqlSession {
         }
         if self.has_temporary_changes() {
             Box::pin(self.run_commit_actions()).await?;
+        }
+        if self.block.as_ref().is_some_and(|block| block.notifications.position() > 0) {
+            self.write_notifications()?;
         }
         let Some(open) = self.block.as_mut().and_then(|block| block.open.as_mut()) else { return Ok(()) };
         let epochs = self.services.advisory_locks.lock().epochs();
@@ -221,8 +240,9 @@ impl SqlSession {
     pub(super) fn end_block(&mut self, has_committed: bool) {
         let Some(block) = self.block.take() else { return };
         if !has_committed {
-            self.state.variables = block.variables_at_start;
+            (self.state.variables, self.channels) = (block.variables_at_start, block.channels_at_start);
         }
+        self.update_subscription();
         self.services.advisory_locks.lock().roll_back_to(0);
         self.state.variables.end_transaction();
         self.state.constraint_modes = ConstraintModes::default();
@@ -321,14 +341,20 @@ impl SqlSession {
             (self.services.advisory_locks.lock().position(), self.declared_cursors);
         let (constraint_modes, role_changes) =
             (self.state.constraint_modes.clone(), self.state.role_changes.0.len());
+        let channels = self.channels.clone();
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let earlier = block.savepoints.last().map_or(&block.variables_at_start, |last| &last.variables);
-        let bytes =
-            SAVEPOINT_BYTES + constraint_modes.memory_bytes() + variables.memory_bytes_beyond(Some(earlier));
+        let is_shared = Arc::ptr_eq(
+            &channels,
+            block.savepoints.last().map_or(&block.channels_at_start, |last| &last.channels),
+        );
+        let bytes = SAVEPOINT_BYTES * (1 + if is_shared { 0 } else { channels.len() })
+            + constraint_modes.memory_bytes()
+            + variables.memory_bytes_beyond(Some(earlier));
         let memory = memory.keep(bytes, block.savepoints.len())?;
         let position = block.open.as_mut().map(|open| open.transaction.savepoint());
         block.savepoints.push(Savepoint {
@@ -337,6 +363,8 @@ impl SqlSession {
             advisory_position,
             deferred_checks: block.deferred_checks.position(),
             role_changes,
+            notifications: block.notifications.position(),
+            channels,
             constraint_modes,
             declared_cursors,
             variables,
@@ -393,6 +421,8 @@ impl SqlSession {
         self.first_closed_portal =
             self.first_closed_portal.into_iter().chain([savepoint.declared_cursors]).min();
         block.deferred_checks.roll_back_to(savepoint.deferred_checks);
+        block.notifications.roll_back_to(savepoint.notifications);
+        self.channels = savepoint.channels.clone();
         self.state.role_changes.0.truncate(savepoint.role_changes);
         self.state.constraint_modes = savepoint.constraint_modes.clone();
         self.state.variables = savepoint.variables.clone();

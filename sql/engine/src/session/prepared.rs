@@ -209,11 +209,9 @@ impl StatementCache {
 
 /// Returns whether preparing the statement also plans it. `COPY FROM` is planned only when it runs.
 fn has_plan(statement: &Statement) -> bool {
-    use Statement::{Call, CopyTo, Declare, Delete, Explain, Insert, Query, Update};
-    matches!(
-        statement,
-        Query(_) | Insert(_) | Update(_) | Delete(_) | Call(_) | Declare { .. } | CopyTo { .. } | Explain(..)
-    )
+    use Statement::{Call, CopyTo, Declare, Explain};
+    statement.is_query_or_change()
+        || matches!(statement, Call(_) | Declare { .. } | CopyTo { .. } | Explain(..))
 }
 
 impl SqlSession {

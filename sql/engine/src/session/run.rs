@@ -553,6 +553,10 @@ impl SqlSession {
             self.block().deferred_checks.add(effects.deferred_checks)?;
         }
         self.add_notices(effects.notices);
+        effects
+            .notifications
+            .into_iter()
+            .try_for_each(|notification| self.block().notifications.add(notification))?;
         if let Some(schema) = effects.schema {
             self.state.schema = schema;
         }
@@ -597,7 +601,9 @@ fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> Stateme
         _ if let Some(command) = plan.layout.routine_command => CommandTag::Fixed(command.to_owned()),
         Action::Select(_) => CommandTag::Counted("SELECT"),
         Action::Insert(_) => CommandTag::Fixed(format!("INSERT 0 {changed}")),
-        Action::Change(_) => CommandTag::Fixed(format!("{} {changed}", plan.action.command())),
+        Action::Change(_) | Action::Merge(_) => {
+            CommandTag::Fixed(format!("{} {changed}", plan.action.command()))
+        }
     };
     let columns = match (plan.columns.clone(), &tag) {
         (None, CommandTag::Fixed(tag)) => return StatementOutcome::done(tag),

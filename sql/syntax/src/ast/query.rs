@@ -453,3 +453,34 @@ pub struct Delete {
     pub filter: Option<Expr>,
     pub returning: Vec<SelectItem>,
 }
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Merge {
+    pub with: Option<WithClause>,
+    pub table: QualifiedName,
+    pub alias: Option<String>,
+    pub source: FromItem,
+    pub condition: Expr,
+    pub clauses: Vec<MergeClause>,
+}
+
+/// `WHEN [NOT] MATCHED`. The first clause that applies to a row decides its action.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MergeClause {
+    pub is_matched: bool,
+    pub condition: Option<Expr>,
+    pub action: MergeAction,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum MergeAction {
+    /// Has no values after `DEFAULT VALUES`.
+    Insert {
+        columns: Vec<ColumnName>,
+        overriding: Option<Overriding>,
+        values: Vec<Expr>,
+    },
+    Update(Vec<Assignment>),
+    Delete,
+    Nothing,
+}

@@ -1,6 +1,6 @@
 //! Statements, and the parts of those that control the session.
 
-use super::query::{CallExpr, Delete, Expr, Insert, QualifiedName, Query, TypeName, Update};
+use super::query::{CallExpr, Delete, Expr, Insert, Merge, QualifiedName, Query, TypeName, Update};
 use super::schema::SchemaStatement;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -9,6 +9,7 @@ pub enum Statement {
     Insert(Box<Insert>),
     Update(Box<Update>),
     Delete(Box<Delete>),
+    Merge(Box<Merge>),
     Schema(Box<SchemaStatement>),
     /// `DO`, with its text in PL/pgSQL.
     Do(String),
@@ -111,8 +112,13 @@ pub enum Statement {
     },
     /// `SHOW RANGES`, of one table or of the whole cluster.
     ShowRanges(Option<QualifiedName>),
-    /// `UNLISTEN *`, which connection pools send.
-    UnlistenAll,
+    Listen(String),
+    /// `None` stands for all channels.
+    Unlisten(Option<String>),
+    Notify {
+        channel: String,
+        payload: String,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -207,4 +213,18 @@ pub struct ExplainOptions {
     /// `true` if the time of the whole run is shown.
     pub shows_summary: bool,
     pub is_json: bool,
+}
+
+impl Statement {
+    /// Returns whether this is a query, an `INSERT`, an `UPDATE`, a `DELETE` or a `MERGE`.
+    pub fn is_query_or_change(&self) -> bool {
+        matches!(
+            self,
+            Statement::Query(_)
+                | Statement::Insert(_)
+                | Statement::Update(_)
+                | Statement::Delete(_)
+                | Statement::Merge(_)
+        )
+    }
 }

@@ -1,10 +1,10 @@
-//! Parses `INSERT`, `UPDATE` and `DELETE`.
+//! Parses `INSERT`, `UPDATE`, `DELETE` and `MERGE`.
 
 use sql_types::{SqlError, SqlResult};
 
 use crate::ast::{
-    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, OnConflict,
-    Overriding, SelectItem, Statement, Update, WithClause,
+    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, Merge,
+    MergeAction, MergeClause, OnConflict, Overriding, SelectItem, Statement, Update, WithClause,
 };
 use crate::parser::{Parser, QUERY_LEVELS, invalid};
 
@@ -17,7 +17,7 @@ impl Parser<'_> {
                 "insert" => parser.parse_insert(with),
                 "update" => parser.parse_update(with),
                 "delete" => parser.parse_delete(with),
-                "merge" => Err(parser.unsupported("MERGE")),
+                "merge" => parser.parse_merge(with),
                 _ => parser.parse_query_after(with).map(Statement::Query),
             }
         })
@@ -30,20 +30,78 @@ impl Parser<'_> {
         let alias = if self.eat("as") { Some(self.parse_name()?) } else { None };
         let has_columns = self.peek() == "(" && self.peek_at(1) != "(" && !self.is_query_keyword_at(1);
         let columns = if has_columns { self.parse_enclosed_list(Self::parse_target)? } else { Vec::new() };
-        let overriding = if !self.eat("overriding") {
-            None
-        } else if self.eat_clause("user", "value")? {
-            Some(Overriding::UserValue)
-        } else {
-            self.expect_phrase("system value")?;
-            Some(Overriding::SystemValue)
-        };
+        let overriding = self.parse_overriding()?;
         let is_default = !has_columns && overriding.is_none() && self.eat_clause("default", "values")?;
         let source = if is_default { None } else { Some(self.parse_query()?) };
         let on_conflict = if self.peek() == "on" { Some(self.parse_on_conflict()?) } else { None };
         let returning = self.parse_returning()?;
         let insert = Insert { with, table, alias, columns, overriding, source, on_conflict, returning };
         Ok(Statement::Insert(Box::new(insert)))
+    }
+
+    fn parse_overriding(&mut self) -> SqlResult<Option<Overriding>> {
+        if !self.eat("overriding") {
+            Ok(None)
+        } else if self.eat_clause("user", "value")? {
+            Ok(Some(Overriding::UserValue))
+        } else {
+            self.expect_phrase("system value").map(|()| Some(Overriding::SystemValue))
+        }
+    }
+
+    fn parse_merge(&mut self, with: Option<WithClause>) -> SqlResult<Statement> {
+        self.expect_phrase("merge into")?;
+        let (table, alias, position) =
+            (self.parse_table_name()?, self.parse_target_alias()?, self.position());
+        let Ok([source]) = <[_; 1]>::try_from(self.parse_from_list("using")?) else {
+            return Err(invalid("MERGE needs one source after USING", position));
+        };
+        self.expect("on")?;
+        let (condition, mut clauses) = (self.parse_expr()?, Vec::<MergeClause>::new());
+        while clauses.is_empty() || self.peek() == "when" {
+            let (position, clause) = (self.position(), self.parse_merge_clause()?);
+            if clauses
+                .iter()
+                .rfind(|earlier| earlier.is_matched == clause.is_matched)
+                .is_some_and(|earlier| earlier.condition.is_none())
+            {
+                return Err(invalid(
+                    "unreachable WHEN clause specified after unconditional WHEN clause",
+                    position,
+                ));
+            }
+            clauses.push(clause);
+        }
+        self.refuse("returning", "MERGE with RETURNING")?;
+        Ok(Statement::Merge(Box::new(Merge { with, table, alias, source, condition, clauses })))
+    }
+
+    fn parse_merge_clause(&mut self) -> SqlResult<MergeClause> {
+        self.expect("when")?;
+        let is_matched = !self.eat("not");
+        self.expect("matched")?;
+        self.refuse("by", "WHEN NOT MATCHED BY")?;
+        let condition = self.parse_expr_after("and")?;
+        self.expect("then")?;
+        let action = if self.eat_clause("do", "nothing")? {
+            MergeAction::Nothing
+        } else if is_matched && self.eat("delete") {
+            MergeAction::Delete
+        } else if is_matched {
+            self.expect("update")?;
+            MergeAction::Update(self.parse_assignments()?)
+        } else {
+            self.expect("insert")?;
+            let columns =
+                if self.peek() == "(" { self.parse_enclosed_list(Self::parse_target)? } else { Vec::new() };
+            let (overriding, mut values) = (self.parse_overriding()?, Vec::new());
+            if !self.eat_clause("default", "values")? {
+                self.expect("values")?;
+                values = self.parse_enclosed_list(Self::parse_expr)?;
+            }
+            MergeAction::Insert { columns, overriding, values }
+        };
+        Ok(MergeClause { is_matched, condition, action })
     }
 
     /// Parses a column that the statement writes.

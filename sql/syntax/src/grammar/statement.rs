@@ -9,8 +9,7 @@ use crate::parser::Parser;
 /// Lists the first words of the unsupported statements.
 #[rustfmt::skip]
 const MISSING_STATEMENTS: &[&str] = &[
-    "checkpoint", "cluster", "import foreign schema", "listen", "load",
-    "notify", "reassign owned", "refresh materialized view", "reindex", "security label",
+    "checkpoint", "cluster", "import foreign schema", "load", "reassign owned", "refresh materialized view", "reindex", "security label",
 ];
 
 /// The modes of `LOCK TABLE`. A phrase comes before those with which it begins.
@@ -34,6 +33,20 @@ impl Parser<'_> {
             }
             if !self.eat(";") {
                 return Ok(statements);
+            }
+        }
+    }
+
+    fn parse_channel_statement(&mut self) -> SqlResult<Statement> {
+        match self.advance() {
+            "listen" => self.parse_name().map(Statement::Listen),
+            "unlisten" => (!self.eat("*")).then(|| self.parse_name()).transpose().map(Statement::Unlisten),
+            _ => {
+                let channel = self.parse_name()?;
+                Ok(Statement::Notify {
+                    channel,
+                    payload: self.eat(",").then(|| self.parse_string()).transpose()?.unwrap_or_default(),
+                })
             }
         }
     }
@@ -70,8 +83,7 @@ impl Parser<'_> {
             "explain" => self.parse_explain(),
             "lock" => self.parse_lock(),
             "vacuum" | "analyze" | "analyse" => self.parse_maintenance(),
-            "unlisten" if self.eat_phrase("unlisten *") => Ok(Statement::UnlistenAll),
-            "unlisten" => Err(self.unsupported("UNLISTEN of one channel")),
+            "listen" | "unlisten" | "notify" => self.parse_channel_statement(),
             _ => {
                 self.refuse_any("", MISSING_STATEMENTS)?;
                 Err(self.syntax_error())

@@ -18,6 +18,7 @@ pub(super) struct BlockStart {
     /// `None` if the function cannot change anything.
     transaction: Option<KvSavepoint>,
     deferred_checks: usize,
+    notifications: usize,
     schema: Option<Arc<DatabaseSchema>>,
     role_changes: Option<RoleChanges>,
     settings: Vec<Setting>,
@@ -60,6 +61,7 @@ impl Interpreter<'_, '_> {
         BlockStart {
             transaction: transaction.map(|mut transaction| transaction.savepoint()),
             deferred_checks: effects.deferred_checks.len(),
+            notifications: effects.notifications.len(),
             schema: effects.schema.clone(),
             role_changes: effects.role_changes.clone(),
             settings: executor.state.deferred_settings.lock().clone(),
@@ -104,6 +106,7 @@ impl Interpreter<'_, '_> {
         start.transaction.into_iter().for_each(|savepoint| self.executor.transaction_mut().undo(savepoint));
         let mut effects = self.executor.effects.borrow_mut();
         effects.deferred_checks.truncate(start.deferred_checks);
+        effects.notifications.truncate(start.notifications);
         (effects.schema, effects.role_changes) = (start.schema, start.role_changes);
         *self.executor.state.deferred_settings.lock() = start.settings;
         self.frame.values[handler.code_variable] = error.code.to_string().into();

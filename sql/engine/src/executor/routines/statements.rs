@@ -190,12 +190,10 @@ impl Executor<'_> {
 
     fn run_nested(&mut self, nested: &mut NestedStatement<'_>) -> RunResult<StatementResult> {
         match nested.statement {
-            Statement::Query(_)
-            | Statement::Insert(_)
-            | Statement::Update(_)
-            | Statement::Delete(_)
-            | Statement::Call(_)
-            | Statement::Do(_) => {
+            other
+                if other.is_query_or_change()
+                    || matches!(other, Statement::Call(_) | Statement::Do(_) | Statement::Notify { .. }) =>
+            {
                 let plan = self.nested_plan(nested)?;
                 if let Some(command) = plan.writing_command(|_| false) {
                     self.admit_change(
