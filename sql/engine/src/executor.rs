@@ -80,7 +80,7 @@ use self::{
     type_checks::BoundDomain,
 };
 use crate::{
-    access::Privilege,
+    access::{Holder, Privilege},
     advisory::SessionLocks,
     exported_snapshots::{Export, ExportedSnapshots},
     interruption::{Interruption, LockName, RunResult, Wait},
@@ -233,6 +233,8 @@ pub(crate) struct Attempts {
     etcd_revision: Cell<Option<i64>>,
     /// Time for which the runs have slept. A later run does not sleep for it again.
     slept: Cell<Duration>,
+    /// The value of `slept` when a function last got a new snapshot after a sleep.
+    slept_before_snapshot: Cell<Duration>,
     pub(crate) sequence_values: Arc<SequenceValues>,
     /// The numbers that earlier runs have taken from each sequence. The next run uses them again.
     drawn: RefCell<BTreeMap<StorageId, Vec<i64>>>,
@@ -301,6 +303,8 @@ pub(crate) struct Effects {
     pub(crate) suspended: Option<Box<Suspended>>,
     /// `true` if a function has read rows after a [new lock](Attempts::has_new_lock).
     pub(crate) reads_after_lock: bool,
+    /// The shortest `lock_timeout` with which a function has changed or locked something.
+    pub(crate) lock_timeout: Option<Duration>,
     /// The statements within which another one may be running, outermost first.
     running: Vec<RunningStatement>,
     /// Counts the statements that change rows, and the changes inside `WITH`.
@@ -379,6 +383,8 @@ pub(crate) struct Executor<'a> {
     allows_changes: Cell<bool>,
     /// The value of [`Effects::changing_statements`] at the start of the statement.
     seen_changes: u64,
+    /// The owner of a table, while the functions of its definition must not run with the privileges of the client.
+    acting_owner: Cell<Option<Holder>>,
     effects: Rc<RefCell<Effects>>,
     /// Accounts for the effects.
     memory: Rc<RefCell<Reservation>>,
@@ -414,6 +420,7 @@ impl<'a> Executor<'a> {
             nesting: Nesting { locals: None, trigger_depth: 0, view: None, start: StackLimit::here() },
             allows_changes: Cell::new(false),
             seen_changes: 0,
+            acting_owner: Cell::new(None),
             effects: Rc::default(),
             memory: Rc::new(RefCell::new(services.memory.reservation())),
             row_memory: RefCell::new(services.memory.reservation()),
@@ -479,7 +486,7 @@ impl<'a> Executor<'a> {
     }
 
     /// Runs the changes inside `WITH`, the statement's own action, and then what all these cause. Returns the number of changed rows.
-    fn run_actions(&mut self, plan: &Plan, sink: RowSink<'_>) -> RunResult<u64> {
+    fn run_actions(&self, plan: &Plan, sink: RowSink<'_>) -> RunResult<u64> {
         let (mut frame, mut queue) = (self.begin(plan)?, ReferenceQueue::new());
         let earlier_checks = self.effects.borrow().deferred_checks.len();
         for (position, subplan) in plan.layout.subplans.iter().enumerate() {
@@ -507,7 +514,7 @@ impl<'a> Executor<'a> {
     }
 
     fn run_action<'p>(
-        &mut self,
+        &self,
         action: &Action,
         frame: &mut Frame<'p>,
         queue: &mut ReferenceQueue<'p>,

@@ -16,6 +16,8 @@ pub(crate) enum Interruption {
     NeedsThread,
     /// This node has no more numbers of the sequence, and should reserve this many.
     NeedsNumbers(Arc<Sequence>, usize),
+    /// A function has slept, and should see what others have committed meanwhile.
+    NeedsSnapshot,
     /// The run must wait, and its thread cannot.
     NeedsWait(Wait),
 }
@@ -75,6 +77,11 @@ impl Interruption {
             other => SqlError::internal(format!("unexpected interruption: {other:?}")),
         }
     }
+}
+
+/// Returns the error of `NOWAIT`.
+pub(crate) fn lock_not_available(object: &str) -> SqlError {
+    SqlError::new(SqlState::LOCK_NOT_AVAILABLE, format!("could not obtain lock on {object}"))
 }
 
 /// Returns the error that a client gets for a failure of `kv`.

@@ -7,6 +7,7 @@ mod concurrent_schema_changes;
 mod consistency;
 mod deferred_constraints;
 mod enum_types;
+mod functions;
 mod lesson;
 mod limits;
 mod locks;

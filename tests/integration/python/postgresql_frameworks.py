@@ -134,7 +134,7 @@ def sequelize(db):
     os.environ["NODE_PATH"] = INSTALLED
     copy_project("node")
     run("db:migrate")
-    expect_in(output_of("node", "--test-reporter=tap", "sequelize_test.js"), "# pass 4")
+    expect_in(output_of("node", "--test-reporter=tap", "sequelize_test.js"), "# pass 6")
     run("db:migrate:undo")
     expect(rows(db, "SELECT name, hours FROM tasks ORDER BY name"), [("Build", 1), ("Plan", 3)])
     run("db:migrate:undo:all")
@@ -161,7 +161,9 @@ def airflow(db):
     os.environ.update({f"AIRFLOW__{key}": text for key, text in settings.items()}, AIRFLOW_HOME=FOLDER)
     # In an empty database, Airflow creates the newest tables at once. Only the way back and forth runs its migrations.
     run("db", "migrate")
-    run("db", "downgrade", "--to-version", "3.2.0", "--yes")
+    # The way back to Airflow 2 requires its table of users, or the package that creates it.
+    db.execute("CREATE TABLE ab_user (id int PRIMARY KEY)")
+    run("db", "downgrade", "--to-version", "2.7.0", "--yes")
     run("db", "migrate")
     run("variables", "set", "factor", "7")
     run("dags", "reserialize")
@@ -191,6 +193,57 @@ def dbt(db):
     run("docs", "generate")
     view = json.loads(Path("target/catalog.json").read_text())["nodes"]["model.shop.paid_orders"]
     expect((view["metadata"]["type"], view["columns"]["customer"]["comment"]), ("VIEW", "The buyer"))
+
+
+def procrastinate(db):
+    def job_counts():
+        return rows(db, "SELECT status::text, attempts, count(*) FROM procrastinate_jobs GROUP BY 1, 2 ORDER BY 1, 2")
+
+    command = [script("procrastinate"), "--app=jobs.app"]
+    worker = [*command, "worker", "--concurrency=2"]
+    os.environ["PYTHONPATH"] = str(PROJECTS / "procrastinate")
+    output_of(*command, "schema", "--apply")
+    expect_in(output_of(*command, "healthchecks"), "Found procrastinate_jobs table: OK")
+    db.execute("CREATE TABLE runs (number int)")
+    with running("first.log", *worker), running("second.log", *worker):
+        soon("the workers register", lambda: value(db, "SELECT count(*) FROM procrastinate_workers") == 2, 60)
+        db.execute("LISTEN procrastinate_any_queue_v1")
+        output_of(INSTALLED, "-m", "jobs")
+        first, *_ = db.notifies(timeout=20, stop_after=1)
+        expect(json.loads(first.payload), {"type": "job_inserted", "job_id": 1})
+        soon("the jobs end", lambda: not rows(db, "SELECT FROM procrastinate_jobs WHERE status IN ('todo', 'doing')"), 60)
+    expect(rows(db, "SELECT number FROM runs ORDER BY number"), [(number,) for number in range(26)])
+    expect(job_counts(), [("cancelled", 0, 1), ("failed", 3, 1), ("succeeded", 1, 26), ("succeeded", 2, 1)])
+    # Triggers write the events.
+    events = dict(rows(db, "SELECT type::text, count(*) FROM procrastinate_events GROUP BY 1"))
+    expect([events[kind] for kind in ("deferred", "started", "deferred_for_retry", "succeeded")], [29, 31, 3, 27])
+    expect(rows(db, "SELECT id FROM procrastinate_workers"), [])
+
+
+def mlflow(db):
+    url = URL.replace("://", "+psycopg2://")
+    os.environ.update(MLFLOW_TRACKING_URI=url, MLFLOW_DISABLE_TELEMETRY="true")
+    output_of(script("mlflow"), "db", "upgrade", url)
+    output = output_of(INSTALLED, PROJECTS / "mlflow/runs.py")
+    expect_in(output, "found ['4', '2']", "history [3.0, 1.5, 1.0]", "champion rate 4")
+    output_of(script("mlflow"), "gc", "--backend-store-uri", url)
+    expect(rows(db, "SELECT name FROM runs ORDER BY name"), [("rate 2",), ("rate 4",)])
+
+
+def superset(db):
+    def run(*arguments):
+        return output_of(script("superset"), *arguments)
+
+    url = URL.replace("://", "+psycopg2://")
+    Path("config.py").write_text(f"SQLALCHEMY_DATABASE_URI = {url!r}\nSECRET_KEY = 'only for this test'\n")
+    os.environ.update(SUPERSET_CONFIG_PATH=os.path.abspath("config.py"), SUPERSET_HOME=FOLDER)
+    run("db", "upgrade")
+    run("init")
+    names = ["--username=ann", "--firstname=Ann", "--lastname=Lee", "--email=ann@example.com"]
+    run("fab", "create-admin", *names, "--password=secret")
+    roles = "ab_user JOIN ab_user_role ON user_id = ab_user.id JOIN ab_role ON role_id = ab_role.id"
+    expect(rows(db, f"SELECT username, name FROM {roles}"), [("ann", "Admin")])
+    expect_in([name for (name,) in rows(db, "SELECT name FROM ab_role")], "Alpha", "Gamma", "sql_lab")
 
 
 def create_accounts(db):

@@ -22,7 +22,7 @@ const GOLANG_MIGRATE: &str = "github.com/golang-migrate/migrate/v4/cmd/migrate@v
 /// Finds or installs a program. Returns the path that `postgresql_frameworks.py` needs for it.
 type Install = fn(root: &Path) -> Result<PathBuf, String>;
 
-const PROGRAMS: [(&str, Install); 9] = [
+const PROGRAMS: [(&str, Install); 12] = [
     ("rails", |_| from_debian("rails", "ruby-railties ruby-activerecord ruby-pg")),
     ("flyway", flyway),
     ("golang-migrate", golang_migrate),
@@ -30,6 +30,11 @@ const PROGRAMS: [(&str, Install); 9] = [
     ("sequelize", node_modules),
     ("airflow", |root| python::environment_with(root, "airflow_requirements.txt", "airflow")),
     ("dbt", |root| python::environment_with(root, "dbt_requirements.txt", "dbt")),
+    ("procrastinate", |root| {
+        python::environment_with(root, "procrastinate_requirements.txt", "procrastinate")
+    }),
+    ("mlflow", |root| python::environment_with(root, "mlflow_requirements.txt", "mlflow")),
+    ("superset", |root| python::environment_with(root, "superset_requirements.txt", "superset")),
     ("psql", |_| from_debian("psql", "postgresql-client")),
     ("postgres-exporter", |_| from_debian("prometheus-postgres-exporter", "prometheus-postgres-exporter")),
 ];

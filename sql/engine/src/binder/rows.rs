@@ -172,7 +172,17 @@ impl Binder<'_> {
         let position = field.value.scalar.own_slots()[0];
         field.value.scalar = match &row.scalar {
             Scalar::Row(_, values) => values[position].clone(),
-            other => Scalar::Special(SpecialFunction::Field(position), vec![other.clone()]),
+            other => {
+                // A function may change the columns of a table while values of its row type exist.
+                let expected =
+                    [field.name.as_str().into(), field.value.sql_type.oid().into()].map(Scalar::Constant);
+                let expected =
+                    expected.into_iter().filter(|_| matches!(row.sql_type.base, BaseType::Composite(_)));
+                Scalar::Special(
+                    SpecialFunction::Field(position),
+                    [other.clone()].into_iter().chain(expected).collect(),
+                )
+            }
         };
         if field.value.sql_type.base.is_string() || field.value.sql_type.base == BaseType::Record {
             field.value.collation = row.collation;

@@ -16,7 +16,7 @@ impl Executor<'_> {
     /// Records that the row with this key has changed. A later change in the same transaction replaces the new values.
     /// The `assigned` columns count as modified even if they keep their values.
     pub(super) fn record_change(
-        &mut self,
+        &self,
         table: &Table,
         key: &[u8],
         old: Option<&[Datum]>,

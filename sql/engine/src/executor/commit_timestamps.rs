@@ -65,12 +65,7 @@ fn check_not_computed(table: &Table, position: usize) -> SqlResult<()> {
 
 impl Executor<'_> {
     /// Checks the timestamps of a row that is written under `key`, and remembers the row if it has a placeholder.
-    pub(super) fn note_commit_timestamps(
-        &mut self,
-        table: &Table,
-        key: &[u8],
-        row: &[Datum],
-    ) -> SqlResult<()> {
+    pub(super) fn note_commit_timestamps(&self, table: &Table, key: &[u8], row: &[Datum]) -> SqlResult<()> {
         for (column, value) in table.columns.iter().zip(row) {
             let Some((micros, _)) = value.as_timestamp() else { continue };
             let (name, is_pending) = (&column.name, micros == self.writer().placeholder_micros());

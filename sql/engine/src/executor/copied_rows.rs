@@ -46,12 +46,7 @@ impl Executor<'_> {
     }
 
     /// Runs [`CopyStep::Insert`].
-    pub(crate) fn insert_copied(
-        &mut self,
-        plan: &Plan,
-        insert: &InsertPlan,
-        blocks: &[Extent],
-    ) -> RunResult<()> {
+    pub(crate) fn insert_copied(&self, plan: &Plan, insert: &InsertPlan, blocks: &[Extent]) -> RunResult<()> {
         let (rules, mut queue) = (rules_of(&plan.layout, insert.target.table.oid)?, ReferenceQueue::new());
         self.begin_accesses(&plan.layout)?;
         for row in read_rows(blocks) {

@@ -146,7 +146,7 @@ impl Executor<'_> {
     }
 
     /// Runs the checks that wait only for the end of their statement. The `earlier` ones belong to other statements.
-    pub(super) fn run_due_checks(&mut self, earlier: usize) -> RunResult<()> {
+    pub(super) fn run_due_checks(&self, earlier: usize) -> RunResult<()> {
         let due = Vec::from_iter(
             self.effects.borrow_mut().deferred_checks.extract_if(earlier.., |check| check.is_due(self.state)),
         );
@@ -154,7 +154,7 @@ impl Executor<'_> {
     }
 
     /// Fails if a constraint is violated. It skips the checks of constraints that were dropped.
-    pub(crate) fn run_checks(&mut self, checks: &[DeferredCheck]) -> RunResult<()> {
+    pub(crate) fn run_checks(&self, checks: &[DeferredCheck]) -> RunResult<()> {
         let schema = &self.state.schema;
         for check in checks {
             self.count_row()?;

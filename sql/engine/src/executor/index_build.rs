@@ -59,7 +59,7 @@ impl IndexBuild {
 
 impl Executor<'_> {
     /// Runs a step of the stage `Fill`, and returns the next step.
-    pub(crate) fn fill_index(&mut self, build: &IndexBuild) -> RunResult<IndexBuild> {
+    pub(crate) fn fill_index(&self, build: &IndexBuild) -> RunResult<IndexBuild> {
         let (table, index) = build.definitions(&self.state.schema)?;
         let (start, end) = prefix_range(storage_prefix(table.storage));
         let mut stage = BuildStage::End { is_complete: true };

@@ -71,7 +71,7 @@ impl Loader<'_, '_> {
 impl Executor<'_> {
     /// Stores what `fill` adds, and returns the number of its rows. The storage that gets the keys must be new and empty.
     pub(crate) fn load(
-        &mut self,
+        &self,
         table: &Table,
         fill: impl FnOnce(&mut Loader<'_, '_>) -> RunResult<()>,
     ) -> RunResult<u64> {

@@ -6,7 +6,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Effects, Executor, ReadCheck, frame::Frame};
 use crate::{
-    interruption::{LockName, RunResult, Wait},
+    interruption::{LockName, RunResult, Wait, lock_not_available},
     keys::{advisory_key, definition_key, prefix_range, table_prefix, use_key},
     plan::{AdvisoryCall, RowLock},
     schema::Table,
@@ -84,21 +84,26 @@ impl Executor<'_> {
         names: &[QualifiedName],
         mode: TableLockMode,
         waits: bool,
-    ) -> SqlResult<()> {
+    ) -> RunResult<()> {
         let mode = lock_mode(mode);
         for name in names {
             let Some(oid) = lockable_table(self.state, name, mode)? else { continue };
-            self.note_explicit_lock(&self.definition_key(oid), mode);
-            if waits {
-                self.use_definition(oid, Some(mode))?;
-            } else {
-                self.memory.borrow_mut().add(128)?;
-                self.effects.borrow_mut().immediate_locks.push((self.definition_key(oid), mode));
+            if !waits {
+                self.lock_at_once(&self.definition_key(oid), mode, &format!("relation \"{}\"", name.name))?;
             }
+            self.note_explicit_lock(&self.definition_key(oid), mode);
+            self.use_definition(oid, Some(mode))?;
             announce_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
             check_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
         }
         Ok(())
+    }
+
+    /// Takes a lock of `NOWAIT` within a function, whose handlers may expect the error.
+    fn lock_at_once(&self, key: &[u8], mode: LockMode, object: &str) -> RunResult<()> {
+        self.note_explicit_lock(key, mode);
+        let is_refused = self.attempts.skipped.borrow().contains(key);
+        if is_refused || !self.try_lock(key, mode)? { Err(lock_not_available(object).into()) } else { Ok(()) }
     }
 
     fn note_explicit_lock(&self, key: &[u8], mode: LockMode) {
@@ -108,7 +113,7 @@ impl Executor<'_> {
     }
 
     /// Locks a definition that a schema change changes in this `mode`. Without a mode, the change only uses it.
-    pub(crate) fn lock_definition(&mut self, oid: u32, mode: Option<LockMode>) -> RunResult<()> {
+    pub(crate) fn lock_definition(&self, oid: u32, mode: Option<LockMode>) -> RunResult<()> {
         let key = self.definition_key(oid);
         let Some(mode) = mode else {
             self.protect_definition(oid)?;
@@ -126,13 +131,13 @@ impl Executor<'_> {
     }
 
     /// Makes a claim. If another transaction has it, the statement waits.
-    pub(crate) fn claim(&mut self, key: Vec<u8>) -> RunResult<()> {
+    pub(crate) fn claim(&self, key: Vec<u8>) -> RunResult<()> {
         self.lock(key.clone(), LockMode::Update);
         self.write(key, None)
     }
 
     /// Makes a claim, unless an open transaction has it.
-    pub(crate) fn try_claim(&mut self, key: Vec<u8>) -> RunResult<bool> {
+    pub(crate) fn try_claim(&self, key: Vec<u8>) -> RunResult<bool> {
         if self.attempts.skipped.borrow().contains(&key) || !self.try_lock(&key, LockMode::Update)? {
             return Ok(false);
         }
@@ -149,6 +154,9 @@ impl Executor<'_> {
     pub(super) fn lock_rows(&self, locks: &[RowLock], frame: &Frame<'_>) -> RunResult<bool> {
         for RowLock { target, mode, wait } in locks {
             let key = frame.row_key(target);
+            if *wait == LockWait::NoWait && self.locals().is_some() {
+                self.lock_at_once(key, *mode, "row")?;
+            }
             // The first run assumes that all rows are free. After a refusal, each row is tried when it is reached.
             let is_tried = *wait == LockWait::SkipLocked && self.attempts.was_refused;
             if self.attempts.skipped.borrow().contains(key) || (is_tried && !self.try_lock(key, *mode)?) {

@@ -1,15 +1,15 @@
-//! Runs `MERGE`. Like the other changes, it finds all its rows before it writes one.
+//! Runs `MERGE`.
 
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use sql_syntax::ast::TriggerEvent;
-use sql_types::{SqlError, SqlState};
+use sql_types::{Datum, SqlError, SqlState};
 
 use super::{
     Executor,
     frame::{Flow, Frame},
-    modify::{positions, rules_of},
+    modify::{positions, rules_of, writes_at_once},
     references::ReferenceQueue,
 };
 use crate::{interruption::RunResult, plan::MergePlan, rows::StoredRow};
@@ -17,7 +17,7 @@ use crate::{interruption::RunResult, plan::MergePlan, rows::StoredRow};
 impl Executor<'_> {
     /// Returns the number of changed rows.
     pub(super) fn merge<'p>(
-        &mut self,
+        &self,
         plan: &MergePlan,
         frame: &mut Frame<'p>,
         queue: &mut ReferenceQueue<'p>,
@@ -34,7 +34,15 @@ impl Executor<'_> {
                 self.begin_change(rules, event, &assigned)?;
             }
         }
-        let (mut changes, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut count = 0;
+        let mut write = |old: Option<StoredRow>, mut new: Option<Vec<Datum>>| -> RunResult<()> {
+            if self.prepare_change(rules, old.as_ref(), new.as_mut(), &assigned)? {
+                self.write_change(rules, old, new, &assigned, queue)?;
+                count += 1;
+            }
+            Ok(())
+        };
+        let (mut changes, mut seen, is_at_once) = (Vec::new(), BTreeSet::new(), writes_at_once(frame.layout));
         self.run(&plan.source, frame, &mut |frame| {
             let key = Some(Bytes::copy_from_slice(frame.row_key(target))).filter(|key| !key.is_empty());
             for branch in plan.branches.iter().filter(|branch| branch.is_matched == key.is_some()) {
@@ -54,6 +62,9 @@ impl Executor<'_> {
                     .then(|| self.assigned_row(target, &branch.assignments, frame))
                     .transpose()?;
                 let old = key.map(|key| StoredRow { key, values: frame.slots[target.columns()].to_vec() });
+                if is_at_once {
+                    return write(old, new).map(|()| Flow::Continue);
+                }
                 old.iter()
                     .map(|old| &old.values)
                     .chain(&new)
@@ -63,22 +74,7 @@ impl Executor<'_> {
             }
             Ok(Flow::Continue)
         })?;
-        let mut count = 0;
-        for change in changes {
-            match change {
-                (old, Some(mut new)) => {
-                    if !self.prepare_row(rules, old.as_ref(), &mut new, &assigned)? {
-                        continue;
-                    }
-                    self.write_row(rules, old, new, &assigned, queue)?;
-                }
-                (Some(old), None) if self.fire_before_row(rules, Some(&old.values), None, &[])? => {
-                    self.delete_row(rules, old, queue)?
-                }
-                _ => continue,
-            }
-            count += 1;
-        }
+        changes.into_iter().try_for_each(|(old, new)| write(old, new))?;
         Ok(count)
     }
 }

@@ -1,4 +1,7 @@
-//! Runs `INSERT`, `UPDATE` and `DELETE`. A statement finds all its rows first, so it never reads its own changes.
+//! Runs `INSERT`, `UPDATE` and `DELETE`.
+//!
+//! A statement finds all its rows first, so it never reads its own changes. But its functions must see them. So a statement
+//! with functions writes each row at once, and reads through its view.
 
 use std::collections::BTreeSet;
 
@@ -28,6 +31,11 @@ pub(super) fn rules_of(layout: &Layout, table: u32) -> SqlResult<&TableRules> {
         .ok_or_else(|| SqlError::internal(format!("the plan lacks the rules of table {table}")))
 }
 
+/// Returns whether a statement writes each row before it computes the next one. `etcd.kv` has no view.
+pub(super) fn writes_at_once(layout: &Layout) -> bool {
+    layout.has_calls && !layout.rules.values().any(|rules| rules.table.is_etcd())
+}
+
 pub(super) fn positions(assignments: Option<&Vec<(usize, Scalar)>>) -> Vec<usize> {
     assignments.into_iter().flatten().map(|(position, _)| *position).collect()
 }
@@ -35,7 +43,7 @@ pub(super) fn positions(assignments: Option<&Vec<(usize, Scalar)>>) -> Vec<usize
 impl Executor<'_> {
     /// Passes the rows of `RETURNING` to `returned`, and returns the number of changed rows.
     pub(super) fn insert<'p>(
-        &mut self,
+        &self,
         plan: &InsertPlan,
         frame: &mut Frame<'p>,
         queue: &mut ReferenceQueue<'p>,
@@ -46,11 +54,10 @@ impl Executor<'_> {
         let (mut written, assigned) = (BTreeSet::new(), positions(update.map(|update| &update.assignments)));
         self.begin_change(rules, TriggerEvent::Insert, &[])?;
         update.map(|_| self.begin_change(rules, TriggerEvent::Update, &assigned)).transpose()?;
-        let (mut rows, mut count) = (self.collect(&plan.source, frame)?, 0);
-        for row in rows.drain() {
-            let mut row = row?;
+        let mut count = 0;
+        let mut write = |mut row: Vec<Datum>, frame: &mut Frame<'p>| -> RunResult<()> {
             if !self.prepare_row(rules, None, &mut row, &[])? {
-                continue;
+                return Ok(());
             }
             let conflict = plan.on_conflict.as_ref();
             let old = conflict
@@ -58,27 +65,35 @@ impl Executor<'_> {
                 .transpose()?
                 .flatten();
             if let Some(old) = &old {
-                let Some(update) = update else { continue };
+                let Some(update) = update else { return Ok(()) };
                 if written.contains(&old.key) {
                     let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
                     return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).into());
                 }
                 let Some(updated) = self.resolve_conflict(&plan.target, update, old, &row, frame)? else {
-                    continue;
+                    return Ok(());
                 };
                 row = updated;
                 if !self.prepare_row(rules, Some(old), &mut row, &assigned)? {
-                    continue;
+                    return Ok(());
                 }
             }
             // Programs read `xmax` to learn whether a row was updated.
             frame.slots[plan.target.key_slot()] = Datum::Int(old.is_some().into());
-            self.add_returned(plan.returning.as_deref(), &plan.target, &mut row, frame, returned)?;
+            let mut shown = plan.returning.as_ref().map_or(Vec::new(), |_| row.clone());
             if !rules.table.is_view() {
                 let key = self.write_row(rules, old, row, &assigned, queue)?;
                 written.extend(update.map(|_| key));
             }
             count += 1;
+            self.add_returned(plan.returning.as_deref(), &plan.target, &mut shown, frame, returned)
+        };
+        if writes_at_once(frame.layout) {
+            self.run(&plan.source.node, frame, &mut |frame| {
+                write(self.values(&plan.source.outputs, frame)?, frame).map(|()| Flow::Continue)
+            })?;
+        } else {
+            self.collect(&plan.source, frame)?.drain().try_for_each(|row| write(row?, frame))?;
         }
         Ok(count)
     }
@@ -162,7 +177,7 @@ impl Executor<'_> {
         Ok(row)
     }
 
-    /// Evaluates `RETURNING` for `row`.
+    /// Evaluates `RETURNING` for `row`. The slots are afterwards as before, because a join may still use them.
     pub(super) fn add_returned(
         &self,
         returning: Option<&[Scalar]>,
@@ -180,7 +195,7 @@ impl Executor<'_> {
 
     /// Passes the rows of `RETURNING` to `returned`, and returns the number of changed rows.
     pub(super) fn change<'p>(
-        &mut self,
+        &self,
         plan: &ChangePlan,
         frame: &mut Frame<'p>,
         queue: &mut ReferenceQueue<'p>,
@@ -188,7 +203,7 @@ impl Executor<'_> {
     ) -> RunResult<u64> {
         let (layout, target) = (frame.layout, &plan.target);
         let (rules, assigned) = (rules_of(layout, target.table.oid)?, positions(plan.assignments.as_ref()));
-        let is_view = rules.table.is_view();
+
         self.begin_change(
             rules,
             if plan.assignments.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete },
@@ -197,17 +212,38 @@ impl Executor<'_> {
         // `RETURNING` may also read the rows of other tables.
         let source_slots = plan.returning.iter().flat_map(|_| Vec::from_iter(plan.source.slots().iter()));
         let other_slots = Vec::from_iter(source_slots.filter(|slot| !target.columns().contains(slot)));
-        let (mut changes, mut seen) = (Vec::new(), BTreeSet::new());
+        let (has_other_changes, mut count) =
+            (layout.subplans.iter().any(|subplan| subplan.change.is_some()), 0);
+        let mut write = |old: StoredRow,
+                         mut new: Option<Vec<Datum>>,
+                         frame: &mut Frame<'p>|
+         -> RunResult<()> {
+            // Of several changes of a row in one statement, only the first takes place.
+            let is_changed =
+                has_other_changes && !rules.table.is_view() && self.is_outdated(&rules.table, &old)?;
+            if is_changed || !self.prepare_change(rules, Some(&old), new.as_mut(), &assigned)? {
+                return Ok(());
+            }
+            let mut shown =
+                plan.returning.as_ref().map_or(Vec::new(), |_| new.as_ref().unwrap_or(&old.values).clone());
+            self.write_change(rules, Some(old), new, &assigned, queue)?;
+            count += 1;
+            self.add_returned(plan.returning.as_deref(), target, &mut shown, frame, returned)
+        };
+        let (mut changes, mut seen, is_at_once) = (Vec::new(), BTreeSet::new(), writes_at_once(layout));
         self.run(&plan.source, frame, &mut |frame| {
             let key = Bytes::copy_from_slice(frame.row_key(target));
             // A join can find a row several times.
-            if is_view || seen.insert(key.clone()) {
+            if rules.table.is_view() || seen.insert(key.clone()) {
                 let old = StoredRow { key, values: frame.slots[target.columns()].to_vec() };
                 let new = plan
                     .assignments
                     .as_ref()
                     .map(|list| self.assigned_row(target, list, frame))
                     .transpose()?;
+                if is_at_once {
+                    return write(old, new, frame).map(|()| Flow::Continue);
+                }
                 let others = Vec::from_iter(frame.save(&other_slots));
                 [&old.values, &others]
                     .into_iter()
@@ -217,36 +253,41 @@ impl Executor<'_> {
             }
             Ok(Flow::Continue)
         })?;
-        let (has_other_changes, mut count) =
-            (layout.subplans.iter().any(|subplan| subplan.change.is_some()), 0);
-        for (mut old, mut new, others) in changes {
-            // Of several changes of a row in one statement, only the first takes place.
-            if has_other_changes && !is_view && self.is_outdated(&rules.table, &old)? {
-                continue;
-            }
-            let is_wanted = match &mut new {
-                Some(new) => self.prepare_row(rules, Some(&old), new, &assigned)?,
-                None => self.fire_before_row(rules, Some(&old.values), None, &[])?,
-            };
-            if !is_wanted {
-                continue;
-            }
+        for (old, new, others) in changes {
             frame.restore(&other_slots, &others);
-            self.add_returned(
-                plan.returning.as_deref(),
-                target,
-                new.as_mut().unwrap_or(&mut old.values),
-                frame,
-                returned,
-            )?;
-            match new {
-                _ if is_view => {}
-                Some(new) => self.write_row(rules, Some(old), new, &assigned, queue).map(drop)?,
-                None => self.delete_row(rules, old, queue)?,
-            }
-            count += 1;
+            write(old, new, frame)?;
         }
         Ok(count)
+    }
+
+    /// Works like [`Executor::prepare_row`]. Without a new row, the old one is about to be deleted.
+    pub(super) fn prepare_change(
+        &self,
+        rules: &TableRules,
+        old: Option<&StoredRow>,
+        new: Option<&mut Vec<Datum>>,
+        assigned: &[usize],
+    ) -> RunResult<bool> {
+        match new {
+            Some(new) => self.prepare_row(rules, old, new, assigned),
+            None => self.fire_before_row(rules, old.map(|old| &old.values[..]), None, &[]),
+        }
+    }
+
+    /// Writes the new row, or else deletes the old one. In a view, the triggers have done that.
+    pub(super) fn write_change<'p>(
+        &self,
+        rules: &'p TableRules,
+        old: Option<StoredRow>,
+        new: Option<Vec<Datum>>,
+        assigned: &[usize],
+        queue: &mut ReferenceQueue<'p>,
+    ) -> RunResult<()> {
+        match (old, new) {
+            _ if rules.table.is_view() => Ok(()),
+            (old, Some(new)) => self.write_row(rules, old, new, assigned, queue).map(drop),
+            (old, None) => old.map_or(Ok(()), |old| self.delete_row(rules, old, queue)),
+        }
     }
 
     /// Computes the generated columns of a row, and checks the constraints that concern only this row.

@@ -57,7 +57,7 @@ fn written_columns(table: &Table, names: &[String]) -> SqlResult<Vec<usize>> {
 }
 
 impl Executor<'_> {
-    pub(crate) fn apply_mutations(&mut self, mutations: &dyn Mutations) -> RunResult<()> {
+    pub(crate) fn apply_mutations(&self, mutations: &dyn Mutations) -> RunResult<()> {
         let (state, mut tables) = (self.state, BTreeMap::new());
         for mutation in mutations.decode() {
             let TableMutation { table, change } = mutation?;
@@ -179,7 +179,7 @@ impl Executor<'_> {
     }
 
     fn delete_keys<'p>(
-        &mut self,
+        &self,
         rules: &'p TableRules,
         keys: &dyn Encoded<KeySpan>,
         queue: &mut ReferenceQueue<'p>,

@@ -22,12 +22,13 @@ use super::{
 };
 use crate::{
     binder::Locals,
-    interruption::RunResult,
+    interruption::{Interruption, RunResult},
     limits::{Reservation, StackLimit},
     plan::Plan,
     rows::StoredRow,
     schema::{DatabaseSchema, Table},
     system::SessionState,
+    variables::Isolation,
 };
 
 /// Maximum number of keys, and of bytes, that a scan reads before it lets functions run.
@@ -89,6 +90,7 @@ impl Executor<'_> {
             nesting,
             allows_changes: Cell::new(allows_changes),
             seen_changes,
+            acting_owner: Cell::new(None),
             effects: self.effects.clone(),
             memory: self.memory.clone(),
             row_memory: RefCell::new(self.services.memory.reservation()),
@@ -113,8 +115,30 @@ impl Executor<'_> {
         result
     }
 
+    /// Runs `body`, whose functions get the privileges of the owner of `table` instead of those of the client.
+    pub(super) fn as_owner<T>(&self, table: &Table, body: impl FnOnce() -> T) -> T {
+        let earlier = self.acting_owner.replace(Some(table.access.owner));
+        let result = body();
+        self.acting_owner.set(earlier);
+        result
+    }
+
+    /// Lets a function that sleeps see newer commits, for which it may be waiting. That needs a new run, so the intervals double.
+    pub(super) fn after_sleep(&self) -> RunResult<()> {
+        if self.locals().is_none() || self.state.variables.isolation() != Isolation::ReadCommitted {
+            return Ok(());
+        }
+        let (slept, earlier) = (self.attempts.slept.get(), &self.attempts.slept_before_snapshot);
+        self.attempts.has_new_lock.set(true);
+        if slept <= 2 * earlier.get() {
+            return Ok(());
+        }
+        earlier.set(slept);
+        Err(Interruption::NeedsSnapshot)
+    }
+
     /// Runs `body` as the statement with this plan.
-    pub(super) fn as_statement<T>(&mut self, plan: &Plan, body: impl FnOnce(&mut Self) -> T) -> T {
+    pub(super) fn as_statement<T>(&mut self, plan: &Plan, body: impl FnOnce(&Self) -> T) -> T {
         let (layout, outer_view) = (&plan.layout, self.nesting.view);
         let has_view = outer_view.is_none() && plan.reads_after_changes();
         let mut effects = self.effects.borrow_mut();

@@ -72,7 +72,7 @@ pub(crate) fn referenced_key(parent: &Table, key: &ForeignKey, row: &[Datum]) ->
 impl Executor<'_> {
     /// Writes a row in place of `old`, queues what its foreign keys demand, and returns its key.
     pub(super) fn write_row<'p>(
-        &mut self,
+        &self,
         rules: &'p TableRules,
         old: Option<StoredRow>,
         values: Vec<Datum>,
@@ -115,7 +115,7 @@ impl Executor<'_> {
     }
 
     pub(super) fn delete_row<'p>(
-        &mut self,
+        &self,
         rules: &'p TableRules,
         row: StoredRow,
         queue: &mut ReferenceQueue<'p>,
@@ -132,7 +132,7 @@ impl Executor<'_> {
 
     /// Deletes a row that a mutation replaces. Its interleaved rows go with it, but other rows keep their references.
     pub(super) fn replace_parent<'p>(
-        &mut self,
+        &self,
         rules: &'p TableRules,
         row: StoredRow,
         queue: &mut ReferenceQueue<'p>,
@@ -152,7 +152,7 @@ impl Executor<'_> {
 
     /// Follows the tasks in `queue` that change rows or concern an interleaved table, and moves the others to `checks`.
     pub(super) fn follow_actions<'p>(
-        &mut self,
+        &self,
         layout: &'p Layout,
         queue: &mut ReferenceQueue<'p>,
         checks: &mut ReferenceQueue<'p>,
@@ -170,7 +170,7 @@ impl Executor<'_> {
     }
 
     pub(super) fn follow_references<'p>(
-        &mut self,
+        &self,
         layout: &'p Layout,
         mut queue: ReferenceQueue<'p>,
     ) -> RunResult<()> {
@@ -203,7 +203,9 @@ impl Executor<'_> {
                         ForeignKeyAction::Restrict => {
                             self.check_unreferenced(child, key, parent, &row.values, false)?
                         }
-                        action => self.change_children(layout, &task, parent, action, &mut queue)?,
+                        action => self.as_owner(child, || {
+                            self.change_children(layout, &task, parent, action, &mut queue)
+                        })?,
                     }
                 }
             }
@@ -213,7 +215,7 @@ impl Executor<'_> {
 
     /// Keeps the parent of a child's row from being removed. Fails if the row still exists, and has no parent.
     pub(super) fn add_reference(
-        &mut self,
+        &self,
         child: &Table,
         key: &ForeignKey,
         parent: &Table,
@@ -325,7 +327,7 @@ impl Executor<'_> {
 
     /// Deletes or changes the children of a parent that was deleted or has a new key.
     fn change_children<'p>(
-        &mut self,
+        &self,
         layout: &'p Layout,
         task: &ReferenceTask<'p>,
         parent: &Table,

@@ -380,6 +380,7 @@ impl Executor<'_> {
                 if !rest.is_zero() {
                     self.wait(Wait::Sleep(rest))?;
                 }
+                self.after_sleep()?;
                 Datum::from("")
             }
             SpecialFunction::Advisory(call) => self.call_advisory(call, &values)?,
@@ -392,7 +393,17 @@ impl Executor<'_> {
 fn part(function: SpecialFunction, values: &[Datum]) -> SqlResult<Datum> {
     let subscripts: Vec<i64> = values[1..].iter().filter_map(Datum::as_int).collect();
     Ok(match (function, &values[0]) {
-        (SpecialFunction::Field(position), Datum::Record(row)) => row.values().get(position).cloned().into(),
+        (SpecialFunction::Field(position), Datum::Record(row)) => {
+            if let ([_, name, oid], Some(field)) = (values, row.fields().get(position))
+                && (name.as_str(), oid.as_int()) != (Some(&field.name), Some(field.sql_type.oid().into()))
+            {
+                return Err(SqlError::new(
+                    SqlState::DATATYPE_MISMATCH,
+                    "the type of a row has changed since the row was made",
+                ));
+            }
+            row.values().get(position).cloned().into()
+        }
         (SpecialFunction::Slice, Datum::Array(array)) => array.slice(subscripts.as_chunks().0)?.into(),
         (SpecialFunction::Subscript, Datum::Array(array)) => array.element(&subscripts).cloned().into(),
         _ => return Err(SqlError::internal("the value has no such parts")),

@@ -35,8 +35,20 @@ impl Executor<'_> {
             return Err(read_only_error("nextval()").into());
         }
         let mut effects = self.effects.borrow_mut();
-        if effects.set_values.iter().any(|(other, ..)| other.oid == sequence.oid) {
-            return Err(SqlError::unsupported("nextval after setval in one statement").into());
+        if let Some((_, number, is_used)) =
+            effects.set_values.iter_mut().find(|(other, ..)| other.oid == sequence.oid)
+        {
+            // The session sets the sequence only after the statement, and then to the last of these numbers.
+            let next = if *is_used { number.checked_add(sequence.increment) } else { Some(*number) };
+            let next =
+                next.filter(|next| (sequence.min..=sequence.max).contains(next) && !sequence.is_bit_reversed);
+            (*number, *is_used) = (
+                next.ok_or_else(|| {
+                    SqlError::unsupported("nextval beyond a bound, after setval in the same statement,")
+                })?,
+                true,
+            );
+            return Ok(*number);
         }
         let used = effects.used_numbers.entry(sequence.storage).or_default();
         let mut all_drawn = self.attempts.drawn.borrow_mut();

@@ -44,7 +44,7 @@ impl RowIds {
 }
 
 impl Executor<'_> {
-    pub(crate) fn create_storage(&mut self, owner: u32) -> StorageId {
+    pub(crate) fn create_storage(&self, owner: u32) -> StorageId {
         let (mut numbers, mut effects) =
             (self.attempts.storage_numbers.borrow_mut(), self.effects.borrow_mut());
         if effects.used_storage_numbers == numbers.len() {
@@ -59,7 +59,7 @@ impl Executor<'_> {
         storage
     }
 
-    pub(crate) fn drop_storage(&mut self, storage: StorageId) {
+    pub(crate) fn drop_storage(&self, storage: StorageId) {
         self.transaction_mut().drop_prefix(storage_prefix(storage));
         if !is_temporary(storage.owner) {
             self.transaction_mut().drop_prefix(summary_key(storage));
@@ -78,7 +78,7 @@ impl Executor<'_> {
         Ok(())
     }
 
-    pub(super) fn write(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) -> RunResult<()> {
+    pub(super) fn write(&self, key: Vec<u8>, value: Option<Vec<u8>>) -> RunResult<()> {
         self.count_row()?;
         let value = if is_etcd_key(&key) {
             Some(self.etcd_change(&key, value)?)
@@ -102,7 +102,7 @@ impl Executor<'_> {
 
     /// Writes a row in place of `old`, and returns its key. `assigned` has the positions of the columns that an update sets.
     pub(super) fn replace_row(
-        &mut self,
+        &self,
         table: &Table,
         old: Option<&StoredRow>,
         values: &[Datum],
@@ -169,14 +169,14 @@ impl Executor<'_> {
         Ok(key.into())
     }
 
-    pub(super) fn count_changes(&mut self, table: &Table, rows: u64, growth: i64) {
+    pub(super) fn count_changes(&self, table: &Table, rows: u64, growth: i64) {
         let mut effects = self.effects.borrow_mut();
         let changes = effects.row_changes.entry(table.storage).or_default();
         (changes.changed, changes.growth) = (changes.changed + rows, changes.growth + growth);
         changes.inserted += growth.max(0).cast_unsigned();
     }
 
-    pub(super) fn remove_row(&mut self, table: &Table, row: &StoredRow) -> RunResult<()> {
+    pub(super) fn remove_row(&self, table: &Table, row: &StoredRow) -> RunResult<()> {
         self.count_changes(table, 1, -1);
         self.remove_key(table, row.key.to_vec())?;
         self.record_change(table, &row.key, Some(&row.values), None, &[])?;
@@ -203,15 +203,16 @@ impl Executor<'_> {
             Entry::Vacant(place) => place.insert(Rc::new(bind_index(self.state, table, index, 0)?)).clone(),
         };
         let mut row = row.to_vec();
-        // The row and its entries are written one after the other, so nothing else may change the table now.
-        self.with_changes(false, || {
+        let mut evaluate = || {
             for condition in &bound.predicate {
                 if self.value_for_row(condition, &mut row)?.as_bool() != Some(true) {
                     return Ok(None);
                 }
             }
             bound.keys.iter().map(|key| self.value_for_row(key, &mut row)).collect::<RunResult<_>>().map(Some)
-        })
+        };
+        // The row and its entries are written one after the other, so nothing else may change the table now.
+        self.with_changes(false, || self.as_owner(table, &mut evaluate))
     }
 
     /// Returns the entry that a row has in a secondary index, if it has one.
@@ -226,7 +227,7 @@ impl Executor<'_> {
         Ok(values.map(|values| IndexEntry::new(table, index, values, row, row_key)).transpose()?)
     }
 
-    pub(super) fn add_entry(&mut self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
+    pub(super) fn add_entry(&self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
         if entry.is_unique {
             self.claim_key(table, index, &entry.key, &entry.values)?;
         } else if index.forbids_duplicates_of(&entry.values) {
@@ -235,7 +236,7 @@ impl Executor<'_> {
         self.write(entry.key, Some(entry.value))
     }
 
-    fn remove_entry(&mut self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
+    fn remove_entry(&self, table: &Table, index: &Index, entry: IndexEntry) -> RunResult<()> {
         if !entry.is_unique {
             if index.forbids_duplicates_of(&entry.values) {
                 self.lock_in(table, &index_prefix(table, index, &entry.values), LockMode::Update)?;
@@ -257,7 +258,7 @@ impl Executor<'_> {
         Ok(self.read_key(&entry.key)?.is_some_and(|stored| split_value(index, &stored).0 == id))
     }
 
-    fn remove_key(&mut self, table: &Table, key: Vec<u8>) -> RunResult<()> {
+    fn remove_key(&self, table: &Table, key: Vec<u8>) -> RunResult<()> {
         self.lock_in(table, &key, LockMode::Removal)?;
         self.write(key, None)
     }

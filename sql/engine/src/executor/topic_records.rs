@@ -16,7 +16,7 @@ use crate::{
 impl Executor<'_> {
     /// Passes the rows of `RETURNING` to `returned`, and returns the number of records.
     pub(super) fn insert_records(
-        &mut self,
+        &self,
         plan: &InsertPlan,
         frame: &mut Frame<'_>,
         returned: RowSink<'_>,

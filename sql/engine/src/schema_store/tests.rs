@@ -48,7 +48,10 @@ fn expressions_keep_their_stored_form() {
 
 #[test]
 fn databases_and_namespaces_keep_their_stored_form() {
-    assert_stored_as(&Database { oid: 7, name: "d".into(), is_googlesql: false }, "82a3 oid 07a4 name a1 d");
+    assert_stored_as(
+        &Database { oid: 7, name: "d".into(), ..Database::default() },
+        "82a3 oid 07a4 name a1 d",
+    );
     assert_stored_as(
         &Header { version: 1, next_oid: 2, has_new_public: false },
         "82a7 version 01a8 next_oid 02",
@@ -96,10 +99,12 @@ fn tables_keep_their_stored_form() {
         namespace: 2,
         name: "t".into(),
         storage: storage(3),
+        triggers: Vec::new(),
         columns: vec![Column {
             name: "a".into(),
             sql_type: SqlType::INT4,
             modifier: -1,
+            domain: None,
             collation: None,
             is_not_null: true,
             is_dropped: false,

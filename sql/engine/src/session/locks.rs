@@ -3,16 +3,16 @@
 //! Statements that lock in the same order must not deadlock. But a repeated statement has locks already, and may now need
 //! an earlier one. So it never waits for such a lock while it has later ones: it leaves the row out, or releases its locks first.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 use kv::{KvError, KvSavepoint, KvTransaction, LockMode};
 use sql_syntax::ast::{QualifiedName, TableLockMode};
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::SqlResult;
 
 use super::{SqlSession, StatementOutcome, run::lost_error};
 use crate::{
     executor::{Attempts, Effects},
-    interruption::sql_error,
+    interruption::{lock_not_available, sql_error},
     keys::definition_key,
     system::SessionState,
     table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_table},
@@ -57,11 +57,19 @@ impl EarlierLocks {
 impl SqlSession {
     /// Takes locks. Without `waits`, returns the keys of those that are not free.
     pub(super) async fn lock(&mut self, locks: &Locks, waits: bool) -> SqlResult<Vec<Vec<u8>>> {
+        self.lock_within(locks, waits, self.state.variables.lock_timeout().filter(|_| waits)).await
+    }
+
+    async fn lock_within(
+        &mut self,
+        locks: &Locks,
+        waits: bool,
+        timeout: Option<Duration>,
+    ) -> SqlResult<Vec<Vec<u8>>> {
         if locks.is_empty() {
             return Ok(Vec::new());
         }
-        let (supervisor, timeout) =
-            (self.supervisor(), self.state.variables.lock_timeout().filter(|_| waits));
+        let supervisor = self.supervisor();
         supervisor.wait_for(self.transaction()?.lock(locks, waits), timeout).await?.map_err(sql_error)
     }
 
@@ -111,9 +119,11 @@ impl SqlSession {
             return Ok(false);
         }
         if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
-            return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row"));
+            return Err(lock_not_available("row"));
         }
-        self.lock(&effects.locks, true).await.map(|_| true)
+        self.lock_within(&effects.locks, true, effects.lock_timeout.or(self.state.variables.lock_timeout()))
+            .await
+            .map(|_| true)
     }
 
     /// Returns whether the rows and definitions of a run are still as the run has found them.
@@ -164,8 +174,7 @@ impl SqlSession {
             // While the statement waits, another table may get the name.
             while let Some(oid) = lockable_table(&self.state, name, mode)? {
                 if !self.lock(&[(definition_key(database, oid), mode)], waits).await?.is_empty() {
-                    let message = format!("could not obtain lock on relation \"{}\"", name.name);
-                    return Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, message));
+                    return Err(lock_not_available(&format!("relation \"{}\"", name.name)));
                 }
                 let (transaction, state) = self.transaction_and_state()?;
                 announce_table_lock(transaction, state, oid, mode)?;

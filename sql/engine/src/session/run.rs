@@ -310,6 +310,13 @@ impl SqlSession {
                     }
                     false
                 }
+                Err(Interruption::NeedsSnapshot) => {
+                    self.supervisor()
+                        .wait_for(self.transaction()?.barrier(), None)
+                        .await?
+                        .map_err(sql_error)?;
+                    true
+                }
                 Err(Interruption::NeedsThread) => {
                     fetches += 1;
                     if fetches > MAX_FETCHES || !Box::pin(self.fetch_missing()).await? {

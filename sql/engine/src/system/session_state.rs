@@ -124,6 +124,17 @@ impl SessionState {
         Ok(variables)
     }
 
+    /// Fails within a function that runs as its owner, which must not change the role of its caller.
+    pub(crate) fn check_set_role(&self) -> SqlResult<()> {
+        if self.rights.is_of_owner() {
+            return Err(SqlError::new(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                "cannot set parameter \"role\" within security-definer function",
+            ));
+        }
+        Ok(())
+    }
+
     /// Checks a value, records it for the end of the statement, and returns it as `SHOW` will.
     pub(crate) fn defer_setting(&self, name: &str, value: Option<&str>, is_local: bool) -> SqlResult<String> {
         if self.function_settings.iter().any(|(own, _)| own.eq_ignore_ascii_case(name)) {
@@ -131,8 +142,13 @@ impl SessionState {
                 "changing {name} within a function that fixes it"
             )));
         }
-        let mut variables = self.pending_variables()?;
+        let earlier = self.pending_variables()?;
+        let mut variables = earlier.clone();
         variables.set_text(name, value, is_local)?;
+        self.rights.authorize_variables(Some(&earlier), &variables)?;
+        if name.eq_ignore_ascii_case("role") {
+            self.check_set_role()?;
+        }
         let (name, value) = variables.show(name)?;
         let mut deferred = self.deferred_settings.lock();
         // Dropping the calls that this one overrides bounds the list, even if each row makes a call.

@@ -150,7 +150,7 @@ fn the_cache_of_schemas_is_limited_by_their_size() {
     );
     for oid in [1, 2, 2, 3] {
         assert_eq!(engine.cached_schema(1, 0).is_some(), oid > 1);
-        let empty = DatabaseSchema::new(Database { oid, name: "d".into(), is_googlesql: false });
+        let empty = DatabaseSchema::new(Database { oid, name: "d".into(), ..Database::default() });
         engine.cache_schema(Arc::new(DatabaseSchema { stored_bytes: MAX_SCHEMA_BYTES, ..empty }));
     }
     assert_eq!([1, 2, 3].map(|oid| engine.cached_schema(oid, 0).is_some()), [false, false, true]);

@@ -82,3 +82,9 @@ CREATE FUNCTION upsert(k int) RETURNS text LANGUAGE plpgsql AS $$ #variable_conf
 BEGIN INSERT INTO account VALUES (k, 'new', 1, 'c'); RETURN 'inserted'; EXCEPTION WHEN unique_violation THEN UPDATE account SET balance = balance + 1 WHERE id = k; RETURN 'updated'; END $$;
 SELECT upsert(1), upsert(7), upsert(7);
 SELECT id, balance FROM account ORDER BY id;
+CREATE FUNCTION next_id() RETURNS int LANGUAGE sql AS 'SELECT max(id) + 1 FROM account';
+INSERT INTO account VALUES (next_id(), 'a', 1, 'c'), (next_id(), 'b', 1, 'c') RETURNING id, next_id();
+INSERT INTO account SELECT next_id(), owner, 0, code FROM account WHERE id > 7 RETURNING id;
+UPDATE account SET id = next_id() WHERE id > 9 RETURNING id;
+DO $$ DECLARE k int; BEGIN PERFORM setval('log_n_seq', 100); INSERT INTO log (note) VALUES ('x'), ('y'); CREATE TABLE copied AS SELECT * FROM log WHERE n > 100; GET DIAGNOSTICS k = ROW_COUNT; ASSERT k = 2; END $$;
+SELECT *, nextval('log_n_seq') FROM copied ORDER BY n;

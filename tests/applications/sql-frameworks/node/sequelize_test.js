@@ -4,10 +4,10 @@ const assert = require("node:assert/strict");
 const { after, before, test } = require("node:test");
 const { DataTypes, Op, Sequelize, UniqueConstraintError, col, fn } = require("sequelize");
 
-const { DATE, DECIMAL, JSONB, STRING } = DataTypes;
+const { DATE, DECIMAL, ENUM, JSONB, STRING } = DataTypes;
 const db = new Sequelize({ ...require("./config/config"), define: { timestamps: false } });
 const Team = db.define("team", { name: { type: STRING, unique: true } });
-const Task = db.define("task", { title: STRING(20), hours: DECIMAL(4, 1), due: DATE, details: JSONB, state: { type: STRING(10), defaultValue: "open" } });
+const Task = db.define("task", { title: STRING(20), hours: DECIMAL(4, 1), due: DATE, details: JSONB, state: { type: ENUM("open", "done"), defaultValue: "open" } });
 const Label = db.define("label", { name: STRING });
 Team.hasMany(Task, { onDelete: "CASCADE" });
 Task.belongsToMany(Label, { through: "task_labels" });
@@ -39,10 +39,22 @@ test("transactions and upserts", async () => {
   assert.equal((await Team.upsert({ name: "core" }))[0].id, 1);
 });
 
+test("findOrCreate creates one row, also for concurrent calls", async () => {
+  const findOrCreate = (name) => Team.findOrCreate({ where: { name } });
+  const [core, isNew] = await findOrCreate("core");
+  assert.deepEqual([core.id, isNew], [1, false]);
+  const results = await Promise.all(Array(5).fill("web").map(findOrCreate));
+  assert.equal(results.filter(([, created]) => created).length, 1);
+  assert.equal(new Set(results.map(([team]) => team.id)).size, 1);
+  // Sequelize's function catches the violation, and Sequelize reads the column from its detail.
+  const clash = Team.findOrCreate({ where: { id: 100 }, defaults: { name: "core" } });
+  await assert.rejects(clash, { name: "SequelizeUniqueConstraintError", fields: { name: "core" } });
+});
+
 test("introspection", async () => {
   const tables = db.getQueryInterface();
   const { hours, state } = await tables.describeTable("tasks");
-  assert.deepEqual([hours.type, hours.allowNull, state.type, state.defaultValue], ["NUMERIC", false, "CHARACTER VARYING(10)", "open"]);
+  assert.deepEqual([hours.type, hours.allowNull, state.special, state.defaultValue], ["NUMERIC", false, ["open", "done"], "open"]);
   assert.deepEqual((await tables.showIndex("tasks")).map(({ name }) => name), ["tasks_pkey", "tasks_team_id_title"]);
   assert.equal((await tables.getForeignKeyReferencesForTable("tasks"))[0].referencedTableName, "teams");
 });
@@ -51,4 +63,14 @@ test("sync adds a new column", async () => {
   const Colored = db.define("colored", { name: STRING, color: { type: STRING, defaultValue: "red" } }, { tableName: "labels" });
   await Colored.sync({ alter: true });
   assert.deepEqual(await Colored.findAll({ raw: true }), [{ id: 1, name: "urgent", color: "red" }]);
+});
+
+test("sync creates an enum and adds a value", async () => {
+  const withSizes = (...sizes) => db.define("shirt", { size: ENUM(...sizes) });
+  await withSizes("small", "large").sync();
+  const Shirt = await withSizes("small", "medium", "large").sync({ alter: true });
+  await Shirt.bulkCreate([{ size: "large" }, { size: "medium" }, { size: "small" }]);
+  assert.deepEqual((await Shirt.findAll({ order: ["size"] })).map(({ size }) => size), ["small", "medium", "large"]);
+  await assert.rejects(Shirt.create({ size: "huge" }), /invalid input value for enum/);
+  await Shirt.drop({});
 });

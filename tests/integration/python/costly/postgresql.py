@@ -67,6 +67,17 @@ def uncounted_memory(target):
         assert attempt(db, "SELECT ('[' || repeat('1e131000,', 100000) || '1]')::jsonb") == "53200"
 
 
+def code_of_users(target):
+    """Endless loops with handlers and commits, endless recursion, and variables and notifications without a limit."""
+    send_and_leave(target, [f"DO $$ BEGIN LOOP {body} END LOOP; END $$" for body in [
+        "NULL;", "COMMIT;", "BEGIN PERFORM 1 / 0; EXCEPTION WHEN OTHERS THEN RAISE NOTICE 'again'; END;"]])
+    with connect(target) as db:
+        db.execute("CREATE FUNCTION pg_temp.deep() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN pg_temp.deep(); END'")
+        assert attempt(db, "SELECT pg_temp.deep()") == "54001"
+        assert attempt(db, "DO $$ DECLARE t text := 'x'; BEGIN LOOP t := t || t; END LOOP; END $$") in ["53200", "54000"]
+        assert attempt(db, "SELECT pg_notify('c', n || repeat('x', 7000)) FROM generate_series(1, 3000) n") in ["53200", "54000"]
+
+
 def wide_rows(target):
     """An upsert copies 10 MB into 500 columns."""
     with connect(target) as db:
@@ -137,5 +148,5 @@ def large_transactions(target):
         assert attempt(db, "ALTER TABLE costly SPLIT AT VALUES (1)") == (None if target.is_granted else "42501")
 
 
-ATTACKS = [patterns_and_exponents, long_calls, uncounted_memory, wide_rows, session_state, unread_results,
+ATTACKS = [patterns_and_exponents, long_calls, uncounted_memory, code_of_users, wide_rows, session_state, unread_results,
            cursors_and_files, nested_views, records_for_topics, keys_of_etcd, large_transactions]

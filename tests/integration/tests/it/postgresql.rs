@@ -182,6 +182,30 @@ fn sessions_on_all_nodes_share_locks_and_advisory_ones_outlast_the_leader() {
 }
 
 #[test]
+fn listeners_get_each_notification_once_and_in_order_while_the_leader_is_killed() {
+    need_python!();
+    let mut cluster = Cluster::start("postgresql-notifications", &["a", "b", "c"]);
+    let leader = cluster.leader("sql");
+    let addresses = [0, 1, 2].map(|distance| cluster.nodes[(leader + distance) % 3].postgresql().to_string());
+    let mut program = Program::start(
+        &cluster.nodes[0],
+        "postgresql_notifications.py",
+        &addresses.each_ref().map(String::as_str),
+    );
+    program.expect("kill", 3 * LIMIT);
+    cluster.nodes[leader].kill();
+    program.tell("done");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
+fn a_database_moves_in_and_out_with_pg_dump() {
+    if is_installed("pg_dump") {
+        passes("postgresql_dump.py");
+    }
+}
+
+#[test]
 fn asyncpg_and_sqlalchemy_work_on_followers() {
     need_python!();
     let cluster = Cluster::start("postgresql-followers", &["a", "b", "c"]);

@@ -8,7 +8,7 @@ use sql_syntax::{
 };
 use sql_types::{
     BaseType, Datum, Dimension, Environment, RecordField, SqlArray, SqlError, SqlRecord, SqlResult, SqlState,
-    SqlType, assign, assign_fields, count_bytes, element_count,
+    SqlType, assign, assign_fields, check_value_size, count_bytes, element_count,
 };
 
 use super::interpreter::Interpreter;
@@ -44,6 +44,7 @@ fn with_element(array: &Datum, subscript: i64, value: Datum) -> SqlResult<Datum>
     let mut elements = vec![Datum::Null; count];
     elements[(lower - first) as usize..][..old.len()].clone_from_slice(old);
     elements[(subscript - first) as usize] = value;
+    check_value_size(elements.iter().map(Datum::memory_bytes).sum())?;
     SqlArray::new(&dimensions, elements).map(Datum::from)
 }
 
@@ -96,6 +97,9 @@ impl Interpreter<'_, '_> {
 
     pub(super) fn assign(&mut self, target: &Target, value: Datum, from: SqlType) -> RunResult<()> {
         let subscript = match &target.subscript {
+            Some(_) if self.frame.types[target.variable].sql_type == SqlType::JSONB => {
+                return Err(SqlError::unsupported("assigning to a subscript of type jsonb").into());
+            }
             Some(sql) => Some(self.value_as(sql, SqlType::INT4)?.as_int().ok_or_else(|| {
                 SqlError::new(
                     SqlState::NULL_VALUE_NOT_ALLOWED,

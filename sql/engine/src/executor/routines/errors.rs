@@ -83,8 +83,9 @@ impl Interpreter<'_, '_> {
             };
         let error = self.state().schema.name_types(error.without_position());
         // A handler that hid these errors could commit the work of a function that has seen only a part of its data.
-        let is_of_server =
-            matches!(&error.code.0[..2], b"53" | b"57" | b"58" | b"72" | b"XX") && !self.is_raising(position);
+        let is_of_server = matches!(&error.code.0[..2], b"53" | b"57" | b"58" | b"72" | b"XX")
+            && !self.is_raising(position)
+            || (error.code == SqlState::FEATURE_NOT_SUPPORTED && !self.executor.allows_changes.get());
         let handlers = program
             .handlers
             .iter()

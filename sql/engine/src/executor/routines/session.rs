@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use sql_syntax::Dialect;
-use sql_types::{SqlError, SqlResult, SqlState, quote_identifier};
+use sql_types::{SqlResult, quote_identifier};
 
 use super::interpreter::Interpreter;
 use crate::{access::Holder, system::SessionState};
@@ -18,12 +18,21 @@ impl Interpreter<'_, '_> {
     /// Returns the role whose privileges replace those of the caller.
     fn definer(&self) -> Option<Holder> {
         let function = self.routine.function.as_ref()?;
-        match self.table {
+        let SessionState { rights, schema, .. } = self.executor.state;
+        // The node has all privileges, which the code of a user must not get.
+        let of_node =
+            || rights.is_node().then(|| self.table.map_or(function.access.owner, |table| table.access.owner));
+        match self.executor.acting_owner.get().or_else(of_node) {
             _ if function.is_security_definer => Some(function.access.owner),
-            // The node has all privileges, which the code of a user must not get.
-            _ if !self.executor.state.rights.is_node() => None,
-            Some(table) => Some(table.access.owner),
-            None => Some(function.access.owner),
+            // Who may only attach a function to a table must not get the privileges of its owner that way.
+            Some(owner)
+                if !rights
+                    .of_owner(&schema.database, function.access.owner)
+                    .is_member(&schema.database, owner) =>
+            {
+                Some(function.access.owner)
+            }
+            owner => owner,
         }
     }
 
@@ -67,12 +76,7 @@ impl Interpreter<'_, '_> {
         state.rights.authorize_variables(Some(&caller.variables), &variables)?;
         variables.check_late_change(&caller.variables)?;
         if variables.role() != caller.variables.role() {
-            if state.rights.is_of_owner() {
-                return Err(SqlError::new(
-                    SqlState::INSUFFICIENT_PRIVILEGE,
-                    "cannot set parameter \"role\" within security-definer function",
-                ));
-            }
+            state.check_set_role()?;
             Arc::make_mut(&mut state.rights).role = variables.role().cloned();
         }
         state.variables = variables;

@@ -211,7 +211,12 @@ impl Executor<'_> {
                     count: plan.layout.routine_command.is_none().then_some(count),
                 });
             }
-            Statement::Schema(change) => self.change_schema(change, nested.is_volatile)?,
+            Statement::Schema(change) => {
+                return Ok(StatementResult {
+                    count: self.change_schema(change, nested.is_volatile)?,
+                    ..self.no_result()?
+                });
+            }
             Statement::Role { name, action } => {
                 self.change_role(name.as_deref(), action, nested.is_volatile)?
             }
@@ -262,11 +267,14 @@ impl Executor<'_> {
                 "{command} in a function that an index or a schema change calls"
             )))
         } else {
+            let shortest = &mut self.effects.borrow_mut().lock_timeout;
+            *shortest = shortest.iter().copied().chain(self.state.variables.lock_timeout()).min();
             Ok(())
         }
     }
 
-    fn change_schema(&mut self, change: &SchemaStatement, is_volatile: bool) -> RunResult<()> {
+    /// Returns the number of rows of `CREATE TABLE AS`.
+    fn change_schema(&mut self, change: &SchemaStatement, is_volatile: bool) -> RunResult<Option<u64>> {
         if let Some(command) = ddl::must_run_alone(change) {
             return Err(SqlError::new(
                 SqlState::ACTIVE_SQL_TRANSACTION,
@@ -280,7 +288,7 @@ impl Executor<'_> {
             return Err(Interruption::NeedsThread);
         }
         self.allows_changes.set(false);
-        ddl::run(self, change).map(drop)
+        Ok(ddl::run(self, change)?.tag.strip_prefix("SELECT ").and_then(|count| count.parse().ok()))
     }
 
     fn change_role(&self, name: Option<&str>, action: &RoleAction, is_volatile: bool) -> SqlResult<()> {

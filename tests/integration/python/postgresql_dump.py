@@ -1,0 +1,91 @@
+"""Moves a database with `pg_dump`, `psql` and `pg_restore`, by the commands of the page for people who come from PostgreSQL."""
+
+import os
+import re
+import subprocess
+import tempfile
+import threading
+from pathlib import Path
+
+from checks import expect, output_of
+from postgresql_checks import HOST, PORT, connect, rows, run_checks, value
+
+HERE = Path(__file__).parent
+RECORDED = HERE / "observed" / "postgresql_shop.sql"
+PAGE = HERE.parents[2] / "docs" / "postgresql" / "coming-from-postgresql.md"
+db = connect()
+
+
+def create(name):
+    """Creates a database, and returns its URL."""
+    db.execute(f"CREATE DATABASE {name}")
+    return f"postgresql://postgres@{HOST}:{PORT}/{name}"
+
+
+def shell(script, **variables):
+    with tempfile.TemporaryDirectory() as folder:
+        done = subprocess.run(["bash", "-euo", "pipefail", "-c", script], cwd=folder, capture_output=True, text=True,
+                              env={**os.environ, **variables}, stdin=subprocess.DEVNULL)
+    expect((done.returncode, done.stderr), (0, ""), script)
+
+
+def content(dump):
+    """Returns the lines of a dump that do not depend on the version of `pg_dump`."""
+    return [line for line in dump.splitlines() if line and not re.match(r"--|SET |\\(un)?restrict", line)]
+
+
+def check_the_commands_of_the_page_keep_the_dump_of_postgresql():
+    db.execute("CREATE ROLE dump_owner; CREATE ROLE dump_reader")
+    urls = {name.upper(): create(name) for name in ["old", "new", "other"]}
+    output_of("psql", "--no-psqlrc", "--set=ON_ERROR_STOP=1", f"--file={RECORDED}", urls["OLD"])
+    section = PAGE.read_text().split("## Moving data")[1].split("\n## ")[0]
+    for script in re.findall(r"```sh\n(.*?)```", section, re.DOTALL):
+        shell(script, **urls)
+    wanted = content(RECORDED.read_text())
+    for name, url in urls.items():
+        dumped = content(output_of("pg_dump", url))
+        expect([pair for pair in zip(dumped, wanted) if pair[0] != pair[1]], [], name)
+        expect(len(dumped), len(wanted), name)
+
+
+def check_a_dump_has_one_snapshot_while_clients_write():
+    source, copy, is_over = create("bank"), create("bank_copy"), threading.Event()
+    with connect(dbname="bank") as bank:
+        for table in ["debit", "credit"]:
+            bank.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, amount int, note text)")
+            bank.execute(f"INSERT INTO {table} SELECT n, 0, repeat('x', 200) FROM generate_series(1, 12000) n")
+
+        def transfer():
+            while not is_over.is_set():
+                bank.execute("UPDATE debit SET amount = amount + 1 WHERE id = 1; UPDATE credit SET amount = amount + 1 WHERE id = 12000")
+
+        writer = threading.Thread(target=transfer)
+        writer.start()
+        try:
+            shell('pg_dump --format=directory --jobs=2 --file=bank "$SOURCE"', SOURCE=source)
+            shell('pg_dump "$SOURCE" | psql --no-psqlrc --quiet --set=ON_ERROR_STOP=1 "$COPY"', SOURCE=source, COPY=copy)
+        finally:
+            is_over.set()
+            writer.join()
+    with connect(dbname="bank_copy") as bank:
+        # Each table is larger than one batch of COPY, so its rows have passed through a file.
+        [(count, total), other] = rows(bank, "SELECT count(*), sum(amount) FROM debit UNION ALL SELECT count(*), sum(amount) FROM credit")
+        expect((count, total > 0, other), (12000, True, (count, total)))
+        expect(value(bank, "SELECT note FROM credit WHERE id = 11999"), "x" * 200)
+
+
+def check_a_copy_in_batches_fires_its_triggers_once():
+    db.execute("""
+        CREATE TABLE lines (n int, note text); CREATE TABLE calls (name text, size bigint);
+        CREATE FUNCTION note_call() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            INSERT INTO calls SELECT TG_WHEN, count(*) FROM lines; RETURN NULL;
+        END $$;
+        CREATE TRIGGER first BEFORE INSERT ON lines EXECUTE FUNCTION note_call();
+        CREATE TRIGGER last AFTER INSERT ON lines EXECUTE FUNCTION note_call()""")
+    with db.cursor().copy("COPY lines FROM STDIN") as copy:
+        for number in range(12000):
+            copy.write_row([number, "x" * 200])
+    expect(rows(db, "SELECT * FROM calls ORDER BY size"), [("BEFORE", 0), ("AFTER", 12000)])
+
+
+run_checks(globals())
