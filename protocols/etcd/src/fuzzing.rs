@@ -314,7 +314,7 @@ fn messages() -> Vec<Vec<u8>> {
 }
 
 fn json_texts() -> Vec<Vec<u8>> {
-    let text = |(row, message_type, request): (usize, &MessageType, Vec<u8>)| {
+    let text = |(row, message_type, request): (usize, &'static MessageType, Vec<u8>)| {
         let json = message_type.to_json(&request).expect("the message is valid");
         after_row(row, json.as_bytes())
     };

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use api::Principal;
 use bytes::Bytes;
-use http::header::AUTHORIZATION;
 use metrics::Counter;
 use protocol_common::{
-    Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService,
-    grpc::{self, Call, Code, GrpcService, MethodKind, Requests, Responses, Status},
+    Authenticator, BoxFuture, HttpClient,
+    grpc::{Call, Code, GrpcService, MethodKind, Requests, Responses, Status},
     request_counter,
 };
 use runtime::panics;
@@ -18,12 +17,9 @@ use crate::{
     caller::Caller,
     failure::{Failure, Outcome},
     methods::{self, METHODS},
-    rest,
     service::Service,
 };
 
-/// Maximum size of a request, in bytes, as in Spanner.
-const MAX_REQUEST_BYTES: usize = 100 << 20;
 /// Maximum size of a request with wrong credentials that the server still reads, so that the client gets the error.
 const MAX_REFUSED_BYTES: usize = 256 << 10;
 
@@ -32,10 +28,10 @@ const MAX_REFUSED_BYTES: usize = 256 << 10;
 pub(crate) struct Front {
     pub(crate) service: Arc<Service>,
     authenticator: Arc<Authenticator>,
-    host_names: Arc<[String]>,
+    pub(crate) host_names: Arc<[String]>,
     /// The counter of each of [`METHODS`] that is not refused.
     counters: Arc<[Option<Counter>]>,
-    principal: Option<Principal>,
+    pub(crate) principal: Option<Principal>,
 }
 
 impl Front {
@@ -56,7 +52,7 @@ impl Front {
     }
 
     /// Returns the client of a request, or `None` if its credentials are missing or wrong.
-    async fn log_in(&self, client: &HttpClient, header: Option<&str>) -> Option<Principal> {
+    pub(crate) async fn log_in(&self, client: &HttpClient, header: Option<&str>) -> Option<Principal> {
         match header {
             _ if !self.authenticator.is_required() => Some(Principal::Anonymous),
             Some(header) => {
@@ -100,27 +96,6 @@ impl Front {
         self.counters[position].iter().for_each(|counter| counter.increment(1));
         sql::await_majority(&self.service.store).await?;
         methods::call(self.service, caller, method, request, responses).await
-    }
-}
-
-impl HttpService for Front {
-    fn host_names(&self) -> &[String] {
-        &self.host_names
-    }
-
-    fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
-        let mut front = self.clone();
-        Box::pin(async move {
-            panics::inject("spanner decoder");
-            let header =
-                request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok()).map(str::to_owned);
-            front.principal = front.log_in(&client, header.as_deref()).await;
-            if !grpc::is_grpc(&request) {
-                return Box::pin(rest::handle(front, client, request)).await;
-            }
-            let max_bytes = front.max_bytes(MAX_REQUEST_BYTES);
-            grpc::handle(&front, client, request, max_bytes).await
-        })
     }
 }
 

@@ -13,6 +13,7 @@
 mod admin;
 mod caller;
 mod commits;
+mod dispatch;
 mod expiry;
 mod failure;
 mod front;

@@ -24,10 +24,10 @@ use crate::{
     messages::{ReadOnly, ResultSetStats, Timestamp, TransactionOptions, TransactionSelector},
     open_transactions::{KeptResult, OpenTransaction, TransactionState},
     results::ResultMessage,
-    service::SessionCall,
+    service::{SessionCall, out_of_memory},
     session_pool::on_threads,
     tokens::{ResumePoint, TransactionId},
-    transactions::{aborted, out_of_memory},
+    transactions::aborted,
 };
 
 /// Number of results with resume tokens that a read-write transaction keeps.

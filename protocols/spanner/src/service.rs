@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api::Store;
 use core_types::{MemoryReservation, MemoryShares};
+use protocol_common::grpc::Code;
 use runtime::{Clock, Entropy, compute::ComputeQueue};
 use sql::{ProtocolRecords, SqlEngine};
 
@@ -15,7 +16,6 @@ use crate::{
     open_transactions::OpenTransactions,
     session_pool::SessionPool,
     tokens::SessionId,
-    transactions::out_of_memory,
 };
 
 pub(crate) struct Service {
@@ -68,4 +68,9 @@ impl SessionCall {
         let session = session.ok_or_else(|| Failure::not_found(ResourceKind::Session, name))?;
         Ok(SessionCall { service, caller, database, session, scope })
     }
+}
+
+pub(crate) fn out_of_memory() -> Failure {
+    let message = "the open transactions, their results and the requests of REST exceed spanner.transaction_memory_bytes; read large results in a read-only transaction";
+    Failure::new(Code::ResourceExhausted, message)
 }

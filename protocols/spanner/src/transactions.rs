@@ -210,11 +210,6 @@ impl SessionCall {
     }
 }
 
-pub(crate) fn out_of_memory() -> Failure {
-    let message = "the open transactions, their results and the requests of REST exceed spanner.transaction_memory_bytes; read large results in a read-only transaction";
-    Failure::new(Code::ResourceExhausted, message)
-}
-
 /// Answers `BeginTransaction`.
 pub(crate) async fn begin(call: SessionCall, request: BeginTransactionRequest) -> Outcome<Transaction> {
     let options = request.options.unwrap_or_default();

@@ -265,9 +265,9 @@ mod tests {
     fn a_session_expires_exactly_when_its_timeout_has_passed() {
         let mut sessions = tracker_of_leader();
         sessions.open(1, 4000, 100);
-        assert_eq!(sessions.expire(4099), []);
+        assert!(sessions.expire(4099).is_empty());
         assert_eq!(sessions.expire(4100), [1]);
-        assert_eq!(sessions.expire(9000), [], "it is being closed already");
+        assert!(sessions.expire(9000).is_empty(), "it is being closed already");
         sessions.retry(1, 9000);
         assert_eq!(sessions.expire(9000 + RETRY_MS), [1]);
     }
@@ -280,10 +280,10 @@ mod tests {
         let heard = sessions.attach(1, 9, &outbox, 6000, (1000, 1000)).unwrap();
         assert_eq!(sessions.next_deadline_ms(), Some(7000));
         heard.store(5000, Ordering::Relaxed);
-        assert_eq!(sessions.expire(7000), []);
+        assert!(sessions.expire(7000).is_empty());
         assert_eq!(sessions.next_deadline_ms(), Some(11_000));
         sessions.reset_timeouts(8000);
-        assert_eq!(sessions.expire(13_999), []);
+        assert!(sessions.expire(13_999).is_empty());
         assert_eq!(sessions.expire(14_000), [1]);
         assert!(
             sessions.attach(1, 10, &outbox, 4000, (14_000, 14_000)).is_some(),

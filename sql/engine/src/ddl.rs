@@ -42,16 +42,14 @@ use std::sync::Arc;
 
 use sql_syntax::{
     Dialect,
-    ast::{
-        FunctionName, FunctionStatement, GrantStatement, GrantTarget, ObjectName, RelationKind,
-        SchemaStatement, TriggerAction, TriggerTiming,
-    },
+    ast::{SchemaStatement, TriggerTiming},
 };
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use self::change::Change;
 pub(crate) use self::copied_rows::{can_load, load_rows};
 use crate::{
+    command_names::command_name,
     executor::{CommitStep, Executor, IndexBuild},
     interruption::RunResult,
     schema::DatabaseSchema,
@@ -230,107 +228,4 @@ pub(crate) fn end_index_build(
     let mut change = Change::new(executor, kv::LockMode::ShareRowExclusive);
     indexes::end_build(&mut change, build, is_complete)?;
     finish(change, "CREATE INDEX".to_owned())
-}
-
-/// Returns the name of a statement that cannot run inside a transaction block, and `None` for other
-/// statements.
-pub(crate) fn must_run_alone(statement: &SchemaStatement) -> Option<&'static str> {
-    match statement {
-        SchemaStatement::CreateDatabase { .. } | SchemaStatement::DropDatabase { .. } => {
-            Some(command_name(statement))
-        }
-        SchemaStatement::CreateIndex(create) if create.is_concurrent => Some("CREATE INDEX CONCURRENTLY"),
-        _ => None,
-    }
-}
-
-/// Returns the name by which command tags and errors call the statement.
-pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
-    use RelationKind::{Index, Sequence, Table, View};
-    match statement {
-        SchemaStatement::CreateDatabase { .. } => "CREATE DATABASE",
-        SchemaStatement::DropDatabase { .. } => "DROP DATABASE",
-        SchemaStatement::SetDatabaseOptions { .. } => "ALTER DATABASE",
-        SchemaStatement::CreateSchema { .. } => "CREATE SCHEMA",
-        SchemaStatement::DropSchema { .. } => "DROP SCHEMA",
-        SchemaStatement::CreateTable(_) => "CREATE TABLE",
-        SchemaStatement::CreateTableAs(_) => "CREATE TABLE AS",
-        SchemaStatement::CreateView(_) => "CREATE VIEW",
-        SchemaStatement::Drop { kind: View, .. } => "DROP VIEW",
-        SchemaStatement::CreateIndex(_) => "CREATE INDEX",
-        SchemaStatement::CreateExtension { .. } => "CREATE EXTENSION",
-        SchemaStatement::DropExtension { .. } => "DROP EXTENSION",
-        SchemaStatement::CreateEnum { .. } | SchemaStatement::CreateComposite { .. } => "CREATE TYPE",
-        SchemaStatement::CreateDomain { .. } => "CREATE DOMAIN",
-        SchemaStatement::AlterDomain { .. } => "ALTER DOMAIN",
-        SchemaStatement::DropType { is_domain: true, .. } => "DROP DOMAIN",
-        SchemaStatement::Function(FunctionStatement::Create(create)) if create.is_procedure => {
-            "CREATE PROCEDURE"
-        }
-        SchemaStatement::Function(FunctionStatement::Create(_)) => "CREATE FUNCTION",
-        SchemaStatement::Function(FunctionStatement::Alter(name, _) | FunctionStatement::Rename(name, _)) => {
-            alter_command(name)
-        }
-        SchemaStatement::Function(FunctionStatement::Drop { names, .. }) => {
-            match names.first().and_then(|name| name.is_procedure) {
-                Some(false) => "DROP FUNCTION",
-                Some(true) => "DROP PROCEDURE",
-                None => "DROP ROUTINE",
-            }
-        }
-        SchemaStatement::Trigger(statement) => match statement.action {
-            TriggerAction::Create(_) => "CREATE TRIGGER",
-            TriggerAction::Rename(_) => "ALTER TRIGGER",
-            TriggerAction::Drop { .. } => "DROP TRIGGER",
-        },
-        SchemaStatement::AddEnumLabel { .. }
-        | SchemaStatement::RenameEnumLabel { .. }
-        | SchemaStatement::AddAttribute { .. }
-        | SchemaStatement::RenameAttribute { .. }
-        | SchemaStatement::RenameType { .. } => "ALTER TYPE",
-        SchemaStatement::DropType { .. } => "DROP TYPE",
-        SchemaStatement::CreateSequence { .. } => "CREATE SEQUENCE",
-        SchemaStatement::AlterTable { kind: View, .. } | SchemaStatement::Rename { kind: View, .. } => {
-            "ALTER VIEW"
-        }
-        SchemaStatement::AlterTable { .. } | SchemaStatement::Rename { kind: Table, .. } => "ALTER TABLE",
-        SchemaStatement::Rename { kind: Index, .. } | SchemaStatement::SetStoredColumn { .. } => {
-            "ALTER INDEX"
-        }
-        SchemaStatement::AlterSequence { .. } | SchemaStatement::Rename { kind: Sequence, .. } => {
-            "ALTER SEQUENCE"
-        }
-        SchemaStatement::Drop { kind: Table, .. } => "DROP TABLE",
-        SchemaStatement::Drop { kind: Index, .. } => "DROP INDEX",
-        SchemaStatement::Drop { kind: Sequence, .. } => "DROP SEQUENCE",
-        SchemaStatement::Truncate { .. } => "TRUNCATE TABLE",
-        SchemaStatement::RenameSchema { .. } => "ALTER SCHEMA",
-        SchemaStatement::SetOwner { object, .. } | SchemaStatement::SetSchema { object, .. } => {
-            match object {
-                ObjectName::Database(_) => "ALTER DATABASE",
-                ObjectName::Schema(_) => "ALTER SCHEMA",
-                ObjectName::Relation(Table, _) => "ALTER TABLE",
-                ObjectName::Relation(View, _) => "ALTER VIEW",
-                ObjectName::Relation(Index, _) => "ALTER INDEX",
-                ObjectName::Relation(Sequence, _) => "ALTER SEQUENCE",
-                ObjectName::Type(_) => "ALTER TYPE",
-                ObjectName::Function(name) => alter_command(name),
-            }
-        }
-        SchemaStatement::Grant(GrantStatement { target: GrantTarget::Later { .. }, .. }) => {
-            "ALTER DEFAULT PRIVILEGES"
-        }
-        SchemaStatement::Grant(grant) if grant.is_revoke => "REVOKE",
-        SchemaStatement::Grant(_) => "GRANT",
-        SchemaStatement::ChangeStream(_) => "CHANGE STREAM",
-        SchemaStatement::Comment { .. } => "COMMENT",
-    }
-}
-
-fn alter_command(name: &FunctionName) -> &'static str {
-    match name.is_procedure {
-        Some(false) => "ALTER FUNCTION",
-        Some(true) => "ALTER PROCEDURE",
-        None => "ALTER ROUTINE",
-    }
 }

@@ -4,6 +4,7 @@
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
+mod cached_plan;
 mod change_streams;
 mod commit_timestamps;
 mod copied_rows;
@@ -53,12 +54,14 @@ use core_types::{ReadTier, RoleId};
 use kv::{KvTransaction, LockMode};
 use runtime::{Clock, compute::ComputeQueue, request_memory, sync::Mutex};
 use sql_functions::ResolvedFunction;
+use sql_syntax::ast::SchemaStatement;
 use sql_types::{
     BaseType, Datum, SqlError, SqlResult, SqlState, SqlType, count_bytes, count_long_work, count_steps,
     out_of_query_memory, pad, resolve_user_type,
 };
 
 pub(crate) use self::{
+    cached_plan::{CachedPlan, estimated_memory},
     copied_rows::CopyStep,
     deferred::DeferredCheck,
     index_build::{BuildStage, IndexBuild},
@@ -66,7 +69,6 @@ pub(crate) use self::{
     loader::Loader,
     references::referenced_key,
     routines::{RoutineCache, Suspended, compile_function},
-    sequence_calls::read_only_error,
 };
 use self::{
     etcd_rows::EtcdReads,
@@ -117,6 +119,8 @@ pub(crate) struct Services {
     pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Mutex<SessionLocks>,
     pub(crate) routines: Mutex<RoutineCache>,
+    /// Runs a schema change for a function, and returns its tag.
+    pub(crate) change_schema: fn(&mut Executor<'_>, &SchemaStatement) -> RunResult<String>,
     /// See [`Settings::outbox_bytes`](crate::Settings::outbox_bytes).
     pub(crate) outbox_bytes: usize,
     /// The user whose share of `threads` the session takes. `None` without a login.

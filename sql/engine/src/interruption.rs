@@ -79,6 +79,13 @@ impl Interruption {
     }
 }
 
+pub(crate) fn read_only_error(command: &str) -> SqlError {
+    SqlError::new(
+        SqlState::READ_ONLY_SQL_TRANSACTION,
+        format!("cannot execute {command} in a read-only transaction"),
+    )
+}
+
 /// Returns the error of `NOWAIT`.
 pub(crate) fn lock_not_available(object: &str) -> SqlError {
     SqlError::new(SqlState::LOCK_NOT_AVAILABLE, format!("could not obtain lock on {object}"))

@@ -20,6 +20,7 @@ mod activity;
 mod advisory;
 mod binder;
 mod change_records;
+mod command_names;
 mod consistency;
 mod constraint_modes;
 mod ddl;
@@ -45,6 +46,7 @@ mod protocol_records;
 mod results;
 mod rewrite;
 mod role_changes;
+mod role_statements;
 mod row_queue;
 mod rows;
 mod schema;
@@ -63,6 +65,7 @@ mod testing;
 #[cfg(test)]
 mod tests;
 mod topic_table;
+mod type_oids;
 mod variables;
 
 pub use change_records::{ChangedColumn, ChangedRow};

@@ -14,6 +14,7 @@ use sql_syntax::ast::{self, QualifiedName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 pub(crate) use self::{functions::*, triggers::*, user_types::*};
+pub(crate) use crate::type_oids::{OID_COUNT, PG_TEMP, definition_of, row_type_of};
 use crate::{
     access::{Access, DefaultGrants},
     stored_expression::StoredExpression,
@@ -37,11 +38,6 @@ pub(crate) const SPANNER_INFORMATION_SCHEMA: u32 = 12_996;
 pub(crate) const PUBLIC: u32 = 2200;
 /// First OID of objects that users create, as in PostgreSQL.
 pub(crate) const FIRST_USER_OID: u32 = 16_384;
-/// Number of the OIDs for permanent objects, and of those for temporary ones. Each has a [row type](row_type_of).
-pub(crate) const OID_COUNT: u32 = 1 << 28;
-
-/// OID of the namespace of a session's temporary objects. These have the higher OIDs, and only the session knows them.
-pub(crate) const PG_TEMP: u32 = 2_000_000_000;
 
 /// Name of the namespace [`PG_TEMP`] in the catalog.
 pub(crate) const PG_TEMP_NAME: &str = "pg_temp_1";

@@ -62,6 +62,7 @@ pub use self::{
 use crate::{
     access::Privilege,
     activity::{Registration, SessionActivity},
+    ddl,
     engine::SqlEngine,
     executor::{Attempts, SequenceValues, Services},
     interruption::{read_with, sql_error},
@@ -224,6 +225,7 @@ impl SqlEngine {
             waiting_threads: self.waiting_threads.clone(),
             advisory_locks: Default::default(),
             routines: Default::default(),
+            change_schema: |executor, change| ddl::run(executor, change).map(|outcome| outcome.tag),
             outbox_bytes: self.outbox_bytes,
             user: principal.user_name().map(str::to_owned),
         };

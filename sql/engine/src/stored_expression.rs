@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use sql_types::{BaseType, SqlType, read_stored};
 
-use crate::schema::definition_of;
+use crate::type_oids::definition_of;
 
 /// The namespace by which the binder gets a [`Piece::Function`]. The name is then its OID.
 pub(crate) const FUNCTION_BY_OID: &str = "pg_function";

@@ -81,6 +81,7 @@ pub(crate) fn run(
             Some(row) => body(&call(row))?.take(MAX_ROWS).collect(),
             None => Vec::new(),
         },
+        FunctionBody::Defined(_) => unreachable!("no built-in function has such a body"),
         FunctionBody::Aggregate(start) => {
             let mut accumulator = start();
             rows.try_for_each(|row| accumulator.add(&call(row)))?;

@@ -23,7 +23,7 @@ use crate::{
 const CONDITIONS: &str = include_str!("plpgsql/conditions.txt");
 
 /// Describes what a body can use before its first declaration.
-pub struct Header<'a> {
+pub struct BodyHeader<'a> {
     /// Name of the function, which can qualify the names of its parameters.
     pub label: &'a str,
     /// The names of the first variables. `$1` is the first of them.
@@ -32,14 +32,14 @@ pub struct Header<'a> {
 }
 
 /// Compiles a body in PL/pgSQL. The variable after those of the header is `FOUND`.
-pub fn compile(header: &Header<'_>, text: &str) -> SqlResult<Program> {
+pub fn compile(header: &BodyHeader<'_>, text: &str) -> SqlResult<Program> {
     parse_whole(Dialect::Postgresql, text, header.database, |parser| {
         Compiler::new(parser, header, text).compile_body()
     })
 }
 
 /// Compiles a body in SQL. The rows of its last statement are the result. With `needs_one_row`, only the first one is.
-pub fn compile_sql(header: &Header<'_>, text: &str, needs_one_row: bool) -> SqlResult<Program> {
+pub fn compile_sql(header: &BodyHeader<'_>, text: &str, needs_one_row: bool) -> SqlResult<Program> {
     let statements = crate::parse(text, header.database)?;
     let mut program = Program { conflict: NameConflict::UseColumn, ..Program::new(header) };
     let (count, scope) = (statements.len(), program.variables.len().checked_sub(1));

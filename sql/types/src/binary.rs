@@ -5,12 +5,13 @@ use crate::datum::array::{Dimension, SqlArray, check_dimension_count, element_co
 use crate::datum::record::{RecordField, SqlRecord, unreadable_record};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
+use crate::modifier::{MAX_NAME_BYTES, string_value};
 use crate::numeric::Numeric;
 use crate::scan::{append, check_consumed, decode_utf8, take_array};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::{check_value_size, count_bytes};
-use crate::text::{MAX_NAME_BYTES, byte_to_char, char_to_byte, string_value};
+use crate::text::{byte_to_char, char_to_byte};
 use crate::{
     Inet,
     calendar::{Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp},

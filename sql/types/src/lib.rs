@@ -41,7 +41,7 @@ pub use json::{
 };
 pub use key::{is_key_readable, read_key, timestamp_bits, write_key};
 pub use keywords::{WordClass, classify_word, needs_as};
-pub use modifier::apply_modifier;
+pub use modifier::{MAX_NAME_BYTES, apply_modifier};
 pub use numeric::Numeric;
 pub use quote::{quote_identifier, quote_literal};
 pub use scan::decode_utf8;
@@ -52,4 +52,4 @@ pub use supervision::{
     LONG_WORK_STEPS, WorkStop, check_value_size, count_bytes, count_long_work, count_steps,
     out_of_query_memory, sort_in_steps, supervise,
 };
-pub use text::{MAX_NAME_BYTES, parse_text, parse_zone_interval, to_text, write_text};
+pub use text::{parse_text, parse_zone_interval, to_text, write_text};

@@ -6,7 +6,18 @@ use crate::datum::padding::max_characters;
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, MAX_TIME_PRECISION, SqlType, precision_and_scale};
-use crate::text::string_value;
+
+/// Identifiers and values of the type `name` are cut to this length.
+pub const MAX_NAME_BYTES: usize = 63;
+
+/// Builds a value of a string type: `char(n)` loses its trailing spaces, and `name` is cut to 63 bytes.
+pub(crate) fn string_value(base: BaseType, text: &str) -> Datum {
+    Datum::text(match base {
+        BaseType::Bpchar => text.trim_end_matches(' '),
+        BaseType::Name => &text[..text.floor_char_boundary(MAX_NAME_BYTES)],
+        _ => text,
+    })
+}
 
 /// Rounds or cuts a value for a modifier. Only an explicit cast may cut off characters other than spaces.
 pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explicit: bool) -> SqlResult<Datum> {

@@ -19,15 +19,13 @@ use crate::datum::record::unreadable_record;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
+use crate::modifier::string_value;
 use crate::numeric::Numeric;
 use crate::scan::{append, decode_utf8, is_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::count_bytes;
 use crate::{Inet, datum::Datum};
-
-/// Identifiers and values of the type `name` are cut to this length.
-pub const MAX_NAME_BYTES: usize = 63;
 
 /// Reads a value from its text, without applying a modifier.
 pub fn parse_text(sql_type: SqlType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
@@ -75,15 +73,6 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         BaseType::OidVector => parse_vector(BaseType::Oid, text)?,
         BaseType::Record => return Err(unreadable_record()),
         BaseType::Composite(oid) => record::parse(text, environment.row_fields(oid)?, environment)?,
-    })
-}
-
-/// Builds a value of a string type: `char(n)` loses its trailing spaces, and `name` is cut to 63 bytes.
-pub(crate) fn string_value(base: BaseType, text: &str) -> Datum {
-    Datum::text(match base {
-        BaseType::Bpchar => text.trim_end_matches(' '),
-        BaseType::Name => &text[..text.floor_char_boundary(MAX_NAME_BYTES)],
-        _ => text,
     })
 }
 

@@ -1,6 +1,8 @@
 //! Tests the gateway without connections. The expected JSON is that of etcd.
 #![allow(clippy::unwrap_used)]
 
+use serde_json::Value;
+
 use super::*;
 use crate::{
     Settings,
@@ -27,7 +29,7 @@ async fn send(
             lines.push(serde_json::from_str(&line.unwrap()).unwrap());
         }
     }
-    (http_status(code), lines)
+    (code.http_status(), lines)
 }
 
 async fn post(service: &Arc<EtcdService>, path: &str, body: &str) -> (u16, Vec<Value>) {

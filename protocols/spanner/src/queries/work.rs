@@ -23,8 +23,8 @@ use crate::{
     mutations::{KeySet, MAX_COLUMNS},
     open_transactions::KeptResult,
     results::{ResultEncoder, ResultMessage},
+    service::out_of_memory,
     tokens::{ResumePoint, checksum, partition_of, partition_token},
-    transactions::out_of_memory,
     values::{self, field_of, type_of},
     wire::{self, put_bytes},
 };

@@ -1,6 +1,6 @@
 //! Binds `MERGE` as a join of its source with its table, and a list of actions for the joined rows.
 
-use sql_syntax::ast::{Merge, MergeAction, MergeClause, TriggerEvent};
+use sql_syntax::ast::{MergeAction, MergeClause, MergeStatement, TriggerEvent};
 use sql_types::{SqlError, SqlResult};
 
 use super::{Binder, Planned, modify::fit_positions, writable::Writable};
@@ -20,7 +20,7 @@ fn event_of(action: &MergeAction) -> Option<(TriggerEvent, Privilege)> {
 }
 
 impl Binder<'_> {
-    pub(super) fn merge(&mut self, merge: &Merge) -> SqlResult<Planned> {
+    pub(super) fn merge(&mut self, merge: &MergeStatement) -> SqlResult<Planned> {
         self.push_level("FROM");
         self.with_clause(merge.with.as_ref())?;
         let mut privileges = Vec::from_iter(
@@ -56,7 +56,7 @@ impl Binder<'_> {
     /// Binds the clauses for rows with a match, or for those without one.
     fn branches(
         &mut self,
-        merge: &Merge,
+        merge: &MergeStatement,
         writable: &Writable,
         is_matched: bool,
     ) -> SqlResult<Vec<MergeBranch>> {

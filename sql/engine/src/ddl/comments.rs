@@ -1,6 +1,6 @@
 //! Runs `COMMENT ON`.
 
-use sql_syntax::ast::{CommentTarget, ObjectName};
+use sql_syntax::ast::{CommentTarget, NamedDefinition};
 
 use super::{
     change::{Change, RelationId, wrong_kind},
@@ -20,10 +20,10 @@ pub(super) fn comment(
 ) -> RunResult<()> {
     let text = text.map(str::to_owned);
     let comment = match target {
-        CommentTarget::Object(ObjectName::Database(name)) => {
+        CommentTarget::Object(NamedDefinition::Database(name)) => {
             return change_database(change, name, |database| database.comment = text);
         }
-        CommentTarget::Object(ObjectName::Relation(kind, name)) => match change.require(name)? {
+        CommentTarget::Object(NamedDefinition::Relation(kind, name)) => match change.require(name)? {
             relation if relation.kind() != *kind => return Err(wrong_kind(name, *kind).into()),
             RelationId::Index { table, index } => &mut change.index_mut(table, index)?.comment,
             relation => change.common_mut(relation.definition())?.1,

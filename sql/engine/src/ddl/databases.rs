@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kv::LockMode;
-use sql_syntax::ast::{ObjectKind, ObjectName, RoleName};
+use sql_syntax::ast::{NamedDefinition, ObjectKind, RoleName};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -138,7 +138,7 @@ pub(super) fn create_namespace(
 }
 
 pub(super) fn rename_namespace(change: &mut Change<'_, '_>, name: &str, new_name: &str) -> SqlResult<()> {
-    let oid = owned_definition(change, &ObjectName::Schema(name.to_owned()))?;
+    let oid = owned_definition(change, &NamedDefinition::Schema(name.to_owned()))?;
     is_name_free(change, new_name, false)?;
     change.namespace_mut(oid)?.name = new_name.to_owned();
     Ok(())

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use core_types::RoleId;
-use sql_syntax::ast::{GrantStatement, GrantTarget, ObjectKind, ObjectName, RoleName};
+use sql_syntax::ast::{GrantStatement, GrantTarget, NamedDefinition, ObjectKind, RoleName};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -76,7 +76,7 @@ pub(super) fn grant(change: &mut Change<'_, '_>, statement: &GrantStatement) -> 
         }
         GrantTarget::Named(objects) => {
             for object in objects {
-                if let ObjectName::Database(name) = object {
+                if let NamedDefinition::Database(name) = object {
                     let edit = Edit::new(change, statement, statement.kind)?;
                     change_database(change, name, |database| edit.apply_to_access(&mut database.access))?;
                 } else {

@@ -2,7 +2,7 @@
 
 use sql_syntax::{
     Dialect,
-    ast::{ObjectKind, ObjectName, RelationKind, RoleName},
+    ast::{NamedDefinition, ObjectKind, RelationKind, RoleName},
 };
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -70,18 +70,18 @@ pub(super) fn user_namespace(change: &Change<'_, '_>, name: &str) -> SqlResult<u
 }
 
 /// Returns the OID of a definition that the client owns. `TABLE` also stands for views and sequences.
-pub(super) fn owned_definition(change: &Change<'_, '_>, object: &ObjectName) -> SqlResult<u32> {
+pub(super) fn owned_definition(change: &Change<'_, '_>, object: &NamedDefinition) -> SqlResult<u32> {
     match object {
-        ObjectName::Database(_) => Err(SqlError::internal("a database is no definition")),
-        ObjectName::Schema(name) => {
+        NamedDefinition::Database(_) => Err(SqlError::internal("a database is no definition")),
+        NamedDefinition::Schema(name) => {
             let oid = user_namespace(change, name)?;
             change.require_owner(oid).map(|()| oid)
         }
-        ObjectName::Type(name) => Ok(user_types::require(change, name)?.oid),
-        ObjectName::Function(name) => {
+        NamedDefinition::Type(name) => Ok(user_types::require(change, name)?.oid),
+        NamedDefinition::Function(name) => {
             find_function(change, name).and_then(|found| change.require_owner(found.oid).map(|()| found.oid))
         }
-        ObjectName::Relation(kind, name) => match change.require(name)? {
+        NamedDefinition::Relation(kind, name) => match change.require(name)? {
             RelationId::Index { .. } => Err(wrong_kind(name, RelationKind::Table)),
             found if *kind == RelationKind::Table || found.kind() == *kind => Ok(found.definition()),
             _ => Err(wrong_kind(name, *kind)),
@@ -93,10 +93,10 @@ pub(super) fn owned_definition(change: &Change<'_, '_>, object: &ObjectName) -> 
 /// The list is empty if the statement is skipped.
 pub(super) fn with_sequences(
     change: &Change<'_, '_>,
-    object: &ObjectName,
+    object: &NamedDefinition,
     if_exists: bool,
 ) -> SqlResult<Vec<u32>> {
-    if let ObjectName::Relation(_, name) = object
+    if let NamedDefinition::Relation(_, name) = object
         && change.find_altered(name, if_exists)?.is_none()
     {
         return Ok(Vec::new());
@@ -122,11 +122,11 @@ pub(super) fn check_unlinked(change: &Change<'_, '_>, oid: u32, action: &str) ->
 
 pub(super) fn set_owner(
     change: &mut Change<'_, '_>,
-    object: &ObjectName,
+    object: &NamedDefinition,
     if_exists: bool,
     role: &RoleName,
 ) -> RunResult<()> {
-    if let ObjectName::Database(name) = object {
+    if let NamedDefinition::Database(name) = object {
         let owner = new_owner(change.state, Some(role))?;
         return change_database(change, name, |database| database.access.set_owner(owner));
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{ObjectName, QualifiedName, RelationKind};
+use sql_syntax::ast::{NamedDefinition, QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult};
 
 use super::{
@@ -100,7 +100,7 @@ pub(super) fn rename_constraint(
 /// Moves a definition to another namespace. A table takes its indexes and the sequences of its columns along.
 pub(super) fn set_namespace(
     change: &mut Change<'_, '_>,
-    object: &ObjectName,
+    object: &NamedDefinition,
     if_exists: bool,
     name: &str,
 ) -> SqlResult<()> {

@@ -7,7 +7,7 @@ use sql_types::{Datum, SqlError, SqlState};
 use super::{Executor, SequenceValues};
 use crate::{
     access::Privilege,
-    interruption::{Interruption, RunResult},
+    interruption::{Interruption, RunResult, read_only_error},
     keys::storage_prefix,
     plan::SpecialFunction,
     privileges::Protected,
@@ -128,11 +128,4 @@ impl Executor<'_> {
         calls.push((sequence.clone(), number, is_used));
         Ok(number)
     }
-}
-
-pub(crate) fn read_only_error(command: &str) -> SqlError {
-    SqlError::new(
-        SqlState::READ_ONLY_SQL_TRANSACTION,
-        format!("cannot execute {command} in a read-only transaction"),
-    )
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use sql_syntax::ast::{COMMIT_TIMESTAMP_TYPE, QualifiedName};
-use sql_types::{BaseType, COMPOSITE_OIDS, RecordField, SqlError, SqlResult, SqlType};
+use sql_types::{BaseType, RecordField, SqlError, SqlResult, SqlType};
 
-use super::{Check, Column, DatabaseSchema, OID_COUNT, PG_TEMP, Relation, Table};
+use super::{Check, Column, DatabaseSchema, Relation, Table, definition_of, row_type_of};
 use crate::{access::Access, stored_expression::StoredExpression};
 
 /// A type that a user has created. Its OID is even, and the next one is not used by any definition.
@@ -78,19 +78,6 @@ impl DeclaredType {
     pub(crate) fn definition(self) -> Option<u32> {
         self.domain.or(definition_of(self.sql_type))
     }
-}
-
-/// Returns the type of the rows of a table, or of the values of a composite type, from the OID of that definition.
-pub(crate) fn row_type_of(oid: u32) -> SqlType {
-    let number = oid.checked_sub(PG_TEMP).map_or(oid, |temporary| OID_COUNT + temporary);
-    BaseType::Composite(COMPOSITE_OIDS.start + 2 * number).into()
-}
-
-/// Returns the OID of the definition of a type or of its elements, unless it is built in.
-pub(crate) fn definition_of(sql_type: SqlType) -> Option<u32> {
-    let BaseType::Composite(oid) = sql_type.base else { return sql_type.enum_oid() };
-    let number = (oid - COMPOSITE_OIDS.start) / 2;
-    Some(number.checked_sub(OID_COUNT).map_or(number, |temporary| PG_TEMP + temporary))
 }
 
 /// Describes columns as the fields of a row.

@@ -12,9 +12,9 @@ use super::{
 use crate::{
     activity::shown_text,
     binder::{bind_arguments, resolve_type},
-    ddl::must_run_alone,
-    executor::{Attempts, Executor, read_only_error},
-    interruption::Interruption,
+    command_names::must_run_alone,
+    executor::{Attempts, Executor},
+    interruption::{Interruption, read_only_error},
     results::{CommandTag, LaterRows, ResultColumn, ResultRows},
     variables::Isolation,
 };

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     executor::{Attempts, BoundRead},
+    interruption::read_only_error,
     key_operations::{KeyRead, Mutations},
     results::ResultRows,
 };
@@ -34,7 +35,7 @@ impl SqlSession {
     /// Those of decoding the mutations, and those of statements that change rows. The caller must then roll back.
     pub async fn apply_mutations(&mut self, mutations: Arc<dyn Mutations>) -> SqlResult<()> {
         if self.state.variables.is_read_only() {
-            return Err(crate::executor::read_only_error("a mutation"));
+            return Err(read_only_error("a mutation"));
         }
         self.run_operation(Work::Job(Job::Mutations(mutations)), Attempts::default()).await.map(drop)
     }

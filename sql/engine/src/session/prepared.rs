@@ -15,10 +15,9 @@ use super::{SqlSession, control::OpenTransaction, run::lost_error};
 use crate::{
     activity::shown_text,
     binder::bind_statement,
-    executor::{Attempts, Executor, refuse_waits},
+    executor::{Attempts, CachedPlan, Executor, estimated_memory, refuse_waits},
     limits::{QueryMemory, Reservation},
     plan::Plan,
-    planner::{CachedPlan, estimated_memory},
     results::ResultColumn,
     schema::FIRST_USER_OID,
 };
@@ -66,7 +65,7 @@ impl ParsedStatement {
 
     /// Returns a statement that has no text. A name in it may be longer than the parser allows.
     pub fn of_schema_change(change: SchemaStatement) -> ParsedStatement {
-        let shown = shown_text(crate::ddl::command_name(&change));
+        let shown = shown_text(crate::command_names::command_name(&change));
         ParsedStatement::new(Statement::Schema(Box::new(change)), 0, shown)
     }
 
@@ -85,7 +84,7 @@ impl ParsedStatement {
         match self.0.as_ref().map(|parsed| &parsed.statement) {
             Some(Statement::Query(_)) => StatementKind::Query,
             Some(Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)) => StatementKind::Change,
-            Some(Statement::Schema(change)) if crate::ddl::must_run_alone(change).is_none() => {
+            Some(Statement::Schema(change)) if crate::command_names::must_run_alone(change).is_none() => {
                 StatementKind::Definition
             }
             _ => StatementKind::Other,

@@ -9,9 +9,8 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, is_key_readable, 
 use super::SqlSession;
 use crate::{
     access::Privilege,
-    executor::read_only_error,
     index_entries::{index_prefix, take_value},
-    interruption::sql_error,
+    interruption::{read_only_error, sql_error},
     keys::{owner_of, prefix_range, storage_prefix, table_prefix},
     privileges::Protected,
     results::ResultColumn,

@@ -10,7 +10,8 @@ use super::{SqlSession, StatementOutcome, run::Job};
 use crate::{
     executor::CommitStep,
     results::Notice,
-    role_changes::{access_change, check_role_change, placeholder, role_error},
+    role_changes::placeholder,
+    role_statements::{access_change, check_role_change, role_error},
 };
 
 impl SqlSession {

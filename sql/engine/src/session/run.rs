@@ -22,12 +22,13 @@ use super::{
     locks::EarlierLocks, streams::RowSource,
 };
 use crate::{
+    command_names::command_name,
     ddl::{self, SchemaChangeOutcome},
     executor::{
         Attempts, BoundRead, BuildStage, CommitStep, CopyStep, DeferredCheck, Effects, Executor, Host,
-        IndexBuild, PlanOutput, Services, read_only_error,
+        IndexBuild, PlanOutput, Services,
     },
-    interruption::{Interruption, RunResult, Wait, sql_error},
+    interruption::{Interruption, RunResult, Wait, read_only_error, sql_error},
     key_operations::{KeyRead, Mutations},
     keys::schema_key,
     plan::{Action, Plan},
@@ -226,7 +227,7 @@ impl SqlSession {
             return Ok(ReadTier::Memory);
         };
         if self.state.variables.is_read_only() {
-            return Err(read_only_error(ddl::command_name(change)));
+            return Err(read_only_error(command_name(change)));
         }
         ddl::authorize(&self.state, change).map(|()| ReadTier::Disk)
     }

@@ -271,26 +271,28 @@ async fn an_index_is_built_while_clients_write() {
     let (engine, mut builder, mut writer) = two_sessions().await;
     run(&mut builder, "INSERT INTO t SELECT x, 10 * x FROM generate_series(3, 5000) x").await;
     let (is_built, mut observer) = (std::cell::Cell::new(false), engine.session().await);
+    let writes_during_build = std::cell::Cell::new(0);
     let build = async {
-        run(&mut builder, "CREATE UNIQUE INDEX CONCURRENTLY by_n ON t (n)").await;
+        // The number of writes during one build depends on the machine.
+        while writes_during_build.get() <= 3 {
+            run(&mut builder, "DROP INDEX IF EXISTS by_n").await;
+            run(&mut builder, "CREATE UNIQUE INDEX CONCURRENTLY by_n ON t (n)").await;
+        }
         is_built.set(true);
     };
     let write = async {
-        let mut writes_during_build = 0;
         for round in (1..).take_while(|_| !is_built.get()) {
             let (id, other) = (round * 977 % 5000, round * 1381 % 5000);
             run(&mut writer, &format!("BEGIN; UPDATE t SET n = -{round} WHERE id = {id}")).await;
             runtime::task::yield_now().await;
             run(&mut writer, &format!("DELETE FROM t WHERE id = {other}; COMMIT")).await;
             runtime::task::yield_now().await;
-            writes_during_build += ask(&mut observer, "SELECT count(*) FROM pg_index WHERE NOT indisvalid")
-                .await
-                .parse::<u32>()
-                .unwrap();
+            let building = ask(&mut observer, "SELECT count(*) FROM pg_index WHERE NOT indisvalid").await;
+            writes_during_build.update(|count| count + u32::from(building == "1"));
+            assert!(round < 2000, "no write has happened during a build");
         }
-        writes_during_build
     };
-    assert!(tokio::join!(build, write).1 > 3);
+    tokio::join!(build, write);
     assert!(ask(&mut writer, "EXPLAIN SELECT FROM t WHERE n > -99999").await.contains("by_n"));
     let through_index = ask(&mut writer, "SELECT id, n FROM t WHERE n > -99999 ORDER BY id").await;
     assert_eq!(through_index, ask(&mut writer, "SELECT id, n FROM t ORDER BY id").await);

@@ -32,7 +32,7 @@ async fn overlap(setup: &str, first: &str, second: &str) -> (Result<Vec<String>,
         runtime::time::sleep(Duration::from_millis(30)).await;
         run(&mut one, "COMMIT").await.unwrap();
     };
-    let (result, ()) = tokio::join!(run(&mut other, second), commit);
+    let (result, ()) = tokio::join!(Box::pin(run(&mut other, second)), Box::pin(commit));
     (result, other)
 }
 

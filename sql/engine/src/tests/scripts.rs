@@ -41,11 +41,10 @@ async fn answer(session: &mut SqlSession, statement: &str) -> (Vec<String>, Stri
         Ok(StatementOutcome::Done { tag }) => vec![tag],
         Ok(StatementOutcome::Rows(rows)) => {
             let columns = rows.columns().iter().map(|column| {
-                format!(
-                    "{} {}",
-                    column.name,
-                    column.sql_type.enum_oid().map_or(column.sql_type.name(), |_| "enum")
-                )
+                // The recorded answers have this name for every type of a user.
+                let name =
+                    if column.sql_type.base.is_user_defined() { "enum" } else { column.sql_type.name() };
+                format!("{} {name}", column.name)
             });
             let header = format!("[{}]", columns.collect::<Vec<_>>().join(", "));
             let mut texts = row_texts(session, rows);

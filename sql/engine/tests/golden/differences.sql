@@ -57,7 +57,6 @@ INSERT INTO item VALUES (5, 1), (6, 1) RETURNING (SELECT count(*) FROM item othe
 > [count int8]
 > 5
 > 5
-~ ERROR 0A000
 
 -- Constants that are equal in SQL may still give different results.
 SELECT max(d + interval '1 mon') AS a, max(d + interval '30 days') AS b, sum(1.0) AS c, sum(1.000) AS d FROM (VALUES (date '2026-01-01')) v (d);
@@ -70,9 +69,9 @@ SELECT (SELECT count(*) FILTER (WHERE v.x > 0)) FROM (VALUES (1), (2)) v (x);
 ~ ERROR 0A000
 
 -- Functions and system relations that only PostgreSQL has are missing features, and not wrong names.
-SELECT count(*) FROM pg_ts_parser;
-> [count int8]
-> 1
+SELECT count(*) > 0 FROM pg_ts_config_map;
+> [?column? bool]
+> t
 ~ ERROR 0A000
 SELECT count(*) > 0 FROM information_schema.sql_parts;
 > [?column? bool]

@@ -321,7 +321,6 @@ SELECT pg_typeof(t) FROM t WHERE id = 1;
 SELECT * FROM unnest(ARRAY(SELECT t FROM t WHERE id = 2));
 > [id int4, s text, c bpchar]
 > 2|NULL|NULL
-~ ERROR 0A000
 SELECT r FROM (VALUES (ROW(1, 1)), (ROW(2, 'a'::text))) v (r) ORDER BY r;
 > [r record]
 > (1,1)

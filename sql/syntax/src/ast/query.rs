@@ -455,7 +455,7 @@ pub struct Delete {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Merge {
+pub struct MergeStatement {
     pub with: Option<WithClause>,
     pub table: QualifiedName,
     pub alias: Option<String>,

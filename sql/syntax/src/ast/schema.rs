@@ -34,13 +34,13 @@ pub enum SchemaStatement {
     },
     /// `ALTER .. OWNER TO`.
     SetOwner {
-        object: ObjectName,
+        object: NamedDefinition,
         if_exists: bool,
         owner: RoleName,
     },
     /// `ALTER .. SET SCHEMA`.
     SetSchema {
-        object: ObjectName,
+        object: NamedDefinition,
         if_exists: bool,
         schema: String,
     },
@@ -460,7 +460,7 @@ pub enum AlterTableAction {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum CommentTarget {
-    Object(ObjectName),
+    Object(NamedDefinition),
     Extension(String),
     Column { table: QualifiedName, column: String },
     Constraint { table: QualifiedName, constraint: String },
@@ -469,7 +469,7 @@ pub enum CommentTarget {
 
 /// Names an object that has an owner.
 #[derive(Clone, Debug, PartialEq)]
-pub enum ObjectName {
+pub enum NamedDefinition {
     Database(String),
     Schema(String),
     Relation(RelationKind, QualifiedName),
@@ -503,7 +503,7 @@ pub struct GrantStatement {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum GrantTarget {
-    Named(Vec<ObjectName>),
+    Named(Vec<NamedDefinition>),
     /// `ALL .. IN SCHEMA`.
     AllIn {
         schemas: Vec<String>,

@@ -1,6 +1,6 @@
 //! Statements, and the parts of those that control the session.
 
-use super::query::{CallExpr, Delete, Expr, Insert, Merge, QualifiedName, Query, TypeName, Update};
+use super::query::{CallExpr, Delete, Expr, Insert, MergeStatement, QualifiedName, Query, TypeName, Update};
 use super::schema::SchemaStatement;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -9,7 +9,7 @@ pub enum Statement {
     Insert(Box<Insert>),
     Update(Box<Update>),
     Delete(Box<Delete>),
-    Merge(Box<Merge>),
+    Merge(Box<MergeStatement>),
     Schema(Box<SchemaStatement>),
     /// `DO`, with its text in PL/pgSQL.
     Do(String),

@@ -4,7 +4,7 @@ use sql_types::SqlResult;
 
 use crate::parser::Parser;
 use crate::{
-    ast::{AlterTableAction, DefaultClause, ObjectName, RelationKind, SchemaStatement, SequenceOptions},
+    ast::{AlterTableAction, DefaultClause, NamedDefinition, RelationKind, SchemaStatement, SequenceOptions},
     parser::set_once,
 };
 
@@ -41,7 +41,7 @@ impl Parser<'_> {
         } else if self.eat_phrase("default privileges") {
             return self.parse_default_privileges();
         } else if self.eat("database") {
-            let object = ObjectName::Database(self.parse_name()?);
+            let object = NamedDefinition::Database(self.parse_name()?);
             return self
                 .parse_move(&object, false)?
                 .ok_or_else(|| self.unsupported("ALTER DATABASE without OWNER TO"));
@@ -50,7 +50,9 @@ impl Parser<'_> {
             if self.eat_phrase("rename to") {
                 return Ok(SchemaStatement::RenameSchema { name, new_name: self.parse_name()? });
             }
-            return self.parse_move(&ObjectName::Schema(name), false)?.ok_or_else(|| self.syntax_error());
+            return self
+                .parse_move(&NamedDefinition::Schema(name), false)?
+                .ok_or_else(|| self.syntax_error());
         }
         let Some(kind) = self.parse_relation_kind() else { return Err(self.unknown_object("ALTER ")) };
         let if_exists = self.eat_phrase("if exists");
@@ -59,7 +61,7 @@ impl Parser<'_> {
         if self.eat_phrase("rename to") {
             return Ok(SchemaStatement::Rename { kind, name, if_exists, new_name: self.parse_name()? });
         }
-        if let Some(statement) = self.parse_move(&ObjectName::Relation(kind, name.clone()), if_exists)? {
+        if let Some(statement) = self.parse_move(&NamedDefinition::Relation(kind, name.clone()), if_exists)? {
             return Ok(statement);
         }
         match kind {
@@ -102,11 +104,11 @@ impl Parser<'_> {
     /// Parses `OWNER TO` or `SET SCHEMA`, if one of them is next.
     pub(super) fn parse_move(
         &mut self,
-        object: &ObjectName,
+        object: &NamedDefinition,
         if_exists: bool,
     ) -> SqlResult<Option<SchemaStatement>> {
         let (has_schema, object) =
-            (!matches!(object, ObjectName::Database(_) | ObjectName::Schema(_)), object.clone());
+            (!matches!(object, NamedDefinition::Database(_) | NamedDefinition::Schema(_)), object.clone());
         Ok(if self.eat_phrase("owner to") {
             let owner = self.parse_role_name()?;
             self.refuse(",", "OWNER TO together with other actions")?;

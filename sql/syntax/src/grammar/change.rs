@@ -3,8 +3,8 @@
 use sql_types::{SqlError, SqlResult};
 
 use crate::ast::{
-    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, Merge,
-    MergeAction, MergeClause, OnConflict, Overriding, SelectItem, Statement, Update, WithClause,
+    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, MergeAction,
+    MergeClause, MergeStatement, OnConflict, Overriding, SelectItem, Statement, Update, WithClause,
 };
 use crate::parser::{Parser, QUERY_LEVELS, invalid};
 
@@ -73,7 +73,7 @@ impl Parser<'_> {
             clauses.push(clause);
         }
         self.refuse("returning", "MERGE with RETURNING")?;
-        Ok(Statement::Merge(Box::new(Merge { with, table, alias, source, condition, clauses })))
+        Ok(Statement::Merge(Box::new(MergeStatement { with, table, alias, source, condition, clauses })))
     }
 
     fn parse_merge_clause(&mut self) -> SqlResult<MergeClause> {

@@ -6,7 +6,7 @@ use super::type_name::build_named_type;
 use crate::{
     ast::{
         CreateFunction, ExprKind, FunctionName, FunctionOptions, FunctionParameter, FunctionStatement,
-        ObjectName, ParameterMode, SchemaStatement, SettingChange, Statement, TypeSource,
+        NamedDefinition, ParameterMode, SchemaStatement, SettingChange, Statement, TypeSource,
     },
     lexer::TokenKind,
     parser::{Parser, set_once},
@@ -205,7 +205,7 @@ impl Parser<'_> {
     pub(super) fn parse_alter_function(&mut self) -> SqlResult<SchemaStatement> {
         let is_procedure = self.parse_routine_word();
         let name = self.parse_function_name(is_procedure)?;
-        if let Some(statement) = self.parse_move(&ObjectName::Function(name.clone()), false)? {
+        if let Some(statement) = self.parse_move(&NamedDefinition::Function(name.clone()), false)? {
             return Ok(statement);
         } else if self.eat_phrase("rename to") {
             return Ok(SchemaStatement::Function(FunctionStatement::Rename(name, self.parse_name()?)));

@@ -3,7 +3,7 @@
 use sql_types::SqlResult;
 
 use crate::ast::{
-    GrantStatement, GrantTarget, ObjectKind, ObjectName, RelationKind, RoleName, SchemaStatement,
+    GrantStatement, GrantTarget, NamedDefinition, ObjectKind, RelationKind, RoleName, SchemaStatement,
 };
 use crate::parser::{Parser, set_once};
 
@@ -128,7 +128,7 @@ impl Parser<'_> {
             if self.is_at_routine_word() {
                 let is_procedure = self.parse_routine_word();
                 let names = self.parse_list(|parser| {
-                    parser.parse_function_name(is_procedure).map(ObjectName::Function)
+                    parser.parse_function_name(is_procedure).map(NamedDefinition::Function)
                 })?;
                 return Ok((ObjectKind::Function, GrantTarget::Named(names)));
             }
@@ -136,13 +136,13 @@ impl Parser<'_> {
         }
         let name = |parser: &mut Self| {
             Ok(match kind {
-                ObjectKind::Database => ObjectName::Database(parser.parse_name()?),
-                ObjectKind::Schema => ObjectName::Schema(parser.parse_name()?),
-                ObjectKind::Type => ObjectName::Type(parser.parse_object_name()?),
+                ObjectKind::Database => NamedDefinition::Database(parser.parse_name()?),
+                ObjectKind::Schema => NamedDefinition::Schema(parser.parse_name()?),
+                ObjectKind::Type => NamedDefinition::Type(parser.parse_object_name()?),
                 ObjectKind::Sequence => {
-                    ObjectName::Relation(RelationKind::Sequence, parser.parse_object_name()?)
+                    NamedDefinition::Relation(RelationKind::Sequence, parser.parse_object_name()?)
                 }
-                _ => ObjectName::Relation(RelationKind::Table, parser.parse_object_name()?),
+                _ => NamedDefinition::Relation(RelationKind::Table, parser.parse_object_name()?),
             })
         };
         Ok((kind, GrantTarget::Named(self.parse_list(name)?)))

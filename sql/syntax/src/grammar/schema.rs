@@ -3,7 +3,7 @@
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::ast::{
-    CommentTarget, CreateIndex, CreateView, Expr, ExprKind, IndexedColumn, ObjectName, QualifiedName,
+    CommentTarget, CreateIndex, CreateView, Expr, ExprKind, IndexedColumn, NamedDefinition, QualifiedName,
     RelationKind, SchemaStatement, TEMPORARY_NAMESPACE,
 };
 use crate::parser::Parser;
@@ -334,7 +334,7 @@ impl Parser<'_> {
     fn parse_comment(&mut self) -> SqlResult<SchemaStatement> {
         self.expect("on")?;
         let target = if let Some(kind) = self.parse_relation_kind() {
-            CommentTarget::Object(ObjectName::Relation(kind, self.parse_object_name()?))
+            CommentTarget::Object(NamedDefinition::Relation(kind, self.parse_object_name()?))
         } else if self.eat("column") {
             let (table, column) = self.parse_table_and_column()?;
             CommentTarget::Column { table, column }
@@ -346,18 +346,18 @@ impl Parser<'_> {
             }
             CommentTarget::Constraint { table: self.parse_object_name()?, constraint }
         } else if self.eat("schema") {
-            CommentTarget::Object(ObjectName::Schema(self.parse_name()?))
+            CommentTarget::Object(NamedDefinition::Schema(self.parse_name()?))
         } else if self.eat("database") {
-            CommentTarget::Object(ObjectName::Database(self.parse_name()?))
+            CommentTarget::Object(NamedDefinition::Database(self.parse_name()?))
         } else if self.is_at_routine_word() {
             let is_procedure = self.parse_routine_word();
-            CommentTarget::Object(ObjectName::Function(self.parse_function_name(is_procedure)?))
+            CommentTarget::Object(NamedDefinition::Function(self.parse_function_name(is_procedure)?))
         } else if self.eat("trigger") {
             let trigger = self.parse_name()?;
             self.expect("on")?;
             CommentTarget::Trigger { table: self.parse_object_name()?, trigger }
         } else if self.eat("type") || self.eat("domain") {
-            CommentTarget::Object(ObjectName::Type(self.parse_object_name()?))
+            CommentTarget::Object(NamedDefinition::Type(self.parse_object_name()?))
         } else if self.eat("extension") {
             CommentTarget::Extension(self.parse_name()?)
         } else {

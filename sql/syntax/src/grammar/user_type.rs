@@ -3,7 +3,7 @@
 use sql_types::SqlResult;
 
 use crate::ast::{
-    AlterTableAction, ColumnDefinition, DefaultClause, ObjectName, SchemaStatement, TableConstraintKind,
+    AlterTableAction, ColumnDefinition, DefaultClause, NamedDefinition, SchemaStatement, TableConstraintKind,
 };
 use crate::parser::{Parser, invalid};
 
@@ -74,7 +74,7 @@ impl Parser<'_> {
     pub(super) fn parse_alter_type(&mut self) -> SqlResult<SchemaStatement> {
         let is_domain = self.advance() == "domain";
         let name = self.parse_object_name()?;
-        if let Some(statement) = self.parse_move(&ObjectName::Type(name.clone()), false)? {
+        if let Some(statement) = self.parse_move(&NamedDefinition::Type(name.clone()), false)? {
             return Ok(statement);
         }
         if self.eat_phrase("rename to") {

@@ -5,7 +5,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use super::{
     compiler::{BoundCursor, Compiler},
     condition_codes, parse_code,
-    program::{Raise, RowSource, Source, Step, Target},
+    program::{AssignedPlace, Raise, RowSource, Source, Step},
 };
 use crate::parser::invalid;
 
@@ -78,7 +78,7 @@ impl Compiler<'_, '_> {
     }
 
     /// Parses `INTO`, and returns its targets and whether it is strict.
-    fn parse_into(&mut self) -> SqlResult<(Vec<Target>, bool)> {
+    fn parse_into(&mut self) -> SqlResult<(Vec<AssignedPlace>, bool)> {
         self.parser.expect("into")?;
         let is_strict = self.parser.eat("strict");
         Ok((self.parse_targets()?, is_strict))

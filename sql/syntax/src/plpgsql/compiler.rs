@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, sync::Arc};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    Header, limit_rows,
-    program::{Instruction, NameConflict, Program, Scope, Source, Sql, Step, Target, Variable},
+    BodyHeader, limit_rows,
+    program::{AssignedPlace, Instruction, NameConflict, Program, Scope, Source, Sql, Step, Variable},
 };
 use crate::{
     ast::{Statement, TypeSource},
@@ -41,7 +41,7 @@ pub(super) struct Compiler<'p, 'a> {
     pub(super) cursors: BTreeMap<usize, BoundCursor>,
     /// Number of the lists of statements around the current place.
     pub(super) depth: usize,
-    header: &'p Header<'p>,
+    header: &'p BodyHeader<'p>,
     text: &'p str,
     /// The line of the current statement, and the offset up to which lines are counted.
     line: (usize, usize),
@@ -49,7 +49,7 @@ pub(super) struct Compiler<'p, 'a> {
 }
 
 impl<'p, 'a> Compiler<'p, 'a> {
-    pub(super) fn new(parser: &'p mut Parser<'a>, header: &'p Header<'p>, text: &'p str) -> Self {
+    pub(super) fn new(parser: &'p mut Parser<'a>, header: &'p BodyHeader<'p>, text: &'p str) -> Self {
         let (program, scope) = (Program::new(header), header.variables.len().checked_sub(1));
         let (enclosing, cursors) = Default::default();
         Compiler {
@@ -196,7 +196,7 @@ impl<'p, 'a> Compiler<'p, 'a> {
             .ok_or_else(unknown)
     }
 
-    pub(super) fn parse_target(&mut self) -> SqlResult<Target> {
+    pub(super) fn parse_target(&mut self) -> SqlResult<AssignedPlace> {
         let (position, (variable, fields)) = (self.parser.position(), self.parse_variable()?);
         let Variable { name, is_constant, .. } = &self.program.variables[variable];
         if *is_constant {
@@ -211,10 +211,10 @@ impl<'p, 'a> Compiler<'p, 'a> {
             self.parser.expect("]")?;
             self.parser.refuse_any("assigning to a part of an element, after ", &["[", "."])?;
         }
-        Ok(Target { variable, fields, subscript })
+        Ok(AssignedPlace { variable, fields, subscript })
     }
 
-    pub(super) fn parse_targets(&mut self) -> SqlResult<Vec<Target>> {
+    pub(super) fn parse_targets(&mut self) -> SqlResult<Vec<AssignedPlace>> {
         let mut targets = vec![self.parse_target()?];
         while self.parser.eat(",") {
             targets.push(self.parse_target()?);

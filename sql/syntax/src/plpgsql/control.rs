@@ -6,7 +6,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
     compiler::{Compiler, Enclosing},
-    program::{Handler, Raise, RowSource, Step, Target},
+    program::{AssignedPlace, Handler, Raise, RowSource, Step},
 };
 use crate::{
     MAX_DEPTH,
@@ -184,7 +184,7 @@ impl Compiler<'_, '_> {
     }
 
     /// Parses what stands between `FOR` and `LOOP`. A loop over numbers or a bound cursor declares its own variable.
-    fn parse_for(&mut self, label: &Option<Arc<str>>) -> SqlResult<(Vec<Target>, RowSource)> {
+    fn parse_for(&mut self, label: &Option<Arc<str>>) -> SqlResult<(Vec<AssignedPlace>, RowSource)> {
         let mut words = (2..)
             .map(|ahead| self.parser.peek_at(ahead))
             .take_while(|word| !matches!(*word, "loop" | ";" | ""));
@@ -213,10 +213,10 @@ impl Compiler<'_, '_> {
         let source =
             TypeSource::Named(TypeName { name, modifiers: Vec::new(), is_array: false, position: 0 });
         self.add(Step::Declare { variable, source: Some(source), value: None });
-        Ok((vec![Target { variable, ..Target::default() }], rows))
+        Ok((vec![AssignedPlace { variable, ..AssignedPlace::default() }], rows))
     }
 
-    fn parse_foreach(&mut self) -> SqlResult<(Vec<Target>, RowSource)> {
+    fn parse_foreach(&mut self) -> SqlResult<(Vec<AssignedPlace>, RowSource)> {
         let targets = self.parse_targets()?;
         self.parser.refuse("slice", "FOREACH with SLICE")?;
         self.parser.expect_phrase("in array")?;

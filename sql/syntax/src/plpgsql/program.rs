@@ -4,7 +4,7 @@ use std::{ops::Range, sync::Arc};
 
 use sql_types::{SqlResult, SqlState, count_steps};
 
-use super::Header;
+use super::BodyHeader;
 use crate::ast::{Statement, TypeSource};
 
 #[derive(Debug, Default)]
@@ -79,7 +79,7 @@ pub enum Source {
 
 /// A variable, or a part of one, that gets a value.
 #[derive(Debug, Default)]
-pub struct Target {
+pub struct AssignedPlace {
     pub variable: usize,
     pub fields: Vec<String>,
     pub subscript: Option<Sql>,
@@ -101,13 +101,13 @@ pub enum Step {
         source: Option<TypeSource>,
         value: Option<Sql>,
     },
-    Assign(Target, Sql),
+    Assign(AssignedPlace, Sql),
     /// Runs a statement, and ignores its rows.
     Perform(Source),
     /// Runs a statement. The targets get its first row, and without targets it must have no result.
     Run {
         source: Source,
-        targets: Vec<Target>,
+        targets: Vec<AssignedPlace>,
         is_strict: bool,
     },
     Jump(usize),
@@ -121,7 +121,7 @@ pub enum Step {
     /// Gives the targets the next row. Without one, a loop jumps to its `end`.
     Fetch {
         cursor: usize,
-        targets: Vec<Target>,
+        targets: Vec<AssignedPlace>,
         end: Option<usize>,
     },
     /// Closes a cursor. With `is_loop`, `FOUND` then says whether it has had a row.
@@ -136,7 +136,7 @@ pub enum Step {
     RaiseAgain(Option<usize>),
     /// `GET DIAGNOSTICS`. A stacked item is about the error that the handler has caught.
     Diagnostics {
-        target: Target,
+        target: AssignedPlace,
         item: &'static str,
         handler: Option<usize>,
     },
@@ -161,7 +161,7 @@ pub struct Raise {
 
 impl Program {
     /// Returns a program that has only the variables of the header.
-    pub fn new(header: &Header<'_>) -> Program {
+    pub fn new(header: &BodyHeader<'_>) -> Program {
         let label: Option<Arc<str>> = Some(header.label.into());
         let variable = |(position, name): (usize, &&str)| Variable {
             name: (*name).to_owned(),

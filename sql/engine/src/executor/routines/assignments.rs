@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sql_syntax::{
     ast::TypeSource,
-    plpgsql::{Sql, Target},
+    plpgsql::{AssignedPlace, Sql},
 };
 use sql_types::{
     BaseType, Datum, Dimension, Environment, RecordField, SqlArray, SqlError, SqlRecord, SqlResult, SqlState,
@@ -92,10 +92,10 @@ impl Interpreter<'_, '_> {
         };
         let (value, sql_type) = value.map_or(Ok((Datum::Null, SqlType::TEXT)), |sql| self.value(sql))?;
         self.frame.types[variable] = declared.unwrap_or(sql_type.into());
-        self.assign(&Target { variable, ..Target::default() }, value, sql_type)
+        self.assign(&AssignedPlace { variable, ..AssignedPlace::default() }, value, sql_type)
     }
 
-    pub(super) fn assign(&mut self, target: &Target, value: Datum, from: SqlType) -> RunResult<()> {
+    pub(super) fn assign(&mut self, target: &AssignedPlace, value: Datum, from: SqlType) -> RunResult<()> {
         let subscript = match &target.subscript {
             Some(_) if self.frame.types[target.variable].sql_type == SqlType::JSONB => {
                 return Err(SqlError::unsupported("assigning to a subscript of type jsonb").into());
@@ -170,12 +170,12 @@ impl Interpreter<'_, '_> {
     /// Gives one variable a whole row, or each target one of its values. Without a row, all values are NULL.
     pub(super) fn assign_row(
         &mut self,
-        targets: &[Target],
+        targets: &[AssignedPlace],
         fields: Arc<[RecordField]>,
         row: Option<Vec<Datum>>,
     ) -> RunResult<()> {
         let row = row.unwrap_or_else(|| vec![Datum::Null; fields.len()]);
-        if let [only @ Target { variable, subscript: None, .. }] = targets
+        if let [only @ AssignedPlace { variable, subscript: None, .. }] = targets
             && only.fields.is_empty()
             && is_row(self.frame.types[*variable].sql_type)
         {

@@ -6,14 +6,13 @@ use core_types::MemoryReservation;
 use runtime::sync::Mutex;
 use sql_syntax::{
     STEPS_PER_TEXT_BYTE,
-    plpgsql::{Header, Program, compile, compile_sql},
+    plpgsql::{BodyHeader, Program, compile, compile_sql},
 };
 use sql_types::{SqlError, SqlResult, count_steps};
 
 use crate::{
     binder::LocalType,
-    executor::Executor,
-    planner::{CachedPlan, estimated_memory},
+    executor::{CachedPlan, Executor, estimated_memory},
     schema::{Function, ParameterType},
     system::SessionState,
 };
@@ -60,7 +59,7 @@ pub(crate) fn compile_function(state: &SessionState, function: &Function) -> Sql
         function.parameters.iter().filter(|parameter| function.is_plpgsql || parameter.is_input());
     let names = Vec::from_iter(parameters.map(|parameter| parameter.name.as_str()));
     let variables = if function.result == ParameterType::TRIGGER { &TRIGGER_VARIABLES[..] } else { &names };
-    let header = Header { label: &function.name, variables, database: &state.schema.database.name };
+    let header = BodyHeader { label: &function.name, variables, database: &state.schema.database.name };
     let program = if function.is_plpgsql {
         compile(&header, &function.body)
     } else {
@@ -89,7 +88,7 @@ impl Routine {
 
     pub(super) fn of_block(body: &str, executor: &Executor<'_>) -> SqlResult<Routine> {
         count_steps(STEPS_PER_TEXT_BYTE * body.len())?;
-        let header = Header {
+        let header = BodyHeader {
             label: "inline_code_block",
             variables: &[],
             database: &executor.state.schema.database.name,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_syntax::plpgsql::{RowSource, Target};
+use sql_syntax::plpgsql::{AssignedPlace, RowSource};
 use sql_types::{Datum, RecordField, SqlError, SqlResult, SqlState, SqlType};
 
 use super::interpreter::Interpreter;
@@ -117,7 +117,12 @@ impl Interpreter<'_, '_> {
     }
 
     /// Gives the targets the next row of a cursor, and returns whether there is one. At the end of a loop, they keep their values.
-    pub(super) fn fetch(&mut self, variable: usize, targets: &[Target], is_loop: bool) -> RunResult<bool> {
+    pub(super) fn fetch(
+        &mut self,
+        variable: usize,
+        targets: &[AssignedPlace],
+        is_loop: bool,
+    ) -> RunResult<bool> {
         let name = &self.routine.program.variables[variable].name;
         let cursor = self.frame.cursors.get_mut(&variable).ok_or_else(|| closed_cursor(name))?;
         let (value, sql_type) = match &mut cursor.rows {

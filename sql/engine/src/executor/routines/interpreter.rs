@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use sql_syntax::{
     ast::Statement,
-    plpgsql::{Source, Sql, Step, Target},
+    plpgsql::{AssignedPlace, Source, Sql, Step},
 };
 use sql_types::{Datum, RecordField, SqlError, SqlState, SqlType, count_steps};
 
@@ -218,7 +218,7 @@ impl<'r, 'e> Interpreter<'r, 'e> {
         Ok(result)
     }
 
-    fn run_into(&mut self, source: &Source, targets: &[Target], is_strict: bool) -> RunResult<()> {
+    fn run_into(&mut self, source: &Source, targets: &[AssignedPlace], is_strict: bool) -> RunResult<()> {
         let mut result = self.run_counted(source)?;
         let fail = |code, message: &str| Err(SqlError::new(code, message).into());
         let statement = if let Source::Static(Sql { statement: Ok(statement), scope, .. }) = source {
@@ -242,7 +242,7 @@ impl<'r, 'e> Interpreter<'r, 'e> {
                     let path = Vec::from_iter(field.name.split('.').map(str::to_owned));
                     let Some((variable, rest)) = self.routine.program.find(scope, &path)? else { continue };
                     self.assign(
-                        &Target { variable, fields: rest.to_vec(), subscript: None },
+                        &AssignedPlace { variable, fields: rest.to_vec(), subscript: None },
                         value,
                         field.sql_type,
                     )?;

@@ -6,20 +6,19 @@ use core_types::ReadTier;
 use sql_syntax::{
     STEPS_PER_TEXT_BYTE,
     ast::{RoleAction, SchemaStatement, Statement},
-    plpgsql::{Header, Program, Scope, Source, Sql},
+    plpgsql::{BodyHeader, Program, Scope, Source, Sql},
 };
 use sql_types::{Datum, RecordField, SqlError, SqlResult, SqlState, SqlType, count_long_work, count_steps};
 
 use super::{compiled::StatementPlan, interpreter::Interpreter};
 use crate::{
     binder::{Locals, bind_in_function},
-    ddl,
-    executor::{Executor, PlanOutput, nesting::Nesting, read_only_error},
-    interruption::{Interruption, RunResult},
+    command_names::{command_name, must_run_alone},
+    executor::{CachedPlan, Executor, PlanOutput, estimated_memory, nesting::Nesting},
+    interruption::{Interruption, RunResult, read_only_error},
     plan::{Action, Plan},
-    planner::{CachedPlan, estimated_memory},
     results::ResultColumn,
-    role_changes::{access_change, check_role_change},
+    role_statements::{access_change, check_role_change},
     schema::{DeclaredType, is_temporary},
     spill::{KeptRows, RowBuffer},
     variables::setting_text,
@@ -126,7 +125,8 @@ impl Interpreter<'_, '_> {
             values.push(self.frame.values[*variable].clone());
             types.push(self.frame.types[*variable]);
         }
-        let program = Program::new(&Header { label: "", variables: &vec![""; values.len()], database: "" });
+        let program =
+            Program::new(&BodyHeader { label: "", variables: &vec![""; values.len()], database: "" });
         let locals = Locals { program: &program, scope, types: &types, values: &values, tables: &tables };
         let _memory = self.executor.services.memory.keep(estimated_memory(text.len()), 0)?;
         count_steps(STEPS_PER_TEXT_BYTE * text.len())?;
@@ -275,20 +275,22 @@ impl Executor<'_> {
 
     /// Returns the number of rows of `CREATE TABLE AS`.
     fn change_schema(&mut self, change: &SchemaStatement, is_volatile: bool) -> RunResult<Option<u64>> {
-        if let Some(command) = ddl::must_run_alone(change) {
+        if let Some(command) = must_run_alone(change) {
             return Err(SqlError::new(
                 SqlState::ACTIVE_SQL_TRANSACTION,
                 format!("{command} cannot be executed from a function"),
             )
             .into());
         }
-        self.admit_change(ddl::command_name(change), is_volatile, true)?;
+        self.admit_change(command_name(change), is_volatile, true)?;
         count_long_work()?;
         if self.tier == ReadTier::Memory {
             return Err(Interruption::NeedsThread);
         }
         self.allows_changes.set(false);
-        Ok(ddl::run(self, change)?.tag.strip_prefix("SELECT ").and_then(|count| count.parse().ok()))
+        Ok((self.services.change_schema)(self, change)?
+            .strip_prefix("SELECT ")
+            .and_then(|count| count.parse().ok()))
     }
 
     fn change_role(&self, name: Option<&str>, action: &RoleAction, is_volatile: bool) -> SqlResult<()> {
