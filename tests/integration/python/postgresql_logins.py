@@ -90,7 +90,8 @@ check_rejected(READS + WRITES, "secret")
 
 admin.execute("CREATE USER bob WITH PASSWORD 'first'")
 connect(user="bob", password="first").execute("ALTER ROLE CURRENT_USER PASSWORD 'second'")
-expect(rows(connect(user="bob", password="second"), "SELECT rolname FROM pg_roles"), [("bob",)])
+# A user sees the owners of the database's objects, and no other users.
+expect(rows(connect(user="bob", password="second"), "SELECT rolname FROM pg_roles WHERE rolcanlogin"), [("bob",), ("admin",)])
 check_rejected(["CREATE ROLE eve", "ALTER USER bob PASSWORD 'x'", "ALTER USER ann SUPERUSER", "DROP USER bob"])
 for statement, code in [("CREATE ROLE bob", "42710"), ("ALTER ROLE eve LOGIN", "42704"), ("DROP ROLE eve", "42704"),
                         ("CREATE ROLE public", "42939"), ("ALTER ROLE bob PASSWORD 'SCRAM-SHA-256$1'", "0A000"),

@@ -196,6 +196,7 @@ impl SqlSession {
                     (attempts.resumed, attempts.may_end_transaction) = (suspended, true);
                     attempts.sequence_values = self.sequence_values.clone();
                     self.adopt_role();
+                    self.release_advisory_locks().await;
                     self.supervisor().share_worker().await;
                 }
                 result => return result.map(|()| output),
