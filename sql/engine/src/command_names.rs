@@ -1,4 +1,4 @@
-//! Names the statements that change the schema.
+//! Gives each schema change its command tag, such as `CREATE TABLE`.
 
 use sql_syntax::ast::{
     FunctionName, FunctionStatement, GrantStatement, GrantTarget, NamedDefinition, RelationKind,

@@ -421,7 +421,7 @@ impl<'a> Executor<'a> {
             attempts,
             host,
             parameters: &attempts.parameters,
-            nesting: Nesting { locals: None, trigger_depth: 0, view: None, start: StackLimit::here() },
+            nesting: Nesting { locals: None, trigger_depth: 0, read_view: None, start: StackLimit::here() },
             allows_changes: Cell::new(false),
             seen_changes: 0,
             acting_owner: Cell::new(None),
@@ -604,12 +604,7 @@ impl<'a> Executor<'a> {
         }
         self.check_no_placeholders(&layout.read_commit_timestamps)?;
         if self.is_serializable() {
-            let tables = layout
-                .accesses
-                .iter()
-                .map(|(table, _)| table)
-                .chain(layout.view_accesses.iter().map(|access| &access.table));
-            tables.into_iter().try_for_each(|table| self.use_definition(table.oid, None))?;
+            layout.used_tables().try_for_each(|oid| self.use_definition(oid, None))?;
         }
         layout
             .locked_tables

@@ -184,6 +184,16 @@ pub(crate) struct MergeBranch {
 /// The expressions outside the steps of a tree: the outputs of a query, assignments or `RETURNING`.
 type Outputs<'a> = Vec<&'a mut Scalar>;
 
+impl Layout {
+    /// Lists the OIDs of the tables that the statement uses, directly or through views.
+    pub(crate) fn used_tables(&self) -> impl Iterator<Item = u32> {
+        self.accesses
+            .iter()
+            .map(|(table, _)| table.oid)
+            .chain(self.view_accesses.iter().map(|access| access.table.oid))
+    }
+}
+
 impl Action {
     /// Returns the table that the action changes, and the step that produces its rows.
     pub(crate) fn parts(&self) -> (Option<&TableSlots>, &Node) {

@@ -37,7 +37,7 @@ pub(crate) enum Piece {
     Alias(Box<Piece>),
     /// The name of the user's function with this OID.
     Function(u32),
-    /// The namespace of this extension and a dot, unless the search path has it.
+    /// Qualifies the next function with the namespace of this extension, unless the search path has that namespace.
     Extension(String),
     /// The whole text in GoogleSQL. It is the first piece, and the others only name what it depends on.
     Written(String),

@@ -194,6 +194,11 @@ impl SqlType {
         }
     }
 
+    /// Returns whether a value is one row, and not an array of rows.
+    pub fn is_row(self) -> bool {
+        self.base.is_row() && !self.is_array
+    }
+
     /// Returns the OID of the enum type, if this type is one or an array of one.
     pub fn enum_oid(self) -> Option<u32> {
         if let BaseType::Enum(oid) = self.base { Some(oid) } else { None }

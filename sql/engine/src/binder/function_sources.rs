@@ -128,7 +128,7 @@ impl Binder<'_> {
                 result.value = Typed { scalar: Scalar::Slot(slot), ..row };
                 node = node.computing(vec![(slot, row.scalar)]);
             }
-            if !result.value.sql_type.base.is_row() || result.value.sql_type.is_array {
+            if !result.value.sql_type.is_row() {
                 columns.push(result);
                 continue;
             } else if result.value.sql_type == SqlType::RECORD && result.value.modifier < 0 {

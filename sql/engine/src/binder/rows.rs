@@ -194,7 +194,7 @@ impl Binder<'_> {
     pub(super) fn null_test(&mut self, operand: &Expr, is_negated: bool) -> SqlResult<Scalar> {
         let Typed { scalar, sql_type, .. } = self.expression(operand)?;
         Ok(match (sql_type, is_negated) {
-            _ if sql_type.base.is_row() && !sql_type.is_array => {
+            _ if sql_type.is_row() => {
                 Scalar::Special(SpecialFunction::RowIsNull { is_negated }, vec![scalar])
             }
             (_, true) => Scalar::IsNull(Box::new(scalar)).negated(),

@@ -370,7 +370,7 @@ fn check_body(change: &Change<'_, '_>, function: &Function) -> SqlResult<()> {
     state.variables = state.pending_variables()?;
     let columns = result_columns(&state, function, &program).map_err(SqlError::without_position)?;
     let result = function.result.in_call(SqlType::TEXT).sql_type;
-    let expected = match result.base.is_row() && !result.is_array {
+    let expected = match result.is_row() {
         _ if function.returns_nothing() => return Ok(()),
         true if matches!(columns[..], [only] if only.base.is_row()) => return Ok(()),
         true if function.returns_outputs() => {

@@ -1,7 +1,7 @@
 //! Runs `INSERT`, `UPDATE` and `DELETE`.
 //!
 //! A statement finds all its rows first, so it never reads its own changes. But its functions must see them. So a statement
-//! with functions writes each row at once, and reads through its view.
+//! with functions writes each row at once, and reads through its read view.
 
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ pub(super) fn rules_of(layout: &Layout, table: u32) -> SqlResult<&TableRules> {
         .ok_or_else(|| SqlError::internal(format!("the plan lacks the rules of table {table}")))
 }
 
-/// Returns whether a statement writes each row before it computes the next one. `etcd.kv` has no view.
+/// Returns whether a statement writes each row before it computes the next one. `etcd.kv` has no read view.
 pub(super) fn writes_at_once(layout: &Layout) -> bool {
     layout.has_calls && !layout.rules.values().any(|rules| rules.table.is_etcd())
 }

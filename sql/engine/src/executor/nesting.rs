@@ -1,7 +1,7 @@
 //! Runs statements within other statements: those of functions and triggers (ADR 61).
 //!
 //! A nested statement has an executor of its own, which shares the transaction and the effects. A statement must not read
-//! what it or its functions have changed. So it may keep the earlier values of the keys that are written while it runs.
+//! what it or its functions have changed. So it may have a read view: the earlier values of the keys that are written while it runs.
 
 use std::{
     cell::{Cell, RefCell},
@@ -41,9 +41,9 @@ pub(super) struct Nesting<'a> {
     pub(super) locals: Option<&'a Locals<'a>>,
     /// Number of the triggers that are running.
     pub(super) trigger_depth: usize,
-    /// The position of the [`RunningStatement`] whose view of the rows this statement has.
-    pub(super) view: Option<usize>,
-    /// The stack at the start of the client's statement.
+    /// The position of the [`RunningStatement`] whose start decides which rows this statement sees.
+    pub(super) read_view: Option<usize>,
+    /// Measures the stack that was used since the client's statement began.
     pub(super) start: StackLimit,
 }
 
@@ -70,7 +70,7 @@ impl Executor<'_> {
                 own = borrowed;
                 (&mut **own, self.allows_changes.get())
             }
-            // A scan without a view is running, such as that of a schema change.
+            // A scan without a read view is running, such as that of a schema change.
             Err(_) => {
                 reader = self.transaction().reader();
                 (&mut reader, false)
@@ -139,32 +139,30 @@ impl Executor<'_> {
 
     /// Runs `body` as the statement with this plan.
     pub(super) fn as_statement<T>(&mut self, plan: &Plan, body: impl FnOnce(&Self) -> T) -> T {
-        let (layout, outer_view) = (&plan.layout, self.nesting.view);
-        let has_view = outer_view.is_none() && plan.reads_after_changes();
+        let (layout, outer_read_view) = (&plan.layout, self.nesting.read_view);
+        let has_read_view = outer_read_view.is_none() && plan.reads_after_changes();
         let mut effects = self.effects.borrow_mut();
         effects.changing_statements += u64::from(!layout.rules.is_empty());
         effects.reads_after_lock |=
             self.nesting.locals.is_some() && self.attempts.has_new_lock.get() && !layout.accesses.is_empty();
         self.seen_changes = effects.changing_statements;
         let position = effects.running.len();
-        if has_view || layout.has_calls || layout.rules.values().any(|rules| !rules.table.triggers.is_empty())
+        if has_read_view
+            || layout.has_calls
+            || layout.rules.values().any(|rules| !rules.table.triggers.is_empty())
         {
-            let named = layout.accesses.iter().map(|(table, _)| table.oid);
-            let tables = named
-                .chain(layout.view_accesses.iter().map(|access| access.table.oid))
-                .chain(layout.rules.keys().copied())
-                .collect();
+            let tables = layout.used_tables().chain(layout.rules.keys().copied()).collect();
             let memory = self.services.memory.reservation();
             effects.running.push(RunningStatement {
                 tables,
-                old_values: has_view.then(BTreeMap::new),
+                old_values: has_read_view.then(BTreeMap::new),
                 memory,
             });
         }
         drop(effects);
-        self.nesting.view = outer_view.or(has_view.then_some(position));
+        self.nesting.read_view = outer_read_view.or(has_read_view.then_some(position));
         let result = body(self);
-        self.nesting.view = outer_view;
+        self.nesting.read_view = outer_read_view;
         self.effects.borrow_mut().running.truncate(position);
         result
     }
@@ -198,15 +196,15 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Returns the value that a key had at the start of the statement `view`, if it was written since.
-    pub(super) fn old_value(&self, view: Option<usize>, key: &[u8]) -> Option<Option<Bytes>> {
-        self.effects.borrow().running.get(view?)?.old_values.as_ref()?.get(key).cloned()
+    /// Returns the value that a key had at the start of the statement `read_view`, if it was written since.
+    pub(super) fn old_value(&self, read_view: Option<usize>, key: &[u8]) -> Option<Option<Bytes>> {
+        self.effects.borrow().running.get(read_view?)?.old_values.as_ref()?.get(key).cloned()
     }
 
-    /// Visits the keys with `from <= key < to` as they were at the start of the statement `view`. `visit` may change them.
-    pub(super) fn scan_view(
+    /// Visits the keys with `from <= key < to` as they were at the start of the statement `read_view`. `visit` may change them.
+    pub(super) fn scan_read_view(
         &self,
-        view: usize,
+        read_view: usize,
         (from, to): (&[u8], &[u8]),
         direction: ScanDirection,
         visit: RowVisitor<'_>,
@@ -232,8 +230,10 @@ impl Executor<'_> {
             }
             let bounds = (Bound::Included(&covered.0[..]), Bound::Excluded(&covered.1[..]));
             let effects = self.effects.borrow();
-            for (key, value) in
-                effects.running[view].old_values.iter().flat_map(|values| values.range::<[u8], _>(bounds))
+            for (key, value) in effects.running[read_view]
+                .old_values
+                .iter()
+                .flat_map(|values| values.range::<[u8], _>(bounds))
             {
                 self.count_row()?;
                 match value {

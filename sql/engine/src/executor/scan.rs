@@ -29,8 +29,8 @@ impl Executor<'_> {
         self.read_key_in(None, key)
     }
 
-    /// Returns the value that a key had at the start of the running statement `view`, or else has now.
-    fn read_key_in(&self, view: Option<usize>, key: &[u8]) -> RunResult<Option<Bytes>> {
+    /// Returns the value that a key had at the start of the running statement `read_view`, or else has now.
+    fn read_key_in(&self, read_view: Option<usize>, key: &[u8]) -> RunResult<Option<Bytes>> {
         self.count_row()?;
         if is_etcd_key(key) {
             return self.read_etcd_key(key);
@@ -38,13 +38,13 @@ impl Executor<'_> {
             self.check(ReadCheck::Key(key.to_vec()))?;
         }
         self.lock_read(key)?;
-        self.old_value(view, key).map_or_else(|| Ok(self.transaction().get(key, self.tier)?), Ok)
+        self.old_value(read_view, key).map_or_else(|| Ok(self.transaction().get(key, self.tier)?), Ok)
     }
 
     /// Visits the keys with `from <= key < to`.
     fn read_range(
         &self,
-        view: Option<usize>,
+        read_view: Option<usize>,
         (mut from, mut to): (Vec<u8>, Vec<u8>),
         direction: ScanDirection,
         visit: RowVisitor<'_>,
@@ -64,8 +64,8 @@ impl Executor<'_> {
             self.lock_read(&key)?;
             visit(key, value)
         };
-        let result = match view {
-            Some(view) => self.scan_view(view, (&from, &to), direction, &mut visit),
+        let result = match read_view {
+            Some(read_view) => self.scan_read_view(read_view, (&from, &to), direction, &mut visit),
             None => for_each(self.transaction().scan_in(direction, &from, &to, self.tier)?, |found| {
                 let (key, value) = found?;
                 visit(key, value)
@@ -85,7 +85,7 @@ impl Executor<'_> {
     /// Returns the key and the stored form of the row that an entry of `index` stands for.
     fn row_of_entry(
         &self,
-        view: Option<usize>,
+        read_view: Option<usize>,
         table: &Table,
         index: &Index,
         key: Bytes,
@@ -99,7 +99,7 @@ impl Executor<'_> {
         let missing = || {
             SqlError::new(SqlState::DATA_CORRUPTED, format!("index \"{}\" names a missing row", index.name))
         };
-        let stored = self.read_key_in(view, &row_key)?.ok_or_else(missing)?;
+        let stored = self.read_key_in(read_view, &row_key)?.ok_or_else(missing)?;
         Ok((row_key.into(), stored))
     }
 
@@ -194,7 +194,7 @@ impl Executor<'_> {
                         )?;
                         return consume(frame);
                     }
-                    Some(index) => self.row_of_entry(self.nesting.view, table, index, key, value)?,
+                    Some(index) => self.row_of_entry(self.nesting.read_view, table, index, key, value)?,
                     None => (key, value),
                 };
                 decode_into(
@@ -241,7 +241,7 @@ impl Executor<'_> {
     ) -> RunResult<Flow> {
         let Some(index) = path.index.map(|position| &table.indexes[position]) else {
             return self.read_range(
-                self.nesting.view,
+                self.nesting.read_view,
                 self.clip(table.storage, prefix_range(storage_prefix(table.storage))),
                 path.direction,
                 visit,
@@ -256,10 +256,10 @@ impl Executor<'_> {
             if is_lookup {
                 let prefix = index_prefix(table, index, &values.equal);
                 return self
-                    .read_key_in(self.nesting.view, &prefix)?
+                    .read_key_in(self.nesting.read_view, &prefix)?
                     .map_or(Ok(Flow::Continue), |value| visit(prefix.into(), value));
             }
-            self.read_range(self.nesting.view, values.range(table, index, path), path.direction, visit)
+            self.read_range(self.nesting.read_view, values.range(table, index, path), path.direction, visit)
         };
         let Some(list_position) = path.equal.iter().position(|equal| matches!(equal, KeyValue::List(_)))
         else {

@@ -172,7 +172,11 @@ impl DatabaseSchema {
         self.types.get(&oid)?.domain()
     }
 
-    /// Lists a domain, and then the domains below it.
+    pub(crate) fn domains(&self) -> impl Iterator<Item = (&UserType, &Domain)> {
+        self.types.values().filter_map(|found| Some((&**found, found.domain()?)))
+    }
+
+    /// Lists a domain, its base type if that is a domain too, and so on.
     pub(crate) fn domains_from(&self, oid: Option<u32>) -> impl Iterator<Item = (&UserType, &Domain)> {
         let find =
             |oid: Option<u32>| self.types.get(&oid?).and_then(|found| Some((&**found, found.domain()?)));

@@ -292,10 +292,7 @@ impl SqlSession {
             let has_conflict = match output {
                 Err(Interruption::Error(error)) if !has_newest_rows && self.needs_newest_rows(&error) => {
                     has_newest_rows = true;
-                    self.supervisor()
-                        .wait_for(self.transaction()?.barrier(), None)
-                        .await?
-                        .map_err(sql_error)?;
+                    self.barrier().await?;
                     true
                 }
                 Err(Interruption::Error(error)) if !may_depend_on_others(&error, &job) => {
@@ -313,10 +310,7 @@ impl SqlSession {
                     false
                 }
                 Err(Interruption::NeedsSnapshot) => {
-                    self.supervisor()
-                        .wait_for(self.transaction()?.barrier(), None)
-                        .await?
-                        .map_err(sql_error)?;
+                    self.barrier().await?;
                     true
                 }
                 Err(Interruption::NeedsThread) => {
@@ -379,9 +373,9 @@ impl SqlSession {
             return Ok(false);
         }
         attempts.has_new_lock.set(false);
-        let (supervisor, transaction) = (self.supervisor(), self.transaction()?);
+        self.barrier().await?;
+        let transaction = self.transaction()?;
         let snapshot = transaction.snapshot_timestamp();
-        supervisor.wait_for(transaction.barrier(), None).await?.map_err(sql_error)?;
         match transaction.refresh().await {
             Err(KvError::Conflict) => Ok(true),
             other => other.map(|()| transaction.snapshot_timestamp() != snapshot).map_err(sql_error),
@@ -484,13 +478,18 @@ impl SqlSession {
             let transaction = supervisor.wait_for(self.client.begin(), None).await?.map_err(sql_error)?;
             self.open(transaction);
         } else if self.state.variables.isolation() == Isolation::ReadCommitted || !self.block().has_results {
-            supervisor.wait_for(self.transaction()?.barrier(), None).await?.map_err(sql_error)?;
+            self.barrier().await?;
             return self.refresh().await;
         } else if self.state.variables.is_read_only() && self.state.dialect == Dialect::Postgresql {
             // A dump reads one snapshot for longer than the history lasts.
             self.block().open.iter_mut().for_each(OpenTransaction::pin_snapshot);
         }
         self.load_schema().await
+    }
+
+    /// Lets the next refresh cover every commit that was acknowledged so far.
+    async fn barrier(&mut self) -> SqlResult<()> {
+        self.supervisor().wait_for(self.transaction()?.barrier(), None).await?.map_err(sql_error)
     }
 
     pub(super) fn may_refresh(&mut self) -> bool {

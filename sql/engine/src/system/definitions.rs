@@ -93,8 +93,7 @@ pub(super) fn constraints(names: Names<'_>) -> impl Iterator<Item = Constraint<'
 
 /// Lists the checks of all domains.
 pub(super) fn domain_checks(schema: &DatabaseSchema) -> impl Iterator<Item = (&UserType, &Domain, &Check)> {
-    let domains = schema.types.values().filter_map(|found| Some((&**found, found.domain()?)));
-    domains.flat_map(|(found, domain)| domain.checks.iter().map(move |check| (found, domain, check)))
+    schema.domains().flat_map(|(found, domain)| domain.checks.iter().map(move |check| (found, domain, check)))
 }
 
 /// Returns the letter of an action in `pg_constraint`, and its keywords.

@@ -129,7 +129,7 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn domains(state: &SessionState, rows: &mut Rows) {
-    for (found, domain) in state.schema.types.values().filter_map(|found| Some((found, found.domain()?))) {
+    for (found, domain) in state.schema.domains() {
         let mut row = add_named(rows, state, "domain", found.namespace, &found.name);
         set_declared_type(&mut row, state, "udt", domain.value.declared());
         row.set("domain_default", default_text(state, &domain.table(), &domain.value));

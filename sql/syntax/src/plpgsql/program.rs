@@ -124,7 +124,7 @@ pub enum Step {
         targets: Vec<AssignedPlace>,
         end: Option<usize>,
     },
-    /// Closes a cursor. With `is_loop`, `FOUND` then says whether it has had a row.
+    /// Closes a cursor. At the end of a loop, it also sets `FOUND` to whether the loop has run.
     Close {
         cursor: usize,
         is_loop: bool,

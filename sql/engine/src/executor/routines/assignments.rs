@@ -18,10 +18,6 @@ use crate::{
     schema::DeclaredType,
 };
 
-fn is_row(sql_type: SqlType) -> bool {
-    sql_type.base.is_row() && !sql_type.is_array
-}
-
 pub(super) fn mismatch(message: &str) -> SqlError {
     SqlError::new(SqlState::DATATYPE_MISMATCH, message)
 }
@@ -143,7 +139,7 @@ impl Interpreter<'_, '_> {
         };
         let (fields, mut values) = match (&whole, declared.sql_type.base) {
             (Datum::Record(row), _) => (row.fields().clone(), row.values().to_vec()),
-            (_, BaseType::Composite(oid)) if is_row(declared.sql_type) => {
+            (_, BaseType::Composite(oid)) if declared.sql_type.is_row() => {
                 (self.state().row_fields(oid)?, Vec::new())
             }
             _ => {
@@ -177,7 +173,7 @@ impl Interpreter<'_, '_> {
         let row = row.unwrap_or_else(|| vec![Datum::Null; fields.len()]);
         if let [only @ AssignedPlace { variable, subscript: None, .. }] = targets
             && only.fields.is_empty()
-            && is_row(self.frame.types[*variable].sql_type)
+            && self.frame.types[*variable].sql_type.is_row()
         {
             return self.assign(only, SqlRecord::new(fields, row)?.into(), SqlType::RECORD);
         }
@@ -220,15 +216,15 @@ impl Interpreter<'_, '_> {
         let result = self.frame.result.sql_type;
         match &fields[..] {
             [only]
-                if !is_row(result)
-                    || (is_row(only.sql_type)
+                if !result.is_row()
+                    || (only.sql_type.is_row()
                         && !self.is_plpgsql()
                         && [only.sql_type, SqlType::RECORD].contains(&result))
                     || (only.sql_type == SqlType::RECORD && !self.is_plpgsql()) =>
             {
                 self.result_of_value(row.remove(0), only.sql_type)
             }
-            _ if !is_row(result) => {
+            _ if !result.is_row() => {
                 Err(mismatch("structure of query does not match function result type").into())
             }
             _ => self.result_of_value(SqlRecord::new(fields.clone(), row)?.into(), SqlType::RECORD),

@@ -75,11 +75,11 @@ impl Interpreter<'_, '_> {
     ) -> T {
         let outer = self.executor.nesting;
         // Only a volatile function sees what the statement that calls it has changed.
-        let view = outer.view.filter(|_| !self.is_volatile());
+        let read_view = outer.read_view.filter(|_| !self.is_volatile());
         let trigger_depth = outer.trigger_depth + usize::from(self.table.is_some());
         self.executor.nested(
             self.state(),
-            Nesting { locals: Some(locals), view, trigger_depth, start: outer.start },
+            Nesting { locals: Some(locals), read_view, trigger_depth, start: outer.start },
             body,
         )
     }
