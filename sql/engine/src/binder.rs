@@ -8,14 +8,17 @@ mod comparison;
 mod defined_calls;
 mod definitions;
 mod expression;
+mod frames;
 mod from;
 mod function_sources;
 mod googlesql;
 mod grouping;
+mod grouping_sets;
 mod locals;
 mod merge;
 mod modify;
 mod notes;
+mod policies;
 mod printer;
 mod query;
 mod row_types;
@@ -46,8 +49,9 @@ pub(crate) use self::{
     definitions::{bind_index, bind_row_expression, bind_stored, store_expression, store_trigger_condition},
     expression::column_name,
     locals::{LocalType, Locals},
+    policies::store_policy_condition,
     rules::{bind_changed_tables, table_rules},
-    views::{store_query, updatable_columns},
+    views::{bind_view, store_query, updatable_columns},
 };
 use crate::{
     limits::StackLimit,
@@ -91,8 +95,12 @@ struct Binder<'a> {
     constants: Vec<Typed>,
     /// Records the resolved names and the types of literals. Only a new definition needs this.
     notes: Option<Notes>,
+    /// `true` if the query is only checked for a definition, and never runs.
+    is_defining: bool,
     /// The OIDs of the views whose queries are being bound, innermost last.
     views: Vec<u32>,
+    /// The OIDs of the tables whose policies are being bound.
+    secured_tables: Vec<u32>,
     /// Combines the collations of the current expression's operands that are already bound.
     operand_collation: Derivation,
     /// The fields of the rows that are values so far.
@@ -262,7 +270,9 @@ impl<'a> Binder<'a> {
             without_subqueries: None,
             constants: Vec::new(),
             notes: None,
+            is_defining: false,
             views: Vec::new(),
+            secured_tables: Vec::new(),
             operand_collation: Derivation::Default,
             row_types: Vec::new(),
             unread_witnesses: BTreeSet::new(),

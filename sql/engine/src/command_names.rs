@@ -1,8 +1,8 @@
 //! Gives each schema change its command tag, such as `CREATE TABLE`.
 
 use sql_syntax::ast::{
-    FunctionName, FunctionStatement, GrantStatement, GrantTarget, NamedDefinition, RelationKind,
-    SchemaStatement, TriggerAction,
+    FunctionName, FunctionStatement, GrantStatement, GrantTarget, NamedDefinition, PolicyAction,
+    RelationKind, SchemaStatement, TriggerAction,
 };
 
 /// Returns the name of a statement that cannot run inside a transaction block, and `None` for other
@@ -19,7 +19,7 @@ pub(crate) fn must_run_alone(statement: &SchemaStatement) -> Option<&'static str
 
 /// Returns the name by which command tags and errors call the statement.
 pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
-    use RelationKind::{Index, Sequence, Table, View};
+    use RelationKind::{Index, MaterializedView, Sequence, Table, View};
     match statement {
         SchemaStatement::CreateDatabase { .. } => "CREATE DATABASE",
         SchemaStatement::DropDatabase { .. } => "DROP DATABASE",
@@ -27,6 +27,16 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::CreateSchema { .. } => "CREATE SCHEMA",
         SchemaStatement::DropSchema { .. } => "DROP SCHEMA",
         SchemaStatement::CreateTable(_) => "CREATE TABLE",
+        SchemaStatement::CreateTableAs(create) if create.is_materialized_view => "CREATE MATERIALIZED VIEW",
+        SchemaStatement::Refresh { .. } => "REFRESH MATERIALIZED VIEW",
+        SchemaStatement::Drop { kind: MaterializedView, .. } => "DROP MATERIALIZED VIEW",
+        SchemaStatement::AlterTable { kind: MaterializedView, .. }
+        | SchemaStatement::Rename { kind: MaterializedView, .. } => "ALTER MATERIALIZED VIEW",
+        SchemaStatement::Policy(statement) => match statement.action {
+            PolicyAction::Create { .. } => "CREATE POLICY",
+            PolicyAction::Alter(_) | PolicyAction::Rename(_) => "ALTER POLICY",
+            PolicyAction::Drop { .. } => "DROP POLICY",
+        },
         SchemaStatement::CreateTableAs(_) => "CREATE TABLE AS",
         SchemaStatement::CreateView(_) => "CREATE VIEW",
         SchemaStatement::Drop { kind: View, .. } => "DROP VIEW",
@@ -84,6 +94,7 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
                 NamedDefinition::Schema(_) => "ALTER SCHEMA",
                 NamedDefinition::Relation(Table, _) => "ALTER TABLE",
                 NamedDefinition::Relation(View, _) => "ALTER VIEW",
+                NamedDefinition::Relation(MaterializedView, _) => "ALTER MATERIALIZED VIEW",
                 NamedDefinition::Relation(Index, _) => "ALTER INDEX",
                 NamedDefinition::Relation(Sequence, _) => "ALTER SEQUENCE",
                 NamedDefinition::Type(_) => "ALTER TYPE",

@@ -10,6 +10,7 @@ mod column_types;
 mod columns;
 mod comments;
 mod constraints;
+mod copied_definitions;
 mod copied_rows;
 mod create_table;
 mod databases;
@@ -24,10 +25,13 @@ mod functions;
 mod googlesql;
 mod grants;
 mod identities;
+mod index_methods;
 mod indexes;
 mod locks;
+mod materialized_views;
 mod names;
 mod owners;
+mod policies;
 mod rename;
 mod sequences;
 mod spanner;
@@ -42,7 +46,7 @@ use std::sync::Arc;
 
 use sql_syntax::{
     Dialect,
-    ast::{SchemaStatement, TriggerTiming},
+    ast::{CreateTableAs, SchemaStatement, TriggerTiming},
 };
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -74,6 +78,8 @@ pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> Sq
         | SchemaStatement::CreateDomain { .. }
         | SchemaStatement::Function(_)
         | SchemaStatement::Trigger(_)
+        | SchemaStatement::Policy(_)
+        | SchemaStatement::CreateTableAs(CreateTableAs { is_materialized_view: true, .. })
             if state.dialect != Dialect::Postgresql || state.schema.database.is_googlesql =>
         {
             Err(SqlError::unsupported(format_args!("{} in a dialect of Spanner", command_name(statement))))
@@ -124,6 +130,10 @@ pub(crate) fn run(
             }
         }
         SchemaStatement::CreateView(create) => views::create_view(&mut change, create)?,
+        SchemaStatement::Refresh { name, is_concurrent, with_data } => {
+            materialized_views::refresh(&mut change, name, *is_concurrent, *with_data)?
+        }
+        SchemaStatement::Policy(statement) => policies::run(&mut change, statement)?,
         SchemaStatement::CreateIndex(create) => indexes::create_index(&mut change, create)?,
         SchemaStatement::SetStoredColumn { index, column, is_stored } => {
             indexes::set_stored_column(&mut change, index, column, *is_stored)?

@@ -54,6 +54,8 @@ pub(crate) fn etcd_table() -> Table {
         predicate: None,
         storage: None,
         is_building: false,
+        method: None,
+        has_no_entries: false,
         parent: None,
         is_managed: false,
         constraint_comment: None,

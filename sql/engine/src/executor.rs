@@ -41,6 +41,7 @@ mod topic_records;
 mod triggers;
 mod type_checks;
 mod window;
+mod window_frames;
 
 use std::{
     cell::{Cell, Ref, RefCell, RefMut},

@@ -8,7 +8,10 @@ use std::sync::Arc;
 use sql_syntax::ast::QualifiedName;
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState, SqlType, calendar::TIMESTAMP_INFINITY};
 
-use crate::schema::{DatabaseSchema, PUBLIC, Table, undefined_relation};
+use crate::{
+    schema::{PUBLIC, Table, undefined_relation},
+    system::SessionState,
+};
 
 /// The value with which a mutation asks for the timestamp of its commit.
 pub const PENDING_COMMIT_TIMESTAMP: Datum = Datum::Timestamp(TIMESTAMP_INFINITY);
@@ -129,15 +132,16 @@ pub(crate) fn find_named<T>(
 
 /// Returns the table or the change stream with the name `table` or `namespace.table`. It must have a primary key.
 pub(crate) fn find_table<'s>(
-    schema: &'s DatabaseSchema,
+    state: &'s SessionState,
     name: &str,
     is_stream: bool,
 ) -> SqlResult<&'s Arc<Table>> {
+    let schema = &state.schema;
     sql_types::count_steps(schema.tables.len())?;
     let in_namespace = |oid: u32, name| {
         find_named(
             schema.tables.values().filter(|table| {
-                table.namespace == oid && !table.is_view() && table.change_stream.is_some() == is_stream
+                table.namespace == oid && table.query.is_none() && table.change_stream.is_some() == is_stream
             }),
             name,
             |table| &table.name,
@@ -151,6 +155,7 @@ pub(crate) fn find_table<'s>(
         undefined_relation(&QualifiedName { schema: None, name: name.to_owned(), position: 0 })
             .without_position()
     })?;
+    state.rights.refuse_if_restricted(&schema.database, table, "reading or changing rows by their keys")?;
     let message = || format!("table \"{name}\" has no primary key");
     table
         .primary_key()

@@ -59,6 +59,8 @@ pub(crate) struct Layout {
     /// The tables that the statement names, each with a privilege that it needs.
     pub(crate) accesses: Vec<(Arc<Table>, Privilege)>,
     pub(crate) view_accesses: Vec<ViewAccess>,
+    /// The tables with row level security that the statement uses, with the policies that the plan applies.
+    pub(crate) secured_tables: Vec<SecuredTable>,
     /// The OIDs of the view through which the statement changes rows, and of the views that it reads.
     pub(crate) changed_views: Vec<u32>,
     /// The rules of each table that the statement may change, by OID.
@@ -83,6 +85,33 @@ pub(crate) struct ViewAccess {
     pub(crate) privilege: Privilege,
     /// The slots of the table, or of everything that the view reads.
     pub(crate) slots: Range<usize>,
+}
+
+/// Records for whom the policies of a table were chosen. The plan is right only while the choice stays the same.
+#[derive(Debug)]
+pub(crate) struct SecuredTable {
+    pub(crate) table: Arc<Table>,
+    /// The owner of the view that reads the table, whose policies replace those of the client.
+    pub(crate) owner: Option<Holder>,
+    /// The positions of the policies for the roles, or `None` if these are exempt.
+    pub(crate) policies: Option<Vec<usize>>,
+}
+
+/// The conditions of policies that a change must meet. Each comes with the message for its violation.
+#[derive(Debug, Default)]
+pub(crate) struct PolicyChecks {
+    pub(crate) of_old_row: Vec<(String, Scalar)>,
+    pub(crate) of_new_row: Vec<(String, Scalar)>,
+}
+
+impl PolicyChecks {
+    fn conditions(&self) -> impl Iterator<Item = &Scalar> {
+        self.of_old_row.iter().chain(&self.of_new_row).map(|(_, condition)| condition)
+    }
+
+    fn conditions_mut(&mut self) -> impl Iterator<Item = &mut Scalar> {
+        self.of_old_row.iter_mut().chain(&mut self.of_new_row).map(|(_, condition)| condition)
+    }
 }
 
 #[derive(Debug, Default)]
@@ -135,6 +164,7 @@ pub(crate) struct InsertPlan {
     /// Has one output for each column of the table.
     pub(crate) source: Rows,
     pub(crate) on_conflict: Option<ConflictPlan>,
+    pub(crate) checks: PolicyChecks,
     pub(crate) returning: Option<Vec<Scalar>>,
 }
 
@@ -152,6 +182,7 @@ pub(crate) struct ConflictUpdate {
     pub(crate) excluded: Range<usize>,
     pub(crate) assignments: Vec<(usize, Scalar)>,
     pub(crate) condition: Option<Scalar>,
+    pub(crate) checks: PolicyChecks,
 }
 
 #[derive(Debug)]
@@ -159,6 +190,7 @@ pub(crate) struct ChangePlan {
     pub(crate) target: TableSlots,
     pub(crate) source: Node,
     pub(crate) assignments: Option<Vec<(usize, Scalar)>>,
+    pub(crate) checks: PolicyChecks,
     pub(crate) returning: Option<Vec<Scalar>>,
 }
 
@@ -220,14 +252,21 @@ impl Action {
     fn has_late_subquery(&self) -> bool {
         match self {
             Action::Select(_) | Action::Merge(_) => false,
-            Action::Insert(InsertPlan { on_conflict, returning, .. }) => {
+            Action::Insert(InsertPlan { on_conflict, checks, returning, .. }) => {
                 let updates = on_conflict.iter().flat_map(|conflict| &conflict.update);
                 let scalars = updates.flat_map(|update| {
-                    update.assignments.iter().map(|(_, value)| value).chain(&update.condition)
+                    update
+                        .assignments
+                        .iter()
+                        .map(|(_, value)| value)
+                        .chain(&update.condition)
+                        .chain(update.checks.conditions())
                 });
-                scalars.chain(returning.iter().flatten()).any(Scalar::has_subquery)
+                scalars.chain(checks.conditions()).chain(returning.iter().flatten()).any(Scalar::has_subquery)
             }
-            Action::Change(change) => change.returning.iter().flatten().any(Scalar::has_subquery),
+            Action::Change(change) => {
+                change.returning.iter().flatten().chain(change.checks.conditions()).any(Scalar::has_subquery)
+            }
         }
     }
 
@@ -238,17 +277,24 @@ impl Action {
         }
         match self {
             Action::Select(rows) => rows.root(),
-            Action::Insert(InsertPlan { source, on_conflict, returning, .. }) => {
+            Action::Insert(InsertPlan { source, on_conflict, checks, returning, .. }) => {
                 let (node, mut outputs) = source.root();
                 for update in on_conflict.iter_mut().flat_map(|conflict| &mut conflict.update) {
-                    outputs.extend(assigned(&mut update.assignments).chain(&mut update.condition));
+                    outputs.extend(
+                        assigned(&mut update.assignments)
+                            .chain(&mut update.condition)
+                            .chain(update.checks.conditions_mut()),
+                    );
                 }
-                outputs.extend(returning.iter_mut().flatten());
+                outputs.extend(returning.iter_mut().flatten().chain(checks.conditions_mut()));
                 (node, outputs)
             }
-            Action::Change(ChangePlan { source, assignments, returning, .. }) => {
+            Action::Change(ChangePlan { source, assignments, checks, returning, .. }) => {
                 let values = assignments.iter_mut().flat_map(|list| assigned(list));
-                (source, values.chain(returning.iter_mut().flatten()).collect())
+                (
+                    source,
+                    values.chain(returning.iter_mut().flatten()).chain(checks.conditions_mut()).collect(),
+                )
             }
             Action::Merge(MergePlan { source, branches, .. }) => (
                 source,

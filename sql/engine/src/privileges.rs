@@ -48,8 +48,10 @@ impl<'a> Protected<'a> {
     }
 
     pub(crate) fn table(table: &'a Table) -> Self {
-        let noun = if table.is_view() { "view" } else { "table" };
-        Protected { noun, ..Protected::new(ObjectKind::Table, table.namespace, &table.name, &table.access) }
+        Protected {
+            noun: table.noun(),
+            ..Protected::new(ObjectKind::Table, table.namespace, &table.name, &table.access)
+        }
     }
 
     pub(crate) fn sequence(sequence: &'a Sequence) -> Self {
@@ -267,6 +269,29 @@ impl Rights {
         )
     }
 
+    /// Returns whether the policies of a table restrict the client's rows. They exempt superusers, and the owner unless they are forced.
+    pub(crate) fn is_restricted(&self, database: &Database, table: &Table) -> bool {
+        let is_owner = || {
+            is_temporary(table.oid)
+                || self.is_member(database, table.access.owner)
+                || self.may_change_all(database)
+        };
+        table.row_security.is_enabled && !self.is_superuser() && (table.row_security.is_forced || !is_owner())
+    }
+
+    /// Fails if the policies of a table restrict the client, because an operation does not apply them.
+    pub(crate) fn refuse_if_restricted(
+        &self,
+        database: &Database,
+        table: &Table,
+        operation: &str,
+    ) -> SqlResult<()> {
+        if self.is_restricted(database, table) {
+            return Err(SqlError::unsupported(format_args!("{operation} with row-level security")));
+        }
+        Ok(())
+    }
+
     /// Fails unless the client may add records to a topic. The grants are those that apply to producers of Kafka.
     pub(crate) fn require_topic(&self, topic: &str) -> SqlResult<()> {
         let (roles, resource) = (self.roles(), Topic::resource(topic));
@@ -330,6 +355,15 @@ impl Rights {
         {
             let message = "permission denied to set parameter \"session_replication_role\"";
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+        }
+        let is_other_user = |name| {
+            old.is_some_and(|old| old.session_user() != name) && self.principal.user_name() != Some(name)
+        };
+        if is_other_user(new.session_user()) && !self.store.authorizer.is_superuser(&self.principal) {
+            return Err(SqlError::new(
+                SqlState::INSUFFICIENT_PRIVILEGE,
+                "permission denied to set session authorization",
+            ));
         }
         new.role()
             .filter(|_| new.role() != old.and_then(Variables::role))

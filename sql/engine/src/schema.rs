@@ -4,6 +4,7 @@
 //! some definitions, and stores those in its transaction (`schema_store.rs`). SQL calls a namespace a "schema".
 
 mod functions;
+mod policies;
 mod triggers;
 mod user_types;
 
@@ -13,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use sql_syntax::ast::{self, QualifiedName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
-pub(crate) use self::{functions::*, triggers::*, user_types::*};
+pub(crate) use self::{functions::*, policies::*, triggers::*, user_types::*};
 pub(crate) use crate::type_oids::{OID_COUNT, PG_TEMP, definition_of, row_type_of};
 use crate::{
     access::{Access, DefaultGrants},
@@ -114,8 +115,14 @@ pub(crate) struct Extension {
 }
 
 /// The name, the version and the comment of each built-in extension.
-pub(crate) const EXTENSIONS: [(&str, &str, &str); 1] =
-    [("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)")];
+pub(crate) const EXTENSIONS: [(&str, &str, &str); 6] = [
+    ("btree_gin", "1.3", "support for indexing common datatypes in GIN"),
+    ("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
+    ("citext", "1.6", "data type for case-insensitive character strings"),
+    ("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"),
+    ("pgcrypto", "1.3", "cryptographic functions"),
+    ("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
+];
 
 pub(crate) fn find_extension(name: &str) -> Option<(&'static str, &'static str, &'static str)> {
     EXTENSIONS.into_iter().find(|(own, ..)| *own == name)
@@ -140,9 +147,14 @@ pub(crate) struct Table {
     /// `true` after `DISABLE TRIGGER ALL`. Changes of this table then cause no checks and no actions of foreign keys.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_disabled_triggers: bool,
-    /// The query of a view. A view has no rows, indexes or constraints.
+    /// The query of a view. Unless it is materialized, a view has no rows, indexes or constraints.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) query: Option<StoredExpression>,
+    /// Set for a materialized view. It is `false` while the view has no data, and cannot be read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) is_populated: Option<bool>,
+    #[serde(default, skip_serializing_if = "RowSecurity::is_default")]
+    pub(crate) row_security: RowSecurity,
     /// The positions of the columns that `UPDATE` can set, if the rows of a view can be changed. Only the catalog shows them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) updatable_columns: Option<Vec<usize>>,
@@ -233,12 +245,18 @@ pub(crate) enum ColumnDefault {
     Generated(StoredExpression),
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Index {
     pub(crate) oid: u32,
     /// Name of the index, and of its constraint.
     pub(crate) name: String,
     pub(crate) kind: IndexKind,
+    /// The name of the method, unless it is `btree`. Only the catalog shows it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) method: Option<String>,
+    /// `true` if the index only exists in the catalog, because a B-tree cannot do the work of its method.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_no_entries: bool,
     /// `true` after `NULLS NOT DISTINCT`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) nulls_are_equal: bool,
@@ -269,8 +287,9 @@ pub(crate) struct Index {
     pub(crate) constraint_comment: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) enum IndexKind {
+    #[default]
     Plain,
     Unique,
     /// A unique constraint, with its OID.
@@ -415,8 +434,22 @@ impl Sequence {
 }
 
 impl Table {
+    /// Returns whether this is a view that is not materialized.
     pub(crate) fn is_view(&self) -> bool {
-        self.query.is_some()
+        self.query.is_some() && !self.is_materialized_view()
+    }
+
+    pub(crate) fn is_materialized_view(&self) -> bool {
+        self.is_populated.is_some()
+    }
+
+    /// Returns the word by which messages call the relation.
+    pub(crate) fn noun(&self) -> &'static str {
+        match self.query {
+            None => "table",
+            Some(_) if self.is_materialized_view() => "materialized view",
+            Some(_) => "view",
+        }
     }
 
     pub(crate) fn is_topic(&self) -> bool {
@@ -461,6 +494,11 @@ impl Index {
         self.kind != IndexKind::Plain && self.deferral.is_none()
     }
 
+    /// Returns whether queries may find rows through the index.
+    pub(crate) fn is_readable(&self) -> bool {
+        !self.is_building && !self.has_no_entries
+    }
+
     /// Returns whether the index belongs to a primary key or a unique constraint.
     pub(crate) fn is_constraint(&self) -> bool {
         matches!(self.kind, IndexKind::PrimaryKey(_) | IndexKind::UniqueConstraint(_))
@@ -488,6 +526,22 @@ impl Index {
             IndexValue::Column(_) => None,
         });
         keys.chain(&self.predicate)
+    }
+
+    /// Returns the index for a table that has each column at the position `moved[position]`.
+    pub(crate) fn with_positions(&self, moved: &[usize]) -> Index {
+        let mut index = Index {
+            predicate: self.predicate.as_ref().map(|predicate| predicate.with_positions(moved)),
+            ..self.clone()
+        };
+        index.included.iter_mut().for_each(|position| *position = moved[*position]);
+        for column in &mut index.columns {
+            match &mut column.value {
+                IndexValue::Column(position) => *position = moved[*position],
+                IndexValue::Expression(stored, _) => *stored = stored.with_positions(moved),
+            }
+        }
+        index
     }
 
     /// Returns whether the entry of a row depends on this column.
@@ -665,6 +719,13 @@ impl DatabaseSchema {
         test: impl Fn(&StoredExpression) -> bool,
     ) -> impl Iterator<Item = &Arc<Table>> {
         self.tables.values().filter(move |table| table.query.as_ref().is_some_and(&test))
+    }
+
+    /// Lists the policies of all tables.
+    pub(crate) fn policies(&self) -> impl Iterator<Item = (&Arc<Table>, &Policy)> {
+        self.tables
+            .values()
+            .flat_map(|table| table.row_security.policies.iter().map(move |policy| (table, policy)))
     }
 
     /// Returns the OID of a namespace, also of a system namespace.

@@ -11,6 +11,9 @@ use crate::type_oids::definition_of;
 /// The namespace by which the binder gets a [`Piece::Function`]. The name is then its OID.
 pub(crate) const FUNCTION_BY_OID: &str = "pg_function";
 
+/// The alias by which the binder gets a [`Piece::OwnTable`]. It does not change with the table's name.
+pub(crate) const OWN_TABLE: &str = "the table of the policy";
+
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StoredExpression(pub(crate) Vec<Piece>);
 
@@ -39,6 +42,8 @@ pub(crate) enum Piece {
     Function(u32),
     /// Qualifies the next function with the namespace of this extension, unless the search path has that namespace.
     Extension(String),
+    /// The name of the table of a policy.
+    OwnTable,
     /// The whole text in GoogleSQL. It is the first piece, and the others only name what it depends on.
     Written(String),
 }
@@ -57,6 +62,14 @@ impl StoredExpression {
         positions.sort_unstable();
         positions.dedup();
         positions
+    }
+
+    /// Returns the expression for a table that has each column at the position `moved[position]`.
+    pub(crate) fn with_positions(&self, moved: &[usize]) -> StoredExpression {
+        let pieces = self.0.iter().map(|piece| {
+            if let Piece::Column(position) = piece { Piece::Column(moved[*position]) } else { piece.clone() }
+        });
+        StoredExpression(pieces.collect())
     }
 
     /// Returns the columns of other relations that a query reads, each as the relation's OID and a position.

@@ -11,6 +11,7 @@ mod googlesql_definitions;
 mod information_schema;
 mod layouts;
 mod names;
+mod policies;
 mod privilege_functions;
 mod relations;
 mod roles;

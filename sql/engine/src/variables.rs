@@ -47,7 +47,9 @@ struct Values {
     interval_style: IntervalStyle,
     search_path: Arc<[String]>,
     application_name: Arc<str>,
-    /// `None` unless `SET ROLE` has named another role than the session's user.
+    /// The name of the user who has logged in.
+    login: Arc<str>,
+    /// `None` unless `SET ROLE` or `SET SESSION AUTHORIZATION` has named another role than that user.
     role: Option<Arc<str>>,
 
     escapes_bytes: bool,
@@ -71,7 +73,7 @@ impl Values {
     }
 
     fn resolved_path(&self, path: &str) -> Arc<[String]> {
-        let user = self.role.as_deref().unwrap_or(self.text("session_authorization"));
+        let user = self.role.as_deref().unwrap_or(&self.login);
         let names = split_identifiers(path, ',').into_iter().flatten();
         names.map(|name| if name == "$user" { user.to_owned() } else { name }).collect()
     }
@@ -94,9 +96,12 @@ impl Values {
             "TimeZone" => self.time_zone = SessionZone::parse(value).unwrap_or_else(|_| SessionZone::utc()),
             "IntervalStyle" => self.interval_style = IntervalStyle::from_name(value).unwrap_or_default(),
             "search_path" => self.search_path = self.resolved_path(value),
-            "role" => {
-                self.role =
-                    (!["none", self.text("session_authorization")].contains(&value)).then(|| value.into());
+            "role" | "session_authorization" => {
+                self.texts.insert(name.into(), value.into());
+                let role = Some(self.text("role"))
+                    .filter(|role| *role != "none")
+                    .unwrap_or(self.text("session_authorization"));
+                self.role = (role != &*self.login).then(|| role.into());
                 self.search_path = self.resolved_path(self.text("search_path"));
             }
             "application_name" => self.application_name = value.into(),
@@ -133,6 +138,7 @@ impl Variables {
             interval_style: IntervalStyle::default(),
             search_path: Arc::new([user.to_owned(), "public".to_owned()]),
             application_name: Arc::default(),
+            login: user.into(),
             role: None,
 
             escapes_bytes: false,
@@ -171,6 +177,9 @@ impl Variables {
         let value = value.unwrap_or(initial);
         let value = definition.normalize(value, initial)?;
         self.assign(name, &value, is_local || default_name.is_some());
+        if name == "session_authorization" {
+            self.assign("role", "none", is_local);
+        }
         if !is_local && let Some((own, _)) = PER_TRANSACTION.iter().find(|(_, default)| *default == name) {
             self.later_values().store(own, &value);
         }
@@ -229,8 +238,10 @@ impl Variables {
         }
         let earlier = std::mem::replace(&mut self.current, values);
         let later = self.after_transaction.take().unwrap_or_else(|| earlier.clone());
-        self.assign("role", later.text("role"), false);
-        self.assign("role", earlier.text("role"), true);
+        for name in ["session_authorization", "role"] {
+            self.assign(name, later.text(name), false);
+            self.assign(name, earlier.text(name), true);
+        }
         for (name, _) in PER_TRANSACTION {
             self.assign(name, earlier.text(name), true);
         }
@@ -337,6 +348,15 @@ impl Variables {
 
     pub(crate) fn role(&self) -> Option<&Arc<str>> {
         self.current.role.as_ref()
+    }
+
+    pub(crate) fn session_user(&self) -> &str {
+        self.current.text("session_authorization")
+    }
+
+    /// Returns whether policies may hide rows. Otherwise a statement to which one applies fails.
+    pub(crate) fn allows_row_security(&self) -> bool {
+        self.current.text("row_security") == "on"
     }
 
     pub(crate) fn application_name(&self) -> &Arc<str> {

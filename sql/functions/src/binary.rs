@@ -5,17 +5,35 @@ use md5::Md5;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use sql_types::{
     Datum, SqlError, SqlResult, SqlState, SqlType, check_value_size, count_bytes, parse_binary, parse_text,
+    write_binary,
 };
 
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
 use crate::integers::fit;
 use crate::limits::checked_text;
-use crate::signature::{BYTEA, INT4, NAME, Signatures, TEXT};
-use crate::strings::substring_range;
+use crate::signature::{
+    BOOL, BYTEA, Declared, FLOAT4, FLOAT8, INT2, INT4, INT8, NAME, Signatures, TEXT, TIMESTAMPTZ, UUID,
+    VARBIT,
+};
+use crate::strings::{negative_length, substring_range};
 
 /// Base64 has a line break after this many bytes of input.
-const BASE64_LINE_BYTES: usize = 57;
+pub(crate) const BASE64_LINE_BYTES: usize = 57;
+
+/// The functions that return the binary format of a value, each with the value's type.
+const SEND_FUNCTIONS: [(&str, Declared); 10] = [
+    ("boolsend", BOOL),
+    ("int2send", INT2),
+    ("int4send", INT4),
+    ("int8send", INT8),
+    ("float4send", FLOAT4),
+    ("float8send", FLOAT8),
+    ("textsend", TEXT),
+    ("timestamptz_send", TIMESTAMPTZ),
+    ("uuid_send", UUID),
+    ("varbit_send", VARBIT),
+];
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("||", &[BYTEA, BYTEA], BYTEA, |call| {
@@ -33,12 +51,25 @@ pub(crate) fn declare(table: &mut Signatures) {
         table.scalar("substr", parameters, BYTEA, substring);
     }
     table.scalar("position", &[BYTEA, BYTEA], INT4, position);
+    for count in 3..=4 {
+        table.scalar("overlay", &[BYTEA, BYTEA, INT4, INT4][..count], BYTEA, overlay);
+    }
+    table.scalar("btrim", &[BYTEA, BYTEA], BYTEA, |call| trim(call, [true, true]));
+    table.scalar("ltrim", &[BYTEA, BYTEA], BYTEA, |call| trim(call, [true, false]));
+    table.scalar("rtrim", &[BYTEA, BYTEA], BYTEA, |call| trim(call, [false, true]));
+    for (name, sent) in SEND_FUNCTIONS {
+        table.scalar(name, &[sent], BYTEA, |call| {
+            let mut bytes = Vec::new();
+            write_binary(call.value(0), call.argument_type(0)?, &mut bytes);
+            Ok(Datum::bytes(bytes))
+        });
+    }
     table.scalar("get_byte", &[BYTEA, INT4], INT4, |call| {
-        Ok(Datum::Int(call.bytes(0)?[byte_index(call)?].into()))
+        Ok(Datum::Int(call.bytes(0)?[checked_index(call, call.bytes(0)?.len())?].into()))
     });
     table.scalar("set_byte", &[BYTEA, INT4, INT4], BYTEA, |call| {
         let mut bytes = call.bytes(0)?.to_vec();
-        bytes[byte_index(call)?] = call.int(2)? as u8;
+        bytes[checked_index(call, call.bytes(0)?.len())?] = call.int(2)? as u8;
         Ok(Datum::bytes(bytes))
     });
     table.scalar("md5", &[TEXT], TEXT, |call| Ok(hex(&Md5::digest(call.text(0)?)).into()));
@@ -59,6 +90,26 @@ fn substring(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     Ok(Datum::bytes(bytes.get(range.start as usize..end).unwrap_or_default()))
 }
 
+fn overlay(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (bytes, inserted) = (call.bytes(0)?, call.bytes(1)?);
+    let start = usize::try_from(call.int(2)? - 1).map_err(|_| negative_length())?;
+    let end = start
+        .saturating_add_signed(call.optional_int(3).map_or(inserted.len() as isize, |count| count as isize));
+    check_value_size(2 * bytes.len() + inserted.len())?;
+    Ok(Datum::bytes([&bytes[..start.min(bytes.len())], inserted, &bytes[end.min(bytes.len())..]].concat()))
+}
+
+/// Removes the bytes of the second argument from the start, from the end, or from both.
+fn trim(call: &FunctionCall<'_>, [from_start, from_end]: [bool; 2]) -> SqlResult<Datum> {
+    let (mut bytes, mut is_removed) = (call.bytes(0)?, [false; 256]);
+    call.bytes(1)?.iter().for_each(|byte| is_removed[usize::from(*byte)] = true);
+    let is_removed = |byte: &&u8| is_removed[usize::from(**byte)];
+    bytes = &bytes[usize::from(from_start) * bytes.iter().take_while(is_removed).count()..];
+    Ok(Datum::bytes(
+        &bytes[..bytes.len() - usize::from(from_end) * bytes.iter().rev().take_while(is_removed).count()],
+    ))
+}
+
 fn position(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     Ok(Datum::Int(find(call.bytes(0)?, call.bytes(1)?)?.map_or(0, |offset| offset as i64 + 1)))
 }
@@ -75,8 +126,9 @@ pub(crate) fn find(bytes: &[u8], wanted: &[u8]) -> SqlResult<Option<usize>> {
     Ok(None)
 }
 
-fn byte_index(call: &FunctionCall<'_>) -> SqlResult<usize> {
-    let (last, index) = (call.bytes(0)?.len() as i64 - 1, call.int(1)?);
+/// Returns the second argument, which must be the index of one of `count` bytes or bits.
+pub(crate) fn checked_index(call: &FunctionCall<'_>, count: usize) -> SqlResult<usize> {
+    let (last, index) = (count as i64 - 1, call.int(1)?);
     if !(0..=last).contains(&index) {
         let message = format!("index {index} out of valid range, 0..{last}");
         return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));

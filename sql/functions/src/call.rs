@@ -1,8 +1,9 @@
 //! A resolved function, and the call that the engine makes to it.
 
 use sql_types::{
-    BaseType, Datum, Environment, Inet, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlResult, SqlState,
-    SqlType,
+    BaseType, Datum, Environment, Inet, Interval, Jsonb, Numeric, SessionZone, SqlError, SqlRange, SqlResult,
+    SqlState, SqlType, ZonedTime,
+    search::{SearchQuery, SearchVector},
 };
 
 /// The overload of a function or operator that fits the types of a call.
@@ -96,7 +97,8 @@ impl<'a> FunctionCall<'a> {
 
     accessor!(int -> i64, Datum::Int(value) => *value);
     accessor!(float -> f64, Datum::Float(value) => *value);
-    accessor!(text -> &'a str, Datum::Text(value) => value);
+    accessor!(text -> &'a str, Datum::Text(value) | Datum::Caseless(value) => value);
+    accessor!(range -> &'a SqlRange, Datum::Range(value) => value);
     accessor!(bytes -> &'a [u8], Datum::Bytes(value) => value);
     accessor!(numeric -> &'a Numeric, Datum::Numeric(value) => value);
     accessor!(date -> i32, Datum::Date(value) => *value);
@@ -108,6 +110,28 @@ impl<'a> FunctionCall<'a> {
 
     pub(crate) fn inet(&self, index: usize) -> SqlResult<Inet> {
         Inet::from_datum(self.value(index)).ok_or_else(|| wrong_argument(index))
+    }
+
+    pub(crate) fn search_vector(&self, index: usize) -> SqlResult<SearchVector> {
+        SearchVector::decode(self.bytes(index)?)
+    }
+
+    pub(crate) fn search_query(&self, index: usize) -> SqlResult<SearchQuery> {
+        SearchQuery::decode(self.bytes(index)?)
+    }
+
+    pub(crate) fn zoned_time(&self, index: usize) -> SqlResult<ZonedTime> {
+        ZonedTime::from_datum(self.value(index)).ok_or_else(|| wrong_argument(index))
+    }
+
+    /// Calls another body with other arguments.
+    pub(crate) fn pass_on<T>(
+        &self,
+        values: &[Datum],
+        types: &[SqlType],
+        body: impl FnOnce(&FunctionCall<'_>) -> T,
+    ) -> T {
+        body(&FunctionCall { values, types, ..*self })
     }
 
     /// Returns the session's zone if the argument is a timestamp with time zone.

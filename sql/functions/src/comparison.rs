@@ -55,6 +55,7 @@ fn to_comparable_timestamp(call: &FunctionCall<'_>) -> SqlResult<Datum> {
 fn type_with_operators(given: SqlType) -> SqlType {
     match given {
         SqlType::UNKNOWN | SqlType::VARCHAR => SqlType::TEXT,
+        SqlType::CIDR => SqlType::INET,
         _ if !given.is_array && given.base.is_oid() => SqlType::OID,
         _ => given,
     }
@@ -69,7 +70,10 @@ fn mixed_type(first: BaseType, second: BaseType) -> Option<SqlType> {
         (Numeric, Int2 | Int4 | Int8) => SqlType::NUMERIC,
         (Float4 | Float8, Int2 | Int4 | Int8 | Numeric | Float4) => SqlType::FLOAT8,
         (Bpchar, Varchar) | (Varchar, Bpchar) => SqlType::BPCHAR,
-        (Text | Varchar | Bpchar | Name, Text | Varchar | Bpchar | Name | Char) => SqlType::TEXT,
+        (Text | Varchar | Bpchar | Name, Text | Varchar | Bpchar | Name | Char | Citext) => SqlType::TEXT,
+        (Varbit, Bit) => SqlType::VARBIT,
+        (Inet, Cidr) => SqlType::INET,
+        (TimeTz, Time) => SqlType::TIMETZ,
         (Timestamp, Date) => SqlType::TIMESTAMP,
         (TimestampTz, Date | Timestamp) => SqlType::TIMESTAMPTZ,
         (Interval, Time) => SqlType::INTERVAL,

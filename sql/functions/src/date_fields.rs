@@ -9,10 +9,12 @@ use sql_types::{Datum, Interval, Numeric, SessionZone, SqlError, SqlResult, SqlS
 use crate::call::FunctionCall;
 use crate::date_units::Unit;
 use crate::errors::invalid_parameter;
-use crate::signature::{DATE, FLOAT8, INTERVAL, NUMERIC, Signatures, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ};
+use crate::signature::{
+    DATE, FLOAT8, INTERVAL, NUMERIC, Signatures, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ,
+};
 
 pub(crate) fn declare(table: &mut Signatures) {
-    for source in [TIMESTAMPTZ, TIMESTAMP, DATE, TIME, INTERVAL] {
+    for source in [TIMESTAMPTZ, TIMESTAMP, DATE, TIME, TIMETZ, INTERVAL] {
         table.scalar("extract", &[TEXT, source], NUMERIC, extract).stable_if_zoned();
         let body = if source == DATE { part_of_midnight } else { extract };
         table.scalar("date_part", &[TEXT, source], FLOAT8, body).stable_if_zoned();
@@ -40,8 +42,7 @@ fn wrong_unit(call: &FunctionCall<'_>, is_known: bool) -> SqlError {
 /// `date_part` treats a date as a timestamp, and `extract` does not.
 fn part_of_midnight(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let midnight = cast(call.value(1).clone(), SqlType::DATE, SqlType::TIMESTAMP, call.environment)?;
-    let (values, types) = (&[call.value(0).clone(), midnight], &[SqlType::TEXT, SqlType::TIMESTAMP]);
-    extract(&FunctionCall { values, types, ..*call })
+    call.pass_on(&[call.value(0).clone(), midnight], &[SqlType::TEXT, SqlType::TIMESTAMP], extract)
 }
 
 fn extract(call: &FunctionCall<'_>) -> SqlResult<Datum> {
@@ -62,6 +63,11 @@ fn extract(call: &FunctionCall<'_>) -> SqlResult<Datum> {
         Datum::Date(date) => unit.of_date(date).map(Numeric::from),
         Datum::Time(time) if unit == Unit::Epoch => Some(seconds(time.into())),
         Datum::Time(time) => time_field(unit, time),
+        Datum::Bytes(_) if unit == Unit::Epoch => Some(seconds(call.zoned_time(1)?.utc_micros().into())),
+        Datum::Bytes(_) => {
+            let time = call.zoned_time(1)?;
+            zone_field(unit, time.offset_seconds.into()).or_else(|| time_field(unit, time.micros))
+        }
         Datum::Interval(interval) if unit == Unit::Epoch => {
             // A year has 365.25 days here, which is 5.25 more than twelve months of 30 days.
             let extra_micros = i128::from(interval.months / 12) * i128::from(MICROS_PER_DAY) * 21 / 4;
@@ -87,6 +93,15 @@ fn time_field(unit: Unit, micros: i64) -> Option<Numeric> {
     unit.of_time(micros).map(|(number, scale)| Numeric::from_scaled(number.into(), scale))
 }
 
+fn zone_field(unit: Unit, offset_seconds: i64) -> Option<Numeric> {
+    match unit {
+        Unit::Zone => Some(offset_seconds.into()),
+        Unit::ZoneHour => Some((offset_seconds / 3600).into()),
+        Unit::ZoneMinute => Some((offset_seconds / 60 % 60).into()),
+        _ => None,
+    }
+}
+
 /// Returns an infinity for the fields that grow with time, and NULL for those that repeat.
 fn field_of_infinity(unit: Unit, is_negative: bool, result: SqlType) -> Datum {
     use Unit::{Century, Decade, Epoch, IsoYear, Julian, Millennium, Year};
@@ -105,9 +120,9 @@ fn timestamp_field(call: &FunctionCall<'_>, unit: Unit) -> SqlResult<Option<Nume
     let (date, time) = split_timestamp(local);
     let offset_seconds = call.zone_of(1).map(|_| (local - timestamp) / MICROS_PER_SECOND);
     Ok(match (unit, unit.of_date(date)) {
-        (Unit::Zone, _) => offset_seconds.map(Numeric::from),
-        (Unit::ZoneHour, _) => offset_seconds.map(|seconds| (seconds / 3600).into()),
-        (Unit::ZoneMinute, _) => offset_seconds.map(|seconds| (seconds / 60 % 60).into()),
+        (Unit::Zone | Unit::ZoneHour | Unit::ZoneMinute, _) => {
+            offset_seconds.and_then(|seconds| zone_field(unit, seconds))
+        }
         (Unit::Julian, Some(day)) => {
             Some(Numeric::from(time).divide(&MICROS_PER_DAY.into())?.add(&day.into())?)
         }

@@ -9,7 +9,9 @@ use sql_types::{Datum, Interval, SessionZone, SqlError, SqlResult, SqlType, to_t
 
 use crate::call::{FunctionCall, ScalarBody};
 use crate::errors::{datetime_overflow, invalid_parameter};
-use crate::signature::{BOOL, DATE, FLOAT8, INT4, INTERVAL, Signatures, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ};
+use crate::signature::{
+    BOOL, DATE, FLOAT8, INT4, INTERVAL, Signatures, TEXT, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ,
+};
 
 const DAYS_PER_MONTH: i128 = 30;
 
@@ -17,6 +19,16 @@ pub(crate) fn declare(table: &mut Signatures) {
     declare_clocks(table);
     declare_sums(table);
     declare_intervals(table);
+    for point in [TIMESTAMPTZ, TIMESTAMP, TIME, TIMETZ] {
+        for ends in [[point, point], [point, INTERVAL], [INTERVAL, point], [INTERVAL, INTERVAL]] {
+            if point != TIMETZ || !ends.contains(&INTERVAL) {
+                table
+                    .scalar("overlaps", &[point, ends[0], point, ends[1]], BOOL, overlaps)
+                    .accepts_null()
+                    .stable_if_zoned();
+            }
+        }
+    }
     table.scalar("-", &[DATE, DATE], INT4, |call| Ok(subtract_dates(call.date(0)?, call.date(1)?)?.into()));
     table.scalar("-", &[TIME, TIME], INTERVAL, |call| {
         Ok(Datum::Interval(Interval { micros: call.time(0)? - call.time(1)?, ..Interval::default() }))
@@ -136,6 +148,30 @@ fn shift(call: &FunctionCall<'_>, point: usize, distance: usize, is_backward: bo
     add_interval(start, interval, call.zone_of(point)).map(Datum::Timestamp)
 }
 
+/// Returns whether two periods share a moment. Each has a start, and an end or a length. An unknown end may leave that open.
+fn overlaps(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let period = |start: usize| {
+        let end = match (call.value(start), call.value(start + 1)) {
+            (Datum::Null, Datum::Interval(_)) => Datum::Null,
+            (_, Datum::Interval(_)) => shift(call, start, start + 1, false)?,
+            (_, end) => end.clone(),
+        };
+        // NULL is the greatest value, so it becomes the end.
+        let mut period = [call.value(start).clone(), end];
+        period.sort();
+        SqlResult::Ok(period)
+    };
+    let mut periods = [period(0)?, period(2)?];
+    periods.sort();
+    let [[first_start, first_end], [second_start, second_end]] = &periods;
+    Ok(match second_start {
+        Datum::Null => Datum::Null,
+        _ if second_start > first_start && !first_end.is_null() && second_start < first_end => true.into(),
+        _ if first_end.is_null() || second_end.is_null() => Datum::Null,
+        _ => (first_start == second_start).into(),
+    })
+}
+
 /// Subtracts field by field. A borrowed month has the length of the earlier timestamp's month.
 fn age(first: i64, second: i64) -> SqlResult<Datum> {
     if !is_finite_timestamp(first) || !is_finite_timestamp(second) {
@@ -162,7 +198,7 @@ fn change_zone(call: &FunctionCall<'_>, zone: &SessionZone) -> SqlResult<Datum> 
         .map(Datum::Timestamp)
 }
 
-fn fixed_zone(call: &FunctionCall<'_>) -> SqlResult<SessionZone> {
+pub(crate) fn fixed_zone(call: &FunctionCall<'_>) -> SqlResult<SessionZone> {
     let offset = call.interval(0)?;
     if offset.months != 0 || offset.days != 0 {
         let text = to_text(call.value(0), SqlType::INTERVAL, call.environment);

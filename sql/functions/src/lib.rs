@@ -6,10 +6,13 @@
 mod aggregates;
 mod arrays;
 mod binary;
+mod bits;
 mod call;
+mod caseless;
 mod characters;
 mod collations;
 mod comparison;
+mod crypto;
 mod date_builders;
 mod date_fields;
 mod date_patterns;
@@ -28,8 +31,10 @@ mod like;
 mod limits;
 mod networks;
 mod numerics;
+mod ordered_sets;
 mod overloads;
 mod random;
+mod ranges;
 mod regex_automaton;
 mod regex_groups;
 mod regex_matcher;
@@ -38,6 +43,7 @@ mod regex_set;
 mod regex_syntax;
 mod regexes;
 mod resolve;
+mod search;
 mod series;
 mod signature;
 mod statistics;
@@ -45,13 +51,15 @@ mod strings;
 #[cfg(test)]
 mod tests;
 mod text_hashes;
+mod trigrams;
 mod uuids;
+mod zoned_times;
 
 pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
 pub use collations::{Collation, text_of_key_function};
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
-    function_names, is_aggregate, is_set_returning, operator_symbols, resolve_defined, resolve_function,
-    resolve_operator,
+    extension_of_function, function_names, is_aggregate, is_set_returning, operator_symbols, resolve_defined,
+    resolve_function, resolve_operator,
 };
 pub use signature::Declared;

@@ -26,7 +26,7 @@ pub(crate) fn like_text(text: &str, pattern: &str, is_equal: impl Fn(&u8, &u8) -
     like(text.as_bytes(), pattern.as_bytes(), is_equal, character_bytes)
 }
 
-fn like_without_case(call: &FunctionCall<'_>) -> SqlResult<bool> {
+pub(crate) fn like_without_case(call: &FunctionCall<'_>) -> SqlResult<bool> {
     let (text, pattern) = (call.text(0)?, call.text(1)?);
     if text.is_ascii() && pattern.is_ascii() {
         return like_text(text, pattern, u8::eq_ignore_ascii_case);

@@ -29,17 +29,10 @@ pub(crate) fn declare(table: &mut Signatures) {
                 Matcher::cached(call.text(1)?, single_flags(call, 2, "regexp_like")?, Purpose::Test)?;
             Ok(matcher.is_match(call.text(0)?)?.into())
         });
-        table.scalar("regexp_match", parameters, TEXT_ARRAY, |call| {
-            let found = matches(call, single_flags(call, 2, "regexp_match")?, 0)?.next();
-            found.map_or(Ok(Datum::Null), |found| group_array(&found))
-        });
+        table.scalar("regexp_match", parameters, TEXT_ARRAY, first_group_array);
         table.set("regexp_matches", parameters, TEXT_ARRAY, all_group_arrays);
-        table.scalar("regexp_split_to_array", parameters, TEXT_ARRAY, |call| {
-            split(call, "regexp_split_to_array").map(Datum::array)
-        });
-        table.set("regexp_split_to_table", parameters, TEXT, |call| {
-            Ok(single_column(split(call, "regexp_split_to_table")?.into_iter()))
-        });
+        table.scalar("regexp_split_to_array", parameters, TEXT_ARRAY, split_to_array);
+        table.set("regexp_split_to_table", parameters, TEXT, split_to_table);
     }
     for count in 2..=4 {
         table.scalar("regexp_count", &[TEXT, TEXT, INT4, TEXT][..count], INT4, |call| {
@@ -56,7 +49,7 @@ pub(crate) fn declare(table: &mut Signatures) {
         });
     }
     for parameters in [&[TEXT; 3][..], &[TEXT; 4]] {
-        table.scalar("regexp_replace", parameters, TEXT, |call| replace(call, requested_matches(call, 3)?));
+        table.scalar("regexp_replace", parameters, TEXT, replace_requested);
     }
     for count in 4..=6 {
         table.scalar(
@@ -70,7 +63,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("similar_to_escape", &[TEXT, TEXT], TEXT, similar_to_regex);
 }
 
-fn test(call: &FunctionCall<'_>, letters: &str) -> SqlResult<bool> {
+pub(crate) fn test(call: &FunctionCall<'_>, letters: &str) -> SqlResult<bool> {
     Matcher::cached(call.text(1)?, Flags::default().with(letters)?, Purpose::Test)?.is_match(call.text(0)?)
 }
 
@@ -123,7 +116,24 @@ fn group_array(found: &Match<'_>) -> SqlResult<Datum> {
     collect_array(found.groups.iter().map(|&group| group.into()))
 }
 
-fn all_group_arrays(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+pub(crate) fn first_group_array(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let found = matches(call, single_flags(call, 2, "regexp_match")?, 0)?.next();
+    found.map_or(Ok(Datum::Null), |found| group_array(&found))
+}
+
+pub(crate) fn split_to_array(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    split(call, "regexp_split_to_array").map(Datum::array)
+}
+
+pub(crate) fn split_to_table(call: &FunctionCall<'_>) -> SqlResult<Rows> {
+    Ok(single_column(split(call, "regexp_split_to_table")?.into_iter()))
+}
+
+pub(crate) fn replace_requested(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    replace(call, requested_matches(call, 3)?)
+}
+
+pub(crate) fn all_group_arrays(call: &FunctionCall<'_>) -> SqlResult<Rows> {
     let (mut arrays, mut bytes) = (Vec::new(), 0);
     for found in requested_matches(call, 2)? {
         let array = group_array(&found)?;

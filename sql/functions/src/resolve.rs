@@ -43,12 +43,21 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::statistics::declare(&mut table);
     crate::series::declare(&mut table);
     crate::random::declare(&mut table);
-    crate::uuids::declare(&mut table);
+    table.scalar("gen_random_uuid", &[], crate::signature::UUID, crate::uuids::random_uuid).volatile();
+    table.extension("uuid-ossp", crate::uuids::declare);
+    crate::bits::declare(&mut table);
+    crate::ranges::declare(&mut table);
+    crate::zoned_times::declare(&mut table);
     crate::networks::declare(&mut table);
     crate::aggregates::declare(&mut table);
+    crate::ordered_sets::declare(&mut table);
     table.mark_all_cheap();
     crate::numerics::declare_powers(&mut table);
     crate::regexes::declare(&mut table);
+    crate::search::declare(&mut table);
+    table.extension("pgcrypto", crate::crypto::declare);
+    table.extension("pg_trgm", crate::trigrams::declare);
+    table.extension("citext", crate::caseless::declare);
     table
 });
 
@@ -177,6 +186,11 @@ pub fn is_aggregate(name: &str) -> bool {
 
 pub fn is_set_returning(name: &str) -> bool {
     function_overloads(name).first().is_some_and(|first| matches!(first.body, FunctionBody::Set(_)))
+}
+
+/// Returns the extension that has the functions with this name in PostgreSQL.
+pub fn extension_of_function(name: &str) -> Option<&'static str> {
+    SIGNATURES.extensions.get(name).copied()
 }
 
 /// Lists the names of all functions and aggregates in alphabetical order.

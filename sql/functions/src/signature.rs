@@ -28,6 +28,7 @@ macro_rules! declared_types {
 
 declared_types!(BOOL INT2 INT4 INT8 OID FLOAT4 FLOAT8 NUMERIC TEXT BPCHAR NAME BYTEA);
 declared_types!(DATE TIME TIMESTAMP TIMESTAMPTZ INTERVAL UUID INET JSON JSONB);
+declared_types!(TIMETZ BIT VARBIT CIDR MACADDR CITEXT CHAR TSVECTOR TSQUERY REGCONFIG);
 
 pub(crate) const TEXT_ARRAY: Declared = Declared::Type(SqlType { is_array: true, ..SqlType::TEXT });
 
@@ -104,6 +105,8 @@ impl Signature {
 pub(crate) struct Signatures {
     pub(crate) functions: BTreeMap<&'static str, Vec<Signature>>,
     pub(crate) operators: BTreeMap<&'static str, Vec<Signature>>,
+    /// The extension that PostgreSQL needs for each function whose name only an extension has.
+    pub(crate) extensions: BTreeMap<&'static str, &'static str>,
 }
 
 impl Signatures {
@@ -111,6 +114,14 @@ impl Signatures {
     pub(crate) fn mark_all_cheap(&mut self) {
         let overloads = self.functions.values_mut().chain(self.operators.values_mut()).flatten();
         overloads.for_each(|overload| overload.is_cheap = true);
+    }
+
+    /// Calls `declare`, and records that the new names of functions belong to an extension.
+    pub(crate) fn extension(&mut self, extension: &'static str, declare: fn(&mut Self)) {
+        let known = Vec::from_iter(self.functions.keys().copied());
+        declare(self);
+        let names = self.functions.keys().filter(|name| known.binary_search(name).is_err());
+        self.extensions.extend(names.map(|name| (*name, extension)));
     }
 
     /// Declares a function, or an operator if the name does not begin with a letter or an underscore.

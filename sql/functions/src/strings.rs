@@ -89,7 +89,7 @@ pub(crate) fn split_at(text: &str, characters: i64) -> (&str, &str) {
     text.split_at(next.map_or(text.len(), |(offset, _)| offset))
 }
 
-fn join(parts: &[&str]) -> SqlResult<Datum> {
+pub(crate) fn join(parts: &[&str]) -> SqlResult<Datum> {
     check_value_size(parts.iter().map(|part| part.len()).sum())?;
     Ok(parts.concat().into())
 }
@@ -118,7 +118,7 @@ fn capitalize_words(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     checked_text(change_case(call.text(0)?, convert)?)
 }
 
-fn negative_length() -> SqlError {
+pub(crate) fn negative_length() -> SqlError {
     SqlError::new(SqlState::SUBSTRING_ERROR, "negative substring length not allowed")
 }
 
@@ -133,12 +133,12 @@ pub(crate) fn substring_range(call: &FunctionCall<'_>) -> SqlResult<Range<i64>> 
     Ok(start.max(0)..end.max(0))
 }
 
-fn substring(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+pub(crate) fn substring(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let range = substring_range(call)?;
     Ok(split_at(split_at(call.text(0)?, range.start).1, range.end - range.start).0.into())
 }
 
-fn overlay(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+pub(crate) fn overlay(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let (text, inserted, start) = (call.text(0)?, call.text(1)?, call.int(2)?);
     if start <= 0 {
         return Err(negative_length());
@@ -188,7 +188,7 @@ fn replace(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     Ok(result.into())
 }
 
-fn translate(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+pub(crate) fn translate(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let mut replacements = BTreeMap::new();
     let mut targets = call.text(2)?.chars();
     for source in call.text(1)?.chars() {

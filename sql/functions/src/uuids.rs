@@ -13,9 +13,7 @@ use crate::{
 const GREGORIAN_MICROS: i64 = 13_165_977_600_000_000;
 
 pub(crate) fn declare(table: &mut Signatures) {
-    for name in ["gen_random_uuid", "uuid_generate_v4"] {
-        table.scalar(name, &[], UUID, random_uuid).volatile();
-    }
+    table.scalar("uuid_generate_v4", &[], UUID, random_uuid).volatile();
     for name in ["uuid_generate_v1", "uuid_generate_v1mc"] {
         table.scalar(name, &[], UUID, |call| Ok(from_time(call))).volatile();
     }

@@ -12,6 +12,7 @@ mod function;
 mod grant;
 mod operand;
 mod operator;
+mod policy;
 mod query;
 mod ranges;
 mod role;
@@ -24,5 +25,6 @@ mod table;
 mod trigger;
 mod type_name;
 mod user_type;
+mod window;
 
 pub(crate) use self::spanner::{NO_SKIP_RANGE, row_id_column};

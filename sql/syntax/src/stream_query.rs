@@ -17,7 +17,8 @@ const ARGUMENTS: [SqlType; 4] = [SqlType::TIMESTAMPTZ, SqlType::TIMESTAMPTZ, Sql
 pub fn take_stream_query(dialect: Dialect, statement: &mut Statement) -> Option<String> {
     let Statement::Query(query) = statement else { return None };
     let QueryBody::Select(select) = &mut query.body else { return None };
-    let Select { distinct: Distinct::No, items, from, filter: None, group_by, having: None } = &mut **select
+    let Select { distinct: Distinct::No, items, from, filter: None, group_by, having: None, .. } =
+        &mut **select
     else {
         return None;
     };

@@ -2,18 +2,20 @@
 
 use crate::datum::Datum;
 use crate::datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
+use crate::datum::range::SqlRange;
 use crate::datum::record::{RecordField, SqlRecord, unreadable_record};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
 use crate::modifier::{MAX_NAME_BYTES, string_value};
 use crate::numeric::Numeric;
 use crate::scan::{append, check_consumed, decode_utf8, take_array};
+use crate::search::{SearchConfig, SearchQuery, SearchVector};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::{check_value_size, count_bytes};
 use crate::text::{byte_to_char, char_to_byte};
 use crate::{
-    Inet,
+    Inet, ZonedTime, bits,
     calendar::{Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp},
 };
 
@@ -40,9 +42,12 @@ fn parse_value(sql_type: SqlType, bytes: &[u8], depth: usize) -> SqlResult<Datum
         BaseType::Name if bytes.len() > MAX_NAME_BYTES => {
             return Err(SqlError::new(SqlState::NAME_TOO_LONG, "identifier too long"));
         }
-        BaseType::Unknown | BaseType::Text | BaseType::Varchar | BaseType::Bpchar | BaseType::Name => {
-            string_value(base, decode_utf8(bytes)?)
-        }
+        BaseType::Unknown
+        | BaseType::Text
+        | BaseType::Varchar
+        | BaseType::Bpchar
+        | BaseType::Name
+        | BaseType::Citext => string_value(base, decode_utf8(bytes)?),
         BaseType::Enum(_) => Datum::text(decode_utf8(bytes)?),
         BaseType::Void => check_consumed(bytes).map(|()| Datum::text(""))?,
         BaseType::Char => byte_to_char(u8::from_be_bytes(exactly(bytes)?)),
@@ -88,6 +93,22 @@ fn parse_value(sql_type: SqlType, bytes: &[u8], depth: usize) -> SqlResult<Datum
         BaseType::Inet => {
             Inet::parse_binary(bytes).ok_or_else(|| invalid("invalid external \"inet\" value"))?.to_datum()
         }
+        BaseType::Cidr => {
+            let network = Inet::parse_binary(bytes).filter(|network| network.to_network() == *network);
+            network.ok_or_else(|| invalid("invalid external \"cidr\" value"))?.to_datum()
+        }
+        BaseType::Macaddr => Datum::bytes(exactly::<6>(bytes)?),
+        BaseType::TimeTz => ZonedTime::parse_binary(exactly(bytes)?)?.to_datum(),
+        BaseType::Bit | BaseType::Varbit => bits::parse_binary(bytes)?,
+        BaseType::Int4Range
+        | BaseType::Int8Range
+        | BaseType::NumRange
+        | BaseType::DateRange
+        | BaseType::TsRange
+        | BaseType::TsTzRange => parse_range(base.range_subtype().unwrap_or(SqlType::INT4), bytes)?.into(),
+        BaseType::TsVector => SearchVector::new(SearchVector::decode(bytes)?.lexemes)?.to_datum()?,
+        BaseType::TsQuery => SearchQuery::decode(bytes)?.to_datum()?,
+        BaseType::RegConfig => SearchConfig::from_oid(u32::from_be_bytes(exactly(bytes)?))?.name().into(),
         BaseType::Json => {
             decode_utf8(bytes).and_then(|text| validate_json(text).map(|()| Datum::text(text)))?
         }
@@ -113,6 +134,13 @@ fn parse_jsonb(mut bytes: &[u8]) -> SqlResult<Datum> {
         [JSONB_VERSION] => Ok(Datum::Jsonb(Jsonb::parse(decode_utf8(bytes)?)?.into())),
         [version] => Err(invalid(format!("unsupported jsonb version number {version}"))),
     }
+}
+
+fn parse_range(subtype: SqlType, mut bytes: &[u8]) -> SqlResult<SqlRange> {
+    let [flags] = take_array(&mut bytes)?;
+    let bounds = SqlRange::decode(flags, || parse_with_length(subtype, &mut bytes, 0))?;
+    check_consumed(bytes)?;
+    bounds.map_or(Ok(SqlRange::EMPTY), |bounds| SqlRange::new(subtype, bounds))
 }
 
 fn parse_vector(element_type: SqlType, bytes: &[u8]) -> SqlResult<Datum> {
@@ -200,11 +228,23 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Float(float), _) => out.extend(float.to_be_bytes()),
         (Datum::Numeric(number), _) => number.write_binary(out),
         (Datum::Text(text), BaseType::Char) => out.push(char_to_byte(text)),
-        (Datum::Text(text), _) => out.extend_from_slice(text.as_bytes()),
-        (Datum::Enum(value), _) => out.extend_from_slice(value.label.as_bytes()),
-        (Datum::Bytes(_), BaseType::Inet) => {
-            Inet::from_datum(datum).into_iter().for_each(|inet| inet.write_binary(out))
+        (Datum::Text(digits), BaseType::Bit | BaseType::Varbit) => bits::write_binary(digits, out),
+        (Datum::Text(name), BaseType::RegConfig) => {
+            out.extend(SearchConfig::from_name(name).map_or(0, SearchConfig::oid).to_be_bytes())
         }
+        (Datum::Text(text) | Datum::Caseless(text), _) => out.extend_from_slice(text.as_bytes()),
+        (Datum::Range(range), base) => {
+            let (flags, values) = range.encode();
+            out.push(flags);
+            values.for_each(|value| write_with_length(value, base.range_subtype().unwrap_or(sql_type), out));
+        }
+        (Datum::Bytes(_), BaseType::TimeTz) => {
+            ZonedTime::from_datum(datum).into_iter().for_each(|time| time.write_binary(out))
+        }
+        (Datum::Enum(value), _) => out.extend_from_slice(value.label.as_bytes()),
+        (Datum::Bytes(_), base @ (BaseType::Inet | BaseType::Cidr)) => Inet::from_datum(datum)
+            .into_iter()
+            .for_each(|inet| inet.write_binary(base == BaseType::Cidr, out)),
         (Datum::Bytes(bytes), _) => out.extend_from_slice(bytes),
         (Datum::Date(date), _) => out.extend(date.to_be_bytes()),
         (Datum::Interval(interval), _) => {

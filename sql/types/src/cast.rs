@@ -15,7 +15,7 @@ use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::check_value_size;
 use crate::text::{byte_to_char, char_to_byte, parse_float, parse_text, to_text};
 use crate::{
-    Inet,
+    Inet, ZonedTime, bits,
     calendar::{
         Interval, add_to_time, date_to_timestamp, is_finite_timestamp, split_timestamp, timestamp_to_date,
     },
@@ -35,7 +35,31 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
         (Datum::Text(text), BaseType::Int4) if from == SqlType::CHAR => {
             Ok(Datum::Int(char_to_byte(&text).cast_signed().into()))
         }
-        (Datum::Text(text), _) => parse_text(to, &text, environment),
+        (Datum::Text(digits), base @ (BaseType::Int4 | BaseType::Int8)) if from == SqlType::BIT => {
+            let integer = bits::to_integer(digits.as_bytes());
+            match (base, digits.len()) {
+                (BaseType::Int4, ..=32) => Ok((integer as i32).into()),
+                (BaseType::Int8, ..=64) => Ok(integer.into()),
+                _ => Err(out_of_range(base)),
+            }
+        }
+        (Datum::Text(text) | Datum::Caseless(text), _) => parse_text(to, &text, environment),
+        (datum, BaseType::Cidr) => {
+            Ok(Inet::from_datum(&datum).map(|inet| inet.to_network().to_datum()).into())
+        }
+        (datum @ Datum::Bytes(_), BaseType::Time) => {
+            Ok(ZonedTime::from_datum(&datum).map(|time| Datum::Time(time.micros)).into())
+        }
+        (Datum::Time(micros), BaseType::TimeTz) => {
+            let offset_seconds = environment.time_zone().offset_seconds(environment.transaction_time());
+            Ok(ZonedTime { micros, offset_seconds }.to_datum())
+        }
+        (Datum::Timestamp(utc) | Datum::PreciseTimestamp(utc, _), BaseType::TimeTz)
+            if is_finite_timestamp(utc) =>
+        {
+            ZonedTime::at(utc, environment.time_zone()).map(ZonedTime::to_datum)
+        }
+        (_, BaseType::TimeTz) => Ok(Datum::Null),
         (Datum::Record(row), BaseType::Composite(oid)) => {
             let fields = environment.row_fields(oid)?;
             if fields.len() != row.values().len() {
@@ -48,11 +72,13 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
             assign_fields(&row, fields, environment)
         }
         (Datum::Bool(value), BaseType::Int4) => Ok(Datum::Int(value.into())),
-        (Datum::Bool(value), BaseType::Text | BaseType::Varchar | BaseType::Bpchar) => {
-            Ok(value.to_string().into())
+        (Datum::Bool(value), BaseType::Text | BaseType::Varchar | BaseType::Bpchar | BaseType::Citext) => {
+            Ok(string_value(to.base, &value.to_string()))
         }
-        (datum, BaseType::Text | BaseType::Varchar | BaseType::Bpchar) if from == SqlType::INET => {
-            Ok(Inet::from_datum(&datum).map(Inet::with_prefix).into())
+        (datum, BaseType::Text | BaseType::Varchar | BaseType::Bpchar | BaseType::Citext)
+            if from == SqlType::INET =>
+        {
+            Ok(Inet::from_datum(&datum).map(|inet| string_value(to.base, &inet.with_prefix())).into())
         }
         (Datum::Array(oids), BaseType::OidVector)
             if oids.dimensions().len() < 2 && !oids.contains(&Datum::Null) =>
@@ -150,6 +176,7 @@ fn fit_integer(integer: Option<i64>, base: BaseType) -> SqlResult<Datum> {
 fn cast_integer(integer: i64, from: BaseType, to: BaseType) -> SqlResult<Datum> {
     Ok(match to {
         BaseType::Bool => Datum::Bool(integer != 0),
+        BaseType::Bit => String::from_iter(bits::lowest_bits(integer, 1)).into(),
         BaseType::Char => byte_to_char(i8::try_from(integer).map_err(|_| out_of_range(to))?.cast_unsigned()),
         BaseType::Float4 => Datum::Float((integer as f32).into()),
         BaseType::Float8 => Datum::Float(integer as f64),

@@ -60,13 +60,19 @@ fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
         | (RegProcedure, RegProc)
         | (Record, Composite(_))
         | (Composite(_), Record)
-        | (Time, Interval) => Implicit,
+        | (Time, Interval | TimeTz)
+        | (Bit, Varbit)
+        | (Varbit, Bit)
+        | (Cidr, Inet)
+        | (Citext, Text | Varchar) => Implicit,
         (Text | Varchar | Bpchar, Char)
         | (Timestamp | TimestampTz, Date | Time | Timestamp)
-        | (Interval, Time)
+        | (Interval | TimeTz, Time)
+        | (TimestampTz, TimeTz)
+        | (Inet, Cidr)
         | (Json, Jsonb)
         | (Jsonb, Json) => Assignment,
-        (Bool | Char, Int4) | (Int4, Bool | Char) => Explicit,
+        (Bool | Char | Bit, Int4) | (Int4, Bool | Char | Bit) | (Int8, Bit) | (Bit, Int8) => Explicit,
         (Jsonb, Bool | Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => Explicit,
         _ => return None,
     })
@@ -80,6 +86,7 @@ pub fn cast_keeps_value(from: SqlType, to: SqlType) -> bool {
         (Some(element), true) => cast_keeps_value(element, to.base.into()),
         (None, false) => match (from.base, to.base) {
             (Int2, Int4 | Int8) | (Int4, Int8) | (Float4, Float8) | (Composite(_), Record) => true,
+            (Bit, Varbit) | (Varbit, Bit) | (Cidr, Inet) => true,
             (Unknown | Text | Varchar | Bpchar | Name | Char | Json, Text | Varchar) => true,
             (Oid, other) | (other, Oid | Int8) => other.is_oid() || (from.base, to.base) == (Oid, Int8),
             _ => false,

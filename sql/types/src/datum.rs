@@ -2,6 +2,7 @@
 
 pub(crate) mod array;
 pub(crate) mod padding;
+pub(crate) mod range;
 pub(crate) mod record;
 
 use std::cmp::Ordering;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 
 use crate::calendar::Interval;
 use crate::datum::array::{Dimension, SqlArray};
+use crate::datum::range::SqlRange;
 use crate::datum::record::SqlRecord;
 use crate::error::SqlResult;
 use crate::json::Jsonb;
@@ -29,8 +31,11 @@ pub enum Datum {
     /// A `double precision`, or a `real` converted without loss.
     Float(f64),
     Numeric(Numeric),
-    /// A value of a text type, `unknown` or `json`. A `char(n)` lacks its trailing spaces.
+    /// A value of a text type, `unknown` or `json`. A `char(n)` lacks its trailing spaces. A bit string has the digits 0 and 1.
     Text(Arc<str>),
+    /// A `citext`, which compares as its lower case does.
+    Caseless(Arc<str>),
+    /// A `bytea`, or a value of a type with its own encoding, such as [`Inet`](crate::Inet).
     Bytes(Arc<[u8]>),
     /// Days since 2000-01-01.
     Date(i32),
@@ -48,6 +53,7 @@ pub enum Datum {
     Array(SqlArray),
     Enum(Arc<EnumValue>),
     Record(Arc<SqlRecord>),
+    Range(Arc<SqlRange>),
 }
 
 const _: () = assert!(size_of::<Datum>() <= 24);
@@ -116,7 +122,7 @@ impl Datum {
     }
 
     pub fn as_str(&self) -> Option<&str> {
-        if let Self::Text(text) = self { Some(text) } else { None }
+        if let Self::Text(text) | Self::Caseless(text) = self { Some(text) } else { None }
     }
 
     pub fn as_array(&self) -> Option<&[Self]> {
@@ -134,7 +140,11 @@ impl Datum {
         size_of::<Self>()
             + match self {
                 Self::Numeric(number) => number.memory_bytes(),
-                Self::Text(text) => COUNTER_BYTES + text.len(),
+                Self::Text(text) | Self::Caseless(text) => COUNTER_BYTES + text.len(),
+                Self::Range(range) => {
+                    COUNTER_BYTES
+                        + range.bounds().iter().map(|bound| bound.value.memory_bytes()).sum::<usize>()
+                }
                 Self::Bytes(bytes) => COUNTER_BYTES + bytes.len(),
                 Self::Enum(value) => COUNTER_BYTES + size_of::<EnumValue>() + value.label.len(),
                 Self::Jsonb(tree) => COUNTER_BYTES + tree.memory_bytes(),
@@ -155,7 +165,7 @@ impl Datum {
     /// Returns whether the value is a text, bytes, `jsonb`, an array or a row of which no clone exists.
     pub fn is_sole_owner(&self) -> bool {
         match self {
-            Self::Text(text) => Arc::strong_count(text) == 1,
+            Self::Text(text) | Self::Caseless(text) => Arc::strong_count(text) == 1,
             Self::Bytes(bytes) => Arc::strong_count(bytes) == 1,
             Self::Jsonb(tree) => Arc::strong_count(tree) == 1,
             Self::Array(array) => array.is_sole_owner(),
@@ -196,6 +206,8 @@ impl Datum {
             Self::Array(_) => 0x80,
             Self::Enum(_) => 0x88,
             Self::Record(_) => 0x90,
+            Self::Range(_) => 0x98,
+            Self::Caseless(_) => 0xa0,
             Self::Null => rank::NULL,
         }
     }
@@ -211,6 +223,11 @@ pub(crate) mod rank {
     pub(crate) const TIMESTAMP: u8 = 0x60;
     pub(crate) const UUID: u8 = 0x70;
     pub(crate) const NULL: u8 = 0xf0;
+}
+
+/// Lists the characters by which a `citext` is compared.
+pub(crate) fn folded(text: &str) -> impl Iterator<Item = char> {
+    text.chars().filter_map(|character| character.to_lowercase().next())
 }
 
 impl Ord for Datum {
@@ -233,6 +250,8 @@ impl Ord for Datum {
             (Self::Array(left), Self::Array(right)) => left.cmp(right),
             (Self::Enum(left), Self::Enum(right)) => left.rank.cmp(&right.rank),
             (Self::Record(left), Self::Record(right)) => left.values().cmp(right.values()),
+            (Self::Range(left), Self::Range(right)) => left.places().cmp(&right.places()),
+            (Self::Caseless(left), Self::Caseless(right)) => folded(left).cmp(folded(right)),
             _ => (self.rank(), self.as_timestamp()).cmp(&(other.rank(), other.as_timestamp())),
         }
     }
@@ -275,6 +294,7 @@ conversions! {
     Interval => Interval,
     SqlArray => Array,
     SqlRecord => Record,
+    SqlRange => Range,
 }
 
 impl<T: Into<Datum>> From<Option<T>> for Datum {

@@ -25,6 +25,11 @@ pub trait Environment: Send + Sync {
         false
     }
 
+    /// Returns the value of a variable of the session, such as `default_text_search_config`.
+    fn variable(&self, _name: &str) -> Option<String> {
+        None
+    }
+
     fn transaction_time(&self) -> i64;
     fn statement_time(&self) -> i64;
     fn current_time(&self) -> i64;

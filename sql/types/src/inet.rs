@@ -1,4 +1,4 @@
-//! Values of the type `inet`: the address of a host, with the length of its network's prefix.
+//! Values of the types `inet` and `cidr`: an address, with the length of its network's prefix. A `cidr` has no bits after that.
 
 use std::{
     fmt,
@@ -53,6 +53,11 @@ impl Inet {
         self.octets().iter().enumerate().map(|(place, octet)| octet & mask(place)).collect()
     }
 
+    /// Returns the network, which has zeros after the prefix.
+    pub fn to_network(self) -> Inet {
+        Inet { address: address_of(&self.network(self.prefix_bits)).unwrap_or(self.address), ..self }
+    }
+
     /// Returns whether the network of `other` is this one or a part of it.
     pub fn contains(self, other: Inet) -> bool {
         self.prefix_bits <= other.prefix_bits
@@ -100,15 +105,48 @@ impl Inet {
         })
     }
 
+    /// Reads a `cidr`. A network of IPv4 may lack its last octets, and its class gives the prefix if none is written.
+    pub(crate) fn parse_network(text: &str) -> SqlResult<Inet> {
+        let (address, bits) =
+            text.split_once('/').map_or((text, None), |(address, bits)| (address, Some(bits)));
+        let complete = if address.contains(':') {
+            text.to_owned()
+        } else {
+            let octets = address.split('.').take(5).count();
+            let of_class = match address.split('.').next().and_then(parse_decimal).unwrap_or(0) {
+                ..128 | 224..240 => 8,
+                128..192 => 16,
+                192..224 => 24,
+                240.. => 32,
+            };
+            let implied = if address == "224" { 4 } else { of_class.max(8 * octets) }.to_string();
+            format!("{address}{}/{}", ".0".repeat(4_usize.saturating_sub(octets)), bits.unwrap_or(&implied))
+        };
+        let network = Inet::parse(&complete).map_err(|_| SqlError::invalid_text("cidr", text))?;
+        if network.to_network() != network {
+            return Err(SqlError::new(
+                SqlState::INVALID_TEXT_REPRESENTATION,
+                format!("invalid cidr value: \"{text}\""),
+            )
+            .with_detail("Value has bits set to right of mask."));
+        }
+        Ok(network)
+    }
+
     pub(crate) fn parse_binary(bytes: &[u8]) -> Option<Inet> {
         let ([family, prefix_bits, _, length], octets) = bytes.split_first_chunk()?;
         let address = address_of(octets).filter(|_| usize::from(*length) == octets.len())?;
         Inet::new(address, Some(*prefix_bits)).filter(|_| *family == FAMILIES[usize::from(address.is_ipv6())])
     }
 
-    pub(crate) fn write_binary(self, out: &mut Vec<u8>) {
+    pub(crate) fn write_binary(self, is_cidr: bool, out: &mut Vec<u8>) {
         let octets = self.octets();
-        out.extend([FAMILIES[usize::from(self.address.is_ipv6())], self.prefix_bits, 0, octets.len() as u8]);
+        out.extend([
+            FAMILIES[usize::from(self.address.is_ipv6())],
+            self.prefix_bits,
+            is_cidr.into(),
+            octets.len() as u8,
+        ]);
         out.extend(octets);
     }
 
@@ -123,7 +161,7 @@ impl Inet {
     }
 
     /// Spells the value as a cast to text does, which always has the prefix.
-    pub(crate) fn with_prefix(self) -> String {
+    pub fn with_prefix(self) -> String {
         format!("{}/{}", self.host(), self.prefix_bits)
     }
 }

@@ -5,7 +5,8 @@
 use core_types::key_encoding::{invert, put_escaped, take_escaped};
 
 use crate::datum::array::{Dimension, SqlArray};
-use crate::datum::{Datum, rank};
+use crate::datum::range::BoundPlace;
+use crate::datum::{Datum, folded, rank};
 use crate::error::{SqlError, SqlResult};
 use crate::json::Jsonb;
 use crate::numeric::Numeric;
@@ -38,6 +39,11 @@ pub fn write_key(datum: &Datum, out: &mut Vec<u8>) {
         Datum::Float(float) => out.extend(ordered_bits(*float).to_be_bytes()),
         Datum::Numeric(number) => write_numeric(number, out),
         Datum::Text(text) => put_escaped(out, text.as_bytes()),
+        Datum::Caseless(text) => put_escaped(out, String::from_iter(folded(text)).as_bytes()),
+        Datum::Range(range) => match range.places() {
+            Some(places) => places.into_iter().for_each(|place| write_place(place, out)),
+            None => out.push(END),
+        },
         Datum::Bytes(bytes) => put_escaped(out, bytes),
         Datum::Date(date) => write_integer((*date).into(), out),
         Datum::Interval(interval) => out.extend((interval.total_micros() ^ i128::MIN).to_be_bytes()),
@@ -64,6 +70,17 @@ pub fn timestamp_bits(micros: i64) -> u64 {
 
 pub(crate) fn timestamp_of_bits(bytes: [u8; 8]) -> i64 {
     i64::from_be_bytes(bytes) ^ i64::MIN
+}
+
+fn write_place(place: BoundPlace<'_>, out: &mut Vec<u8>) {
+    match place {
+        BoundPlace::BeforeAll => out.push(1),
+        BoundPlace::Near(value, side) => {
+            write_key(value, out);
+            out.push((side + 1).cast_unsigned());
+        }
+        BoundPlace::AfterAll => out.push(rank::NULL),
+    }
 }
 
 /// Orders arrays with equal elements. The usual array, with one dimension that begins at 1, needs only one byte.

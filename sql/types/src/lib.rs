@@ -1,6 +1,7 @@
 //! The types and values of SQL, with their formats and casts, as PostgreSQL 15 has them.
 
 mod binary;
+mod bits;
 pub mod calendar;
 mod cast;
 mod coercion;
@@ -12,10 +13,12 @@ mod interval_style;
 mod json;
 mod key;
 mod keywords;
+mod mac_address;
 mod modifier;
 mod numeric;
 mod quote;
 mod scan;
+pub mod search;
 mod sql_state;
 mod sql_type;
 mod stored;
@@ -23,13 +26,16 @@ mod supervision;
 #[cfg(test)]
 mod tests;
 mod text;
+mod zoned_time;
 
 pub use binary::{parse_binary, write_binary};
+pub use bits::lowest_bits;
 pub use calendar::{Interval, SessionZone};
 pub use cast::{assign, assign_fields, cast, resolve_user_type};
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
 pub use datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
 pub use datum::padding::pad;
+pub use datum::range::{BoundPlace, RangeBound, SqlRange};
 pub use datum::record::{RecordField, SqlRecord, TypeTree};
 pub use datum::{Datum, EnumValue};
 pub use environment::Environment;
@@ -53,3 +59,4 @@ pub use supervision::{
     out_of_query_memory, sort_in_steps, supervise,
 };
 pub use text::{parse_text, parse_zone_interval, to_text, write_text};
+pub use zoned_time::ZonedTime;

@@ -6,12 +6,16 @@ use crate::datum::padding::max_characters;
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, MAX_TIME_PRECISION, SqlType, precision_and_scale};
+use crate::{ZonedTime, bits};
 
 /// Identifiers and values of the type `name` are cut to this length.
 pub const MAX_NAME_BYTES: usize = 63;
 
 /// Builds a value of a string type: `char(n)` loses its trailing spaces, and `name` is cut to 63 bytes.
 pub(crate) fn string_value(base: BaseType, text: &str) -> Datum {
+    if base == BaseType::Citext {
+        return Datum::Caseless(text.into());
+    }
     Datum::text(match base {
         BaseType::Bpchar => text.trim_end_matches(' '),
         BaseType::Name => &text[..text.floor_char_boundary(MAX_NAME_BYTES)],
@@ -34,6 +38,14 @@ pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explici
                 return Err(SqlError::new(SqlState::STRING_DATA_RIGHT_TRUNCATION, message));
             }
             string_value(base, &text[..end])
+        }
+        Datum::Text(digits) if base.is_bit_string() => {
+            bits::fit(digits, base, modifier as usize, is_explicit)?
+        }
+        Datum::Bytes(_) if base == BaseType::TimeTz => {
+            let round =
+                |time: ZonedTime| ZonedTime { micros: round_micros(time.micros, modifier) as i64, ..time };
+            ZonedTime::from_datum(&datum).map(round).map(ZonedTime::to_datum).into()
         }
         // Only GoogleSQL gives a modifier to `text` and `bytea`. It is their maximum length.
         Datum::Text(text) if base == BaseType::Text && text.chars().nth(modifier as usize).is_some() => {

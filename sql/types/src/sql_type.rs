@@ -130,6 +130,21 @@ types! {
     Int2Vector INT2VECTOR 22 1006 "int2vector" "int2vector" -1 b'A',
     OidVector OIDVECTOR 30 1013 "oidvector" "oidvector" -1 b'A',
     Record RECORD 2249 2287 "record" "record" -1 b'P',
+    TimeTz TIMETZ 1266 1270 "timetz" "time with time zone" 12 b'D',
+    Bit BIT 1560 1561 "bit" "bit" -1 b'V',
+    Varbit VARBIT 1562 1563 "varbit" "bit varying" -1 b'V',
+    Cidr CIDR 650 651 "cidr" "cidr" -1 b'I',
+    Macaddr MACADDR 829 1040 "macaddr" "macaddr" 6 b'U',
+    Int4Range INT4RANGE 3904 3905 "int4range" "int4range" -1 b'R',
+    Int8Range INT8RANGE 3926 3927 "int8range" "int8range" -1 b'R',
+    NumRange NUMRANGE 3906 3907 "numrange" "numrange" -1 b'R',
+    DateRange DATERANGE 3912 3913 "daterange" "daterange" -1 b'R',
+    TsRange TSRANGE 3908 3909 "tsrange" "tsrange" -1 b'R',
+    TsTzRange TSTZRANGE 3910 3911 "tstzrange" "tstzrange" -1 b'R',
+    TsVector TSVECTOR 3614 3643 "tsvector" "tsvector" -1 b'U',
+    TsQuery TSQUERY 3615 3645 "tsquery" "tsquery" -1 b'U',
+    RegConfig REGCONFIG 3734 3735 "regconfig" "regconfig" 4 b'N',
+    Citext CITEXT 16000 16001 "citext" "citext" -1 b'S',
 }
 
 impl BaseType {
@@ -137,9 +152,32 @@ impl BaseType {
         matches!(self, Self::Int2 | Self::Int4 | Self::Int8)
     }
 
-    /// Returns true for `text`, `varchar`, `char(n)` and `name`.
+    /// Returns true for `text`, `varchar`, `char(n)`, `name` and `citext`.
     pub fn is_string(self) -> bool {
-        matches!(self, Self::Text | Self::Varchar | Self::Bpchar | Self::Name)
+        matches!(self, Self::Text | Self::Varchar | Self::Bpchar | Self::Name | Self::Citext)
+    }
+
+    /// Returns true for `bit` and `bit varying`.
+    pub fn is_bit_string(self) -> bool {
+        matches!(self, Self::Bit | Self::Varbit)
+    }
+
+    /// Returns the type of the bounds, if this is a range type.
+    pub fn range_subtype(self) -> Option<SqlType> {
+        Some(match self {
+            Self::Int4Range => SqlType::INT4,
+            Self::Int8Range => SqlType::INT8,
+            Self::NumRange => SqlType::NUMERIC,
+            Self::DateRange => SqlType::DATE,
+            Self::TsRange => SqlType::TIMESTAMP,
+            Self::TsTzRange => SqlType::TIMESTAMPTZ,
+            _ => return None,
+        })
+    }
+
+    /// Returns the extension that a database must have to use this type.
+    pub fn extension(self) -> Option<&'static str> {
+        (self == Self::Citext).then_some("citext")
     }
 
     /// Returns true for `record` and composite types.
@@ -240,6 +278,7 @@ impl SqlType {
                 | Self::TIMESTAMPTZ
                 | Self::INTERVAL
                 | Self::INET
+                | Self::VARBIT
         )
     }
 
@@ -275,6 +314,11 @@ impl SqlType {
                     _ => invalid(format!("length for type {name} cannot exceed {MAX_TEXT_LENGTH}")),
                 }
             }
+            (BaseType::Bit | BaseType::Varbit, &[length]) => match length {
+                ..1 => invalid(format!("length for type {} must be at least 1", self.base_name())),
+                1..=MAX_TEXT_LENGTH => Ok(length as i32),
+                _ => invalid(format!("length for type {} cannot exceed {MAX_TEXT_LENGTH}", self.base_name())),
+            },
             (BaseType::Numeric, &[precision]) => self.modifier(&[precision, 0]),
             (BaseType::Numeric, &[precision, scale]) => {
                 if !(1..=1000).contains(&precision) {
@@ -294,7 +338,12 @@ impl SqlType {
                 let fields = if self.base == BaseType::Interval { ALL_INTERVAL_FIELDS } else { 0 };
                 Ok(fields | precision.min(MAX_TIME_PRECISION.into()) as i32)
             }
-            _ if self.has_time_precision() || matches!(self.base, BaseType::Varchar | BaseType::Bpchar) => {
+            _ if self.has_time_precision()
+                || matches!(
+                    self.base,
+                    BaseType::Varchar | BaseType::Bpchar | BaseType::Bit | BaseType::Varbit
+                ) =>
+            {
                 invalid("invalid type modifier".into())
             }
             _ => {
@@ -309,7 +358,14 @@ impl SqlType {
     }
 
     fn has_time_precision(self) -> bool {
-        matches!(self.base, BaseType::Time | BaseType::Timestamp | BaseType::TimestampTz | BaseType::Interval)
+        matches!(
+            self.base,
+            BaseType::Time
+                | BaseType::TimeTz
+                | BaseType::Timestamp
+                | BaseType::TimestampTz
+                | BaseType::Interval
+        )
     }
 
     /// Formats the type's name as PostgreSQL's `format_type` does.
@@ -320,6 +376,7 @@ impl SqlType {
             BaseType::Varchar | BaseType::Bpchar if modifier > MODIFIER_OFFSET => {
                 format!("{name}({})", modifier - MODIFIER_OFFSET)
             }
+            BaseType::Bit | BaseType::Varbit if modifier > 0 => format!("{name}({modifier})"),
             BaseType::Numeric if modifier >= MODIFIER_OFFSET => {
                 let (precision, scale) = precision_and_scale(modifier);
                 format!("{name}({precision},{scale})")

@@ -11,6 +11,7 @@ use num_bigint::BigInt;
 use crate::calendar::Interval;
 use crate::datum::Datum;
 use crate::datum::array::{Dimension, SqlArray, check_dimension_count};
+use crate::datum::range::SqlRange;
 use crate::datum::record::{RecordField, SqlRecord};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, MAX_JSON_DEPTH};
@@ -49,6 +50,8 @@ const ENUM: u8 = 0x66;
 const SHIFTED_NUMERIC: u8 = 0x67;
 const BOUNDED_ARRAY: u8 = 0x68;
 const RECORD: u8 = 0x69;
+const RANGE: u8 = 0x6a;
+const CASELESS: u8 = 0x6b;
 // Tags that occur only within a JSON document, before a number of items. Its scalars use the tags above.
 const JSON_ARRAY: u8 = 0x70;
 const JSON_OBJECT: u8 = 0x71;
@@ -70,6 +73,13 @@ pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
         }
         Datum::Numeric(number) => write_numeric(number, out),
         Datum::Text(text) => write_bytes(TEXT, text.as_bytes(), out),
+        Datum::Caseless(text) => write_bytes(CASELESS, text.as_bytes(), out),
+        Datum::Range(range) => {
+            let (flags, values) = range.encode();
+            let mut body = vec![flags];
+            values.for_each(|value| write_stored(value, &mut body));
+            write_bytes(RANGE, &body, out);
+        }
         Datum::Bytes(bytes) => write_bytes(BYTES, bytes, out),
         Datum::Date(date) => write_integers(DATE, &[(*date).into()], out),
         Datum::Time(time) => write_integers(TIME, &[*time], out),
@@ -248,6 +258,12 @@ fn read_datum(decoder: &mut Decoder<'_>, depth: usize) -> Result<Datum, DecodeEr
         }
         tag @ (ARRAY | VECTOR | BOUNDED_ARRAY) if depth < MAX_DEPTH => {
             read_sql_array(tag, Decoder::new(decoder.bytes(WHAT)?), depth + 1)?
+        }
+        CASELESS => Datum::Caseless(decoder.str(WHAT)?.into()),
+        RANGE if depth < MAX_DEPTH => {
+            let mut body = Decoder::new(decoder.bytes(WHAT)?);
+            let bounds = SqlRange::decode(body.u8(WHAT)?, || read_datum(&mut body, depth + 1))?;
+            bounds.map_or(SqlRange::EMPTY, SqlRange::between).into()
         }
         RECORD if depth < MAX_DEPTH => read_record(Decoder::new(decoder.bytes(WHAT)?), depth + 1)?,
         tag => Datum::Numeric(read_numeric(tag, decoder)?),

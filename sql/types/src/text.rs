@@ -7,6 +7,7 @@ mod datetime_output;
 mod float;
 mod interval_input;
 mod interval_output;
+mod range;
 mod record;
 mod scalar;
 
@@ -22,10 +23,11 @@ use crate::json::{Jsonb, validate_json};
 use crate::modifier::string_value;
 use crate::numeric::Numeric;
 use crate::scan::{append, decode_utf8, is_space};
+use crate::search::{SearchConfig, SearchQuery, SearchVector};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::count_bytes;
-use crate::{Inet, datum::Datum};
+use crate::{Inet, ZonedTime, bits, calendar::format_offset, datum::Datum, mac_address};
 
 /// Reads a value from its text, without applying a modifier.
 pub fn parse_text(sql_type: SqlType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
@@ -39,9 +41,12 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         return array::parse(text, |element| parse_checked(base.into(), element, environment));
     }
     Ok(match base {
-        BaseType::Unknown | BaseType::Text | BaseType::Varchar | BaseType::Bpchar | BaseType::Name => {
-            string_value(base, text)
-        }
+        BaseType::Unknown
+        | BaseType::Text
+        | BaseType::Varchar
+        | BaseType::Bpchar
+        | BaseType::Name
+        | BaseType::Citext => string_value(base, text),
         BaseType::Void => Datum::text(""),
         BaseType::Char => byte_to_char(char_to_byte(text)),
         BaseType::Bool => Datum::Bool(scalar::parse_bool(text)?),
@@ -51,12 +56,26 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         BaseType::Float4 | BaseType::Float8 => Datum::Float(parse_float(base, text)?),
         BaseType::Numeric => Datum::Numeric(Numeric::parse(text)?),
         BaseType::Bytea => Datum::bytes(scalar::parse_bytea(text)?),
-        BaseType::Date | BaseType::Time | BaseType::Timestamp | BaseType::TimestampTz => {
+        BaseType::Date | BaseType::Time | BaseType::TimeTz | BaseType::Timestamp | BaseType::TimestampTz => {
             datetime_input::parse(base, text, environment)?
         }
         BaseType::Interval => Datum::Interval(interval_input::parse(text, environment.interval_style())?),
         BaseType::Uuid => Datum::Uuid(scalar::parse_uuid(text)?),
         BaseType::Inet => Inet::parse(text)?.to_datum(),
+        BaseType::Cidr => Inet::parse_network(text)?.to_datum(),
+        BaseType::Macaddr => mac_address::parse(text)?,
+        BaseType::Bit | BaseType::Varbit => bits::parse(text)?,
+        BaseType::Int4Range
+        | BaseType::Int8Range
+        | BaseType::NumRange
+        | BaseType::DateRange
+        | BaseType::TsRange
+        | BaseType::TsTzRange => {
+            range::parse(text, base.range_subtype().unwrap_or(sql_type), environment)?.into()
+        }
+        BaseType::TsVector => SearchVector::parse(text)?.to_datum()?,
+        BaseType::TsQuery => SearchQuery::parse(text, SearchQuery::of_lexeme)?.to_datum()?,
+        BaseType::RegConfig => SearchConfig::from_name(text)?.name().into(),
         BaseType::Json => validate_json(text).map(|()| Datum::text(text))?,
         BaseType::Jsonb => Datum::Jsonb(Jsonb::parse(text)?.into()),
         BaseType::RegClass
@@ -103,10 +122,13 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
         Datum::Int(integer) => append(out, integer),
         Datum::Float(value) => float::write(base, *value, out),
         Datum::Numeric(number) => append(out, number),
-        Datum::Text(text) => out.extend_from_slice(text.as_bytes()),
+        Datum::Text(text) | Datum::Caseless(text) => out.extend_from_slice(text.as_bytes()),
+        Datum::Range(range) => {
+            range::write(range, base.range_subtype().unwrap_or(sql_type), environment, out)
+        }
         Datum::Enum(value) => out.extend_from_slice(value.label.as_bytes()),
-        Datum::Bytes(_) if base == BaseType::Inet => {
-            Inet::from_datum(datum).into_iter().for_each(|inet| append(out, inet))
+        Datum::Bytes(bytes) if has_own_encoding(base) => {
+            write_encoded(datum, bytes, base, out).unwrap_or_default()
         }
         Datum::Bytes(bytes) if environment.escapes_bytes() => {
             for &byte in bytes.iter() {
@@ -144,6 +166,29 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
             }
         }
     }
+}
+
+/// Returns whether the bytes in a datum of this type stand for something else than bytes.
+fn has_own_encoding(base: BaseType) -> bool {
+    use BaseType::*;
+    matches!(base, Inet | Cidr | Macaddr | TimeTz | TsVector | TsQuery)
+}
+
+/// Appends the text of a value whose type [has its own encoding](has_own_encoding). Returns `None` if the bytes are malformed.
+fn write_encoded(datum: &Datum, bytes: &[u8], base: BaseType, out: &mut Vec<u8>) -> Option<()> {
+    match base {
+        BaseType::Inet => append(out, Inet::from_datum(datum)?),
+        BaseType::Cidr => append(out, Inet::from_datum(datum)?.with_prefix()),
+        BaseType::TsVector => append(out, SearchVector::decode(bytes).ok()?),
+        BaseType::TsQuery => append(out, SearchQuery::decode(bytes).ok()?),
+        BaseType::TimeTz => {
+            let time = ZonedTime::from_datum(datum)?;
+            datetime_output::write_time(time.micros.unsigned_abs(), out);
+            append(out, format_offset(time.offset_seconds));
+        }
+        _ => mac_address::write(bytes, out),
+    }
+    Some(())
 }
 
 /// Returns the text of a value, which is empty for NULL.

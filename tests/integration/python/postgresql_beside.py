@@ -6,13 +6,8 @@ fails or returns other rows. A timeout or a missed aim only shows in the tables.
 import argparse
 import contextlib
 import itertools
-import json
-import os
-import shutil
 import signal
-import socket
 import statistics
-import subprocess
 import sys
 import tempfile
 import time
@@ -22,6 +17,7 @@ from typing import NamedTuple
 import psycopg
 
 import postgresql_workloads as workloads
+from postgresql_servers import started_holdfast, started_postgresql
 
 # A transaction of Holdfast changes at most 15 MiB of an existing table.
 BATCH_ROWS = 20_000
@@ -32,9 +28,6 @@ ROUNDS = 3
 SLOW_S = 2
 KEY_STATEMENTS_PER_ROUND = 1_000
 DEFAULT_TIMEOUT_S = 20
-DEBIAN_PROGRAMS = "/usr/lib/postgresql/15/bin"
-POSTGRESQL_SETTINGS = "max_parallel_workers_per_gather=0 max_parallel_maintenance_workers=0 jit=off autovacuum=off"
-OTHER_PROTOCOLS = "cql zookeeper etcd kafka spanner s3 gcs hdfs webhdfs".split()
 
 
 class Result(NamedTuple):
@@ -147,63 +140,6 @@ def batches(table):
     lines = iter(table.lines())
     while batch := list(itertools.islice(lines, BATCH_ROWS)):
         yield "\n".join(batch) + "\n"
-
-
-@contextlib.contextmanager
-def started_postgresql(data):
-    """Yields the connection string of a PostgreSQL that keeps its files in `data`."""
-    user = "postgres" if os.geteuid() == 0 else None
-
-    def run(name, *arguments):
-        program = shutil.which(name, path=DEBIAN_PROGRAMS) or name
-        subprocess.run([program, "-D", data, *arguments], check=True, stdout=subprocess.DEVNULL, user=user, cwd="/")
-
-    if not (data / "PG_VERSION").exists():
-        data.mkdir(exist_ok=True)
-        if user:
-            shutil.chown(data, user)
-        run("initdb", "--locale=C", "--encoding=UTF8", "--username=postgres", "--auth=trust", "--no-sync")
-    if (data / "PG_VERSION").read_text().strip() != "15":
-        sys.exit("the comparison needs version 15 of PostgreSQL")
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port = listener.getsockname()[1]
-    settings = " ".join(f"-c {setting}" for setting in POSTGRESQL_SETTINGS.split())
-    run("pg_ctl", "start", "--log", data / "log", "-o", f"-p {port} -h 127.0.0.1 -c unix_socket_directories= {settings}")
-    try:
-        yield f"host=127.0.0.1 port={port} user=postgres"
-    finally:
-        run("pg_ctl", "stop", "--mode=fast")
-
-
-@contextlib.contextmanager
-def started_holdfast(data):
-    """Yields the connection string and the process id of a node that keeps its files in `data`."""
-    command = [OPTIONS.binary, "start", "--data-dir", data, *(f"--set={setting}" for setting in OPTIONS.set)]
-    command += [f"--listen={name}=off" for name in OTHER_PROTOCOLS]
-    command += [f"--listen={name}=127.0.0.1:0" for name in ["postgresql", "http", "node"]]
-    log = data.with_suffix(".log")
-    with log.open("w") as output:
-        node = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
-    try:
-        while not (dsn := ready_dsn(data, node.pid)):
-            if node.poll() is not None:
-                sys.exit(f"Holdfast does not start:\n{log.read_text()}")
-            time.sleep(0.05)
-        yield dsn, node.pid
-    finally:
-        node.terminate()
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            node.wait(60)
-        node.kill()
-
-
-def ready_dsn(data, pid):
-    """Returns the connection string of a node, once the node has written its addresses."""
-    with contextlib.suppress(OSError, ValueError):
-        listen = json.loads((data / "listen.json").read_text())
-        if listen["pid"] == pid:
-            return f"postgresql://postgres@{listen['listeners']['postgresql']}"
-    return None
 
 
 def measure_query(server, query):
@@ -426,7 +362,9 @@ def main():
             folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="sql-speed-")))
             folder.chmod(0o755)
         their_dsn = OPTIONS.postgresql or stack.enter_context(started_postgresql(folder / "postgresql"))
-        node = (OPTIONS.holdfast, OPTIONS.holdfast_pid) if OPTIONS.holdfast else stack.enter_context(started_holdfast(folder / "holdfast"))
+        node = (OPTIONS.holdfast, OPTIONS.holdfast_pid)
+        if not OPTIONS.holdfast:
+            node = stack.enter_context(started_holdfast(OPTIONS.binary, folder / "holdfast", OPTIONS.set))
         holdfast = Server("Holdfast", *node, OPTIONS.timeout)
         postgresql = Server("PostgreSQL", their_dsn, None, max(OPTIONS.timeout, DEFAULT_TIMEOUT_S))
         for server in [holdfast, postgresql]:

@@ -1,6 +1,9 @@
 //! Binds calls of functions, aggregates and set-returning functions.
 
-use sql_functions::{ResolvedFunction, comparison_type, is_aggregate, is_set_returning, resolve_function};
+use sql_functions::{
+    ResolvedFunction, comparison_type, extension_of_function, is_aggregate, is_set_returning,
+    resolve_function,
+};
 use sql_syntax::ast::CallExpr;
 use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType};
 
@@ -136,6 +139,9 @@ impl Binder<'_> {
         if is_aggregate(name) {
             return self.aggregate(call, at);
         }
+        if name == "grouping" {
+            return self.grouping_call(&call.arguments, at);
+        }
         if is_set_returning(name) {
             return self.add_set_call(at, |binder| binder.resolve_call(call, at));
         }
@@ -260,7 +266,10 @@ impl Binder<'_> {
 
     /// Binds a call of a function of the crate `sql-functions`, and also returns the modifier of its result.
     pub(super) fn resolve_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<(Call, i32)> {
-        let arguments = self.expressions(&call.arguments)?;
+        let mut arguments = self.expressions(&call.arguments)?;
+        for item in call.order_by.iter().filter(|_| call.is_within_group) {
+            arguments.push(self.expression(&item.expr)?);
+        }
         let function = match self.is_googlesql() {
             true => super::googlesql::resolve(&call.name.name, &arguments, at)?,
             false => {
@@ -353,6 +362,15 @@ impl Binder<'_> {
     /// Binds an aggregate, except for its slot, and also returns the modifier of its result.
     fn aggregate_parts(&mut self, call: &CallExpr, at: usize) -> SqlResult<(Aggregate, i32)> {
         let (bound, modifier) = self.resolve_call(call, at)?;
+        if call.is_within_group
+            && bound
+                .arguments
+                .iter()
+                .take(call.arguments.len())
+                .any(|value| value.reads(&(self.level().first_slot..usize::MAX).into()))
+        {
+            return Err(SqlError::unsupported("a fraction that depends on the rows").at(at));
+        }
         let mut order = Vec::new();
         if call.is_distinct && call.order_by.is_empty() {
             order = distinct_order(&bound, self.operand_collation)?;
@@ -424,9 +442,12 @@ pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
         _ if is_shared_function(call) => "spanner",
         _ => "pg_catalog",
     };
-    // The functions of `uuid-ossp` are in whichever namespace has the extension.
-    if let Some(namespace) =
-        call.name.schema.as_ref().filter(|namespace| *namespace != home && !name.starts_with("uuid_"))
+    // The functions of an extension are in whichever namespace has the extension.
+    if let Some(namespace) = call
+        .name
+        .schema
+        .as_ref()
+        .filter(|namespace| *namespace != home && extension_of_function(name).is_none())
     {
         return Err(error_at(
             SqlState::UNDEFINED_FUNCTION,
@@ -451,6 +472,16 @@ pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
             format!("{name} is not an aggregate function"),
             at,
         ));
+    }
+    if call.is_within_group != ["mode", "percentile_cont", "percentile_disc"].contains(&name.as_str()) {
+        let message =
+            format!("{name} {} WITHIN GROUP", if call.is_within_group { "does not take" } else { "needs" });
+        return Err(match name.as_str() {
+            "rank" | "dense_rank" | "percent_rank" | "cume_dist" => {
+                SqlError::unsupported(format_args!("{name} with WITHIN GROUP")).at(at)
+            }
+            _ => error_at(SqlState::WRONG_OBJECT_TYPE, message, at),
+        });
     }
     if name == "count" && call.arguments.is_empty() && !call.is_star {
         let message = "count(*) must be used to call a parameterless aggregate function";

@@ -9,8 +9,9 @@ use crate::plan::Scalar;
 
 /// Returns whether a conversion to this type may depend on the session, the time or the schema.
 fn depends_on_session(sql_type: SqlType) -> bool {
-    use BaseType::{Date, Time, Timestamp, TimestampTz};
-    matches!(sql_type.base, Date | Time | Timestamp | TimestampTz) || sql_type.base.is_oid_alias()
+    use BaseType::{Date, DateRange, Time, TimeTz, Timestamp, TimestampTz, TsRange, TsTzRange};
+    matches!(sql_type.base, Date | Time | TimeTz | Timestamp | TimestampTz | DateRange | TsRange | TsTzRange)
+        || sql_type.base.is_oid_alias()
 }
 
 impl Binder<'_> {
@@ -115,6 +116,11 @@ impl Binder<'_> {
         is_explicit: bool,
     ) -> SqlResult<Scalar> {
         let (sql_type, modifier) = target;
+        if sql_type == SqlType::BIT && value.sql_type.base.is_integer() {
+            // The length decides which bits of the integer remain.
+            let (at, length) = (value.position, Scalar::Constant(modifier.into()));
+            return Ok(self.function("bit", vec![value, Typed::new(length, SqlType::INT4, at)], at)?.scalar);
+        }
         let fits = modifier < 0 || (value.sql_type, value.modifier) == target;
         let scalar = self.convert(value, sql_type)?;
         Ok(if fits {

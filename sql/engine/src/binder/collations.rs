@@ -37,6 +37,9 @@ pub(crate) fn resolve_collation(name: &str, sql_type: SqlType) -> SqlResult<Coll
             format!("collations are not supported by type {sql_type}"),
         ));
     }
+    if sql_type.base == SqlType::CITEXT.base && found.language_tag().is_some() {
+        return Err(SqlError::unsupported("the collation of a language for citext"));
+    }
     Ok(found)
 }
 

@@ -110,6 +110,9 @@ impl Binder<'_> {
             Literal::Bool(value) => (Datum::Bool(*value), SqlType::BOOL),
             Literal::String(text) => (Datum::from(text.as_str()), SqlType::UNKNOWN),
             Literal::Decimal(text) => (numeric(text)?, SqlType::NUMERIC),
+            Literal::Bits(text) => {
+                (parse_text(SqlType::BIT, text, self.state).map_err(|error| error.at(at))?, SqlType::BIT)
+            }
             Literal::Integer(text) => match text.parse::<i64>() {
                 Ok(number) if i32::try_from(number).is_ok() => (Datum::Int(number), SqlType::INT4),
                 Ok(number) => (Datum::Int(number), SqlType::INT8),

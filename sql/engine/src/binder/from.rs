@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use sql_functions::resolve_function;
-use sql_syntax::ast::{FromItem, Join, JoinCondition, JoinKind, QualifiedName, Query, TableAlias};
+use sql_syntax::ast::{
+    FromItem, Join, JoinCondition, JoinKind, PolicyCommand, QualifiedName, Query, TableAlias,
+};
 use sql_types::{MAX_NAME_BYTES, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -247,8 +249,17 @@ impl Binder<'_> {
                     let namespace = Some(self.state.schema.namespace_name(table.namespace).to_owned());
                     (node, NamedRelation { namespace, ..relation })
                 } else {
+                    if table.is_populated == Some(false) && !self.is_defining {
+                        return Err(SqlError::new(
+                            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+                            format!("materialized view \"{}\" has not been populated", table.name),
+                        )
+                        .with_hint("Use the REFRESH MATERIALIZED VIEW command."));
+                    }
                     let (target, relation) = self.table_slots(table.clone(), &name.name)?;
-                    (self.scan(target)?, relation)
+                    let mut node = self.scan(target.clone())?;
+                    self.hide_rows(&mut node, &target, &[PolicyCommand::Select])?;
+                    (node, relation)
                 };
                 let (oid, privilege, slots) = (table.oid, Privilege::Select, first_slot..self.next_slot());
                 match self.view_owner() {

@@ -102,7 +102,7 @@ impl Binder<'_> {
                 self.decimals.insert(at, text.clone());
                 constant(text.parse::<f64>().map_err(|_| invalid(text))?, SqlType::FLOAT8, at)
             }
-            Literal::String(text) => constant(text.as_str(), SqlType::TEXT, at),
+            Literal::String(text) | Literal::Bits(text) => constant(text.as_str(), SqlType::TEXT, at),
             Literal::Null | Literal::Bool(_) => self.literal(literal, at)?,
         })
     }

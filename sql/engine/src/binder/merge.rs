@@ -41,6 +41,7 @@ impl Binder<'_> {
         let mut branches = self.branches(merge, &writable, false)?;
         let kind = if branches.is_empty() { JoinKind::Inner } else { JoinKind::Left };
         let target = self.add_target(&writable, merge.alias.as_deref())?;
+        self.refuse_policies(&target, "MERGE")?;
         let (rows, condition) = (self.scan(target.clone())?, self.condition("JOIN/ON", &merge.condition)?);
         branches.extend(self.branches(merge, &writable, true)?);
         Ok((

@@ -2,7 +2,7 @@
 
 use sql_syntax::ast::{
     Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert,
-    OnConflict, Overriding, QualifiedName, Query, QueryBody, SelectItem, Update,
+    OnConflict, Overriding, PolicyCommand, QualifiedName, Query, QueryBody, SelectItem, Update,
 };
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
@@ -15,8 +15,8 @@ use super::{
 use crate::{
     access::Privilege,
     plan::{
-        Action, ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Node, NodeKind, Rows, Scalar,
-        TableSlots,
+        Action, ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Node, NodeKind, PolicyChecks, Rows,
+        Scalar, TableSlots,
     },
     results::ResultColumn,
     schema::{Column, ColumnDefault, Index, IndexKind, Table},
@@ -36,18 +36,45 @@ impl Binder<'_> {
     ) -> SqlResult<Returning> {
         self.level().clause = "RETURNING";
         let outputs = self.outputs(items)?;
+        if self.reads_target(writable, target) && !target.table.is_topic() {
+            self.layout.accesses.push((writable.protected().clone(), Privilege::Select));
+        }
+        Ok(Some(self.result_columns(outputs)?).filter(|_| !items.is_empty()).unzip())
+    }
+
+    /// Returns whether the statement so far reads the rows that it changes.
+    fn reads_target(&self, writable: &Writable, target: &TableSlots) -> bool {
         // A column of a view may have a value from another table, without reading the target.
         let has_other_columns = writable
             .view
             .iter()
             .flat_map(|view| &view.columns)
             .any(|column| !column.value.scalar.reads_slots());
-        let reads_target =
-            has_other_columns || self.references.iter().any(|slot| target.all().contains(slot));
-        if reads_target && !target.table.is_topic() {
-            self.layout.accesses.push((writable.protected().clone(), Privilege::Select));
+        has_other_columns || self.references.iter().any(|slot| target.all().contains(slot))
+    }
+
+    /// Applies the policies to the rows that a command finds, and returns the checks for those that it writes.
+    ///
+    /// A view is updatable only if its owner is exempt from the policies of its table.
+    fn secure(
+        &mut self,
+        writable: &Writable,
+        target: &TableSlots,
+        command: PolicyCommand,
+        source: &mut Node,
+    ) -> SqlResult<PolicyChecks> {
+        if writable.view.is_some() || !target.table.row_security.is_enabled {
+            return Ok(PolicyChecks::default());
         }
-        Ok(Some(self.result_columns(outputs)?).filter(|_| !items.is_empty()).unzip())
+        let reads = self.reads_target(writable, target);
+        if command != PolicyCommand::Insert {
+            self.hide_rows(source, target, &[command, PolicyCommand::Select][..=reads.into()])?;
+        }
+        if command == PolicyCommand::Delete {
+            Ok(PolicyChecks::default())
+        } else {
+            self.policy_checks(target, command, reads)
+        }
     }
 
     fn assign_column(&mut self, table: &Table, position: usize, mut value: Typed) -> SqlResult<Scalar> {
@@ -139,8 +166,9 @@ impl Binder<'_> {
             .transpose()?;
         self.is_insert = true;
         let (returning, columns) = self.returning(&insert.returning, &writable, &target)?;
-        let source = Rows { node, outputs };
-        Ok((Action::Insert(InsertPlan { target, source, on_conflict, returning }), columns))
+        let mut source = Rows { node, outputs };
+        let checks = self.secure(&writable, &target, PolicyCommand::Insert, &mut source.node)?;
+        Ok((Action::Insert(InsertPlan { target, source, on_conflict, checks, returning }), columns))
     }
 
     pub(super) fn inserted_row(
@@ -191,7 +219,12 @@ impl Binder<'_> {
         let names = &mut self.level().names;
         names.relations.pop();
         names.columns.truncate(column_count);
-        Ok(ConflictPlan { indexes, update: Some(ConflictUpdate { excluded, assignments, condition }) })
+        let checks =
+            if writable.view.is_none() { self.conflict_checks(target)? } else { PolicyChecks::default() };
+        Ok(ConflictPlan {
+            indexes,
+            update: Some(ConflictUpdate { excluded, assignments, condition, checks }),
+        })
     }
 
     pub(super) fn assignments(
@@ -252,7 +285,7 @@ impl Binder<'_> {
     pub(super) fn update(&mut self, update: &Update) -> SqlResult<Planned> {
         self.push_level("FROM");
         self.with_clause(update.with.as_ref())?;
-        let (writable, target, source) = self.changed_rows(
+        let (writable, target, mut source) = self.changed_rows(
             &update.table,
             Privilege::Update,
             update.alias.as_deref(),
@@ -263,8 +296,9 @@ impl Binder<'_> {
         self.check_constant_key(&writable.table, &assignments)?;
         self.written_key_slot = Some(target.key_slot());
         let (returning, columns) = self.returning(&update.returning, &writable, &target)?;
+        let checks = self.secure(&writable, &target, PolicyCommand::Update, &mut source)?;
         Ok((
-            Action::Change(ChangePlan { target, source, assignments: Some(assignments), returning }),
+            Action::Change(ChangePlan { target, source, assignments: Some(assignments), checks, returning }),
             columns,
         ))
     }
@@ -272,7 +306,7 @@ impl Binder<'_> {
     pub(super) fn delete(&mut self, delete: &Delete) -> SqlResult<Planned> {
         self.push_level("FROM");
         self.with_clause(delete.with.as_ref())?;
-        let (writable, target, source) = self.changed_rows(
+        let (writable, target, mut source) = self.changed_rows(
             &delete.table,
             Privilege::Delete,
             delete.alias.as_deref(),
@@ -280,7 +314,8 @@ impl Binder<'_> {
             delete.filter.as_ref(),
         )?;
         let (returning, columns) = self.returning(&delete.returning, &writable, &target)?;
-        Ok((Action::Change(ChangePlan { target, source, assignments: None, returning }), columns))
+        let checks = self.secure(&writable, &target, PolicyCommand::Delete, &mut source)?;
+        Ok((Action::Change(ChangePlan { target, source, assignments: None, checks, returning }), columns))
     }
 
     /// Binds `COPY FROM` as an `INSERT`. The plan's columns are those that the client sends.
@@ -320,8 +355,15 @@ impl Binder<'_> {
         }
         let source = Rows { node: NodeKind::Input { slots }.into(), outputs };
         let target = self.add_target(&writable, None)?;
+        self.refuse_policies(&target, "COPY FROM")?;
         Ok((
-            Action::Insert(InsertPlan { target, source, on_conflict: None, returning: None }),
+            Action::Insert(InsertPlan {
+                target,
+                source,
+                on_conflict: None,
+                checks: PolicyChecks::default(),
+                returning: None,
+            }),
             Some(described),
         ))
     }

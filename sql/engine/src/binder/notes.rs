@@ -12,6 +12,9 @@ use crate::{
     stored_expression::{Piece, StoredExpression},
 };
 
+/// The position of a policy's table. No text has this position.
+pub(super) const POLICY_ROW: usize = usize::MAX - 2;
+
 #[derive(Default)]
 pub(super) struct Notes {
     /// The types between which a literal or a column was converted.

@@ -4,13 +4,14 @@
 
 mod queries;
 
+use sql_functions::extension_of_function;
 use sql_syntax::ast::{CallExpr, Expr, ExprKind, IsTest, Literal, Quantifier, Query, Subscript};
 use sql_types::{Datum, SqlError, SqlResult, SqlType, cast, count_steps, quote_identifier, write_stored};
 
 use super::{
     Binder, Typed,
     definitions::TRIGGER_ROWS,
-    notes::{NotedRelation, Notes},
+    notes::{NotedRelation, Notes, POLICY_ROW},
     resolve_type,
 };
 use crate::{
@@ -19,9 +20,10 @@ use crate::{
 };
 
 /// The functions that are written without parentheses.
-const SESSION_VALUES: [&str; 7] = [
+const SESSION_VALUES: [&str; 8] = [
     "current_date",
     "current_schema",
+    "current_time",
     "current_timestamp",
     "current_user",
     "localtime",
@@ -47,6 +49,8 @@ struct Printer<'a> {
     pieces: Vec<Piece>,
     /// `true` once the query has had a common table, which could hide a relation.
     has_common_tables: bool,
+    /// The number of queries around the current expression.
+    query_depth: usize,
 }
 
 pub(super) fn print_expression(
@@ -54,13 +58,13 @@ pub(super) fn print_expression(
     notes: &Notes,
     expr: &Expr,
 ) -> SqlResult<StoredExpression> {
-    let mut printer = Printer { binder, notes, pieces: Vec::new(), has_common_tables: false };
+    let mut printer = Printer { binder, notes, pieces: Vec::new(), has_common_tables: false, query_depth: 0 };
     printer.bare(expr, Place::Free).map(|()| StoredExpression(printer.pieces))
 }
 
 /// Prints the query of a view. Its outputs get the names of the view's columns.
 pub(super) fn print_query(binder: &Binder<'_>, notes: &Notes, query: &Query) -> SqlResult<StoredExpression> {
-    let mut printer = Printer { binder, notes, pieces: Vec::new(), has_common_tables: false };
+    let mut printer = Printer { binder, notes, pieces: Vec::new(), has_common_tables: false, query_depth: 0 };
     printer.query(query, true).map(|()| StoredExpression(printer.pieces))
 }
 
@@ -170,7 +174,9 @@ impl Printer<'_> {
             }
             Scalar::Slot(slot) => {
                 let column = self.notes.slots.get(slot).ok_or_else(lacks_note)?;
-                self.qualifier(column.relation)?;
+                if column.relation != POLICY_ROW || self.query_depth > 0 {
+                    self.qualifier(column.relation)?;
+                }
                 self.pieces.push(column.name.clone());
                 if column.sql_type != sql_type {
                     self.type_after_value(sql_type, -1);
@@ -198,7 +204,11 @@ impl Printer<'_> {
     /// Prints the alias of the relation at this position, and a dot.
     fn qualifier(&mut self, position: usize) -> SqlResult<()> {
         let relation = self.notes.relations.get(&position).ok_or_else(lacks_note)?;
-        self.text(&format!("{}.", quote_identifier(&relation.alias)));
+        match position {
+            POLICY_ROW => self.pieces.push(Piece::OwnTable),
+            _ => self.text(&quote_identifier(&relation.alias)),
+        }
+        self.text(".");
         Ok(())
     }
 
@@ -459,7 +469,7 @@ impl Printer<'_> {
             {
                 self.arguments(&format!("EXTRACT({field} FROM "), std::slice::from_ref(source), ")")
             }
-            (name @ ("coalesce" | "nullif" | "greatest" | "least"), list) => {
+            (name @ ("coalesce" | "grouping" | "nullif" | "greatest" | "least"), list) => {
                 self.arguments(&format!("{}(", name.to_uppercase()), list, ")")
             }
             (name, list) => {
@@ -470,8 +480,9 @@ impl Printer<'_> {
                 } else {
                     ""
                 };
-                self.pieces
-                    .extend(name.starts_with("uuid_").then(|| Piece::Extension("uuid-ossp".to_owned())));
+                self.pieces.extend(
+                    extension_of_function(name).map(|extension| Piece::Extension(extension.to_owned())),
+                );
                 let schema = if super::spanner::is_shared_function(call) { "spanner." } else { "" };
                 self.arguments(&format!("{schema}{}({start}", quote_identifier(name)), list, "")?;
                 self.call_clauses(call)

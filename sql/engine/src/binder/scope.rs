@@ -6,7 +6,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Binder, Output, Typed, collations::Derivation, error_at};
 use crate::{
-    plan::{Aggregate, Call, Scalar, TableSlots, Window},
+    plan::{Aggregate, Call, Scalar, TableSlots, Window, WindowOrder},
     schema::{DatabaseSchema, Table},
     system::SessionState,
 };
@@ -29,10 +29,23 @@ pub(super) struct Level {
     pub(super) set_calls: Option<Vec<(Call, Range<usize>)>>,
     /// The steps for the window functions so far, without their inputs. `None` in clauses that cannot have any.
     pub(super) windows: Option<Vec<Window>>,
+    pub(super) named_windows: Vec<NamedWindow>,
+    /// The arguments of each call of `GROUPING` so far, with the slot for its result.
+    pub(super) grouping_calls: Vec<(usize, Vec<Scalar>)>,
     /// `true` where `names` must not be visible: in `LIMIT`, `OFFSET` and subqueries in `FROM` that are not lateral.
     pub(super) is_hidden: bool,
     /// The outputs whose names `HAVING` and `ORDER BY` of GoogleSQL can use in expressions.
     pub(super) aliases: Vec<Output>,
+}
+
+/// A window of a `WINDOW` clause.
+#[derive(Clone, Default)]
+pub(super) struct NamedWindow {
+    pub(super) name: String,
+    pub(super) order: WindowOrder,
+    /// The values of `ORDER BY`.
+    pub(super) ordered_by: Vec<Typed>,
+    pub(super) has_frame: bool,
 }
 
 /// The relations and columns that items of a `FROM` clause provide.

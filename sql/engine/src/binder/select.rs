@@ -1,8 +1,12 @@
 //! Binds `SELECT`. Its steps are, in this order: joins, groups, windows, set-returning functions, sorting,
 //! `DISTINCT`, locks.
 
+use std::ops::Range;
+
 use kv::LockMode;
-use sql_syntax::ast::{Distinct, Expr, ExprKind, GoogleSqlExpr, LockStrength, Query, Select, SelectItem};
+use sql_syntax::ast::{
+    Distinct, Expr, ExprKind, GoogleSqlExpr, LockStrength, PolicyCommand, Query, Select, SelectItem,
+};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -10,21 +14,49 @@ use super::{
 };
 use crate::{
     access::Privilege,
-    plan::{Expand, Node, NodeKind, RowLock, Scalar, Slots, SortKey, Window},
+    plan::{Call, Expand, Node, NodeKind, RowLock, Scalar, Slots, SortKey, Window, WindowCall},
 };
 
 /// Maximum number of columns of a result, as in PostgreSQL.
 pub(super) const MAX_OUTPUTS: usize = 1664;
 
 /// The bound clauses of a `SELECT` after `WHERE`.
-pub(super) struct Clauses {
-    pub(super) outputs: Vec<Output>,
-    pub(super) order: Vec<SortKey>,
+struct Clauses {
+    outputs: Vec<Output>,
+    order: Vec<SortKey>,
     /// The collation and the type of each key of `order`.
     order_types: Vec<(Derivation, SqlType)>,
     /// The keys of `DISTINCT ON`.
-    pub(super) distinct_on: Vec<Scalar>,
-    pub(super) having: Option<Scalar>,
+    distinct_on: Vec<Scalar>,
+    having: Option<Scalar>,
+}
+
+/// Lists the expressions that are evaluated after the groups are formed.
+fn later_scalars<'a>(
+    clauses: &'a mut Clauses,
+    set_calls: &'a mut [(Call, Range<usize>)],
+    windows: &'a mut [Window],
+) -> Vec<&'a mut Scalar> {
+    let mut all = Vec::from_iter(clauses.outputs.iter_mut().map(|output| &mut output.value.scalar));
+    all.extend(
+        clauses
+            .order
+            .iter_mut()
+            .map(|key| &mut key.value)
+            .chain(&mut clauses.distinct_on)
+            .chain(&mut clauses.having),
+    );
+    for Window { order, calls, .. } in windows {
+        all.extend(order.keys.iter_mut().map(|key| &mut key.value).chain(&mut order.frame_values));
+        for (call, _) in calls {
+            match call {
+                WindowCall::Function(_, arguments) => all.extend(arguments),
+                WindowCall::Aggregate { call, filter } => all.extend(call.arguments.iter_mut().chain(filter)),
+            }
+        }
+    }
+    all.extend(set_calls.iter_mut().flat_map(|(call, _)| &mut call.arguments));
+    all
 }
 
 impl Binder<'_> {
@@ -37,20 +69,25 @@ impl Binder<'_> {
         let level = self.level();
         (level.aggregates, level.set_calls) = (Some(Vec::new()), Some(Vec::new()));
         level.windows = Some(Vec::new());
+        self.define_windows(&select.windows)?;
         let mut clauses = self.clauses(select, query)?;
-        let windows = self.level().windows.take().unwrap_or_default();
-        let calls = self.level().set_calls.take().unwrap_or_default();
+        let mut windows = self.level().windows.take().unwrap_or_default();
+        let mut calls = self.level().set_calls.take().unwrap_or_default();
         self.level().clause = "HAVING";
         clauses.having = select.having.as_ref().map(|having| self.condition("HAVING", having)).transpose()?;
         self.level().aliases.clear();
         let aggregates = self.level().aggregates.take().unwrap_or_default();
 
         let expanded: Slots = calls.iter().map(|(_, slots)| slots.clone()).collect();
-        let is_grouped = !aggregates.is_empty() || !select.group_by.is_empty() || clauses.having.is_some();
+        let is_grouped = !aggregates.is_empty()
+            || !select.group_by.is_empty()
+            || clauses.having.is_some()
+            || !self.level().grouping_calls.is_empty();
         if is_grouped {
-            let keys = self.group_keys(&select.group_by, &clauses.outputs, input_slots.end, &expanded)?;
-            self.check_grouping(&keys, &input_slots, &clauses, &calls, &windows)?;
-            node = node.grouped(keys, aggregates);
+            let sets = self.grouping_sets(&select.group_by, &clauses.outputs, input_slots.end, &expanded)?;
+            let readers = later_scalars(&mut clauses, &mut calls, &mut windows);
+            self.check_grouping(&sets, &input_slots, &readers)?;
+            node = self.grouped(node, sets, aggregates, readers)?;
             node = node.filtered(clauses.having.take().map_or(Vec::new(), Scalar::into_conjuncts));
         }
         let is_plain =
@@ -69,6 +106,9 @@ impl Binder<'_> {
             false => NodeKind::Expand(Box::new(Expand { input, calls, ordinality: None })).into(),
         };
         let locks = self.row_locks(query, is_plain)?;
+        locks
+            .iter()
+            .try_for_each(|lock| self.hide_rows(&mut node, &lock.target, &[PolicyCommand::Update]))?;
         let mut bound =
             self.sort_and_distinct(expand(node, early_calls), clauses, select.distinct == Distinct::Rows)?;
         bound.node = expand(bound.node, late_calls);

@@ -80,7 +80,7 @@ impl Binder<'_> {
                     }
                     *input
                 }
-                NodeKind::Scan(scan) => {
+                NodeKind::Scan(scan) if scan.target.table.query.is_none() => {
                     let target = scan.target.clone();
                     let source = Node::from(NodeKind::Scan(scan)).filtered(conditions);
                     return Ok(Some(UpdatableView { view: view.clone(), target, source, columns }));

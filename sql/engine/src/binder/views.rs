@@ -11,6 +11,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use super::{Binder, Output, definitions::with_parameters, printer::print_query, query::BoundQuery};
 use crate::{
     access::Holder,
+    plan::{Action, Plan, Rows},
     results::ResultColumn,
     schema::{Table, is_temporary},
     stored_expression::StoredExpression,
@@ -24,7 +25,7 @@ pub(crate) fn store_query(
     text: Option<&str>,
 ) -> SqlResult<(StoredExpression, Vec<ResultColumn>)> {
     let mut binder = Binder::new(state);
-    binder.notes = Some(Default::default());
+    (binder.notes, binder.is_defining) = (Some(Default::default()), true);
     let (_, columns) = binder.result(query, false)?;
     let notes = binder.notes.take().unwrap_or_default();
     let stored = text.map_or_else(
@@ -37,11 +38,20 @@ pub(crate) fn store_query(
 /// Fails unless the stored query of a view can be bound. Returns the positions of the columns that `UPDATE` can set, or
 /// `None` if the rows cannot be changed.
 pub(crate) fn updatable_columns(state: &SessionState, view: &Arc<Table>) -> SqlResult<Option<Vec<usize>>> {
-    Binder::new(state).view(view)?;
-    let found = Binder::new(state).updatable_view(view).ok().flatten();
+    let binder = || Binder { is_defining: true, ..Binder::new(state) };
+    binder().view(view)?;
+    let found = binder().updatable_view(view).ok().flatten();
     Ok(found.map(|found| {
         (0..found.columns.len()).filter(|at| found.table_position(&found.columns[*at]).is_some()).collect()
     }))
+}
+
+/// Binds the query of a materialized view, which reads with the privileges of the view's owner.
+pub(crate) fn bind_view(state: &SessionState, view: &Table) -> SqlResult<Plan> {
+    let mut binder = Binder::new(state);
+    let BoundQuery { node, outputs } = binder.view(view)?;
+    let outputs = outputs.into_iter().map(|output| output.value.scalar).collect();
+    binder.into_plan(Action::Select(Rows { node, outputs }), None)
 }
 
 impl Binder<'_> {

@@ -8,9 +8,11 @@ use super::{
     Binder, Typed,
     coercion::is_allowed,
     collations::{chooses_key, text_of_key},
-    error_at, types_of,
+    error_at,
+    scope::NamedWindow,
+    types_of,
 };
-use crate::plan::{Node, Scalar, SortKey, Window, WindowCall, WindowFunction, WindowOrder};
+use crate::plan::{Node, Scalar, SortKey, Window, WindowCall, WindowFunction};
 
 /// The name of the clause in which a window function is a grouping error.
 pub(super) const AGGREGATE_ARGUMENTS: &str = "the arguments of an aggregate";
@@ -57,7 +59,7 @@ impl Binder<'_> {
             (std::mem::replace(&mut level.clause, "a call of a window function"), level.set_calls.take());
         let (bound, result) = self.bind_window_call(call, at)?;
         let has_keys = matches!(&bound, WindowCall::Aggregate { call, .. } if chooses_key(call));
-        let order = self.window_order(spec)?;
+        let order = self.window(spec, at)?.order;
         let place = windows.iter().position(|window| window.order == order).unwrap_or_else(|| {
             windows.push(Window { input: Node::default(), kept: Vec::new(), order, calls: Vec::new() });
             windows.len() - 1
@@ -85,20 +87,87 @@ impl Binder<'_> {
         ))
     }
 
-    fn window_order(&mut self, spec: &WindowSpec) -> SqlResult<WindowOrder> {
-        let mut keys = Vec::new();
+    /// Binds the windows of a `WINDOW` clause. Each may extend an earlier one.
+    pub(super) fn define_windows(&mut self, windows: &[(String, WindowSpec)]) -> SqlResult<()> {
+        self.count_work(windows.len().pow(2))?;
+        let level = self.level();
+        let outer = (
+            std::mem::replace(&mut level.clause, "window definitions"),
+            level.windows.take(),
+            level.set_calls.take(),
+        );
+        for (name, spec) in windows {
+            if self.level().named_windows.iter().any(|other| other.name == *name) {
+                return Err(SqlError::new(
+                    SqlState::WINDOWING_ERROR,
+                    format!("window \"{name}\" is already defined"),
+                ));
+            }
+            let window = NamedWindow { name: name.clone(), ..self.window(spec, 0)? };
+            self.level().named_windows.push(window);
+        }
+        let level = self.level();
+        (level.clause, level.windows, level.set_calls) = outer;
+        Ok(())
+    }
+
+    /// Binds a window. The result has no name.
+    fn window(&mut self, spec: &WindowSpec, at: usize) -> SqlResult<NamedWindow> {
+        let mut window =
+            spec.base.as_ref().map(|name| self.base_window(name, spec, at)).transpose()?.unwrap_or_default();
         for expr in &spec.partition_by {
-            keys.push(SortKey {
+            window.order.keys.push(SortKey {
                 value: self.call_key(expr)?.scalar,
                 is_descending: false,
                 nulls_first: false,
             });
+            window.order.partition_keys += 1;
         }
         for item in &spec.order_by {
-            let value = self.call_key(&item.expr).and_then(|value| self.sort_value(value))?;
-            keys.push(SortKey { value, is_descending: item.is_descending, nulls_first: item.nulls_first });
+            let value = self.call_key(&item.expr)?;
+            window.ordered_by.push(value.clone());
+            window.order.keys.push(SortKey {
+                value: self.sort_value(value)?,
+                is_descending: item.is_descending,
+                nulls_first: item.nulls_first,
+            });
         }
-        Ok(WindowOrder { keys, partition_keys: spec.partition_by.len() })
+        if let Some(frame) = &spec.frame {
+            let is_descending = window.order.keys.last().is_some_and(|key| key.is_descending);
+            window.order.frame_values = self.frame_values(frame, &window.ordered_by, is_descending, at)?;
+            (window.order.frame, window.has_frame) = (frame.shape, true);
+        }
+        Ok(window)
+    }
+
+    /// Returns the named window that `spec` extends or stands for.
+    fn base_window(&mut self, name: &str, spec: &WindowSpec, at: usize) -> SqlResult<NamedWindow> {
+        let Some(base) = self.level().named_windows.iter().find(|window| window.name == name).cloned() else {
+            return Err(error_at(
+                SqlState::UNDEFINED_OBJECT,
+                format!("window \"{name}\" does not exist"),
+                at,
+            ));
+        };
+        self.count_work(
+            base.order
+                .keys
+                .iter()
+                .map(|key| &key.value)
+                .chain(&base.order.frame_values)
+                .map(Scalar::size)
+                .sum(),
+        )?;
+        let message = if !spec.partition_by.is_empty() {
+            format!("cannot override PARTITION BY clause of window \"{name}\"")
+        } else if !spec.order_by.is_empty() && !base.ordered_by.is_empty() {
+            format!("cannot override ORDER BY clause of window \"{name}\"")
+        } else if base.has_frame && !spec.is_reference {
+            format!("cannot copy window \"{name}\" because it has a frame clause")
+        } else {
+            return Ok(base);
+        };
+        Err(error_at(SqlState::WINDOWING_ERROR, message, at))
     }
 
     /// Returns the call and the type of its result.

@@ -83,6 +83,12 @@ impl Binder<'_> {
             });
         }
         let named = match self.readable(name)? {
+            Readable::Table(named) if named.is_materialized_view() => {
+                return Err(SqlError::new(
+                    SqlState::WRONG_OBJECT_TYPE,
+                    format!("cannot change materialized view \"{}\"", name.name),
+                ));
+            }
             Readable::Table(named) => named,
             Readable::Sequence(_) => {
                 return Err(SqlError::new(

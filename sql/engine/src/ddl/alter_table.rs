@@ -33,7 +33,11 @@ pub(super) fn alter_table(
     let oid = match change.find_altered(name, if_exists)? {
         None => return Ok(()),
         Some(RelationId::Table(oid)) if kind == RelationKind::Table => oid,
-        Some(RelationId::View(oid)) if matches!(actions, [AlterTableAction::RenameColumn { .. }]) => oid,
+        Some(RelationId::View(oid) | RelationId::MaterializedView(oid))
+            if matches!(actions, [AlterTableAction::RenameColumn { .. }]) =>
+        {
+            oid
+        }
         Some(_) => return Err(wrong_kind(name, kind).into()),
     };
     let mut type_changes = Vec::new();
@@ -87,6 +91,12 @@ pub(super) fn alter_table(
                 identity_changes.push((column, *is_always, options))
             }
             AlterTableAction::Tune { column: Some(column) } => change.table(oid)?.column(column).map(drop)?,
+            AlterTableAction::EnableRowSecurity(is_enabled) => {
+                change.table_mut(oid)?.row_security.is_enabled = *is_enabled
+            }
+            AlterTableAction::ForceRowSecurity(is_forced) => {
+                change.table_mut(oid)?.row_security.is_forced = *is_forced
+            }
             AlterTableAction::Tune { column: None } => {}
             AlterTableAction::SetTriggers { choice, firing } => {
                 super::triggers::set_firing(change, oid, choice, *firing)?

@@ -30,15 +30,25 @@ use crate::{
 pub(super) enum RelationId {
     Table(u32),
     View(u32),
+    MaterializedView(u32),
     Index { table: u32, index: u32 },
     Sequence(u32),
 }
 
 impl RelationId {
+    pub(super) fn of_table(table: &Table) -> RelationId {
+        match table.query {
+            None => RelationId::Table(table.oid),
+            Some(_) if table.is_materialized_view() => RelationId::MaterializedView(table.oid),
+            Some(_) => RelationId::View(table.oid),
+        }
+    }
+
     /// Returns the OID of the definition that has the relation.
     pub(super) fn definition(self) -> u32 {
         let (RelationId::Table(oid)
         | RelationId::View(oid)
+        | RelationId::MaterializedView(oid)
         | RelationId::Index { table: oid, .. }
         | RelationId::Sequence(oid)) = self;
         oid
@@ -48,6 +58,7 @@ impl RelationId {
         match self {
             RelationId::Table(_) => RelationKind::Table,
             RelationId::View(_) => RelationKind::View,
+            RelationId::MaterializedView(_) => RelationKind::MaterializedView,
             RelationId::Index { .. } => RelationKind::Index,
             RelationId::Sequence(_) => RelationKind::Sequence,
         }
@@ -233,8 +244,7 @@ impl<'a, 'e> Change<'a, 'e> {
                     Relation::Table(table) if table.change_stream.is_some() => {
                         return Err(wrong_kind(name, RelationKind::Table));
                     }
-                    Relation::Table(table) => RelationId::Table(table.oid),
-                    Relation::View(view) => RelationId::View(view.oid),
+                    Relation::Table(table) | Relation::View(table) => RelationId::of_table(table),
                     Relation::Index(table, index) => RelationId::Index { table: table.oid, index: index.oid },
                     Relation::Sequence(sequence) => RelationId::Sequence(sequence.oid),
                 }));
@@ -392,6 +402,7 @@ pub(super) fn kind_with_article(kind: RelationKind) -> &'static str {
     match kind {
         RelationKind::Table => "a table",
         RelationKind::View => "a view",
+        RelationKind::MaterializedView => "a materialized view",
         RelationKind::Index => "an index",
         RelationKind::Sequence => "a sequence",
     }

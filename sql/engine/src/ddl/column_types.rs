@@ -154,7 +154,7 @@ fn check_default(change: &mut Change<'_, '_>, table: &Table, new: &Column) -> Ru
     Ok(())
 }
 
-/// Fails if a view, a trigger or a generated column uses the column.
+/// Fails if a view, a policy, a trigger or a generated column uses the column.
 fn check_users(schema: &DatabaseSchema, table: &Table, position: usize) -> SqlResult<()> {
     let name = &table.columns[position].name;
     if let Some(view) =
@@ -163,6 +163,14 @@ fn check_users(schema: &DatabaseSchema, table: &Table, position: usize) -> SqlRe
         let message = "cannot alter type of a column used by a view or rule";
         let detail = format!("rule _RETURN on view {} depends on column \"{name}\"", view.name);
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
+    }
+    if let Some((owner, policy)) = schema.policies().find(|(_, policy)| policy.reads((table.oid, position))) {
+        let detail = format!("policy {} on table {} depends on column \"{name}\"", policy.name, owner.name);
+        return Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "cannot alter type of a column used in a policy definition",
+        )
+        .with_detail(detail));
     }
     if let Some(trigger) = table.triggers.iter().find(|trigger| trigger.uses(position)) {
         let detail = format!("trigger {} on table {} depends on column \"{name}\"", trigger.name, table.name);

@@ -35,10 +35,16 @@ pub(super) fn comment(
         }
         CommentTarget::Column { table, column } => {
             let table = match change.require(table)? {
-                RelationId::View(oid) => change.table(oid)?,
+                RelationId::View(oid) | RelationId::MaterializedView(oid) => change.table(oid)?,
                 _ => change.require_table(table)?,
             };
             &mut change.column_mut(table.oid, table.column(column)?)?.comment
+        }
+        CommentTarget::Policy { table, policy } => {
+            let table = change.require_table(table)?;
+            &mut change.table_mut(table.oid)?.row_security.policies
+                [super::policies::position(&table, policy)?]
+            .comment
         }
         CommentTarget::Trigger { table, trigger } => {
             let (oid, place) = owned_trigger(change, table, trigger)?;

@@ -1,4 +1,4 @@
-//! Runs `CREATE TABLE` and `CREATE TABLE AS`.
+//! Runs `CREATE TABLE`, `CREATE TABLE AS` and `CREATE MATERIALIZED VIEW`.
 
 use std::sync::Arc;
 
@@ -9,24 +9,48 @@ use super::{
     change::Change,
     columns::{check_column_name, check_stored_type, define_columns, push_result_columns},
     constraints::add_constraints,
+    copied_definitions::copy_columns,
     owners::new_access,
     temporary::commit_action,
 };
-use crate::{binder::bind_query, interruption::RunResult, planner::complete_plan, schema::Table};
+use crate::{
+    binder::{bind_query, store_query},
+    interruption::RunResult,
+    planner::complete_plan,
+    schema::{Table, is_temporary},
+};
 
 pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) -> RunResult<()> {
     let Some(oid) = add_table(change, &create.name, create.if_not_exists, create.on_commit)? else {
         return Ok(());
     };
-    define_columns(change, oid, &create.columns)?;
+    let (mut defined, mut copies) = (0, Vec::new());
+    for clause in &create.models {
+        define_columns(
+            change,
+            oid,
+            &create.columns[std::mem::replace(&mut defined, clause.place)..clause.place],
+        )?;
+        copies.push(copy_columns(change, oid, clause)?);
+    }
+    define_columns(change, oid, &create.columns[defined..])?;
     add_constraints(change, oid, &create.constraints.iter().collect::<Vec<_>>())?;
+    copies.iter().try_for_each(|copy| copy.add_constraints(change, oid))?;
     Ok(super::spanner::set_row_deletion(change, oid, create.row_deletion.as_ref(), false)?)
 }
 
 /// Creates a table from a query. Returns the number of rows if the query has run.
 pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableAs) -> RunResult<Option<u64>> {
-    let mut query = bind_query(change.state, &create.query, change.executor.locals())?;
-    let columns = query.columns.clone().unwrap_or_default();
+    let bind = || bind_query(change.state, &create.query, change.executor.locals());
+    let stored =
+        create.is_materialized_view.then(|| store_query(change.state, &create.query, None)).transpose()?;
+    let query = (create.with_data || stored.is_none()).then(bind).transpose()?;
+    let columns = match (&stored, &query) {
+        (Some((_, columns)), _) => columns.clone(),
+        (None, query) => {
+            query.iter().flat_map(|query| query.columns.iter().flat_map(|columns| columns.to_vec())).collect()
+        }
+    };
     let Some(oid) = add_table(change, &create.name, create.if_not_exists, create.on_commit)? else {
         return Ok(None);
     };
@@ -38,9 +62,17 @@ pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableA
         check_column_name(&change.schema, &column.name)
             .and_then(|()| check_stored_type(&change.schema, column.sql_type))
     })?;
-    if !create.with_data {
-        return Ok(None);
+    if let Some((stored, _)) = stored {
+        if is_temporary(oid) || stored.objects().any(is_temporary) {
+            return Err(SqlError::unsupported(
+                "a materialized view that is temporary, or uses temporary relations,",
+            )
+            .into());
+        }
+        let view = change.table_mut(oid)?;
+        (view.query, view.is_populated) = (Some(stored), Some(create.with_data));
     }
+    let Some(mut query) = query.filter(|_| create.with_data) else { return Ok(None) };
     let table = change.table(oid)?;
     complete_plan(&mut query, change.state.variables.switches(), change.executor)?;
     change

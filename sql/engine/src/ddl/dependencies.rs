@@ -27,6 +27,7 @@ pub(super) enum Object {
     TypeParts(u32),
     Function(u32),
     Trigger(u32, u32),
+    Policy(u32, u32),
     Column(u32, usize),
     Default(u32, usize),
     Index(u32, u32),
@@ -139,6 +140,9 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
                     .map(|index| Object::Index(oid, index.oid)),
             );
             found.owned.extend(table.triggers.iter().map(|trigger| Object::Trigger(oid, trigger.oid)));
+            found
+                .owned
+                .extend(table.row_security.policies.iter().map(|policy| Object::Policy(oid, policy.oid)));
             found.users = references(oid, &|_| true);
             found.users.extend(users_of(change, oid));
         }
@@ -161,6 +165,8 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
                     .filter(|trigger| trigger.uses(position))
                     .map(|trigger| Object::Trigger(oid, trigger.oid)),
             );
+            let policies = schema.policies().filter(|(_, policy)| policy.reads((oid, position)));
+            found.users.extend(policies.map(|(table, policy)| Object::Policy(table.oid, policy.oid)));
             let views =
                 schema.views_with(|query| query.read_columns().any(|column| column == (oid, position)));
             found.users.extend(views.map(|view| Object::Table(view.oid)));
@@ -173,7 +179,7 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
             found.owned.extend(schema.table(table)?.index(oid).map(|_| Object::Index(table, oid)));
         }
         Object::Index(table, oid) => found.users = references(table, &|key| key.parent_index == oid),
-        Object::Default(..) | Object::TypeParts(_) | Object::Trigger(..) => {}
+        Object::Default(..) | Object::TypeParts(_) | Object::Trigger(..) | Object::Policy(..) => {}
     }
     Ok(found)
 }
@@ -184,7 +190,7 @@ fn users_of(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
     for table in schema.tables.values() {
         let columns = table.live_columns().filter(|(_, column)| column.declared().definition() == Some(oid));
         users.extend(columns.map(|(position, _)| {
-            if table.is_view() { Object::Table(table.oid) } else { Object::Column(table.oid, position) }
+            if table.query.is_some() { Object::Table(table.oid) } else { Object::Column(table.oid, position) }
         }));
     }
     let functions = schema.functions.values().filter(|function| function.objects().any(|used| used == oid));
@@ -197,7 +203,7 @@ fn users_of(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
     users
 }
 
-/// Lists the defaults, generated columns, checks, indexes, triggers and views that name a definition.
+/// Lists the defaults, generated columns, checks, indexes, triggers, policies and views that name a definition.
 pub(super) fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object> {
     let names_it = |stored: &StoredExpression| stored.objects().any(|object| object == oid);
     let mut users = Vec::new();
@@ -219,6 +225,8 @@ pub(super) fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object>
         let triggers = table.triggers.iter().filter(|trigger| trigger.objects().any(|used| used == oid));
         users.extend(triggers.map(|trigger| Object::Trigger(table.oid, trigger.oid)));
     }
+    let policies = change.schema.policies().filter(|(_, policy)| policy.objects().any(|used| used == oid));
+    users.extend(policies.map(|(table, policy)| Object::Policy(table.oid, policy.oid)));
     users.extend(change.schema.views_with(names_it).map(|view| Object::Table(view.oid)));
     users
 }
@@ -254,12 +262,11 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
         Object::Namespace(oid) => format!("schema {}", schema.namespace_name(oid)),
         Object::Table(oid) => {
             let table = schema.table(oid)?;
-            let (kind, id) = if table.is_view() {
-                ("view", RelationId::View(oid))
-            } else {
-                ("table", RelationId::Table(oid))
-            };
-            format!("{kind} {}", relation(id, table.namespace, &table.name))
+            format!(
+                "{} {}",
+                table.noun(),
+                relation(RelationId::of_table(table), table.namespace, &table.name)
+            )
         }
         Object::Sequence(oid) => {
             let sequence = change.sequence(oid)?;
@@ -272,6 +279,11 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
         Object::Function(oid) => format!("function {}", change.state.function_signature(oid)),
         Object::Trigger(table, oid) => format!(
             "trigger {} on {}",
+            part_name(schema.table(table)?, oid),
+            describe(change, Object::Table(table))?
+        ),
+        Object::Policy(table, oid) => format!(
+            "policy {} on {}",
             part_name(schema.table(table)?, oid),
             describe(change, Object::Table(table))?
         ),
@@ -294,7 +306,7 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
     })
 }
 
-/// Returns the name of the table's index, check, foreign key or trigger with this OID.
+/// Returns the name of the table's index, check, foreign key, trigger or policy with this OID.
 fn part_name(table: &Table, oid: u32) -> &str {
     let check = || table.checks.iter().find(|check| check.oid == oid).map(|check| &*check.name);
     let key = || table.foreign_keys.iter().find(|key| key.oid == oid).map(|key| &*key.name);
@@ -305,5 +317,8 @@ fn part_name(table: &Table, oid: u32) -> &str {
         .or_else(check)
         .or_else(key)
         .or_else(trigger)
+        .or_else(|| {
+            table.row_security.policies.iter().find(|policy| policy.oid == oid).map(|policy| &*policy.name)
+        })
         .unwrap_or_default()
 }

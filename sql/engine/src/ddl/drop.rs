@@ -81,6 +81,7 @@ fn noun(kind: RelationKind) -> &'static str {
     match kind {
         RelationKind::Table => "table",
         RelationKind::View => "view",
+        RelationKind::MaterializedView => "materialized view",
         RelationKind::Index => "index",
         RelationKind::Sequence => "sequence",
     }
@@ -90,7 +91,9 @@ fn noun(kind: RelationKind) -> &'static str {
 /// identity.
 fn droppable(change: &Change<'_, '_>, relation: RelationId) -> SqlResult<Object> {
     let (object, owner) = match relation {
-        RelationId::Table(oid) | RelationId::View(oid) => (Object::Table(oid), None),
+        RelationId::Table(oid) | RelationId::View(oid) | RelationId::MaterializedView(oid) => {
+            (Object::Table(oid), None)
+        }
         RelationId::Index { table, index } => {
             let is_constraint = change.schema.table(table)?.index(index).is_some_and(Index::is_constraint);
             (Object::Index(table, index), is_constraint.then_some(Object::Constraint(table, index)))
@@ -142,6 +145,7 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
             | Object::Default(table, _)
             | Object::Index(table, _)
             | Object::Constraint(table, _)
+            | Object::Policy(table, _)
             | Object::Trigger(table, _)
                 if objects.contains(&Object::Table(table)) => {}
             Object::Column(table, position) => {
@@ -154,6 +158,9 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
             }
             Object::Trigger(table, oid) => {
                 change.table_mut(table)?.triggers.retain(|trigger| trigger.oid != oid)
+            }
+            Object::Policy(table, oid) => {
+                change.table_mut(table)?.row_security.policies.retain(|policy| policy.oid != oid)
             }
             Object::Default(table, position) => {
                 change.column_mut(table, position)?.default = ColumnDefault::Null

@@ -1,4 +1,4 @@
-//! Runs `CREATE EXTENSION` and `DROP EXTENSION`, which only change what `pg_extension` lists.
+//! Runs `CREATE EXTENSION` and `DROP EXTENSION`, which change what `pg_extension` lists, and whether `citext` can be named.
 
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
@@ -49,13 +49,40 @@ pub(super) fn drop_extensions(
 ) -> SqlResult<()> {
     for name in names {
         match owned_extension(change, name) {
-            Ok((namespace, position)) => drop(change.namespace_mut(namespace)?.extensions.remove(position)),
+            Ok((namespace, position)) => {
+                check_unused(change, name)?;
+                change.namespace_mut(namespace)?.extensions.remove(position);
+            }
             Err(error) => {
                 change.skip_or_fail(if_exists && error.code == SqlState::UNDEFINED_OBJECT, error)?
             }
         }
     }
     Ok(())
+}
+
+/// Fails if a column has a type of the extension.
+fn check_unused(change: &Change<'_, '_>, name: &str) -> SqlResult<()> {
+    let mut columns = change
+        .schema
+        .tables
+        .values()
+        .flat_map(|table| table.live_columns().map(move |(_, column)| (table, column)));
+    columns.find(|(_, column)| column.sql_type.base.extension() == Some(name)).map_or(
+        Ok(()),
+        |(table, column)| {
+            Err(SqlError::new(
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST,
+                format!("cannot drop extension {name} because other objects depend on it"),
+            )
+            .with_detail(format!(
+                "column {} of {} {} depends on type {name}",
+                column.name,
+                table.noun(),
+                table.name
+            )))
+        },
+    )
 }
 
 /// Returns the namespace of an extension, and its position there. Whoever may create extensions counts as their owner.

@@ -132,6 +132,8 @@ pub(super) fn add_managed_index(
         predicate: None,
         storage: None,
         is_building: false,
+        method: None,
+        has_no_entries: false,
         parent: None,
         is_managed: true,
         constraint_comment: None,

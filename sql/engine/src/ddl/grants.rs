@@ -160,6 +160,17 @@ pub(super) fn replace_placeholders(
     {
         change.common_mut(oid)?.0.replace_holders(&ids);
     }
+    for (table, _) in
+        schema.policies().filter(|(_, policy)| policy.roles.iter().any(|role| ids.contains_key(role)))
+    {
+        let roles = change
+            .table_mut(table.oid)?
+            .row_security
+            .policies
+            .iter_mut()
+            .flat_map(|policy| &mut policy.roles);
+        roles.for_each(|role| *role = ids.get(role).copied().unwrap_or(*role));
+    }
     for namespace in schema.namespaces.values() {
         let mut default_grants = namespace.default_grants.clone();
         default_grants.iter_mut().for_each(|entry| entry.replace_holders(&ids));

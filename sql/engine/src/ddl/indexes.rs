@@ -8,6 +8,7 @@ use super::{
     change::{Change, RelationId},
     columns::check_column_type,
     expressions::{CONDITION, condition_error},
+    index_methods::apply_method,
     names::{NamedObject, check_constraint_name, default_name},
     table_rows::{as_failed_build, rewrite},
 };
@@ -23,7 +24,7 @@ use crate::{
 pub(super) const MAX_KEY_COLUMNS: usize = 32;
 
 pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) -> RunResult<()> {
-    let RelationId::Table(oid) = change.require(&create.table)? else {
+    let (RelationId::Table(oid) | RelationId::MaterializedView(oid)) = change.require(&create.table)? else {
         let message = format!("cannot create index on relation \"{}\"", create.table.name);
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
@@ -59,6 +60,8 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
         oid: change.new_oid(oid)?,
         name,
         kind,
+        method: create.method.clone(),
+        has_no_entries: create.method.is_some(),
         nulls_are_equal: create.nulls_are_equal,
         // Spanner checks a unique index at the end of a statement, or after all mutations.
         deferral: (create.is_unique && change.schema.database.is_googlesql)
@@ -80,6 +83,7 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
     };
     super::googlesql::check_index(&change.schema, &table, &index)?;
     check_expressions(change, &table, &mut index)?;
+    apply_method(change, &table, &mut index)?;
     add_secondary_index(change, oid, index)
 }
 
@@ -148,7 +152,9 @@ fn check_expressions(change: &Change<'_, '_>, table: &Table, index: &mut Index) 
             *sql_type = type_of(stored, None, "expression")?;
             check_column_type("expr", *sql_type)?;
         }
-        check_key_type(column.sql_type(table))?;
+        if !index.has_no_entries {
+            check_key_type(column.sql_type(table))?;
+        }
     }
     index.predicate.iter().try_for_each(|predicate| type_of(predicate, CONDITION, "predicate").map(drop))
 }
@@ -187,10 +193,6 @@ pub(super) struct Key<'a> {
 pub(super) fn add_key(change: &mut Change<'_, '_>, oid: u32, key: &Key<'_>) -> RunResult<()> {
     let Key { name, columns: names, descending, is_primary, nulls_are_equal, deferral } = *key;
     let table = change.table(oid)?;
-    if is_primary && table.primary_key().is_some() {
-        let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
-        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
-    }
     let mut columns = key_columns(change, &table, names, is_primary)?;
     for (column, is_descending) in columns.iter_mut().zip(descending.unwrap_or_default()) {
         (column.is_descending, column.nulls_first) = (*is_descending, !is_descending);
@@ -208,27 +210,19 @@ pub(super) fn add_key(change: &mut Change<'_, '_>, oid: u32, key: &Key<'_>) -> R
     let (index_oid, constraint) = (change.new_oid(oid)?, change.new_oid(oid)?);
     let kind =
         if is_primary { IndexKind::PrimaryKey(constraint) } else { IndexKind::UniqueConstraint(constraint) };
-    let index = Index {
-        oid: index_oid,
-        name,
-        kind,
-        nulls_are_equal,
-        deferral,
-        columns,
-        included: Vec::new(),
-        predicate: None,
-        storage: None,
-        is_building: false,
-        parent: None,
-        is_managed: false,
-        constraint_comment: None,
-        comment: None,
-    };
+    let index = Index { oid: index_oid, name, kind, nulls_are_equal, deferral, columns, ..Index::default() };
     super::googlesql::check_index(&change.schema, &table, &index)?;
-    if !is_primary {
-        return add_secondary_index(change, oid, index);
+    if is_primary { add_primary_key(change, oid, index) } else { add_secondary_index(change, oid, index) }
+}
+
+/// Gives a table its primary key, and rewrites it with the new keys.
+pub(super) fn add_primary_key(change: &mut Change<'_, '_>, oid: u32, index: Index) -> RunResult<()> {
+    let table = change.table(oid)?;
+    if table.primary_key().is_some() {
+        let message = format!("multiple primary keys for table \"{}\" are not allowed", table.name);
+        return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message).into());
     }
-    for position in index.positions().filter(|_| !nulls_are_equal) {
+    for position in index.positions().filter(|_| !index.nulls_are_equal) {
         change.column_mut(oid, position)?.is_not_null = true;
     }
     change.table_mut(oid)?.indexes.push(index);
@@ -270,7 +264,7 @@ fn key_columns(
 pub(super) fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: Index) -> RunResult<()> {
     let index = Index { storage: Some(change.new_storage(oid)), ..index };
     change.table_mut(oid)?.indexes.push(index.clone());
-    if index.is_building || change.is_new(oid) {
+    if !index.is_readable() || change.is_new(oid) {
         return Ok(());
     }
     let table = change.table(oid)?;

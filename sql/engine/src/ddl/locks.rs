@@ -19,7 +19,7 @@ use crate::{
     interruption::RunResult,
     keys::{Claim, claim_key, database_key},
     privileges::Protected,
-    schema::{DatabaseSchema, Index, Table, Trigger, is_temporary},
+    schema::{DatabaseSchema, Index, Policy, Table, Trigger, is_temporary},
     stored_expression::StoredExpression,
 };
 
@@ -29,6 +29,7 @@ pub(super) fn mode_of(statement: &SchemaStatement) -> LockMode {
         SchemaStatement::CreateIndex(_)
         | SchemaStatement::CreateTable(_)
         | SchemaStatement::Grant(_)
+        | SchemaStatement::Refresh { is_concurrent: true, .. }
         | SchemaStatement::Trigger(TriggerStatement { action: TriggerAction::Create(_), .. })
         | SchemaStatement::Comment { .. } => LockMode::ShareRowExclusive,
         _ => LockMode::AccessExclusive,
@@ -116,6 +117,7 @@ fn used_by_table(table: &Table) -> Vec<u32> {
         checks.chain(table.indexes.iter().flat_map(Index::expressions)).flat_map(StoredExpression::objects),
     );
     used.extend(table.triggers.iter().flat_map(Trigger::objects));
+    used.extend(table.row_security.policies.iter().flat_map(Policy::objects));
     used.push(table.namespace);
     used
 }

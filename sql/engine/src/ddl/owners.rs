@@ -24,7 +24,7 @@ pub(super) fn holder(state: &SessionState, role: &RoleName) -> SqlResult<Holder>
     let name = match role {
         RoleName::Public => return Ok(Holder::Public),
         RoleName::CurrentUser => state.current_user(),
-        RoleName::SessionUser => &state.user,
+        RoleName::SessionUser => state.variables.session_user(),
         RoleName::Named(name) => name,
     };
     match state.role_changes.find(&state.rights.roles(), name) {

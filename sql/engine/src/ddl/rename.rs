@@ -27,14 +27,12 @@ pub(super) fn rename_relation(
 ) -> SqlResult<()> {
     match change.find_altered(name, if_exists)? {
         None => Ok(()),
-        Some(found)
-            if matches!(kind, RelationKind::View | RelationKind::Sequence) && found.kind() != kind =>
-        {
+        Some(found) if !matches!(kind, RelationKind::Table | RelationKind::Index) && found.kind() != kind => {
             Err(wrong_kind(name, kind))
         }
         Some(RelationId::Sequence(oid)) => rename_sequence(change, oid, new_name),
         Some(RelationId::Index { table, index }) => rename_index(change, table, index, new_name),
-        Some(RelationId::Table(oid) | RelationId::View(oid)) => {
+        Some(RelationId::Table(oid) | RelationId::View(oid) | RelationId::MaterializedView(oid)) => {
             super::googlesql::refuse_if_read(&change.schema, oid)?;
             change.is_name_free(change.table(oid)?.namespace, new_name, false)?;
             change.check_type_name(change.table(oid)?.namespace, new_name)?;

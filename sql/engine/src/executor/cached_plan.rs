@@ -7,7 +7,12 @@ use sql_types::SqlResult;
 
 use super::{Executor, Services};
 use crate::{
-    optimizer::Assumptions, plan::Plan, planner::complete_plan, statistics::RECHECK_TIME, switches::Switches,
+    optimizer::Assumptions,
+    plan::{Plan, SecuredTable},
+    planner::complete_plan,
+    row_security::chosen_policies,
+    statistics::RECHECK_TIME,
+    switches::Switches,
     system::SessionState,
 };
 
@@ -59,7 +64,11 @@ impl CachedPlan {
 
     /// Returns whether the plan is still right. Its assumptions about the parameters are not checked.
     pub(crate) fn is_current(&self, state: &SessionState, services: &Services) -> bool {
+        let has_same_policies = |used: &SecuredTable| {
+            chosen_policies(state, &used.table, used.owner).is_ok_and(|now| now == used.policies)
+        };
         self.versions == versions(state, services)
+            && self.plan.layout.secured_tables.iter().all(has_same_policies)
             && self.search_path == *state.variables.search_path()
             && services.clock.time_since_boot() < self.made_at + RECHECK_TIME
     }

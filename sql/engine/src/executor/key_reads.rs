@@ -18,7 +18,8 @@ use crate::{
     plan::Layout,
     results::ResultColumn,
     rows::decode_into,
-    schema::{DatabaseSchema, Index, Table},
+    schema::{Index, Table},
+    system::SessionState,
 };
 
 /// A [`KeyRead`] whose names are resolved.
@@ -38,9 +39,9 @@ impl BoundRead {
         (&self.table, self.table.indexes[self.index].storage.unwrap_or(self.table.storage))
     }
 
-    pub(crate) fn new(schema: &DatabaseSchema, read: Arc<KeyRead>) -> SqlResult<BoundRead> {
-        let table = find_table(schema, &read.table, read.is_of_stream)?.clone();
-        let indexes = table.indexes.iter().enumerate().filter(|(_, index)| !index.is_building);
+    pub(crate) fn new(state: &SessionState, read: Arc<KeyRead>) -> SqlResult<BoundRead> {
+        let table = find_table(state, &read.table, read.is_of_stream)?.clone();
+        let indexes = table.indexes.iter().enumerate().filter(|(_, index)| index.is_readable());
         let found = match &read.index {
             Some(name) => {
                 find_named(indexes, name.rsplit('.').next().unwrap_or(name), |(_, index)| &index.name)

@@ -59,6 +59,7 @@ impl Executor<'_> {
             if !self.prepare_row(rules, None, &mut row, &[])? {
                 return Ok(());
             }
+            self.check_policies(&plan.checks.of_new_row, &plan.target, &mut row, frame)?;
             let conflict = plan.on_conflict.as_ref();
             let old = conflict
                 .map(|conflict| self.find_conflict(&rules.table, conflict, &row))
@@ -77,6 +78,7 @@ impl Executor<'_> {
                 if !self.prepare_row(rules, Some(old), &mut row, &assigned)? {
                     return Ok(());
                 }
+                self.check_policies(&update.checks.of_new_row, &plan.target, &mut row, frame)?;
             }
             // Programs read `xmax` to learn whether a row was updated.
             frame.slots[plan.target.key_slot()] = Datum::Int(old.is_some().into());
@@ -153,6 +155,7 @@ impl Executor<'_> {
         excluded: &[Datum],
         frame: &mut Frame<'_>,
     ) -> RunResult<Option<Vec<Datum>>> {
+        self.check_policies(&update.checks.of_old_row, target, &mut old.values.clone(), frame)?;
         frame.set_row(target.first_slot, &old.values);
         frame.set_row(update.excluded.start, excluded);
         if self.holds(update.condition.as_slice(), frame)? {
@@ -175,6 +178,25 @@ impl Executor<'_> {
         }
 
         Ok(row)
+    }
+
+    /// Fails unless `row` meets the conditions of policies.
+    fn check_policies(
+        &self,
+        checks: &[(String, Scalar)],
+        target: &TableSlots,
+        row: &mut [Datum],
+        frame: &mut Frame<'_>,
+    ) -> RunResult<()> {
+        for (message, condition) in checks {
+            frame.slots[target.columns()].swap_with_slice(row);
+            let holds = self.holds(std::slice::from_ref(condition), frame);
+            frame.slots[target.columns()].swap_with_slice(row);
+            if !holds? {
+                return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).into());
+            }
+        }
+        Ok(())
     }
 
     /// Evaluates `RETURNING` for `row`. The slots are afterwards as before, because a join may still use them.
@@ -224,6 +246,8 @@ impl Executor<'_> {
             if is_changed || !self.prepare_change(rules, Some(&old), new.as_mut(), &assigned)? {
                 return Ok(());
             }
+            new.iter_mut()
+                .try_for_each(|new| self.check_policies(&plan.checks.of_new_row, target, new, frame))?;
             let mut shown =
                 plan.returning.as_ref().map_or(Vec::new(), |_| new.as_ref().unwrap_or(&old.values).clone());
             self.write_change(rules, Some(old), new, &assigned, queue)?;

@@ -116,7 +116,7 @@ impl Executor<'_> {
     }
 
     /// Runs `body`, whose functions get the privileges of the owner of `table` instead of those of the client.
-    pub(super) fn as_owner<T>(&self, table: &Table, body: impl FnOnce() -> T) -> T {
+    pub(crate) fn as_owner<T>(&self, table: &Table, body: impl FnOnce() -> T) -> T {
         let earlier = self.acting_owner.replace(Some(table.access.owner));
         let result = body();
         self.acting_owner.set(earlier);

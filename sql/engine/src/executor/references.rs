@@ -404,7 +404,7 @@ impl Executor<'_> {
     ) -> RunResult<Vec<StoredRow>> {
         let usable = |index| Some((index, key_for(child, index, &key.columns, &key.parent_columns, parent)?));
         let (index, prefix) =
-            child.indexes.iter().filter(|index| !index.is_building).find_map(usable).unzip();
+            child.indexes.iter().filter(|index| index.is_readable()).find_map(usable).unzip();
         let mut children = Vec::new();
         let range = prefix_range(prefix.unwrap_or_else(|| storage_prefix(child.storage)));
         self.visit_rows(child, index, range, &mut |row_key, stored| {

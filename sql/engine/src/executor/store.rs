@@ -22,6 +22,7 @@ use crate::{
     privileges::Protected,
     rows::{StoredRow, encode},
     schema::{Index, StorageId, Table, is_temporary},
+    system::SessionState,
 };
 
 /// Makes the keys for the rows of tables without a primary key. Such keys ascend with the time.
@@ -188,13 +189,16 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Returns the values of the columns of an index for a row, or `None` if its predicate leaves the row out.
+    /// Returns the values of the columns of an index for a row, or `None` if the row has no entry.
     pub(super) fn index_values(
         &self,
         table: &Table,
         index: &Index,
         row: &[Datum],
     ) -> RunResult<Option<Vec<Datum>>> {
+        if index.has_no_entries {
+            return Ok(None);
+        }
         let Some(storage) = index.storage.filter(|_| !index.is_plain()) else {
             return Ok(Some(index.positions().map(|position| row[position].clone()).collect()));
         };
@@ -319,7 +323,9 @@ impl Executor<'_> {
         table: &Table,
         values: impl Iterator<Item = (&'v Datum, SqlType)>,
     ) -> String {
-        let may_read = self.state.rights.has(&self.state.schema, Protected::table(table), Privilege::Select);
+        let SessionState { rights, schema, .. } = self.state;
+        let may_read = rights.has(schema, Protected::table(table), Privilege::Select)
+            && !rights.is_restricted(&schema.database, table);
         let describe = |(value, sql_type): (&Datum, SqlType)| match value {
             _ if !may_read => "?".to_owned(),
             Datum::Null => "null".to_owned(),

@@ -1,6 +1,7 @@
 //! Computes window functions.
 //!
-//! The frame only grows within a partition, so each aggregate sees each row once. One partition must fit into memory.
+//! While a frame only grows at its end, an aggregate sees each row once. Otherwise it begins again for each frame. One
+//! partition must fit into memory.
 
 use std::ops::Range;
 
@@ -11,6 +12,7 @@ use super::{
     Executor,
     frame::{Consumer, Flow, Frame, for_each},
     sort::order_of,
+    window_frames::{FrameRows, WindowRows},
 };
 use crate::{
     interruption::RunResult,
@@ -24,8 +26,12 @@ struct CallState {
     /// The positions of the call's inputs in each row.
     inputs: Range<usize>,
     accumulator: Option<Box<dyn Accumulator>>,
-    /// The aggregate of the current frame.
+    /// The rows that the accumulator has got.
+    rows: FrameRows,
+    /// The aggregate of these rows.
     aggregate: Datum,
+    /// Accounts for the accumulator, and for the aggregate.
+    memory: [Reservation; 2],
 }
 
 /// The place of a row in its partition. All numbers count from 0.
@@ -34,10 +40,11 @@ struct Place<'a> {
     row: usize,
     peers: Range<usize>,
     peer_group: usize,
+    frame: FrameRows,
 }
 
 impl Executor<'_> {
-    /// Keeps each row as its keys, the inputs of all calls, and its slots.
+    /// Keeps each row as its keys, the values of its frame, the inputs of all calls, and its slots.
     pub(super) fn window<'p>(
         &self,
         window: &Window,
@@ -46,7 +53,8 @@ impl Executor<'_> {
     ) -> RunResult<Flow> {
         let (keys, partition_keys) = (&window.order.keys, window.order.partition_keys);
         let inputs = window.calls.iter().flat_map(|(call, _)| call.inputs());
-        let scalars: Vec<_> = keys.iter().map(|key| &key.value).chain(inputs).collect();
+        let scalars: Vec<_> =
+            keys.iter().map(|key| &key.value).chain(&window.order.frame_values).chain(inputs).collect();
         let mut sorter = Sorter::new(&self.services.spill, order_of(keys));
         self.run(&window.input, frame, &mut |frame| {
             let (mut row, mut memory) = (Vec::new(), self.services.memory.reservation());
@@ -85,30 +93,22 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        let (keys, mut states) = (window.order.keys.len(), call_states(window));
-        let (mut memory, mut result_memory) =
-            (self.services.memory.reservation(), self.services.memory.reservation());
-        let mut peers = 0..0;
-        let groups = partition.chunk_by(|left, right| left[..keys] == right[..keys]);
-        for_each(groups.enumerate(), |(peer_group, rows)| {
-            peers = peers.end..peers.end + rows.len();
-            result_memory.clear();
-            for ((call, _), state) in window.calls.iter().zip(&mut states) {
-                if let WindowCall::Aggregate { call, .. } = call {
-                    self.extend_aggregate(call, state, rows, &mut memory)?;
-                    let bytes = state.aggregate.memory_bytes();
-                    count_bytes(bytes)?;
-                    result_memory.add(bytes)?;
-                }
-            }
+        let (sorted, mut states) = (WindowRows::new(&window.order, partition)?, self.call_states(window));
+        for_each(sorted.peer_groups().enumerate(), |(peer_group, peers)| {
             for_each(peers.clone(), |row| {
                 self.count_row()?;
                 frame.restore(&window.kept, &partition[row][first_saved..]);
-                let place = Place { partition, row, peers: peers.clone(), peer_group };
-                for ((call, slot), state) in window.calls.iter().zip(&states) {
+                let place = Place {
+                    partition,
+                    row,
+                    peers: peers.clone(),
+                    peer_group,
+                    frame: sorted.frame(row, peer_group),
+                };
+                for ((call, slot), state) in window.calls.iter().zip(&mut states) {
                     frame.slots[*slot] = match call {
                         WindowCall::Function(function, _) => place.value(*function, &state.inputs)?,
-                        WindowCall::Aggregate { .. } => state.aggregate.clone(),
+                        WindowCall::Aggregate { call, .. } => self.aggregate_of_frame(call, state, &place)?,
                     };
                 }
                 consume(frame)
@@ -116,38 +116,56 @@ impl Executor<'_> {
         })
     }
 
-    /// Adds rows to the frame of an aggregate.
-    fn extend_aggregate(
-        &self,
-        call: &Call,
-        state: &mut CallState,
-        rows: &[Vec<Datum>],
-        memory: &mut Reservation,
-    ) -> RunResult<()> {
+    fn aggregate_of_frame(&self, call: &Call, state: &mut CallState, place: &Place<'_>) -> RunResult<Datum> {
         let FunctionBody::Aggregate(create) = call.function.body else {
             return Err(SqlError::internal(format!("{} is not an aggregate", call.function.name)).into());
         };
+        if state.accumulator.is_some() && state.rows == place.frame {
+            return Ok(state.aggregate.clone());
+        }
+        let (earlier, mut added) =
+            (std::mem::replace(&mut state.rows, place.frame.clone()), place.frame.clone());
+        let is_extension = earlier[0].start == added[0].start
+            && (earlier[0].start..=added[0].end).contains(&earlier[0].end)
+            && earlier[1..].iter().all(Range::is_empty);
+        if is_extension && state.accumulator.is_some() {
+            added[0].start = earlier[0].end;
+        } else {
+            state.accumulator = None;
+            state.memory[0].clear();
+        }
         let accumulator = state.accumulator.get_or_insert_with(create);
-        for row in rows {
+        for row in added.into_iter().flatten() {
             self.count_row()?;
-            let (arguments, filter) = row[state.inputs.clone()].split_at(call.arguments.len());
+            let (arguments, filter) =
+                place.partition[row][state.inputs.clone()].split_at(call.arguments.len());
             let is_skipped = call.function.is_strict && arguments.iter().any(Datum::is_null);
             if !is_skipped && filter.iter().all(|holds| holds.as_bool() == Some(true)) {
-                self.accumulate(call, &mut **accumulator, arguments, memory)?;
+                self.accumulate(call, &mut **accumulator, arguments, &mut state.memory[0])?;
             }
         }
         state.aggregate = accumulator.finish(&self.function_call(&call.function, &[]))?;
-        Ok(())
+        let bytes = state.aggregate.memory_bytes();
+        state.memory[1].clear();
+        count_bytes(bytes).and_then(|()| state.memory[1].add(bytes))?;
+        Ok(state.aggregate.clone())
     }
-}
 
-fn call_states(window: &Window) -> Vec<CallState> {
-    let mut inputs = 0..window.order.keys.len();
-    let begin = |(call, _): &(WindowCall, usize)| {
-        inputs = inputs.end..inputs.end + call.inputs().count();
-        CallState { inputs: inputs.clone(), accumulator: None, aggregate: Datum::Null }
-    };
-    window.calls.iter().map(begin).collect()
+    fn call_states(&self, window: &Window) -> Vec<CallState> {
+        let mut inputs = 0..window.order.keys.len() + window.order.frame_values.len();
+        let begin = |(call, _): &(WindowCall, usize)| {
+            inputs = inputs.end..inputs.end + call.inputs().count();
+            let memory = [(); 2].map(|()| self.services.memory.reservation());
+            CallState {
+                inputs: inputs.clone(),
+                accumulator: None,
+                rows: FrameRows::default(),
+                aggregate: Datum::Null,
+                memory,
+            }
+        };
+        window.calls.iter().map(begin).collect()
+    }
 }
 
 impl Place<'_> {
@@ -156,7 +174,7 @@ impl Place<'_> {
         let arguments = &self.partition[self.row][inputs.clone()];
         let value_at = |row: usize| self.partition.get(row).map(|values| values[inputs.start].clone());
         let number = |from_zero: usize| Datum::Int(from_zero as i64 + 1);
-        let count = self.partition.len();
+        let (count, mut in_frame) = (self.partition.len(), self.frame.clone().into_iter().flatten());
         Ok(match function {
             WindowFunction::RowNumber => number(self.row),
             WindowFunction::Rank => number(self.peers.start),
@@ -177,12 +195,12 @@ impl Place<'_> {
                 let found = usize::try_from(self.row as i64 + offset).ok().and_then(value_at);
                 found.or_else(|| arguments.get(2).cloned()).into()
             }
-            WindowFunction::FirstValue => value_at(0).into(),
-            WindowFunction::LastValue => value_at(self.peers.end - 1).into(),
+            WindowFunction::FirstValue => in_frame.next().and_then(value_at).into(),
+            WindowFunction::LastValue => in_frame.next_back().and_then(value_at).into(),
             WindowFunction::NthValue => {
                 let nth =
                     positive(&arguments[1], "nth_value", SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION)?;
-                nth.filter(|nth| *nth <= self.peers.end).and_then(|nth| value_at(nth - 1)).into()
+                nth.and_then(|nth| in_frame.nth(nth - 1)).and_then(value_at).into()
             }
         })
     }

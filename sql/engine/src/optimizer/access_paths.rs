@@ -97,7 +97,7 @@ impl Optimizer<'_> {
         let mut candidates = Vec::new();
         for (position, (index, bound)) in scan.target.table.indexes.iter().zip(&*scan.indexes).enumerate() {
             count_steps(16 + restrictions.len())?;
-            if index.is_building || !bound.has_all_rows_of(conditions) {
+            if !index.is_readable() || !bound.has_all_rows_of(conditions) {
                 continue;
             }
             let mut columns = scan.entry_order(position);

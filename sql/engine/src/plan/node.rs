@@ -3,7 +3,7 @@
 use std::{ops::Range, sync::Arc};
 
 use kv::LockMode;
-use sql_syntax::ast::{LockWait, SetOperator};
+use sql_syntax::ast::{FrameShape, LockWait, SetOperator};
 
 use super::{
     access_path::AccessPath,
@@ -223,14 +223,19 @@ pub(crate) struct Window {
 }
 
 /// The content of `OVER (..)`. Rows are *peers* if all their keys are equal.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct WindowOrder {
     /// The keys of `PARTITION BY`, and then those of `ORDER BY`.
     pub(crate) keys: Vec<SortKey>,
     pub(crate) partition_keys: usize,
+    pub(crate) frame: FrameShape,
+    /// Has [`FRAME_VALUES`] expressions if an edge of the frame has an offset, and otherwise none.
+    pub(crate) frame_values: Vec<Scalar>,
 }
 
-/// A call with the default frame, which reaches from the partition's first row to the current row's last peer.
+/// A frame has the offsets of its start and its end. With `RANGE`, it also has the key plus or minus each offset, and the key.
+pub(crate) const FRAME_VALUES: usize = 5;
+
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum WindowCall {
     Function(WindowFunction, Vec<Scalar>),

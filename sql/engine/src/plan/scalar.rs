@@ -441,14 +441,19 @@ impl Scalar {
         if let Scalar::Compare(Comparison::Equal, pair) = self { Some(pair) } else { None }
     }
 
-    /// Returns whether the expression only compares values. It then has no error and no effect that could reveal them.
+    /// Returns whether the expression only compares the values of slots. It then has no error and no effect that could reveal them.
     pub(crate) fn is_leakproof(&self) -> bool {
         use Scalar::*;
-        !self.any(&mut |part| match part {
-            Compare(..) | IsDistinct(_) | IsNull(_) | Not(_) | And(_) | Or(_) => false,
-            Quantified(quantified) => matches!(quantified.test, ElementTest::Operator(_)),
-            _ => !part.is_simple(),
-        })
+        let only_compares = match self {
+            Compare(..) | IsDistinct(_) | IsNull(_) | Not(_) | And(_) | Or(_) => true,
+            Quantified(quantified) => !matches!(quantified.test, ElementTest::Operator(_)),
+            _ => self.is_simple(),
+        };
+        if only_compares {
+            self.children().into_iter().all(Scalar::is_leakproof)
+        } else {
+            !self.reads_slots()
+        }
     }
 
     /// Returns whether two evaluations in one statement may differ, or have an effect.
@@ -487,12 +492,18 @@ impl Scalar {
 
     /// Returns whether the value depends only on the slots, and not on the time, the schema or the session.
     pub(crate) fn is_immutable(&self) -> bool {
-        use BaseType::{Date, Interval, Record, Time, Timestamp, TimestampTz};
+        use BaseType::{
+            Date, DateRange, Interval, Record, Time, TimeTz, Timestamp, TimestampTz, TsRange, TsTzRange,
+        };
         // The texts of these types depend on the session, the time or the schema.
         let varies = |one: &SqlType, other: &SqlType| {
-            let has_text =
-                matches!(one.base, Date | Time | Timestamp | Interval | Record) || one.base.is_oid_alias();
-            one.base == TimestampTz || one.base.is_user_defined() || (has_text && other.base.is_string())
+            let has_text = matches!(
+                one.base,
+                Date | Time | Timestamp | Interval | Record | DateRange | TsRange | TsTzRange
+            ) || one.base.is_oid_alias();
+            matches!(one.base, TimestampTz | TimeTz)
+                || one.base.is_user_defined()
+                || (has_text && other.base.is_string())
         };
         !self.is_volatile()
             && !self.any(&mut |part| match part {

@@ -70,6 +70,7 @@ macro_rules! parts {
                 }
                 Window(window) => {
                     all.extend(window.order.keys.$iter().map(|key| &$($mut)? key.value));
+                    all.extend(&$($mut)? window.order.frame_values);
                     for (call, _) in &$($mut)? window.calls {
                         match call {
                             WindowCall::Function(_, arguments) => all.extend(arguments),

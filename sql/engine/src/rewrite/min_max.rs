@@ -38,6 +38,7 @@ fn is_convertible(group: &Group) -> bool {
     let is_indexed = |value: &Scalar| {
         let reach = if matches!(group.input.kind, NodeKind::Filter { .. }) { usize::MAX } else { 1 };
         (0..scan.indexes.len())
+            .filter(|index| scan.target.table.indexes[*index].is_readable())
             .any(|index| scan.entry_order(index).iter().take(reach).any(|key| key.value == *value))
     };
     let is_extreme = |aggregate: &Aggregate| {

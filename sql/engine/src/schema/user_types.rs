@@ -148,6 +148,9 @@ impl DatabaseSchema {
     pub(crate) fn find_type(&self, name: &str, search_path: &[String]) -> Option<SqlType> {
         let find_in = |namespace, name: &str| match self.user_type_in(namespace, name) {
             Some(found) => Some(found.sql_type()),
+            None if name == SqlType::CITEXT.name() && self.extension(name) == Some(namespace) => {
+                Some(SqlType::CITEXT)
+            }
             None => match self.relation_in(namespace, name)? {
                 Relation::Table(table) | Relation::View(table) if !self.database.is_googlesql => {
                     Some(row_type_of(table.oid))
@@ -165,7 +168,11 @@ impl DatabaseSchema {
         let qualified =
             || name.match_indices('.').find_map(|(at, _)| find(Some(&name[..at]), &name[at + 1..]));
         let commit_timestamp = (name == COMMIT_TIMESTAMP_TYPE).then_some(SqlType::TIMESTAMPTZ);
-        SqlType::from_name(name).or(commit_timestamp).or_else(qualified).or_else(|| find(None, name))
+        SqlType::from_name(name)
+            .filter(|found| found.base.extension().is_none())
+            .or(commit_timestamp)
+            .or_else(qualified)
+            .or_else(|| find(None, name))
     }
 
     pub(crate) fn domain(&self, oid: u32) -> Option<&Domain> {
@@ -194,6 +201,9 @@ impl DatabaseSchema {
 
     /// Returns the namespace and the name of a type that is not built in, also for the type of its arrays.
     pub(crate) fn name_of_type(&self, sql_type: SqlType) -> Option<(u32, &str)> {
+        if let Some(name) = sql_type.base.extension() {
+            return Some((self.extension(name)?, name));
+        }
         let oid = definition_of(sql_type)?;
         match self.types.get(&oid) {
             Some(found) => (found.sql_type().base == sql_type.base).then_some((found.namespace, &found.name)),

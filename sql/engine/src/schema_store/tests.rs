@@ -116,6 +116,8 @@ fn tables_keep_their_stored_form() {
         }],
         indexes: vec![Index {
             is_building: false,
+            method: None,
+            has_no_entries: false,
             is_managed: false,
             constraint_comment: None,
             parent: None,

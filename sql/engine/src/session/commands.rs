@@ -265,7 +265,7 @@ impl SqlSession {
             self.cursors.clear();
             self.unlisten(None);
             self.remove_all_prepared();
-            self.state.variables.set("role", None, false)?;
+            self.state.variables.set("session_authorization", None, false)?;
             self.state.variables.reset_all();
         }
         if matches!(target, DiscardTarget::All | DiscardTarget::Temporary) {

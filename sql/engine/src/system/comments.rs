@@ -2,7 +2,7 @@
 
 use super::{
     definitions::constraints,
-    layouts::{PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE},
+    layouts::{PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_POLICY, PG_PROC, PG_TRIGGER, PG_TYPE},
     names::Names,
     triggers::all_triggers,
 };
@@ -35,6 +35,7 @@ pub(super) fn comments(names: Names<'_>) -> impl Iterator<Item = Comment<'_>> {
     let functions = schema.functions.values().map(|found| (PG_PROC, found.oid, 0, found.comment.as_deref()));
     let triggers =
         all_triggers(schema).map(|(_, found)| (PG_TRIGGER, found.oid, 0, found.comment.as_deref()));
+    let policies = schema.policies().map(|(_, found)| (PG_POLICY, found.oid, 0, found.comment.as_deref()));
     let extensions = schema
         .namespaces
         .values()
@@ -44,6 +45,7 @@ pub(super) fn comments(names: Names<'_>) -> impl Iterator<Item = Comment<'_>> {
         .chain(types)
         .chain(functions)
         .chain(triggers)
+        .chain(policies)
         .chain(extensions)
         .chain(tables)
         .chain(sequences)

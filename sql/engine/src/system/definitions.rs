@@ -4,6 +4,7 @@ use sql_types::{quote_identifier, quote_literal};
 
 use super::{names::Names, session_state::SessionState};
 use crate::{
+    operator_classes::{OPERATOR_CLASSES, OperatorClass},
     schema::{
         Check, Column, ColumnDefault, DatabaseSchema, Deferral, Domain, ForeignKey, ForeignKeyAction, Index,
         IndexKind, Table, UserType,
@@ -150,7 +151,11 @@ pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_
         table,
         index,
         is_pretty,
-        &(spell(state.names(), table.namespace, &table.name) + " USING btree"),
+        &format!(
+            "{} USING {}",
+            spell(state.names(), table.namespace, &table.name),
+            index.method.as_deref().unwrap_or("btree")
+        ),
     )
 }
 
@@ -164,7 +169,14 @@ pub(super) fn index_text_on(
 ) -> String {
     let columns = index.columns.iter().map(|column| {
         let order = order_text(column.is_descending, column.nulls_first);
-        let class = column.operator_class.as_ref().map_or(String::new(), |name| format!(" {name}"));
+        let class = column.operator_class.as_ref().map_or(String::new(), |name| {
+            let extension =
+                OPERATOR_CLASSES.iter().find(|class| class.name == name).and_then(OperatorClass::extension);
+            format!(
+                " {}{name}",
+                extension.map_or(String::new(), |extension| state.extension_prefix(extension))
+            )
+        });
         let collation = column
             .collation
             .as_ref()

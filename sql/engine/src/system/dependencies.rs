@@ -6,14 +6,15 @@ use sql_types::SqlType;
 
 use super::{
     layouts::{
-        PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_PROC, PG_REWRITE, PG_TRIGGER,
-        PG_TYPE, Rows,
+        PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_EXTENSION, PG_NAMESPACE, PG_OPCLASS, PG_POLICY, PG_PROC,
+        PG_REWRITE, PG_TRIGGER, PG_TYPE, Rows,
     },
     schema_rows::{defaults, is_identity},
     session_state::SessionState,
 };
 use crate::{
-    schema::{DatabaseSchema, Domain, IndexKind, Table, TypeKind, UserType, row_type_of},
+    operator_classes::OPERATOR_CLASSES,
+    schema::{DatabaseSchema, Domain, Extension, IndexKind, Table, TypeKind, UserType, row_type_of},
     stored_expression::StoredExpression,
 };
 
@@ -26,7 +27,7 @@ struct Dependencies<'a> {
 }
 
 impl Dependencies<'_> {
-    /// Adds a row. The kind is `n` (normal), `a` (dropped automatically) or `i` (an internal part).
+    /// Adds a row. The kind is `n` (normal), `a` (dropped automatically), `i` (an internal part) or `e` (of an extension).
     fn add(&mut self, (class, oid, number): Address, (used_class, used, used_number): Address, kind: &str) {
         let mut row = self.rows.add();
         row.set("classid", class).set("objid", oid).set("objsubid", number as i64).set("deptype", kind);
@@ -89,6 +90,20 @@ impl Dependencies<'_> {
         }
     }
 
+    /// Adds the members of an extension, which `pg_dump` then leaves out.
+    fn add_extension(&mut self, extension: &Extension, namespace: u32) {
+        let (address, name) = ((PG_EXTENSION, extension.oid, 0), Some(&*extension.name));
+        self.add_uses(address, [namespace]);
+        let types = SqlType::all()
+            .filter(|found| found.base.extension() == name)
+            .map(|found| (PG_TYPE, found.oid(), 0));
+        let classes = OPERATOR_CLASSES
+            .iter()
+            .filter(|class| class.extension() == name)
+            .map(|class| (PG_OPCLASS, class.oid, 0));
+        types.chain(classes).for_each(|member| self.add(member, address, "e"));
+    }
+
     fn add_table(&mut self, table: &Table) {
         self.add_uses((PG_CLASS, table.oid, 0), [table.namespace]);
         for (position, column) in table.live_columns() {
@@ -99,6 +114,10 @@ impl Dependencies<'_> {
         for trigger in &table.triggers {
             self.add((PG_TRIGGER, trigger.oid, 0), (PG_CLASS, table.oid, 0), "a");
             self.add_uses((PG_TRIGGER, trigger.oid, 0), trigger.objects());
+        }
+        for policy in &table.row_security.policies {
+            self.add((PG_POLICY, policy.oid, 0), (PG_CLASS, table.oid, 0), "a");
+            self.add_uses((PG_POLICY, policy.oid, 0), policy.objects());
         }
         for index in &table.indexes {
             let mut user = (PG_CLASS, index.oid, 0);
@@ -158,9 +177,6 @@ pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
         all.add_uses((PG_PROC, function.oid, 0), function.objects().chain([function.namespace]));
     }
     for namespace in schema.namespaces.values() {
-        namespace
-            .extensions
-            .iter()
-            .for_each(|found| all.add_uses((PG_EXTENSION, found.oid, 0), [namespace.oid]));
+        namespace.extensions.iter().for_each(|found| all.add_extension(found, namespace.oid));
     }
 }

@@ -6,7 +6,7 @@ use super::{names::Names, session_state::SessionState};
 use crate::{
     rows::read_value,
     schema::{IndexValue, IndexedColumn, Table},
-    stored_expression::{FUNCTION_BY_OID, Piece, StoredExpression},
+    stored_expression::{FUNCTION_BY_OID, OWN_TABLE, Piece, StoredExpression},
 };
 
 impl SessionState {
@@ -59,6 +59,7 @@ impl SessionState {
                     }
                 }
                 Piece::Function(oid) if constants.is_some() => format!("{FUNCTION_BY_OID}.\"{oid}\""),
+                Piece::OwnTable if constants.is_some() => quote_identifier(OWN_TABLE),
                 Piece::Alias(name) if self.piece_text(table, name) == text[last_start..] => continue,
                 _ => self.piece_text(table, piece),
             };
@@ -80,15 +81,8 @@ impl SessionState {
             Piece::Function(oid) => {
                 self.names().function_name(*oid).unwrap_or_else(|| format!("\"{oid} (dropped)\""))
             }
-            Piece::Extension(name) => {
-                let hidden = self
-                    .schema
-                    .extension(name)
-                    .filter(|namespace| !self.names().path(true).contains(namespace));
-                hidden.map_or(String::new(), |namespace| {
-                    format!("{}.", quote_identifier(self.schema.namespace_name(namespace)))
-                })
-            }
+            Piece::Extension(name) => self.extension_prefix(name),
+            Piece::OwnTable => quote_identifier(&table.name),
             Piece::Value(..) => String::new(),
             Piece::Alias(name) => format!(" AS {}", self.piece_text(table, name)),
             Piece::ColumnOf(oid, position) => {
@@ -114,10 +108,22 @@ impl SessionState {
         view.query.as_ref().map(|query| format!(" {};", self.expression_text(view, query, is_pretty)))
     }
 
-    /// Spells a type after `::`, where `character` alone would have the length 1.
-    fn cast_name(&self, sql_type: SqlType, modifier: i32) -> String {
+    /// Returns the namespace of an extension with a dot, unless the search path has that namespace.
+    pub(super) fn extension_prefix(&self, name: &str) -> String {
+        let hidden =
+            self.schema.extension(name).filter(|namespace| !self.names().path(true).contains(namespace));
+        hidden.map_or(String::new(), |namespace| {
+            format!("{}.", quote_identifier(self.schema.namespace_name(namespace)))
+        })
+    }
+
+    /// Spells a type after `::`, where `character` and `bit` alone would have the length 1.
+    pub(super) fn cast_name(&self, sql_type: SqlType, modifier: i32) -> String {
         match (sql_type.base, modifier) {
-            (BaseType::Bpchar, ..0) => format!("bpchar{}", if sql_type.is_array { "[]" } else { "" }),
+            (BaseType::Bpchar | BaseType::Bit, ..0) => {
+                quote_identifier(SqlType::from(sql_type.base).name())
+                    + if sql_type.is_array { "[]" } else { "" }
+            }
             _ => self.names().type_name(sql_type, modifier),
         }
     }

@@ -71,7 +71,8 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     current_schema() -> NAME = |state, _| Ok(path_names(state, false).into_iter().next().into());
     current_schemas(BOOL) -> NAMES = |state, values| Ok(Datum::array(path_names(state, is_true(values, 0))));
     current_user() -> NAME = |state, _| Ok(state.current_user().into());
-    session_user() -> NAME = |state, _| Ok(state.user.as_str().into());
+    session_user() -> NAME = |state, _| Ok(state.variables.session_user().into());
+    row_security_active(REGCLASS) -> BOOL = row_security_active;
     pg_backend_pid() -> INT4 = |state, _| Ok(state.process_id.into());
     pg_is_in_recovery() -> BOOL = |_, _| Ok(false.into());
     pg_my_temp_schema() -> OID = |state, _| Ok(state.schema.namespace_oid(PG_TEMP_NAME).unwrap_or(0).into());
@@ -270,14 +271,20 @@ fn trigger_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum
     Ok(found.map(|(table, trigger)| trigger_text(state, table, trigger, is_true(values, 1))).into())
 }
 
+fn row_security_active(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    Ok(state
+        .schema
+        .tables
+        .get(&oid(values))
+        .is_some_and(|table| state.rights.is_restricted(&state.schema.database, table))
+        .into())
+}
+
 fn format_type(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let modifier = values[1].as_int().map(|modifier| modifier as i32);
     Ok(match state.schema.type_with_oid(oid(values)) {
         _ if values[0].is_null() => Datum::Null,
-        // Without a length, `character` would mean `character(1)`.
-        Some(found) if found.base == BaseType::Bpchar && modifier == Some(-1) => {
-            if found.is_array { "bpchar[]" } else { "bpchar" }.into()
-        }
+        Some(found) if modifier == Some(-1) => state.cast_name(found, -1).into(),
         Some(found) => state.names().type_name(found, modifier.unwrap_or(-1)).into(),
         None if oid(values) == 0 => "-".into(),
         None => state.names().object_name(BaseType::RegType, oid(values)).as_deref().unwrap_or("???").into(),

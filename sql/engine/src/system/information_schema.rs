@@ -75,7 +75,7 @@ fn is_insertable(table: &Table) -> bool {
 }
 
 pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
-    for table in state.schema.tables.values() {
+    for table in state.schema.tables.values().filter(|table| !table.is_materialized_view()) {
         let mut row = add_named(rows, state, "table", table.namespace, &table.name);
         let kind = if table.is_view() {
             "VIEW"
@@ -95,7 +95,7 @@ pub(super) fn tables(state: &SessionState, rows: &mut Rows) {
 
 /// Lists the users' views.
 pub(super) fn views(state: &SessionState, rows: &mut Rows) {
-    for view in state.schema.views_with(|_| true) {
+    for view in state.schema.tables.values().filter(|table| table.is_view()) {
         add_named(rows, state, "table", view.namespace, &view.name)
             .set("view_definition", state.view_text(view, false))
             .set("is_updatable", is_insertable(view))
@@ -105,7 +105,7 @@ pub(super) fn views(state: &SessionState, rows: &mut Rows) {
 
 /// Lists the columns of the users' tables and views.
 pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
-    for table in state.schema.tables.values() {
+    for table in state.schema.tables.values().filter(|table| !table.is_materialized_view()) {
         for (position, column) in table.live_columns() {
             let mut row = add_named(rows, state, "table", table.namespace, &table.name);
             row.set("column_name", column.name.as_str()).set("ordinal_position", column_number(position));
@@ -244,7 +244,7 @@ pub(super) fn table_constraints(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn check_constraints(state: &SessionState, rows: &mut Rows) {
-    for table in state.schema.tables.values() {
+    for table in state.schema.tables.values().filter(|table| !table.is_materialized_view()) {
         for check in &table.checks {
             let clause = format!("({})", state.expression_text(table, &check.expression, false));
             add_named(rows, state, "constraint", table.namespace, &check.name).set("check_clause", clause);
@@ -289,7 +289,7 @@ pub(super) fn constraint_column_usage(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn referential_constraints(state: &SessionState, rows: &mut Rows) {
-    for table in state.schema.tables.values() {
+    for table in state.schema.tables.values().filter(|table| !table.is_materialized_view()) {
         for key in &table.foreign_keys {
             let mut row = add_named(rows, state, "constraint", table.namespace, &key.name);
             row.set("update_rule", action_names(key.on_update).1)

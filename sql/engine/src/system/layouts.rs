@@ -20,6 +20,8 @@ pub(super) const PG_ATTRDEF: u32 = 2604;
 pub(super) const PG_REWRITE: u32 = 2618;
 pub(super) const PG_PROC: u32 = 1255;
 pub(super) const PG_TRIGGER: u32 = 2620;
+pub(super) const PG_POLICY: u32 = 3256;
+pub(super) const PG_OPCLASS: u32 = 2616;
 
 /// A system relation without its rows.
 #[derive(Debug)]

@@ -70,7 +70,7 @@ impl<'a> VisibleRoles<'a> {
     }
 
     /// Returns the OID and the name of a holder, unless its role is dropped or not visible.
-    fn find(&self, holder: Holder) -> Option<(u32, &str)> {
+    pub(super) fn find(&self, holder: Holder) -> Option<(u32, &str)> {
         match holder {
             Holder::Unnamed => Some((OWNER, &self.state.user)),
             Holder::Public => Some((0, "")),

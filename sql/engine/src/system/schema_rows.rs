@@ -15,15 +15,15 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
+    operator_classes::INDEX_METHODS,
     schema::{
         Column, ColumnDefault, DatabaseSchema, Deferral, INFORMATION_SCHEMA, IndexKind, IndexedColumn,
         Namespace, PG_CATALOG, Sequence, Table, TypeKind, UserType, is_temporary, row_type_of,
     },
 };
 
-/// OIDs of the access methods.
+/// OID of the access method of tables.
 pub(super) const HEAP: u32 = 2;
-pub(super) const BTREE: u32 = 403;
 
 /// First OID in `pg_attrdef`.
 const FIRST_DEFAULT_OID: u32 = 1_500_000_000;
@@ -42,6 +42,11 @@ fn tables_with_triggers(schema: &DatabaseSchema) -> BTreeSet<u32> {
         .flat_map(|table| table.foreign_keys.iter().flat_map(|key| [table.oid, key.parent]))
         .chain(own)
         .collect()
+}
+
+/// Returns the OID of an index method, by default that of `btree`.
+pub(super) fn method_oid(method: Option<&str>) -> u32 {
+    INDEX_METHODS.into_iter().find(|(_, name)| Some(*name) == method).unwrap_or(INDEX_METHODS[0]).0
 }
 
 fn column_numbers(positions: &[usize]) -> Datum {
@@ -83,7 +88,11 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
         let estimate = counts
             .filter(|counts| counts.summary_time_us.is_some())
             .map_or(-1.0, |counts| counts.rows.max(0.0));
-        let (kind, method, identity) = if table.is_view() { ("v", 0, "n") } else { ("r", HEAP, "d") };
+        let (kind, method, identity) = match table.query {
+            None => ("r", HEAP, "d"),
+            Some(_) if table.is_view() => ("v", 0, "n"),
+            Some(_) => ("m", HEAP, "d"),
+        };
         let options =
             [("security_barrier=true", table.is_barrier), ("security_invoker=true", table.is_invoker)];
         let options = Vec::from_iter(
@@ -94,7 +103,10 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
             .set("relam", method)
             .set("reltype", row_type_of(table.oid).oid())
             .set("reltuples", f64::from(estimate as f32))
-            .set("relhasrules", table.is_view())
+            .set("relhasrules", table.query.is_some())
+            .set("relispopulated", table.is_populated != Some(false))
+            .set("relrowsecurity", table.row_security.is_enabled)
+            .set("relforcerowsecurity", table.row_security.is_forced)
             .set("relhasindex", !table.indexes.is_empty())
             .set("relchecks", table.checks.len() as i64)
             .set("relhastriggers", with_triggers.contains(&table.oid))
@@ -112,7 +124,7 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
                 index.columns.len() + index.included.len(),
             )
             .set("relowner", owner)
-            .set("relam", BTREE);
+            .set("relam", method_oid(index.method.as_deref()));
         }
     }
     for sequence in state.schema.sequences.values() {
@@ -272,7 +284,7 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             .set("indcollation", by_key(&collation_of))
             .set(
                 "indclass",
-                by_key(&|key| operator_class(key.sql_type(table), key.operator_class.as_deref())),
+                by_key(&|key| operator_class(index, key.sql_type(table), key.operator_class.as_deref())),
             )
             .set("indoption", Datum::vector(options.map(Datum::Int).collect()));
     }
@@ -356,7 +368,7 @@ pub(super) fn pg_description(state: &SessionState, rows: &mut Rows) {
 
 pub(super) fn pg_tables(state: &SessionState, rows: &mut Rows) {
     let (roles, with_triggers) = (VisibleRoles::new(state), tables_with_triggers(&state.schema));
-    let tables = state.schema.tables.values().filter(|table| !table.is_view());
+    let tables = state.schema.tables.values().filter(|table| table.query.is_none());
     let tables =
         tables.map(|table| (table.oid, table.namespace, table.name.as_str(), !table.indexes.is_empty()));
     let layouts = LAYOUTS.iter().filter(|layout| !layout.is_view);
@@ -371,6 +383,10 @@ pub(super) fn pg_tables(state: &SessionState, rows: &mut Rows) {
                 state.schema.tables.get(&oid).map_or(&*state.user, |table| roles.owner(&table.access).1),
             )
             .set("hasindexes", has_indexes)
+            .set(
+                "rowsecurity",
+                state.schema.tables.get(&oid).is_some_and(|table| table.row_security.is_enabled),
+            )
             .set("hastriggers", with_triggers.contains(&oid));
     }
 }

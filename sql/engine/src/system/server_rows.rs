@@ -4,29 +4,32 @@ use std::collections::BTreeMap;
 
 use sql_functions::Collation;
 use sql_syntax::ast::ObjectKind;
-use sql_types::{BaseType, CastContext, Datum, SqlType, cast_context};
+use sql_types::{BaseType, CastContext, Datum, SqlType, cast_context, search::SearchConfig};
 
 use super::{
     definitions::default_text,
-    layouts::Rows,
+    layouts::{OWNER, Rows},
     roles::VisibleRoles,
     routines::{LANGUAGES, add_to_pg_proc},
-    schema_rows::{BTREE, HEAP},
+    schema_rows::{HEAP, method_oid},
     session_state::SessionState,
-    type_facts::{
-        ARRAY_OPERATOR_CLASS, ENUM_OPERATOR_CLASS, OPERATOR_CLASSES, PATTERN_CLASSES, Procedure, collation,
-        collation_of_column, io_functions, procedures, storage,
-    },
+    type_facts::{Procedure, collation, collation_of_column, io_functions, procedures, storage},
 };
 use crate::{
+    operator_classes::{INDEX_METHODS, OPERATOR_CLASSES, find_class},
     privileges::Protected,
-    schema::{EXTENSIONS, PSEUDO_TYPES, definition_of, find_extension},
+    schema::{EXTENSIONS, PG_CATALOG, PSEUDO_TYPES, definition_of, find_extension},
     variables::Domain,
 };
 
 pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
     let (schema, roles) = (&state.schema, VisibleRoles::new(state));
-    for shown in SqlType::all().chain(schema.user_types().flat_map(|found| [found, found.array()])) {
+    let is_installed =
+        |sql_type: &SqlType| sql_type.base.extension().is_none_or(|name| schema.extension(name).is_some());
+    for shown in SqlType::all()
+        .filter(is_installed)
+        .chain(schema.user_types().flat_map(|found| [found, found.array()]))
+    {
         let (namespace, name) = state.names().type_entry(shown);
         let domain = shown.enum_oid().and_then(|oid| schema.domain(oid)).filter(|_| !shown.is_array);
         // A domain has the properties of the type of its values.
@@ -35,6 +38,7 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
             BaseType::Unknown | BaseType::Void | BaseType::Record => "p",
             _ if shown.is_array => "b",
             _ if domain.is_some() => "d",
+            base if base.range_subtype().is_some() => "r",
             BaseType::Enum(_) => "e",
             BaseType::Composite(_) => "c",
             _ => "b",
@@ -121,7 +125,10 @@ pub(super) fn pg_proc(state: &SessionState, rows: &mut Rows) {
 
 /// Lists the casts between built-in types, without those that only pass through the text of a value.
 pub(super) fn pg_cast(_: &SessionState, rows: &mut Rows) {
-    let types = || SqlType::all().filter(|sql_type| !sql_type.is_array && *sql_type != SqlType::UNKNOWN);
+    let types = || {
+        SqlType::all()
+            .filter(|sql_type| !sql_type.is_array && ![SqlType::UNKNOWN, SqlType::CITEXT].contains(sql_type))
+    };
     for (from, to) in
         types().flat_map(|from| types().map(move |to| (from, to))).filter(|(from, to)| from != to)
     {
@@ -161,7 +168,9 @@ pub(super) fn pg_available_extensions(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_am(_: &SessionState, rows: &mut Rows) {
-    for (oid, name, kind) in [(HEAP, "heap", "t"), (BTREE, "btree", "i")] {
+    for (oid, name, kind) in
+        [(HEAP, "heap", "t")].into_iter().chain(INDEX_METHODS.map(|(oid, name)| (oid, name, "i")))
+    {
         rows.add().set("oid", oid).set("amname", name).set("amhandler", 0).set("amtype", kind);
     }
 }
@@ -177,22 +186,45 @@ pub(super) fn pg_language(_: &SessionState, rows: &mut Rows) {
     }
 }
 
-pub(super) fn pg_opclass(_: &SessionState, rows: &mut Rows) {
-    const ANY_ARRAY: u32 = 2277;
-    const ANY_ENUM: u32 = 3500;
-    let classes = OPERATOR_CLASSES.into_iter().chain(PATTERN_CLASSES);
-    for (oid, name, family, input) in
-        classes.map(|(oid, name, family, sql_type)| (oid, name, family, sql_type.oid())).chain([
-            (ARRAY_OPERATOR_CLASS, "array_ops", 397, ANY_ARRAY),
-            (ENUM_OPERATOR_CLASS, "enum_ops", 3522, ANY_ENUM),
-        ])
-    {
+pub(super) fn pg_opclass(state: &SessionState, rows: &mut Rows) {
+    for class in OPERATOR_CLASSES {
+        let Some(namespace) = class.extension().map_or(Some(PG_CATALOG), |name| state.schema.extension(name))
+        else {
+            continue;
+        };
         rows.add()
-            .set("oid", oid)
-            .set("opcname", name)
-            .set("opcfamily", family)
-            .set("opcintype", input)
-            .set("opcdefault", PATTERN_CLASSES.iter().all(|class| class.0 != oid));
+            .set("oid", class.oid)
+            .set("opcmethod", method_oid(Some(class.method)))
+            .set("opcname", class.name)
+            .set("opcnamespace", namespace)
+            .set("opcfamily", class.family)
+            .set("opcintype", class.input)
+            .set("opcdefault", class.is_default);
+    }
+}
+
+pub(super) fn pg_range(_: &SessionState, rows: &mut Rows) {
+    for range in SqlType::all().filter(|sql_type| !sql_type.is_array) {
+        let Some(subtype) = range.base.range_subtype() else { continue };
+        rows.add()
+            .set("rngtypid", range.oid())
+            .set("rngsubtype", subtype.oid())
+            .set("rngmultitypid", 0)
+            .set("rngcollation", 0)
+            .set("rngsubopc", find_class("btree", None, subtype).map(|class| class.oid))
+            .set("rngcanonical", 0)
+            .set("rngsubdiff", 0);
+    }
+}
+
+pub(super) fn pg_ts_config(_: &SessionState, rows: &mut Rows) {
+    for config in SearchConfig::ALL {
+        rows.add()
+            .set("oid", config.oid())
+            .set("cfgname", config.name())
+            .set("cfgnamespace", PG_CATALOG)
+            .set("cfgowner", OWNER)
+            .set("cfgparser", 0);
     }
 }
 

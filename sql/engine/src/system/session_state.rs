@@ -146,7 +146,7 @@ impl SessionState {
         let mut variables = earlier.clone();
         variables.set_text(name, value, is_local)?;
         self.rights.authorize_variables(Some(&earlier), &variables)?;
-        if name.eq_ignore_ascii_case("role") {
+        if ["role", "session_authorization"].iter().any(|own| name.eq_ignore_ascii_case(own)) {
             self.check_set_role()?;
         }
         let (name, value) = variables.show(name)?;
@@ -173,6 +173,10 @@ impl Environment for SessionState {
 
     fn interval_style(&self) -> IntervalStyle {
         self.variables.interval_style()
+    }
+
+    fn variable(&self, name: &str) -> Option<String> {
+        self.variables.show(name).ok().map(|(_, value)| value)
     }
 
     fn transaction_time(&self) -> i64 {

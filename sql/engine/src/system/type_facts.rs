@@ -3,7 +3,10 @@
 use sql_functions::Collation;
 use sql_types::{BaseType, SqlType};
 
-use crate::schema::Column;
+use crate::{
+    operator_classes::find_class,
+    schema::{Column, Index},
+};
 
 /// The OID of the collation `C`, which values of the type `name` have.
 const C_COLLATION: u32 = 950;
@@ -11,54 +14,10 @@ const C_COLLATION: u32 = 950;
 /// The endings of the names of a type's I/O functions.
 const IO_SUFFIXES: [&str; 4] = ["in", "out", "recv", "send"];
 
-/// The OID, name and family of each operator class, with the type whose default it is.
-pub(super) const OPERATOR_CLASSES: [(u32, &str, u32, SqlType); 21] = [
-    (10_003, "bool_ops", 424, SqlType::BOOL),
-    (10_004, "bpchar_ops", 426, SqlType::BPCHAR),
-    (10_006, "bytea_ops", 428, SqlType::BYTEA),
-    (10_007, "char_ops", 429, SqlType::CHAR),
-    (3122, "date_ops", 434, SqlType::DATE),
-    (10_012, "float4_ops", 1970, SqlType::FLOAT4),
-    (3123, "float8_ops", 1970, SqlType::FLOAT8),
-    (10_015, "inet_ops", 1974, SqlType::INET),
-    (1979, "int2_ops", 1976, SqlType::INT2),
-    (1978, "int4_ops", 1976, SqlType::INT4),
-    (3124, "int8_ops", 1976, SqlType::INT8),
-    (10_022, "interval_ops", 1982, SqlType::INTERVAL),
-    (10_088, "jsonb_ops", 4033, SqlType::JSONB),
-    (10_028, "name_ops", 1994, SqlType::NAME),
-    (3125, "numeric_ops", 1988, SqlType::NUMERIC),
-    (1981, "oid_ops", 1989, SqlType::OID),
-    (3126, "text_ops", 1994, SqlType::TEXT),
-    (10_038, "time_ops", 1996, SqlType::TIME),
-    (3128, "timestamp_ops", 434, SqlType::TIMESTAMP),
-    (3127, "timestamptz_ops", 434, SqlType::TIMESTAMPTZ),
-    (10_065, "uuid_ops", 2968, SqlType::UUID),
-];
-/// The operator classes that an index may name, in the form of [`OPERATOR_CLASSES`].
-pub(super) const PATTERN_CLASSES: [(u32, &str, u32, SqlType); 3] = [
-    (4217, "text_pattern_ops", 2095, SqlType::TEXT),
-    (4218, "varchar_pattern_ops", 2095, SqlType::TEXT),
-    (4219, "bpchar_pattern_ops", 2097, SqlType::BPCHAR),
-];
-
-/// OID of `array_ops`, the operator class of all arrays.
-pub(super) const ARRAY_OPERATOR_CLASS: u32 = 10_000;
-/// OID of `enum_ops`, the operator class of all enum types.
-pub(super) const ENUM_OPERATOR_CLASS: u32 = 10_069;
-
 /// Returns the OID of the operator class of an indexed column.
-pub(super) fn operator_class(sql_type: SqlType, name: Option<&str>) -> u32 {
-    if let Some((oid, ..)) = PATTERN_CLASSES.iter().find(|class| Some(class.1) == name) {
-        return *oid;
-    }
-    let indexed_as = match sql_type {
-        SqlType::VARCHAR => SqlType::TEXT,
-        SqlType { base: BaseType::Enum(_), is_array: false } => return ENUM_OPERATOR_CLASS,
-        _ if !sql_type.is_array && sql_type.base.is_oid_alias() => SqlType::OID,
-        _ => sql_type,
-    };
-    OPERATOR_CLASSES.iter().find(|class| class.3 == indexed_as).map_or(ARRAY_OPERATOR_CLASS, |class| class.0)
+pub(super) fn operator_class(index: &Index, sql_type: SqlType, name: Option<&str>) -> u32 {
+    let own = find_class(index.method.as_deref().unwrap_or("btree"), name, sql_type);
+    own.or_else(|| find_class("btree", name, sql_type)).map_or(0, |class| class.oid)
 }
 
 pub(super) fn collation_of_column(column: &Column) -> u32 {
@@ -79,21 +38,24 @@ pub(super) fn collation(sql_type: SqlType) -> u32 {
 
 /// Returns `typbyval`, `typalign` and `typstorage`, which describe how PostgreSQL stores the type.
 pub(super) fn storage(sql_type: SqlType) -> (bool, &'static str, &'static str) {
-    let is_wide = SqlType::from(sql_type.base).length() == 8
-        || matches!(sql_type.base, BaseType::Interval | BaseType::Record | BaseType::Composite(_));
+    let is_wide = sql_type.base.range_subtype().unwrap_or(sql_type.base.into()).length() == 8
+        || matches!(
+            sql_type.base,
+            BaseType::Interval | BaseType::TimeTz | BaseType::Record | BaseType::Composite(_)
+        );
     let alignment = match sql_type.length() {
         _ if is_wide => "d",
-        -1 | 4 => "i",
+        -1 | 4 | 6 => "i",
         2 => "s",
         _ => "c",
     };
     let strategy = match sql_type {
-        SqlType::NUMERIC | SqlType::INET => "m",
-        SqlType::INT2VECTOR | SqlType::OIDVECTOR => "p",
+        SqlType::NUMERIC | SqlType::INET | SqlType::CIDR => "m",
+        SqlType::INT2VECTOR | SqlType::OIDVECTOR | SqlType::TSQUERY => "p",
         _ if sql_type.length() == -1 => "x",
         _ => "p",
     };
-    (matches!(sql_type.length(), 1..=8), alignment, strategy)
+    (matches!(sql_type.length(), 1 | 2 | 4 | 8), alignment, strategy)
 }
 
 /// Returns the start of the names of a type's I/O functions, and their OIDs in the order of `IO_SUFFIXES`.
@@ -114,7 +76,7 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
         BaseType::Float4 => ("float4", [200, 201, 2424, 2425]),
         BaseType::Float8 => ("float8", [214, 215, 2426, 2427]),
         BaseType::Numeric => ("numeric_", [1701, 1702, 2460, 2461]),
-        BaseType::Text => ("text", [46, 47, 2414, 2415]),
+        BaseType::Text | BaseType::Citext => ("text", [46, 47, 2414, 2415]),
         BaseType::Varchar => ("varchar", [1046, 1047, 2432, 2433]),
         BaseType::Bpchar => ("bpchar", [1044, 1045, 2430, 2431]),
         BaseType::Name => ("name", [34, 35, 2422, 2423]),
@@ -127,6 +89,20 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
         BaseType::Interval => ("interval_", [1160, 1161, 2478, 2479]),
         BaseType::Uuid => ("uuid_", [2952, 2953, 2961, 2962]),
         BaseType::Inet => ("inet_", [910, 911, 2496, 2497]),
+        BaseType::Cidr => ("cidr_", [1267, 1427, 2498, 2499]),
+        BaseType::Macaddr => ("macaddr_", [436, 437, 2494, 2495]),
+        BaseType::TimeTz => ("timetz_", [1350, 1351, 2472, 2473]),
+        BaseType::Bit => ("bit_", [1564, 1565, 2456, 2457]),
+        BaseType::Varbit => ("varbit_", [1579, 1580, 2458, 2459]),
+        BaseType::TsVector => ("tsvector", [3610, 3611, 3639, 3638]),
+        BaseType::TsQuery => ("tsquery", [3612, 3613, 3641, 3640]),
+        BaseType::RegConfig => ("regconfig", [3736, 3737, 3738, 3739]),
+        BaseType::Int4Range
+        | BaseType::Int8Range
+        | BaseType::NumRange
+        | BaseType::DateRange
+        | BaseType::TsRange
+        | BaseType::TsTzRange => ("range_", [3834, 3835, 3836, 3837]),
         BaseType::Json => ("json_", [321, 322, 323, 324]),
         BaseType::Jsonb => ("jsonb_", [3806, 3804, 3805, 3803]),
         BaseType::RegClass => ("regclass", [2218, 2219, 2452, 2453]),
@@ -149,9 +125,14 @@ pub(super) struct Procedure {
 
 /// Lists the I/O functions, and `lower`, which Rails looks for. No other function has an OID.
 pub(super) fn procedures() -> impl Iterator<Item = Procedure> {
-    let types = SqlType::all()
-        .filter(|sql_type| !sql_type.is_array)
-        .chain([SqlType::TEXT.array(), BaseType::Enum(0).into()]);
+    let has_own = |sql_type: &SqlType| {
+        !sql_type.is_array && sql_type.base.range_subtype().is_none() && *sql_type != SqlType::CITEXT
+    };
+    let types = SqlType::all().filter(has_own).chain([
+        SqlType::INT4RANGE,
+        SqlType::TEXT.array(),
+        BaseType::Enum(0).into(),
+    ]);
     let of_types = types.flat_map(|sql_type| {
         let (prefix, oids) = io_functions(sql_type);
         let further = match sql_type.base {

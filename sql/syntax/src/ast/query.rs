@@ -128,6 +128,11 @@ pub enum ExprKind {
     },
     /// A call. `COALESCE`, `NULLIF`, `GREATEST`, `LEAST` and special forms such as `EXTRACT` are calls too.
     Call(Box<CallExpr>),
+    /// An entry of `GROUP BY` that stands for several grouping sets. A `Row` among the items is one set, or one unit of it.
+    GroupingSets {
+        kind: GroupingKind,
+        items: Vec<Expr>,
+    },
     GoogleSql(Box<GoogleSqlExpr>),
 }
 
@@ -147,6 +152,18 @@ pub enum Literal {
     /// A number with a point or an exponent, and an optional minus.
     Decimal(String),
     String(String),
+    /// A bit string: `b` and binary digits, or `x` and hexadecimal ones.
+    Bits(String),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GroupingKind {
+    Rollup,
+    Cube,
+    /// `GROUPING SETS`.
+    Listed,
+    /// The whole list after `GROUP BY DISTINCT`.
+    Distinct,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,15 +193,72 @@ pub struct CallExpr {
     pub is_star: bool,
     pub is_distinct: bool,
     pub order_by: Vec<OrderItem>,
+    /// `true` if `order_by` stands in `WITHIN GROUP`. Its keys are then arguments too.
+    pub is_within_group: bool,
     pub filter: Option<Expr>,
     pub over: Option<WindowSpec>,
 }
 
-/// The content of `OVER (..)`. The frame is always the default one.
-#[derive(Clone, Debug, PartialEq)]
+/// The content of `OVER (..)`, or of a window that has a name.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct WindowSpec {
+    /// The named window that this one extends.
+    pub base: Option<String>,
+    /// Marks `OVER name`, which also takes the frame of that window.
+    pub is_reference: bool,
     pub partition_by: Vec<Expr>,
     pub order_by: Vec<OrderItem>,
+    pub frame: Option<Box<FrameClause>>,
+}
+
+/// Says which rows of its partition a window function sees for the current row.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FrameClause {
+    pub shape: FrameShape,
+    /// The offsets of the start and of the end.
+    pub offsets: [Option<Expr>; 2],
+}
+
+/// A frame without the values of its offsets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FrameShape {
+    pub unit: FrameUnit,
+    /// The start and the end.
+    pub edges: [FrameEdge; 2],
+    pub exclusion: Option<FrameExclusion>,
+}
+
+impl Default for FrameShape {
+    fn default() -> Self {
+        Self {
+            unit: FrameUnit::Range,
+            edges: [FrameEdge::UnboundedPreceding, FrameEdge::CurrentRow],
+            exclusion: None,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameUnit {
+    Rows,
+    Range,
+    Groups,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FrameEdge {
+    UnboundedPreceding,
+    Preceding,
+    CurrentRow,
+    Following,
+    UnboundedFollowing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FrameExclusion {
+    CurrentRow,
+    Group,
+    Ties,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -262,6 +336,8 @@ pub struct Select {
     pub filter: Option<Expr>,
     pub group_by: Vec<Expr>,
     pub having: Option<Expr>,
+    /// The windows of the `WINDOW` clause, with their names.
+    pub windows: Vec<(String, WindowSpec)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,5 +1,7 @@
 //! Statements that change the schema.
 
+use serde::{Deserialize, Serialize};
+
 use super::{
     query::{Expr, QualifiedName, Query, TypeName},
     routine::{FunctionName, FunctionStatement, TriggerChoice, TriggerStatement},
@@ -52,6 +54,13 @@ pub enum SchemaStatement {
     CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
     CreateView(CreateView),
+    /// `REFRESH MATERIALIZED VIEW`.
+    Refresh {
+        name: QualifiedName,
+        is_concurrent: bool,
+        with_data: bool,
+    },
+    Policy(PolicyStatement),
     CreateIndex(CreateIndex),
     /// `ALTER INDEX` of GoogleSQL with `ADD STORED COLUMN` or `DROP STORED COLUMN`.
     SetStoredColumn {
@@ -176,6 +185,7 @@ pub enum SchemaStatement {
 pub enum RelationKind {
     Table,
     View,
+    MaterializedView,
     Index,
     Sequence,
 }
@@ -219,8 +229,62 @@ pub struct CreateTable {
     pub columns: Vec<ColumnDefinition>,
     /// Holds the constraints of the columns and of the table, in the order of the text.
     pub constraints: Vec<TableConstraint>,
+    pub models: Vec<LikeClause>,
     pub on_commit: Option<OnCommit>,
     pub row_deletion: Option<RowDeletion>,
+}
+
+/// `LIKE`, which copies the columns of another relation.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LikeClause {
+    pub model: QualifiedName,
+    /// The number of the new table's own columns before the copied ones.
+    pub place: usize,
+    pub included: Vec<CopiedPart>,
+}
+
+/// What `INCLUDING` adds to the names, the types and the `NOT NULL` of copied columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopiedPart {
+    Comments,
+    Constraints,
+    Defaults,
+    Generated,
+    Identity,
+    Indexes,
+}
+
+/// `CREATE`, `ALTER` or `DROP POLICY`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PolicyStatement {
+    pub name: String,
+    pub table: QualifiedName,
+    pub action: PolicyAction,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum PolicyAction {
+    Create { is_restrictive: bool, command: PolicyCommand, clauses: PolicyClauses },
+    Alter(PolicyClauses),
+    Rename(String),
+    Drop { if_exists: bool },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PolicyCommand {
+    All,
+    Select,
+    Insert,
+    Update,
+    Delete,
+}
+
+/// The clauses `TO`, `USING` and `WITH CHECK`, as far as a statement has them.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PolicyClauses {
+    pub roles: Vec<RoleName>,
+    pub using: Option<Expr>,
+    pub check: Option<Expr>,
 }
 
 /// A row deletion policy of Spanner: a row expires this number of days after the timestamp in a column.
@@ -238,6 +302,8 @@ pub struct CreateTableAs {
     pub query: Box<Query>,
     pub with_data: bool,
     pub on_commit: Option<OnCommit>,
+    /// `true` after `CREATE MATERIALIZED VIEW`.
+    pub is_materialized_view: bool,
 }
 
 /// Defines a column. Its keys, checks and references become table constraints.
@@ -330,6 +396,8 @@ pub struct CreateIndex {
     pub nulls_are_equal: bool,
     pub is_concurrent: bool,
     pub if_not_exists: bool,
+    /// The name after `USING`, unless that is `btree`.
+    pub method: Option<String>,
     pub columns: Vec<IndexedColumn>,
     /// The columns of `INCLUDE`.
     pub included: Vec<String>,
@@ -428,6 +496,10 @@ pub enum AlterTableAction {
         choice: TriggerChoice,
         firing: char,
     },
+    /// `ENABLE` or `DISABLE ROW LEVEL SECURITY`.
+    EnableRowSecurity(bool),
+    /// `FORCE` or `NO FORCE ROW LEVEL SECURITY`.
+    ForceRowSecurity(bool),
     AddConstraint(TableConstraint),
     /// Adds, replaces or drops the row deletion policy. `has_one` says whether the table must have one before.
     SetRowDeletion {
@@ -460,6 +532,7 @@ pub enum AlterTableAction {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum CommentTarget {
+    Policy { table: QualifiedName, policy: String },
     Object(NamedDefinition),
     Extension(String),
     Column { table: QualifiedName, column: String },

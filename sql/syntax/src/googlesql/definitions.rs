@@ -144,6 +144,7 @@ fn create_index(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement> {
         is_unique,
         nulls_are_equal: true,
         is_concurrent: false,
+        method: None,
         if_not_exists,
         columns: keys.into_iter().map(column).collect(),
         included,

@@ -66,6 +66,7 @@ fn select(items: Vec<SelectItem>, from: FromItem, filter: Option<Expr>) -> Box<Q
         filter,
         group_by: Vec::new(),
         having: None,
+        windows: Vec::new(),
     };
     build_query(QueryBody::Select(Box::new(select)))
 }

@@ -143,7 +143,15 @@ fn simple_query(parser: &mut Parser<'_>) -> SqlResult<(Box<Query>, RowKind)> {
     }
     let filter = expr_after(parser, "where")?;
     let group_by = if parser.eat_clause("group", "by")? { parser.parse_list(expr)? } else { Vec::new() };
-    let select = Select { distinct, items, from, filter, group_by, having: expr_after(parser, "having")? };
+    let select = Select {
+        distinct,
+        items,
+        from,
+        filter,
+        group_by,
+        having: expr_after(parser, "having")?,
+        windows: Vec::new(),
+    };
     Ok((build_query(QueryBody::Select(Box::new(select))), kind))
 }
 

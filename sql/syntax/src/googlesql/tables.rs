@@ -78,6 +78,7 @@ pub(super) fn create_table(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement
         if_not_exists,
         columns,
         constraints,
+        models: Vec::new(),
         on_commit: None,
         row_deletion,
     }))

@@ -12,7 +12,7 @@ use crate::{
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
     "attach partition", "depends on", "detach partition", "disable",
-    "enable", "force row level security", "inherit", "no depends on", "no force row level security",
+    "enable", "inherit", "no depends on",
     "no inherit", "not of", "of", "owner to", "reset", "set schema", "set tablespace",
     "set",
 ];
@@ -73,7 +73,7 @@ impl Parser<'_> {
                 };
                 Ok(SchemaStatement::AlterTable { kind, name, if_exists, actions })
             }
-            RelationKind::View => {
+            RelationKind::View | RelationKind::MaterializedView => {
                 self.refuse_any("ALTER VIEW with ", MISSING_ACTIONS)?;
                 self.refuse("alter", "a default for a column of a view")?;
                 self.expect("rename")?;
@@ -134,6 +134,9 @@ impl Parser<'_> {
 
     pub(super) fn parse_table_action(&mut self, table: &str) -> SqlResult<AlterTableAction> {
         if let Some(action) = self.parse_spanner_action()? {
+            return Ok(action);
+        }
+        if let Some(action) = self.parse_row_security_switch() {
             return Ok(action);
         }
         if let Some(action) = self.parse_trigger_switch()? {

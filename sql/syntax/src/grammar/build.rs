@@ -23,6 +23,7 @@ pub(crate) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box
         is_star: false,
         is_distinct: false,
         order_by,
+        is_within_group: false,
         filter: None,
         over: None,
     })
@@ -47,8 +48,15 @@ pub(super) fn build_table_query(name: QualifiedName, columns: Vec<String>) -> Bo
         columns.into_iter().map(|column| item(ExprKind::Column(vec![column]))).collect()
     };
     let from = vec![FromItem::Table { name, alias: None }];
-    let select =
-        Select { distinct: Distinct::No, items, from, filter: None, group_by: Vec::new(), having: None };
+    let select = Select {
+        distinct: Distinct::No,
+        items,
+        from,
+        filter: None,
+        group_by: Vec::new(),
+        having: None,
+        windows: Vec::new(),
+    };
     build_query(QueryBody::Select(Box::new(select)))
 }
 

@@ -3,7 +3,7 @@
 use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_call, build_cast, build_literal, build_plain_call};
-use crate::ast::{CallExpr, Expr, ExprKind, Literal, QualifiedName, TypeName, WindowSpec};
+use crate::ast::{CallExpr, Expr, ExprKind, Literal, QualifiedName, TypeName};
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, invalid};
 
@@ -101,34 +101,21 @@ impl Parser<'_> {
     }
 
     fn parse_call_clauses(&mut self, call: &mut CallExpr) -> SqlResult<()> {
-        self.refuse("within group", "WITHIN GROUP")?;
+        if self.eat_clause("within", "group (")? {
+            if call.is_distinct || call.is_variadic || !call.order_by.is_empty() || self.peek() != "order" {
+                return Err(self.syntax_error());
+            }
+            (call.order_by, call.is_within_group) = (self.parse_order_by()?, true);
+            self.expect(")")?;
+        }
         if self.eat_clause("filter", "( where")? {
             call.filter = Some(self.parse_expr()?);
             self.expect(")")?;
         }
         if self.eat("over") {
-            call.over = Some(self.parse_window()?);
+            call.over = Some(self.parse_over()?);
         }
         Ok(())
-    }
-
-    fn parse_window(&mut self) -> SqlResult<WindowSpec> {
-        let is_frame = |word: &str| matches!(word, "rows" | "range" | "groups");
-        let is_enclosed = self.eat("(");
-        if self.is_name_at(0) && !(is_enclosed && (self.peek() == "partition" || is_frame(self.peek()))) {
-            return Err(self.unsupported("a named window"));
-        }
-        if !is_enclosed {
-            return Err(self.syntax_error());
-        }
-        let partition_by =
-            if self.eat_clause("partition", "by")? { self.parse_list(Self::parse_expr)? } else { Vec::new() };
-        let order_by = self.parse_order_by()?;
-        if is_frame(self.peek()) {
-            return Err(self.unsupported("a window frame"));
-        }
-        self.expect(")")?;
-        Ok(WindowSpec { partition_by, order_by })
     }
 
     /// Returns true if a function with its own syntax is next.
@@ -151,7 +138,7 @@ impl Parser<'_> {
         let position = self.position();
         let mut name = self.peek();
         let rule: fn(&mut Self) -> SqlResult<Vec<Expr>> = match name {
-            "coalesce" | "greatest" | "least" => |parser| parser.parse_list(Self::parse_expr),
+            "coalesce" | "greatest" | "grouping" | "least" => |parser| parser.parse_list(Self::parse_expr),
             "nullif" => Self::parse_nullif_arguments,
             "extract" => Self::parse_extract_arguments,
             "overlay" => Self::parse_overlay_arguments,
@@ -183,6 +170,7 @@ impl Parser<'_> {
             word @ "current_timestamp" => (word, Some("timestamptz")),
             word @ "localtimestamp" => (word, Some("timestamp")),
             word @ "localtime" => (word, Some("time")),
+            word @ "current_time" => (word, Some("timetz")),
             "collation" => return Err(self.unsupported("COLLATION FOR")),
             word => return Err(self.unsupported(word.to_ascii_uppercase())),
         };

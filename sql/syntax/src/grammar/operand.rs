@@ -2,10 +2,10 @@
 
 use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
-use super::build::{build_cast, build_literal};
+use super::build::{build_call, build_cast, build_literal};
 use crate::ast::{Expr, ExprKind, Literal, Subscript};
 use crate::lexer::TokenKind;
-use crate::parser::Parser;
+use crate::parser::{Parser, invalid};
 
 impl Parser<'_> {
     pub(super) fn parse_operand(&mut self) -> SqlResult<Expr> {
@@ -58,10 +58,20 @@ impl Parser<'_> {
         self.parse_selectors(first)
     }
 
-    fn finish_row(&mut self, fields: Vec<Expr>) -> SqlResult<ExprKind> {
+    /// Parses the end of a row. With `OVERLAPS` and a second row, it becomes a call.
+    fn finish_row(&mut self, mut fields: Vec<Expr>) -> SqlResult<ExprKind> {
         self.expect(")")?;
-        self.refuse("overlaps", "OVERLAPS")?;
-        Ok(ExprKind::Row(fields))
+        let position = self.position();
+        if !self.eat("overlaps") {
+            return Ok(ExprKind::Row(fields));
+        }
+        self.eat("row");
+        let right = self.parse_enclosed_list(Self::parse_expr)?;
+        if [fields.len(), right.len()] != [2; 2] {
+            return Err(invalid("each side of OVERLAPS needs two values", position));
+        }
+        fields.extend(right);
+        Ok(build_call("overlaps", fields, position).kind)
     }
 
     /// Parses the subscripts and the names of fields that follow an operand.

@@ -5,8 +5,8 @@ use sql_types::{SqlError, SqlResult, needs_as};
 use super::build::{build_literal, build_query, build_table_query};
 use crate::Dialect;
 use crate::ast::{
-    CommonTable, Distinct, Expr, ExprKind, Literal, LockStrength, LockWait, LockingClause, OrderItem, Query,
-    QueryBody, Select, SelectItem, SetOperation, SetOperator, Statement, WithClause,
+    CommonTable, Distinct, Expr, ExprKind, GroupingKind, Literal, LockStrength, LockWait, LockingClause,
+    OrderItem, Query, QueryBody, Select, SelectItem, SetOperation, SetOperator, Statement, WithClause,
 };
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, QUERY_LEVELS, SET_OPERATION_LEVELS, invalid};
@@ -174,8 +174,8 @@ impl Parser<'_> {
         let filter = self.parse_expr_after("where")?;
         let group_by = self.parse_group_by()?;
         let having = self.parse_expr_after("having")?;
-        self.refuse("window", "a named window")?;
-        Ok(Box::new(Select { distinct, items, from, filter, group_by, having }))
+        let windows = self.parse_named_windows()?;
+        Ok(Box::new(Select { distinct, items, from, filter, group_by, having, windows }))
     }
 
     pub(super) fn is_select_item_end_at(&self, ahead: usize) -> bool {
@@ -204,23 +204,43 @@ impl Parser<'_> {
         if !self.eat_clause("group", "by")? {
             return Ok(keys);
         }
-        // `DISTINCT` removes repeated grouping sets, and there is only one.
-        if !self.eat("all") {
-            self.eat("distinct");
-        }
-        self.parse_list(|parser| {
-            parser.refuse("rollup (", "ROLLUP")?;
-            parser.refuse("cube (", "CUBE")?;
-            parser.refuse("grouping sets", "GROUPING SETS")?;
-            parser.refuse("( )", "an empty grouping set")?;
-            let is_enclosed = parser.peek() == "(";
-            match parser.parse_expr()? {
-                Expr { kind: ExprKind::Row(fields), .. } if is_enclosed => keys.extend(fields),
-                key => keys.push(key),
+        let (position, is_distinct) = (self.position(), !self.eat("all") && self.eat("distinct"));
+        for entry in self.parse_list(Self::parse_grouping_entry)? {
+            match entry.kind {
+                ExprKind::Row(fields) if !fields.is_empty() => keys.extend(fields),
+                _ => keys.push(entry),
             }
-            Ok(())
-        })?;
-        Ok(keys)
+        }
+        Ok(if is_distinct {
+            vec![Expr {
+                kind: ExprKind::GroupingSets { kind: GroupingKind::Distinct, items: keys },
+                position,
+            }]
+        } else {
+            keys
+        })
+    }
+
+    /// Parses a key, a list of keys in parentheses, or a clause that makes several grouping sets.
+    fn parse_grouping_entry(&mut self) -> SqlResult<Expr> {
+        let position = self.position();
+        let kind = match (self.peek(), self.peek_at(1)) {
+            ("rollup", "(") => GroupingKind::Rollup,
+            ("cube", "(") => GroupingKind::Cube,
+            ("grouping", "sets") => GroupingKind::Listed,
+            ("(", ")") => {
+                return self
+                    .expect_phrase("( )")
+                    .map(|()| Expr { kind: ExprKind::Row(Vec::new()), position });
+            }
+            // A row with its keyword is one key.
+            ("row", "(") => return Ok(Expr { kind: ExprKind::Row(vec![self.parse_expr()?]), position }),
+            _ => return self.parse_expr(),
+        };
+        self.skip(1 + usize::from(kind == GroupingKind::Listed));
+        let item = if kind == GroupingKind::Listed { Self::parse_grouping_entry } else { Self::parse_expr };
+        let items = self.nest(1, |parser| parser.parse_enclosed_list(item))?;
+        Ok(Expr { kind: ExprKind::GroupingSets { kind, items }, position })
     }
 
     pub(super) fn parse_order_by(&mut self) -> SqlResult<Vec<OrderItem>> {
@@ -229,16 +249,22 @@ impl Parser<'_> {
         }
         self.parse_list(|parser| {
             let expr = parser.parse_expr()?;
-            parser.refuse("using", "ORDER BY with USING")?;
-            let (is_descending, nulls_first) = parser.parse_direction();
+            let is_descending = parser.eat_phrase("using >")
+                || (!parser.eat_phrase("using <") && parser.parse_is_descending());
+            parser.refuse("using", "ORDER BY with USING and this operator")?;
+            let nulls_first = parser.parse_nulls_first(is_descending);
             Ok(OrderItem { expr, is_descending, nulls_first })
         })
     }
 
-    /// Parses `ASC`, `DESC` and `NULLS`. Returns `is_descending` and `nulls_first`.
-    pub(super) fn parse_direction(&mut self) -> (bool, bool) {
-        let is_descending = !self.eat("asc") && self.eat("desc");
-        (is_descending, self.eat_phrase("nulls first") || (!self.eat_phrase("nulls last") && is_descending))
+    /// Parses an optional `ASC` or `DESC`.
+    pub(super) fn parse_is_descending(&mut self) -> bool {
+        !self.eat("asc") && self.eat("desc")
+    }
+
+    /// Parses an optional `NULLS FIRST` or `NULLS LAST`.
+    pub(super) fn parse_nulls_first(&mut self, is_descending: bool) -> bool {
+        self.eat_phrase("nulls first") || (!self.eat_phrase("nulls last") && is_descending)
     }
 
     /// Parses `LIMIT` or `FETCH`, and `OFFSET`, in either order.

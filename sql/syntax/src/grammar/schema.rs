@@ -14,7 +14,7 @@ const MISSING_OBJECTS: &[&str] = &[
     "access method", "aggregate", "cast", "collation", "conversion",
     "default conversion", "event trigger", "extension",
     "foreign data wrapper", "foreign table", "group", "language", "large object",
-    "materialized view", "operator", "owned", "policy", "procedural language", "publication",
+    "operator", "owned", "procedural language", "publication",
     "recursive view", "role", "rule", "server", "statistics", "subscription", "system",
     "tablespace", "text search", "transform", "trusted", "type", "user mapping", "user",
 ];
@@ -33,9 +33,11 @@ impl Parser<'_> {
         match self.advance() {
             "create" => self.parse_create(),
             "alter" if matches!(self.peek(), "type" | "domain") => self.parse_alter_type(),
+            "alter" if self.peek() == "policy" => self.parse_alter_policy(),
             "alter" => self.parse_alter(),
             "drop" => self.parse_drop(),
             "truncate" => self.parse_truncate(),
+            "refresh" => self.parse_refresh(),
             _ => self.parse_comment(),
         }
     }
@@ -59,6 +61,9 @@ impl Parser<'_> {
     }
 
     pub(crate) fn parse_relation_kind(&mut self) -> Option<RelationKind> {
+        if self.eat_phrase("materialized view") {
+            return Some(RelationKind::MaterializedView);
+        }
         let kind = match self.peek() {
             "table" => RelationKind::Table,
             "view" => RelationKind::View,
@@ -100,6 +105,12 @@ impl Parser<'_> {
             }
             _ if is_temporary => Err(self.unknown_object("CREATE TEMPORARY ")),
             "index" | "unique" if !is_unlogged => self.parse_create_index(),
+            "policy" if !is_unlogged => self.parse_create_policy(),
+            "materialized" if !is_unlogged => {
+                self.expect_phrase("materialized view")?;
+                let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_object_name()?);
+                self.parse_create_table_as(name, if_not_exists, true)
+            }
             "type" if !is_unlogged => self.parse_create_type(),
             "domain" if !is_unlogged => self.parse_create_domain(),
             "extension" if !is_unlogged => self.parse_create_extension(),
@@ -151,6 +162,12 @@ impl Parser<'_> {
             is_barrier,
             text: None,
         }))
+    }
+
+    fn parse_refresh(&mut self) -> SqlResult<SchemaStatement> {
+        self.expect_phrase("materialized view")?;
+        let (is_concurrent, name) = (self.eat("concurrently"), self.parse_object_name()?);
+        Ok(SchemaStatement::Refresh { name, is_concurrent, with_data: self.parse_with_data()? })
     }
 
     fn parse_create_extension(&mut self) -> SqlResult<SchemaStatement> {
@@ -219,16 +236,12 @@ impl Parser<'_> {
         let name = if if_not_exists || self.peek() != "on" { Some(self.parse_name()?) } else { None };
         self.expect("on")?;
         let table = self.parse_table_name()?;
-        if self.eat("using") {
-            let position = self.position();
-            let method = self.parse_name()?;
-            if method != "btree" {
-                return Err(SqlError::unsupported(format_args!("index method \"{method}\"")).at(position));
-            }
-        }
+        let method =
+            self.eat("using").then(|| self.parse_name()).transpose()?.filter(|method| method != "btree");
         let columns = self.parse_enclosed_list(|parser| {
             let (value, operator_class) = parser.parse_index_key()?;
-            let (is_descending, nulls_first) = parser.parse_direction();
+            let is_descending = parser.parse_is_descending();
+            let nulls_first = parser.parse_nulls_first(is_descending);
             Ok(IndexedColumn { value, operator_class, is_descending, nulls_first })
         })?;
         let included =
@@ -247,6 +260,7 @@ impl Parser<'_> {
             nulls_are_equal,
             is_concurrent,
             if_not_exists,
+            method,
             columns,
             included,
             predicate,
@@ -277,13 +291,14 @@ impl Parser<'_> {
                 position,
             };
         }
-        // These operator classes compare bytes, as every index here does. Django asks for them.
-        if matches!(self.peek(), "text_pattern_ops" | "varchar_pattern_ops" | "bpchar_pattern_ops") {
-            return Ok((value, Some(self.parse_label()?)));
-        } else if self.is_name_at(0) && self.peek() != "nulls" {
-            return Err(self.unsupported("an operator class"));
+        if !self.is_name_at(0) || self.peek() == "nulls" {
+            return Ok((value, None));
         }
-        Ok((value, None))
+        let class = self.parse_object_name()?.name;
+        if self.peek() == "(" {
+            self.parse_tuning_parameters()?;
+        }
+        Ok((value, Some(class)))
     }
 
     fn parse_drop(&mut self) -> SqlResult<SchemaStatement> {
@@ -296,6 +311,8 @@ impl Parser<'_> {
             Ok(SchemaStatement::Drop { kind, names, if_exists, cascade: self.parse_cascade() })
         } else if self.is_at_routine_word() {
             self.parse_drop_function()
+        } else if self.peek() == "policy" {
+            self.parse_drop_policy()
         } else if self.peek() == "trigger" {
             self.parse_drop_trigger()
         } else if matches!(self.peek(), "type" | "domain") {
@@ -356,6 +373,10 @@ impl Parser<'_> {
             let trigger = self.parse_name()?;
             self.expect("on")?;
             CommentTarget::Trigger { table: self.parse_object_name()?, trigger }
+        } else if self.eat("policy") {
+            let policy = self.parse_name()?;
+            self.expect("on")?;
+            CommentTarget::Policy { table: self.parse_object_name()?, policy }
         } else if self.eat("type") || self.eat("domain") {
             CommentTarget::Object(NamedDefinition::Type(self.parse_object_name()?))
         } else if self.eat("extension") {

@@ -139,10 +139,7 @@ impl Parser<'_> {
         } else if self.eat("role") {
             ("role", Some(self.parse_option_value()?))
         } else if self.eat_phrase("session authorization") {
-            if !self.eat("default") {
-                return Err(self.unsupported("SET SESSION AUTHORIZATION"));
-            }
-            ("session_authorization", None)
+            ("session_authorization", (!self.eat("default")).then(|| self.parse_option_value()).transpose()?)
         } else {
             return Ok(None);
         }))

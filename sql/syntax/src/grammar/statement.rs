@@ -9,7 +9,7 @@ use crate::parser::Parser;
 /// Lists the first words of the unsupported statements.
 #[rustfmt::skip]
 const MISSING_STATEMENTS: &[&str] = &[
-    "checkpoint", "cluster", "import foreign schema", "load", "reassign owned", "refresh materialized view", "reindex", "security label",
+    "checkpoint", "cluster", "import foreign schema", "load", "reassign owned", "reindex", "security label",
 ];
 
 /// The modes of `LOCK TABLE`. A phrase comes before those with which it begins.
@@ -68,7 +68,7 @@ impl Parser<'_> {
             "reset" | "show" => self.parse_reset_or_show(),
             "discard" => self.parse_discard(),
             "create" | "alter" | "drop" if self.is_role_statement() => self.parse_role_statement(),
-            "create" | "alter" | "drop" | "truncate" | "comment" => {
+            "create" | "alter" | "drop" | "truncate" | "refresh" | "comment" => {
                 self.parse_schema_statement().map(|statement| Statement::Schema(Box::new(statement)))
             }
             "grant" | "revoke" => self.parse_grant().map(|statement| Statement::Schema(Box::new(statement))),

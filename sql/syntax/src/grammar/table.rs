@@ -5,9 +5,9 @@ use sql_types::{SqlError, SqlResult};
 use crate::parser::{Parser, invalid};
 use crate::{
     ast::{
-        ColumnDefinition, CreateTable, CreateTableAs, DefaultClause, Deferral, Expr, ForeignKeyClause,
-        OnCommit, QualifiedName, ReferentialAction, SchemaStatement, SequenceOptions, TableConstraint,
-        TableConstraintKind,
+        ColumnDefinition, CopiedPart, CreateTable, CreateTableAs, DefaultClause, Deferral, Expr,
+        ForeignKeyClause, LikeClause, OnCommit, QualifiedName, ReferentialAction, SchemaStatement,
+        SequenceOptions, TableConstraint, TableConstraintKind,
     },
     parser::set_once,
 };
@@ -15,8 +15,8 @@ use crate::{
 /// Lists the beginnings of the storage parameters that tune how PostgreSQL keeps and samples its files.
 #[rustfmt::skip]
 const TUNING_PARAMETERS: &[&str] = &[
-    "autovacuum_", "deduplicate_items", "fillfactor", "log_autovacuum_", "n_distinct", "parallel_workers", "toast",
-    "vacuum_",
+    "autosummarize", "autovacuum_", "buffering", "deduplicate_items", "fastupdate", "fillfactor", "gin_pending_list_limit",
+    "log_autovacuum_", "n_distinct", "pages_per_range", "parallel_workers", "siglen", "toast", "vacuum_",
 ];
 
 /// Describes the error of a column that has two sources of its default.
@@ -41,14 +41,19 @@ impl Parser<'_> {
         let name = self.parse_new_name(is_temporary)?;
         self.refuse_any("CREATE TABLE ", &["of", "partition of"])?;
         if self.peek() != "(" || (self.is_name_at(1) && matches!(self.peek_at(2), "," | ")")) {
-            return self.parse_create_table_as(name, if_not_exists);
+            return self.parse_create_table_as(name, if_not_exists, false);
         }
         self.expect("(")?;
-        let (mut columns, mut constraints) = (Vec::new(), Vec::new());
+        let (mut columns, mut constraints, mut models) = (Vec::new(), Vec::new(), Vec::new());
         if self.peek() != ")" {
             self.parse_list(|parser| {
-                parser.refuse("like", "CREATE TABLE with LIKE")?;
-                if parser.is_at_table_constraint() {
+                if parser.eat("like") {
+                    models.push(LikeClause {
+                        model: parser.parse_object_name()?,
+                        place: columns.len(),
+                        included: parser.parse_copied_parts()?,
+                    });
+                } else if parser.is_at_table_constraint() {
                     constraints.push(parser.parse_table_constraint()?);
                 } else {
                     columns.push(parser.parse_column(&name.name, &mut constraints)?);
@@ -60,25 +65,52 @@ impl Parser<'_> {
         self.refuse_any("", &["inherits", "partition by"])?;
         let on_commit = self.parse_table_storage()?;
         let mut create =
-            CreateTable { name, if_not_exists, columns, constraints, on_commit, row_deletion: None };
+            CreateTable { name, if_not_exists, columns, constraints, models, on_commit, row_deletion: None };
         self.finish_spanner_table(&mut create).map(|()| SchemaStatement::CreateTable(create))
     }
 
-    fn parse_create_table_as(
+    /// Parses the clauses `INCLUDING` and `EXCLUDING` of `LIKE`.
+    fn parse_copied_parts(&mut self) -> SqlResult<Vec<CopiedPart>> {
+        use CopiedPart::*;
+        let mut included = Vec::new();
+        while matches!(self.peek(), "including" | "excluding") {
+            let is_included = self.advance() == "including";
+            let parts: &[CopiedPart] = match self.peek() {
+                "all" => &[Comments, Constraints, Defaults, Generated, Identity, Indexes],
+                "comments" => &[Comments],
+                "constraints" => &[Constraints],
+                "defaults" => &[Defaults],
+                "generated" => &[Generated],
+                "identity" => &[Identity],
+                "indexes" => &[Indexes],
+                "compression" | "statistics" | "storage" => &[],
+                _ => return Err(self.syntax_error()),
+            };
+            self.skip(1);
+            included.retain(|part| !parts.contains(part));
+            included.extend(parts.iter().filter(|_| is_included));
+        }
+        Ok(included)
+    }
+
+    /// Parses an optional `WITH [NO] DATA`.
+    pub(super) fn parse_with_data(&mut self) -> SqlResult<bool> {
+        Ok(!self.eat_phrase("with no data") && self.eat_clause("with", "data").map(|_| true)?)
+    }
+
+    /// Parses what follows the name in `CREATE TABLE AS` and `CREATE MATERIALIZED VIEW`.
+    pub(super) fn parse_create_table_as(
         &mut self,
         name: QualifiedName,
         if_not_exists: bool,
+        is_materialized_view: bool,
     ) -> SqlResult<SchemaStatement> {
         let columns = self.parse_optional_names()?;
         let on_commit = self.parse_table_storage()?;
         self.expect("as")?;
         self.refuse("execute", "CREATE TABLE AS EXECUTE")?;
         let query = self.parse_query()?;
-        let mut with_data = true;
-        if self.eat("with") {
-            with_data = !self.eat("no");
-            self.expect("data")?;
-        }
+        let with_data = self.parse_with_data()?;
         Ok(SchemaStatement::CreateTableAs(CreateTableAs {
             name,
             if_not_exists,
@@ -86,6 +118,7 @@ impl Parser<'_> {
             query,
             with_data,
             on_commit,
+            is_materialized_view,
         }))
     }
 

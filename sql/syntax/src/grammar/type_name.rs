@@ -10,13 +10,11 @@ use crate::parser::{Parser, invalid};
 /// Refuses the types that PostgreSQL has and `sql_types` lacks.
 fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
     match type_name.name.as_str() {
-        "bit" | "box" | "cidr" | "circle" | "datemultirange" | "daterange" | "int4multirange"
-        | "int4range" | "int8multirange" | "int8range" | "jsonpath" | "line" | "lseg" | "macaddr"
-        | "macaddr8" | "money" | "nummultirange" | "numrange" | "path" | "pg_lsn" | "point" | "polygon"
-        | "timetz" | "tsmultirange" | "tsquery" | "tsrange" | "tstzmultirange" | "tstzrange" | "tsvector"
-        | "varbit" | "xml" | "aclitem" | "cid" | "pg_snapshot" | "refcursor" | "regcollation"
-        | "regconfig" | "regdictionary" | "regoper" | "regoperator" | "regrole" | "tid" | "txid_snapshot"
-        | "xid" | "xid8" => {
+        "box" | "circle" | "datemultirange" | "int4multirange" | "int8multirange" | "jsonpath" | "line"
+        | "lseg" | "macaddr8" | "money" | "nummultirange" | "path" | "pg_lsn" | "point" | "polygon"
+        | "tsmultirange" | "tstzmultirange" | "xml" | "aclitem" | "cid" | "pg_snapshot" | "refcursor"
+        | "regcollation" | "regdictionary" | "regoper" | "regoperator" | "regrole" | "tid"
+        | "txid_snapshot" | "xid" | "xid8" => {
             Err(SqlError::unsupported(format_args!("type {}", type_name.name)).at(type_name.position))
         }
         _ => Ok(type_name),
@@ -67,7 +65,7 @@ impl Parser<'_> {
         Ok(type_name)
     }
 
-    /// Parses a type without brackets. `CHAR` has the length 1 only with `has_default_length`.
+    /// Parses a type without brackets. `CHAR` and `BIT` have the length 1 only with `has_default_length`.
     fn parse_element_type(&mut self, has_default_length: bool) -> SqlResult<TypeName> {
         let position = self.position();
         let (name, modifiers) = match self.kind() {
@@ -105,7 +103,9 @@ impl Parser<'_> {
             "boolean" => ("bool", Vec::new()),
             "float" => (self.parse_float_precision()?, Vec::new()),
             "dec" | "decimal" | "numeric" => ("numeric", self.parse_modifiers()?),
-            "bit" => (if self.eat("varying") { "varbit" } else { "bit" }, self.parse_modifiers()?),
+            "bit" if self.eat("varying") => ("varbit", self.parse_modifiers()?),
+            "bit" if has_default_length && self.peek() != "(" => ("bit", vec![1]),
+            "bit" => ("bit", self.parse_modifiers()?),
             "interval" if is_interval_field(self.peek()) => {
                 return Err(self.unsupported("an interval type with fields"));
             }
@@ -203,7 +203,12 @@ impl Parser<'_> {
         if position == name.position + 1 {
             match name.name.as_str() {
                 "n" => "bpchar".clone_into(&mut name.name),
-                "b" | "x" => return Err(SqlError::unsupported("a bit string").at(name.position)),
+                "b" | "x" => {
+                    return Ok(build_literal(
+                        Literal::Bits(name.name + &self.parse_string()?),
+                        name.position,
+                    ));
+                }
                 _ => {}
             }
         }

@@ -88,8 +88,12 @@ impl RecordField {
 /// Bounds the number of quotes and backslashes that a value has within the text of a row or an array.
 fn quotes_as_item(value: &Datum) -> usize {
     let own = match value {
-        Datum::Text(text) => text.bytes().filter(|byte| matches!(byte, b'"' | b'\\')).count(),
-        Datum::Bytes(_) => 1,
+        Datum::Text(text) | Datum::Caseless(text) => {
+            text.bytes().filter(|byte| matches!(byte, b'"' | b'\\')).count()
+        }
+        // The bytes may be those of a `tsvector`, whose text doubles the backslashes.
+        Datum::Bytes(bytes) => 1 + 2 * bytes.iter().filter(|byte| matches!(byte, b'"' | b'\\')).count(),
+        Datum::Range(_) => 4,
         Datum::Enum(value) => value.label.len(),
         Datum::Jsonb(tree) => tree.memory_bytes(),
         Datum::Array(elements) => elements.iter().map(quotes_as_item).sum(),

@@ -15,6 +15,7 @@ use crate::error::{SqlError, SqlResult};
 use crate::scan::{is_space, split_sign, take_prefix, take_while, trim_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::BaseType;
+use crate::zoned_time::ZonedTime;
 
 pub(super) fn parse(base: BaseType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
     let trimmed = trim_space(text);
@@ -25,13 +26,20 @@ pub(super) fn parse(base: BaseType, text: &str, environment: &dyn Environment) -
     if let Some(datum) = special_value(base, &lower_case, environment)? {
         return Ok(datum);
     }
-    let mut parts = Parts { is_time_only: base == BaseType::Time, ..Parts::default() };
+    let mut parts =
+        Parts { is_time_only: matches!(base, BaseType::Time | BaseType::TimeTz), ..Parts::default() };
     let (days, time) =
         parts.read(&lower_case, environment).map_err(|problem| describe(problem, base, text))?;
     let out_of_range = |error: SqlError| SqlError::new(error.code, format!("{}: \"{text}\"", error.message));
     let mut micros = i128::from(days) * i128::from(MICROS_PER_DAY) + i128::from(time);
     match base {
         BaseType::Time => return Ok(Datum::Time(time)),
+        BaseType::TimeTz => {
+            let offset_seconds = parts
+                .offset_of_time(micros as i64, environment)
+                .ok_or_else(|| describe(Problem::Syntax, base, text))?;
+            return Ok(ZonedTime { micros: time, offset_seconds }.to_datum());
+        }
         BaseType::Date => return check_date(days).map(Datum::Date).map_err(out_of_range),
         BaseType::TimestampTz => {
             let zone = parts.zone.as_ref().unwrap_or(environment.time_zone());
@@ -48,9 +56,14 @@ pub(super) fn parse(base: BaseType, text: &str, environment: &dyn Environment) -
 fn special_value(base: BaseType, word: &str, environment: &dyn Environment) -> SqlResult<Option<Datum>> {
     let timestamp = match (word, base) {
         ("now", BaseType::TimestampTz) => environment.transaction_time(),
+        ("now", BaseType::TimeTz) => {
+            return Ok(Some(
+                ZonedTime::at(environment.transaction_time(), environment.time_zone())?.to_datum(),
+            ));
+        }
         ("now", _) => environment.time_zone().to_local(environment.transaction_time())?,
         ("allballs", BaseType::Time) => 0,
-        (_, BaseType::Time) => return Ok(None),
+        (_, BaseType::Time | BaseType::TimeTz) => return Ok(None),
         ("epoch", _) => UNIX_EPOCH,
         ("infinity", _) => TIMESTAMP_INFINITY,
         ("-infinity", _) => TIMESTAMP_NEGATIVE_INFINITY,
@@ -75,6 +88,7 @@ fn describe(problem: Problem, base: BaseType, text: &str) -> SqlError {
             let name = match base {
                 BaseType::Date => "date",
                 BaseType::Time => "time",
+                BaseType::TimeTz => "time with time zone",
                 BaseType::Timestamp => "timestamp",
                 _ => "timestamp with time zone",
             };
@@ -144,6 +158,19 @@ impl<'a> Parts<'a> {
         }
         let time = self.time_of_day()?;
         Ok((if self.is_time_only && self.date_part_count() == 0 { 0 } else { self.date()? }, time))
+    }
+
+    /// Returns the offset of a time with time zone. A named zone whose offset changes needs a date.
+    fn offset_of_time(&self, local: i64, environment: &dyn Environment) -> Option<i32> {
+        let zone = self.zone.as_ref().unwrap_or(environment.time_zone());
+        let now = zone.offset_seconds(environment.transaction_time());
+        match self.offset_seconds {
+            Some(seconds) => Some((seconds + self.daylight_seconds.unwrap_or(0)) as i32),
+            None if self.date_part_count() > 0 => Some(zone.local_offset_seconds(local)),
+            // Each zone with changes had its local mean time at the earliest date.
+            None => (self.zone.is_none() || zone.offset_seconds(-200 * 365 * MICROS_PER_DAY) == now)
+                .then_some(now),
+        }
     }
 
     fn date_part_count(&self) -> usize {

@@ -29,7 +29,8 @@ pub(super) fn parse(
         if !values.is_empty() {
             rest = rest.strip_prefix(',').ok_or_else(|| malformed("Too few columns."))?;
         }
-        let (item, length) = read_item(rest).ok_or_else(|| malformed("Unexpected end of input."))?;
+        let (item, length) =
+            read_item(rest, &[',', ')']).ok_or_else(|| malformed("Unexpected end of input."))?;
         rest = &rest[length..];
         let value = if length == 0 { Datum::Null } else { parse_text(field.sql_type, &item, environment)? };
         values.push(apply_modifier(value, field.sql_type, field.modifier, false)?);
@@ -41,12 +42,12 @@ pub(super) fn parse(
     }
 }
 
-/// Returns the text of a field without its quotes, and the number of bytes up to its comma or parenthesis.
-fn read_item(text: &str) -> Option<(String, usize)> {
+/// Returns the text of a field without its quotes, and the number of bytes up to one of the `ends`.
+pub(super) fn read_item(text: &str, ends: &[char]) -> Option<(String, usize)> {
     let (mut item, mut is_quoted, mut characters) = (String::new(), false, text.char_indices().peekable());
     loop {
         match characters.next()? {
-            (end, ',' | ')') if !is_quoted => return Some((item, end)),
+            (end, character) if !is_quoted && ends.contains(&character) => return Some((item, end)),
             (_, '\\') => item.push(characters.next()?.1),
             (_, '"') if is_quoted && characters.next_if(|(_, next)| *next == '"').is_some() => item.push('"'),
             (_, '"') => is_quoted = !is_quoted,

@@ -4,8 +4,8 @@
 //! their numbers, and has `ON` in place of `USING` and `NATURAL`.
 
 use sql_syntax::ast::{
-    CallExpr, Distinct, Expr, ExprKind, FromItem, Join, JoinCondition, JoinKind, OrderItem, Query, QueryBody,
-    Select, SetOperation, WithClause,
+    CallExpr, Distinct, Expr, ExprKind, FrameClause, FromItem, GroupingKind, Join, JoinCondition, JoinKind,
+    OrderItem, Query, QueryBody, Select, SetOperation, WindowSpec, WithClause,
 };
 use sql_types::{SqlError, SqlResult, SqlType, quote_identifier};
 
@@ -62,7 +62,11 @@ impl<'a> Printer<'a> {
     /// Prints `start`, which ends with a parenthesis, then a query, and the closing parenthesis.
     pub(super) fn subquery(&mut self, start: &str, query: &Query) -> SqlResult<()> {
         self.text(&format!("{start} "));
-        self.query(query, false).map(|()| self.text(")"))
+        self.query_depth += 1;
+        self.query(query, false)?;
+        self.query_depth -= 1;
+        self.text(")");
+        Ok(())
     }
 
     fn clause(&mut self, start: &str, value: Option<&Expr>) -> SqlResult<()> {
@@ -131,8 +135,16 @@ impl<'a> Printer<'a> {
             self.source(item, false)?;
         }
         self.clause("\n  WHERE ", select.filter.as_ref())?;
-        self.keys("\n  GROUP BY ", &select.group_by)?;
-        self.clause("\n HAVING ", select.having.as_ref())
+        self.grouping_entries("\n  GROUP BY ", &select.group_by)?;
+        self.clause("\n HAVING ", select.having.as_ref())?;
+        select.windows.iter().enumerate().try_for_each(|(place, (name, window))| {
+            self.text(&format!(
+                "{}{} AS ",
+                if place == 0 { "\n  WINDOW " } else { ", " },
+                quote_identifier(name)
+            ));
+            self.window(window)
+        })
     }
 
     /// Lists the values of expressions with optional names. A star becomes the columns that it has now.
@@ -177,6 +189,27 @@ impl<'a> Printer<'a> {
         self.notes.outputs.get(&key.position).copied().filter(|_| is_simple)
     }
 
+    /// Prints an entry of `GROUP BY`. There, a list in parentheses is no row.
+    fn grouping_entry(&mut self, start: &str, entry: &Expr) -> SqlResult<()> {
+        let (opening, items, closing) = match &entry.kind {
+            ExprKind::GroupingSets { kind: GroupingKind::Distinct, items } => ("DISTINCT ", items, ""),
+            ExprKind::GroupingSets { kind: GroupingKind::Rollup, items } => ("ROLLUP(", items, ")"),
+            ExprKind::GroupingSets { kind: GroupingKind::Cube, items } => ("CUBE(", items, ")"),
+            ExprKind::GroupingSets { kind: GroupingKind::Listed, items } => ("GROUPING SETS (", items, ")"),
+            ExprKind::Row(items) => ("(", items, ")"),
+            _ => return self.key(start, entry),
+        };
+        self.text(&format!("{start}{opening}"));
+        self.grouping_entries("", items).map(|()| self.text(closing))
+    }
+
+    fn grouping_entries(&mut self, start: &str, entries: &[Expr]) -> SqlResult<()> {
+        entries
+            .iter()
+            .enumerate()
+            .try_for_each(|(place, entry)| self.grouping_entry(if place == 0 { start } else { ", " }, entry))
+    }
+
     fn key(&mut self, start: &str, key: &Expr) -> SqlResult<()> {
         match self.named_output(key) {
             Some(place) => self.text(&format!("{start}{}", place + 1)),
@@ -200,15 +233,41 @@ impl<'a> Printer<'a> {
 
     /// Prints what follows the arguments of a call.
     pub(super) fn call_clauses(&mut self, call: &CallExpr) -> SqlResult<()> {
-        self.order(" ORDER BY ", &call.order_by)?;
+        self.order(
+            if call.is_within_group { ") WITHIN GROUP (ORDER BY " } else { " ORDER BY " },
+            &call.order_by,
+        )?;
         self.clause(") FILTER (WHERE ", call.filter.as_ref())?;
-        if let Some(window) = &call.over {
-            self.text(") OVER (");
-            self.keys("PARTITION BY ", &window.partition_by)?;
-            self.order(
-                if window.partition_by.is_empty() { "ORDER BY " } else { " ORDER BY " },
-                &window.order_by,
-            )?;
+        self.text(if call.over.is_some() { ") OVER " } else { ")" });
+        call.over.iter().try_for_each(|window| self.window(window))
+    }
+
+    fn window(&mut self, window: &WindowSpec) -> SqlResult<()> {
+        let base = window.base.as_deref().map_or(String::new(), quote_identifier);
+        if window.is_reference {
+            self.text(&base);
+            return Ok(());
+        }
+        self.text(&format!("({base}"));
+        let mut is_first = base.is_empty();
+        let mut start = |words: &str, is_there: bool| {
+            format!("{}{words}", if is_there && std::mem::take(&mut is_first) { "" } else { " " })
+        };
+        self.keys(&start("PARTITION BY ", !window.partition_by.is_empty()), &window.partition_by)?;
+        self.order(&start("ORDER BY ", !window.order_by.is_empty()), &window.order_by)?;
+        if let Some(FrameClause { shape, offsets }) = window.frame.as_deref() {
+            let first = start(&format!("{:?} BETWEEN ", shape.unit).to_uppercase(), true);
+            for ((before, edge), offset) in [&first, " AND "].into_iter().zip(shape.edges).zip(offsets) {
+                self.text(before);
+                self.clause("", offset.as_ref())?;
+                self.text(
+                    ["UNBOUNDED PRECEDING", " PRECEDING", "CURRENT ROW", " FOLLOWING", "UNBOUNDED FOLLOWING"]
+                        [edge as usize],
+                );
+            }
+            self.text(shape.exclusion.map_or("", |rows| {
+                [" EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES"][rows as usize]
+            }));
         }
         self.text(")");
         Ok(())
