@@ -18,6 +18,7 @@ mod locals;
 mod merge;
 mod modify;
 mod notes;
+mod partitions;
 mod policies;
 mod printer;
 mod query;
@@ -49,6 +50,7 @@ pub(crate) use self::{
     definitions::{bind_index, bind_row_expression, bind_stored, store_expression, store_trigger_condition},
     expression::column_name,
     locals::{LocalType, Locals},
+    partitions::{partition_conditions, range_limits},
     policies::store_policy_condition,
     rules::{bind_changed_tables, table_rules},
     views::{bind_view, store_query, updatable_columns},
@@ -366,7 +368,12 @@ impl<'a> Binder<'a> {
     fn expanded_bytes(&self) -> usize {
         let of_rules = self.layout.rules.values().flat_map(|rules| {
             let (generated, checks) = (rules.generated.iter(), rules.checks.iter());
-            rules.defaults.iter().chain(generated.map(|pair| &pair.1)).chain(checks.map(|pair| &pair.1))
+            rules
+                .defaults
+                .iter()
+                .chain(generated.map(|pair| &pair.1))
+                .chain(checks.map(|pair| &pair.1))
+                .chain(&rules.bounds)
         });
         EXPRESSION_BYTES * (self.work.get() + self.next_slot())
             + of_rules.map(Scalar::memory_bytes).sum::<usize>()

@@ -26,7 +26,7 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::SetDatabaseOptions { .. } => "ALTER DATABASE",
         SchemaStatement::CreateSchema { .. } => "CREATE SCHEMA",
         SchemaStatement::DropSchema { .. } => "DROP SCHEMA",
-        SchemaStatement::CreateTable(_) => "CREATE TABLE",
+        SchemaStatement::CreateTable(_) | SchemaStatement::CreatePartition { .. } => "CREATE TABLE",
         SchemaStatement::CreateTableAs(create) if create.is_materialized_view => "CREATE MATERIALIZED VIEW",
         SchemaStatement::Refresh { .. } => "REFRESH MATERIALIZED VIEW",
         SchemaStatement::Drop { kind: MaterializedView, .. } => "DROP MATERIALIZED VIEW",
@@ -77,9 +77,9 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
             "ALTER VIEW"
         }
         SchemaStatement::AlterTable { .. } | SchemaStatement::Rename { kind: Table, .. } => "ALTER TABLE",
-        SchemaStatement::Rename { kind: Index, .. } | SchemaStatement::SetStoredColumn { .. } => {
-            "ALTER INDEX"
-        }
+        SchemaStatement::Rename { kind: Index, .. }
+        | SchemaStatement::SetStoredColumn { .. }
+        | SchemaStatement::AttachIndex { .. } => "ALTER INDEX",
         SchemaStatement::AlterSequence { .. } | SchemaStatement::Rename { kind: Sequence, .. } => {
             "ALTER SEQUENCE"
         }

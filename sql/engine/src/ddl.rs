@@ -27,10 +27,13 @@ mod grants;
 mod identities;
 mod index_methods;
 mod indexes;
+mod inheritance;
 mod locks;
 mod materialized_views;
 mod names;
 mod owners;
+mod partition_bounds;
+mod partitions;
 mod policies;
 mod rename;
 mod sequences;
@@ -46,7 +49,7 @@ use std::sync::Arc;
 
 use sql_syntax::{
     Dialect,
-    ast::{CreateTableAs, SchemaStatement, TriggerTiming},
+    ast::{CreateTable, CreateTableAs, SchemaStatement, TriggerTiming},
 };
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -79,6 +82,7 @@ pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> Sq
         | SchemaStatement::Function(_)
         | SchemaStatement::Trigger(_)
         | SchemaStatement::Policy(_)
+        | SchemaStatement::CreateTable(CreateTable { partition_key: Some(_), .. })
         | SchemaStatement::CreateTableAs(CreateTableAs { is_materialized_view: true, .. })
             if state.dialect != Dialect::Postgresql || state.schema.database.is_googlesql =>
         {
@@ -128,6 +132,19 @@ pub(crate) fn run(
             if let Some(count) = create_table::create_table_as(&mut change, create)? {
                 tag = format!("SELECT {count}");
             }
+        }
+        SchemaStatement::CreatePartition { name, if_not_exists, parent, actions, bound, key } => {
+            let created = partitions::create_partition(
+                &mut change,
+                (name, *if_not_exists),
+                parent,
+                bound,
+                key.as_ref(),
+            )?;
+            created.into_iter().try_for_each(|oid| alter_table::apply_actions(&mut change, oid, actions))?
+        }
+        SchemaStatement::AttachIndex { name, partition } => {
+            inheritance::attach_index(&mut change, name, partition)?
         }
         SchemaStatement::CreateView(create) => views::create_view(&mut change, create)?,
         SchemaStatement::Refresh { name, is_concurrent, with_data } => {
@@ -194,6 +211,7 @@ pub(crate) fn run(
         SchemaStatement::ChangeStream(statement) => change_streams::run(&mut change, statement)?,
         SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
     }
+    inheritance::update_partitions(&mut change)?;
     googlesql::drop_unused_indexes(&mut change)?;
     spanner::check_row_deletions(&change.schema)?;
     change_streams::update_watchers(&mut change)?;

@@ -30,6 +30,7 @@ mod nesting;
 mod partitions;
 mod references;
 mod routines;
+mod routing;
 mod scalar;
 mod scan;
 mod sequence_calls;

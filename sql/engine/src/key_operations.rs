@@ -141,7 +141,10 @@ pub(crate) fn find_table<'s>(
     let in_namespace = |oid: u32, name| {
         find_named(
             schema.tables.values().filter(|table| {
-                table.namespace == oid && table.query.is_none() && table.change_stream.is_some() == is_stream
+                table.namespace == oid
+                    && table.query.is_none()
+                    && table.partitioning.is_none()
+                    && table.change_stream.is_some() == is_stream
             }),
             name,
             |table| &table.name,
@@ -152,8 +155,7 @@ pub(crate) fn find_table<'s>(
         in_namespace(find_named(schema.namespaces.values(), namespace, |found| &found.name)?.oid, name)
     };
     let table = in_namespace(PUBLIC, name).or_else(qualified).ok_or_else(|| {
-        undefined_relation(&QualifiedName { schema: None, name: name.to_owned(), position: 0 })
-            .without_position()
+        undefined_relation(&QualifiedName::new(None, name.to_owned(), 0)).without_position()
     })?;
     state.rights.refuse_if_restricted(&schema.database, table, "reading or changing rows by their keys")?;
     let message = || format!("table \"{name}\" has no primary key");

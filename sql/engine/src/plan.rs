@@ -61,6 +61,9 @@ pub(crate) struct Layout {
     pub(crate) view_accesses: Vec<ViewAccess>,
     /// The tables with row level security that the statement uses, with the policies that the plan applies.
     pub(crate) secured_tables: Vec<SecuredTable>,
+    /// The partitions that the statement reads through a partitioned table, by the first slot of their scans. Each has its OID,
+    /// and the conditions that all its rows meet.
+    pub(crate) partitions: BTreeMap<usize, (u32, Vec<Scalar>)>,
     /// The OIDs of the view through which the statement changes rows, and of the views that it reads.
     pub(crate) changed_views: Vec<u32>,
     /// The rules of each table that the statement may change, by OID.
@@ -141,6 +144,10 @@ pub(crate) struct TableRules {
     pub(crate) generated: Vec<(usize, Scalar)>,
     /// The condition of each of the table's checks, with the name of the check.
     pub(crate) checks: Vec<(String, Scalar)>,
+    /// The conditions that the rows of a partition must meet.
+    pub(crate) bounds: Vec<Scalar>,
+    /// The OIDs of the partitions that have the rows of a partitioned table.
+    pub(crate) leaves: Vec<u32>,
     /// The foreign keys that refer to the table, each as its own table and its position there.
     pub(crate) children: Vec<(Arc<Table>, usize)>,
     /// The condition of each trigger. Its slots are the columns of the old row, and then those of the new row.
@@ -170,8 +177,8 @@ pub(crate) struct InsertPlan {
 
 #[derive(Debug)]
 pub(crate) struct ConflictPlan {
-    /// Positions of the unique indexes in which a conflict is handled.
-    pub(crate) indexes: Vec<usize>,
+    /// Positions of the unique indexes in which a conflict is handled, by the OID of the table or its partition.
+    pub(crate) indexes: BTreeMap<u32, Vec<usize>>,
     /// `None` stands for `DO NOTHING`.
     pub(crate) update: Option<ConflictUpdate>,
 }
@@ -223,6 +230,7 @@ impl Layout {
             .iter()
             .map(|(table, _)| table.oid)
             .chain(self.view_accesses.iter().map(|access| access.table.oid))
+            .chain(self.partitions.values().map(|(oid, _)| *oid))
     }
 }
 

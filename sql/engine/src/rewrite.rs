@@ -9,6 +9,7 @@ mod min_max;
 mod needed_slots;
 mod or_factors;
 mod outer_joins;
+mod partitions;
 mod semi_joins;
 mod subqueries;
 
@@ -24,13 +25,14 @@ use crate::{
 type Rule = fn(&mut Plan, StackLimit) -> SqlResult<()>;
 
 /// The rules that prepare the optimizer's choice, in their order.
-const RULES: [(Switch, Rule); 7] = [
+const RULES: [(Switch, Rule); 8] = [
     (Switch::InlineCommonTables, common_tables::inline),
     (Switch::MergeSubqueries, subqueries::merge),
     (Switch::SubqueriesToJoins, semi_joins::convert),
     (Switch::FactorOr, or_factors::extract),
     (Switch::SimplifyOuterJoins, outer_joins::simplify),
     (Switch::PushFilters, filters::push_down),
+    (Switch::PushFilters, partitions::prune),
     (Switch::MinMax, min_max::convert),
 ];
 

@@ -4,6 +4,7 @@
 //! some definitions, and stores those in its transaction (`schema_store.rs`). SQL calls a namespace a "schema".
 
 mod functions;
+mod partitions;
 mod policies;
 mod triggers;
 mod user_types;
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use sql_syntax::ast::{self, QualifiedName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
-pub(crate) use self::{functions::*, policies::*, triggers::*, user_types::*};
+pub(crate) use self::{functions::*, partitions::*, policies::*, triggers::*, user_types::*};
 pub(crate) use crate::type_oids::{OID_COUNT, PG_TEMP, definition_of, row_type_of};
 use crate::{
     access::{Access, DefaultGrants},
@@ -155,6 +156,11 @@ pub(crate) struct Table {
     pub(crate) is_populated: Option<bool>,
     #[serde(default, skip_serializing_if = "RowSecurity::is_default")]
     pub(crate) row_security: RowSecurity,
+    /// Set for a partitioned table, which has no rows of its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) partitioning: Option<Partitioning>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) partition_of: Option<Parentage>,
     /// The positions of the columns that `UPDATE` can set, if the rows of a view can be changed. Only the catalog shows them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) updatable_columns: Option<Vec<usize>>,

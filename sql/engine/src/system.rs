@@ -11,6 +11,7 @@ mod googlesql_definitions;
 mod information_schema;
 mod layouts;
 mod names;
+mod partitions;
 mod policies;
 mod privilege_functions;
 mod relations;
@@ -30,7 +31,7 @@ mod views;
 #[cfg(test)]
 pub(crate) use self::{functions::FUNCTIONS, relations::relation_names};
 pub(crate) use self::{
-    functions::{SystemFunction, find_function},
+    functions::{CATALOG_SETS, SystemFunction, find_function},
     googlesql_definitions::googlesql_definitions,
     relations::{SystemRelation, find_relation, is_missing_relation},
     session_state::{SessionState, Setting},

@@ -1,4 +1,4 @@
-//! `generate_series`, which computes each row only when it is read, and two sets that tools read for the catalog.
+//! `generate_series`, which computes each row only when it is read, and the sets that tools read for the catalog.
 
 use std::cmp::Ordering;
 use std::iter::successors;
@@ -11,11 +11,20 @@ use crate::errors::invalid_parameter;
 use crate::signature::{Declared, INT4, INT8, INTERVAL, NUMERIC, Signatures, TIMESTAMP, TIMESTAMPTZ};
 
 pub(crate) fn declare(table: &mut Signatures) {
-    // No table is a partition. psql calls this function to describe a table.
+    // The engine replaces the argument of these two with an array that has the values of all rows.
     let relation = Declared::Type(SqlType::REGCLASS);
     table
-        .set("pg_partition_ancestors", &[relation], relation, |_| Ok(Box::new(std::iter::empty())))
+        .set("pg_partition_ancestors", &[relation], relation, |call| rows_of_array(call, 1))
         .columns(&[("relid", SqlType::REGCLASS)])
+        .stable();
+    table
+        .set("pg_partition_tree", &[relation], Declared::Type(SqlType::RECORD), |call| rows_of_array(call, 4))
+        .columns(&[
+            ("relid", SqlType::REGCLASS),
+            ("parentrelid", SqlType::REGCLASS),
+            ("isleaf", SqlType::BOOL),
+            ("level", SqlType::INT4),
+        ])
         .stable();
     table
         .set(
@@ -82,4 +91,9 @@ fn options(call: &FunctionCall<'_>) -> SqlResult<Rows> {
     };
     let texts = call.values[0].as_array().unwrap_or_default().to_vec();
     Ok(Box::new(texts.into_iter().filter_map(move |text| text.as_str().map(split))))
+}
+
+fn rows_of_array(call: &FunctionCall<'_>, width: usize) -> SqlResult<Rows> {
+    let values = call.values[0].as_array().unwrap_or_default();
+    Ok(Box::new(Vec::from_iter(values.chunks(width).map(<[Datum]>::to_vec)).into_iter()))
 }

@@ -1,27 +1,64 @@
-//! Computes `hashtext`, with which programs turn names into the keys of advisory locks.
+//! Computes `hashtext`, with which programs turn names into the keys of advisory locks, and the hashes that choose partitions.
 //!
 //! The values are those of PostgreSQL on a little-endian machine. It uses a variant of Bob Jenkins's hash `lookup3`.
 
-use sql_types::Datum;
+use sql_types::{Datum, SqlError, SqlResult, SqlType};
 
-use crate::signature::{INT4, INT8, Signatures, TEXT};
+use crate::call::FunctionCall;
+use crate::signature::{Declared::Any, INT4, INT8, Signatures, TEXT};
 
 /// Initializes each word of the hash state, together with the length of the text.
 const START: u32 = 0x9e37_79b9 + 3_923_095;
 
+const PARTITION_SEED: u64 = 0x7a5b_2236_7996_dcfd;
+
 pub(crate) fn declare(table: &mut Signatures) {
-    table.scalar("hashtext", &[TEXT], INT4, |call| Ok(Datum::Int((hash(call.text(0)?, 0) as i32).into())));
+    table
+        .scalar("hash_partition_remainder", &[INT8, Any], INT8, partition_remainder)
+        .variadic()
+        .accepts_null();
+    table.scalar("hashtext", &[TEXT], INT4, |call| Ok(Datum::Int((hash(call.string(0)?, 0) as i32).into())));
     table.scalar("hashtextextended", &[TEXT, INT8], INT8, |call| {
-        Ok(Datum::Int(hash(call.text(0)?, call.int(1)?.cast_unsigned()).cast_signed()))
+        Ok(Datum::Int(hash(call.string(0)?, call.int(1)?.cast_unsigned()).cast_signed()))
     });
 }
 
-fn hash(text: &str, seed: u64) -> u64 {
+/// Returns the hash of the other arguments modulo the first one. A dump has each row in the partition that this number names.
+fn partition_remainder(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let mut row_hash = 0_u64;
+    for (value, sql_type) in call.values.iter().zip(call.types).skip(1).filter(|(value, _)| !value.is_null())
+    {
+        let own = hash(&hashed_bytes(value, *sql_type)?, PARTITION_SEED);
+        row_hash ^=
+            own.wrapping_add(0x49a0_f4dd_15e5_a8e3).wrapping_add(row_hash << 54).wrapping_add(row_hash >> 7);
+    }
+    let remainder =
+        row_hash.checked_rem(call.int(0)?.unsigned_abs()).ok_or_else(SqlError::division_by_zero)?;
+    Ok(Datum::Int(remainder.cast_signed()))
+}
+
+fn hashed_bytes(value: &Datum, sql_type: SqlType) -> SqlResult<Vec<u8>> {
+    let folded = |integer: i64| ((integer ^ integer >> 32 ^ integer >> 63) as u32).to_le_bytes().to_vec();
+    Ok(match value {
+        Datum::Int(integer)
+        | Datum::Time(integer)
+        | Datum::Timestamp(integer)
+        | Datum::PreciseTimestamp(integer, _) => folded(*integer),
+        Datum::Date(days) => folded((*days).into()),
+        Datum::Bool(value) => folded((*value).into()),
+        Datum::Uuid(bytes) => bytes.to_vec(),
+        Datum::Text(text) => text.as_bytes().to_vec(),
+        Datum::Bytes(bytes) => bytes.to_vec(),
+        _ => return Err(SqlError::unsupported(format_args!("a hash partition of the type {sql_type}"))),
+    })
+}
+
+fn hash(text: &[u8], seed: u64) -> u64 {
     let mut state = [START.wrapping_add(text.len() as u32); 3];
     if seed != 0 {
         state = mix(add(state, [(seed >> 32) as u32, seed as u32, 0]));
     }
-    let (blocks, rest) = text.as_bytes().as_chunks::<12>();
+    let (blocks, rest) = text.as_chunks::<12>();
     for block in blocks {
         state = mix(add(state, words(block)));
     }

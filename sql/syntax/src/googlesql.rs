@@ -93,10 +93,8 @@ fn object_name(parser: &mut Parser<'_>) -> SqlResult<QualifiedName> {
 fn name_of(parts: Vec<String>, position: usize) -> SqlResult<QualifiedName> {
     // One pair of quotes may enclose the schema and the name.
     match Vec::from_iter(parts.iter().flat_map(|part| part.split('.')).take(3))[..] {
-        [name] => Ok(QualifiedName { schema: None, name: name.to_owned(), position }),
-        [schema, name] => {
-            Ok(QualifiedName { schema: Some(schema.to_owned()), name: name.to_owned(), position })
-        }
+        [name] => Ok(QualifiedName::new(None, name.to_owned(), position)),
+        [schema, name] => Ok(QualifiedName::new(Some(schema.to_owned()), name.to_owned(), position)),
         _ => Err(invalid("the name has too many parts", position)),
     }
 }

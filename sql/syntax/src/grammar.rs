@@ -12,6 +12,7 @@ mod function;
 mod grant;
 mod operand;
 mod operator;
+mod partition;
 mod policy;
 mod query;
 mod ranges;

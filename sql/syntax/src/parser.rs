@@ -318,7 +318,7 @@ impl<'a> Parser<'a> {
         position: usize,
     ) -> SqlResult<QualifiedName> {
         if self.peek() != "." {
-            return Ok(QualifiedName { schema: None, name: first, position });
+            return Ok(QualifiedName::new(None, first, position));
         }
         let parts = self.parse_dotted_after(first)?;
         self.build_object_name(parts, position)
@@ -327,7 +327,12 @@ impl<'a> Parser<'a> {
     /// Builds a name from its dotted parts.
     pub(crate) fn build_object_name(&self, parts: Vec<String>, position: usize) -> SqlResult<QualifiedName> {
         let mut parts = self.without_database(parts, 2, position)?;
-        Ok(QualifiedName { name: parts.pop().unwrap_or_default(), schema: parts.pop(), position })
+        Ok(QualifiedName {
+            name: parts.pop().unwrap_or_default(),
+            schema: parts.pop(),
+            position,
+            is_only: false,
+        })
     }
 
     /// Removes the database from a dotted name, which has at most `most` parts without it.
@@ -349,7 +354,7 @@ impl<'a> Parser<'a> {
         Ok(parts)
     }
 
-    /// Parses a table's name. `ONLY` and `*` have no effect, because no table inherits from another.
+    /// Parses a table's name, with an optional `ONLY` or `*`.
     pub(crate) fn parse_table_name(&mut self) -> SqlResult<QualifiedName> {
         let is_only = self.eat("only");
         let is_enclosed = is_only && self.eat("(");
@@ -359,7 +364,7 @@ impl<'a> Parser<'a> {
         } else if !is_only {
             self.eat("*");
         }
-        Ok(name)
+        Ok(QualifiedName { is_only, ..name })
     }
 
     pub(crate) fn parse_string(&mut self) -> SqlResult<String> {

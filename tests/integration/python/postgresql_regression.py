@@ -22,7 +22,9 @@ SETTINGS = "-c TimeZone=America/Los_Angeles -c statement_timeout=20s"
 OUTCOMES = ["same", "refused", "follows", "explained", "different"]
 NOT_SUPPORTED = "0A000"
 NOT_IN_TRANSACTION = ("25001", "2D000")
-FIRST_USER_OID = 16_384
+# The types of extensions and users, and `record`, count as one type. Their OIDs differ between the servers.
+FIRST_USER_OID = 16_000
+RECORD_OID = 2249
 
 
 class Result(NamedTuple):
@@ -92,7 +94,8 @@ def read_result(answer, copied):
         code, message = map(answer.error_field, (pq.DiagnosticField.SQLSTATE, pq.DiagnosticField.MESSAGE_PRIMARY))
         return Result((code or b"08006").decode(), (message or b"").decode(errors="replace"))
     places = range(answer.nfields)
-    columns = tuple((answer.fname(place), min(answer.ftype(place), FIRST_USER_OID)) for place in places)
+    types = (oid if oid < FIRST_USER_OID else RECORD_OID for oid in map(answer.ftype, places))
+    columns = tuple(zip(map(answer.fname, places), types))
     rows = [tuple(answer.get_value(row, place) for place in places) for row in range(answer.ntuples)]
     return Result(tag=answer.command_status or b"", columns=columns, rows=tuple(rows or copied))
 

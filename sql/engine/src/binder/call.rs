@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     plan::{AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SpecialFunction, StoredFunction},
-    system::find_function,
+    system::{CATALOG_SETS, find_function},
 };
 
 /// Name, arguments and result of the functions that have effects on the session, or read stored data.
@@ -279,7 +279,11 @@ impl Binder<'_> {
         if call.is_distinct {
             arguments.iter().try_for_each(|value| self.require_comparable(value))?;
         }
-        self.bind_arguments(function, arguments)
+        let (mut bound, modifier) = self.bind_arguments(function, arguments)?;
+        if let Some(rows) = CATALOG_SETS.iter().find(|set| set.name == bound.function.name) {
+            bound.arguments = vec![Scalar::System(CatalogFunction(rows), bound.arguments)];
+        }
+        Ok((bound, modifier))
     }
 
     /// Binds `COALESCE`, `GREATEST` or `LEAST`.
@@ -465,14 +469,6 @@ pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
             missing
         });
     }
-    let has_clauses = call.is_star || call.is_distinct || !call.order_by.is_empty() || call.filter.is_some();
-    if has_clauses && call.over.is_none() && !is_aggregate(name) {
-        return Err(error_at(
-            SqlState::WRONG_OBJECT_TYPE,
-            format!("{name} is not an aggregate function"),
-            at,
-        ));
-    }
     if call.is_within_group != ["mode", "percentile_cont", "percentile_disc"].contains(&name.as_str()) {
         let message =
             format!("{name} {} WITHIN GROUP", if call.is_within_group { "does not take" } else { "needs" });
@@ -482,6 +478,14 @@ pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
             }
             _ => error_at(SqlState::WRONG_OBJECT_TYPE, message, at),
         });
+    }
+    let has_clauses = call.is_star || call.is_distinct || !call.order_by.is_empty() || call.filter.is_some();
+    if has_clauses && call.over.is_none() && !is_aggregate(name) {
+        return Err(error_at(
+            SqlState::WRONG_OBJECT_TYPE,
+            format!("{name} is not an aggregate function"),
+            at,
+        ));
     }
     if name == "count" && call.arguments.is_empty() && !call.is_star {
         let message = "count(*) must be used to call a parameterless aggregate function";

@@ -110,6 +110,12 @@ impl Binder<'_> {
                         name.position,
                     ));
                 }
+                Some(Relation::Table(table)) if name.is_only && table.partitioning.is_some() => {
+                    // A partitioned table has no rows of its own.
+                    let mut own = Table::clone(table);
+                    own.partitioning.iter_mut().for_each(|partitioning| partitioning.partitions.clear());
+                    return Ok(Readable::Table(Arc::new(own)));
+                }
                 Some(Relation::Table(table) | Relation::View(table)) => {
                     return Ok(Readable::Table(table.clone()));
                 }
@@ -148,7 +154,8 @@ impl Binder<'_> {
         table: Arc<Table>,
         alias: &str,
     ) -> SqlResult<(TableSlots, NamedRelation)> {
-        let first_slot = self.allocate(table.columns.len() + 1)?.start;
+        let first_slot =
+            self.allocate(table.columns.len() + 1 + usize::from(table.partitioning.is_some()))?.start;
         self.note_commit_timestamp_slots(&table, first_slot);
         let hidden = table.live_columns().filter(|(_, column)| column.is_hidden);
         self.hidden_slots.extend(hidden.map(|(position, _)| first_slot + position));
@@ -158,7 +165,10 @@ impl Binder<'_> {
     }
 
     /// Returns a scan of a whole table, which knows the expressions of the table's indexes.
-    pub(super) fn scan(&self, target: TableSlots) -> SqlResult<Node> {
+    pub(super) fn scan(&mut self, target: TableSlots) -> SqlResult<Node> {
+        if target.table.partitioning.is_some() {
+            return self.scan_partitions(&target);
+        }
         let indexes = target
             .table
             .indexes

@@ -53,11 +53,11 @@ impl Binder<'_> {
                 at,
             ));
         }
-        let keys = self
-            .expressions(arguments)?
-            .into_iter()
-            .map(|value| self.comparable(value))
-            .collect::<SqlResult<Vec<_>>>()?;
+        let (values, slots) = self.with_outer_slots(|binder| binder.expressions(arguments))?;
+        if slots.last().is_some_and(|slot| *slot < self.level().first_slot) {
+            return Err(SqlError::unsupported("GROUPING of an outer query's keys").at(at));
+        }
+        let keys = values.into_iter().map(|value| self.comparable(value)).collect::<SqlResult<Vec<_>>>()?;
         let calls = self.level().grouping_calls.len();
         self.count_work(calls)?;
         let same =
@@ -167,7 +167,13 @@ impl Binder<'_> {
     ) -> SqlResult<()> {
         self.count_work(keys.len() * readers.iter().map(|reader| reader.size()).sum::<usize>())?;
         let (mut pending, mut visited) = (Vec::new(), BTreeSet::new());
-        readers.into_iter().for_each(|reader| replace_keys(reader, keys, &mut pending));
+        for reader in readers {
+            // A constant is a key only if it is a whole output.
+            match keys.iter().find(|(key, _)| key == reader) {
+                Some((_, slot)) => *reader = slot.clone(),
+                None => replace_keys(reader, keys, &mut pending),
+            }
+        }
         while let Some(subplan) = pending.pop() {
             if !visited.insert(subplan) {
                 continue;

@@ -1,5 +1,7 @@
 //! Binds `INSERT`, `UPDATE`, `DELETE` and `COPY FROM`.
 
+use std::collections::BTreeMap;
+
 use sql_syntax::ast::{
     Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert,
     OnConflict, Overriding, PolicyCommand, QualifiedName, Query, QueryBody, SelectItem, Update,
@@ -203,7 +205,22 @@ impl Binder<'_> {
             return Err(SqlError::unsupported("ON CONFLICT with a key for a view"));
         }
         let table = &target.table;
-        let indexes = conflict_indexes(self.state, table, clause.target.as_ref())?;
+        let mut indexes =
+            BTreeMap::from([(table.oid, conflict_indexes(self.state, table, clause.target.as_ref())?)]);
+        for partition in self.state.schema.descendants(table) {
+            let own = match (&clause.target, self.state.schema.parent_of(partition)) {
+                (Some(_), Some(parent)) => {
+                    let copies = indexes[&parent.oid]
+                        .iter()
+                        .filter_map(|position| partition.copy_of(parent.indexes[*position].oid));
+                    copies
+                        .filter_map(|oid| partition.indexes.iter().position(|index| index.oid == oid))
+                        .collect()
+                }
+                _ => conflict_indexes(self.state, partition, None)?,
+            };
+            indexes.insert(partition.oid, own);
+        }
         let ConflictAction::Update { assignments, filter } = &clause.action else {
             return Ok(ConflictPlan { indexes, update: None });
         };

@@ -15,7 +15,7 @@ use super::{
     Binder, definitions::with_parameters, notes::POLICY_ROW, printer::print_expression, scope::table_relation,
 };
 use crate::{
-    plan::{Node, NodeKind, PolicyChecks, Scalar, SecuredTable, TableSlots},
+    plan::{Node, PolicyChecks, Scalar, SecuredTable, TableSlots},
     row_security::chosen_policies,
     schema::{Policy, Table},
     stored_expression::{OWN_TABLE, Piece, StoredExpression},
@@ -82,6 +82,9 @@ impl Binder<'_> {
                 None => {}
             }
         }
+        if permissive.is_empty() {
+            conditions.clear();
+        }
         conditions.insert(
             0,
             (None, if permissive.len() == 1 { permissive.remove(0) } else { Scalar::Or(permissive) }),
@@ -135,9 +138,7 @@ impl Binder<'_> {
             return Ok(());
         }
         tree.change_steps(|step| {
-            if !conditions.is_empty()
-                && matches!(&step.kind, NodeKind::Scan(scan) if scan.target.first_slot == target.first_slot)
-            {
+            if !conditions.is_empty() && step.own_slots() == [target.all()] {
                 *step = take(step).filtered(take(&mut conditions)).behind_barrier();
             }
             Ok(())

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sql_types::{SqlError, SqlResult, SqlType};
 
-use super::{Binder, bind_stored, definitions::bind_trigger_condition};
+use super::{Binder, bind_stored, definitions::bind_trigger_condition, partitions::partition_conditions};
 use crate::{
     access::Privilege,
     plan::{Layout, Scalar, TableRules},
@@ -31,6 +31,7 @@ impl Binder<'_> {
             if self.layout.rules.contains_key(&table.oid) {
                 continue;
             }
+            pending.extend(self.state.schema.leaves(&table).into_iter().cloned());
             let rules = table_rules(self.state, table)?;
             for (child, position) in rules.children.iter().filter(|_| changes_rows) {
                 let key = &child.foreign_keys[*position];
@@ -89,7 +90,21 @@ pub(crate) fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<
     };
     let trigger_conditions = table.triggers.iter().map(condition).collect::<SqlResult<_>>()?;
     let fields = fields_of(if table.triggers.is_empty() { &[] } else { &table.columns });
-    Ok(TableRules { table, defaults, generated, checks, children, trigger_conditions, fields })
+    let (bounds, leaves) = (
+        partition_conditions(state, &state.schema, &table, 0)?,
+        state.schema.leaves(&table).into_iter().map(|leaf| leaf.oid).collect(),
+    );
+    Ok(TableRules {
+        table,
+        defaults,
+        generated,
+        checks,
+        bounds,
+        leaves,
+        children,
+        trigger_conditions,
+        fields,
+    })
 }
 
 fn next_value(state: &SessionState, oid: u32, column: &Column) -> SqlResult<Scalar> {

@@ -285,7 +285,8 @@ impl Binder<'_> {
         }
         for lock in &locks {
             self.layout.accesses.push((lock.target.table.clone(), Privilege::Update));
-            self.layout.locked_tables.insert(lock.target.table.oid);
+            let partitions = self.state.schema.descendants(&lock.target.table).into_iter();
+            self.layout.locked_tables.extend(partitions.chain([&lock.target.table]).map(|table| table.oid));
         }
         Ok(locks)
     }

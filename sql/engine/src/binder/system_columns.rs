@@ -24,11 +24,13 @@ impl Binder<'_> {
         let (constant, witness) = (Scalar::Constant((*oid).into()), *witness);
         let key_slot =
             table.as_ref().filter(|target| !target.table.is_topic()).map(|target| target.key_slot());
+        let partition_slot = table.as_ref().and_then(|target| target.partition_slot());
         let is_written = key_slot.is_some() && key_slot == self.written_key_slot;
         let (scalar, sql_type) = match (name, key_slot, witness) {
             _ if self.notes.is_some() => {
                 return Err(SqlError::unsupported("a system column in a definition").at(at));
             }
+            ("tableoid", ..) if let Some(slot) = partition_slot => (Scalar::Slot(slot), SqlType::OID),
             ("tableoid", _, None) => (constant, SqlType::OID),
             ("tableoid", _, Some(witness)) => (
                 Scalar::Case(vec![[self.is_absent(witness), Scalar::NULL]], Box::new(constant)),

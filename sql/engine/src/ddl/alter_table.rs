@@ -12,17 +12,16 @@ use super::{
     drop::drop_objects,
     identities::{add_identity, alter_identity, drop_identity},
     names::{ConstraintPlace, find_constraint, require_constraint},
+    partitions,
     rename::{rename_column, rename_constraint},
     spanner,
     table_rows::check_no_nulls,
 };
 use crate::{
     interruption::RunResult,
-    schema::{ColumnDefault, Deferral, Table},
+    schema::{ColumnDefault, DatabaseSchema, Deferral, Table},
 };
 
-/// Drops things first, then changes types, adds columns, sets their properties, and adds constraints. So one
-/// statement can replace a constraint or a default in whatever order it lists the actions.
 pub(super) fn alter_table(
     change: &mut Change<'_, '_>,
     kind: RelationKind,
@@ -40,6 +39,95 @@ pub(super) fn alter_table(
         }
         Some(_) => return Err(wrong_kind(name, kind).into()),
     };
+    let table = change.table(oid)?;
+    actions
+        .iter()
+        .try_for_each(|action| check_partition_rules(&change.schema, &table, action, name.is_only))?;
+    apply_actions(change, oid, actions)?;
+    let partitions =
+        Vec::from_iter(change.schema.descendants(&table).into_iter().filter(|_| !name.is_only).cloned());
+    for partition in partitions {
+        apply_actions(
+            change,
+            partition.oid,
+            &Vec::from_iter(actions.iter().filter(|action| is_repeated(action, &table, &partition)).cloned()),
+        )?;
+    }
+    // A key that is added with `ONLY` is valid once the partitions have attached theirs.
+    let has_partitions = table.partitions().next().is_some();
+    for index in change
+        .table(oid)?
+        .indexes
+        .iter()
+        .filter(|index| name.is_only && has_partitions && table.index(index.oid).is_none())
+    {
+        change.index_mut(oid, index.oid)?.is_building = true;
+    }
+    Ok(())
+}
+
+/// Returns whether a partition needs an action of its table too. New columns, new constraints and drops reach it in other ways.
+fn is_repeated(action: &AlterTableAction, table: &Table, partition: &Table) -> bool {
+    use AlterTableAction::*;
+    match action {
+        RenameColumn { .. } | SetType { .. } | SetDefault { .. } | SetNotNull { .. } => true,
+        RenameConstraint { name, .. } | ValidateConstraint(name) | SetDeferral { constraint: name, .. } => {
+            [table, partition].iter().all(|table| {
+                matches!(
+                    find_constraint(table, name),
+                    Some(ConstraintPlace::Check(_) | ConstraintPlace::ForeignKey(_))
+                )
+            })
+        }
+        _ => false,
+    }
+}
+
+/// Fails if an action would give a partition other columns than its parent, or would change a partition key.
+fn check_partition_rules(
+    schema: &DatabaseSchema,
+    table: &Table,
+    action: &AlterTableAction,
+    is_only: bool,
+) -> SqlResult<()> {
+    use AlterTableAction::*;
+    let message = match action {
+        AddColumn { .. } | DropColumn { .. } | RenameColumn { .. } | SetType { .. }
+            if table.partition_of.is_some() =>
+        {
+            "cannot change the columns of a partition"
+        }
+        AddColumn { .. } | RenameColumn { .. } | SetType { .. } | SetNotNull { .. }
+            if is_only && table.partitions().next().is_some() =>
+        {
+            "the columns of the partitions must be changed too"
+        }
+        SetNotNull { column, is_not_null: false }
+            if schema.parent_of(table).is_some_and(|parent| {
+                parent.column(column).is_ok_and(|position| parent.columns[position].is_not_null)
+            }) =>
+        {
+            "the column is marked NOT NULL in the parent table"
+        }
+        SetType { column, .. }
+            if schema.descendants(table).into_iter().map(AsRef::as_ref).chain([table]).any(|table| {
+                table.column(column).is_ok_and(|position| table.partition_key().uses(position))
+            }) =>
+        {
+            "cannot alter a column of a partition key"
+        }
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message))
+}
+
+/// Drops things first, then changes types, adds columns, sets their properties, and adds constraints. So one
+/// statement can replace a constraint or a default in whatever order it lists the actions.
+pub(super) fn apply_actions(
+    change: &mut Change<'_, '_>,
+    oid: u32,
+    actions: &[AlterTableAction],
+) -> RunResult<()> {
     let mut type_changes = Vec::new();
     let mut new_columns = Vec::new();
     let mut not_null_columns = Vec::new();
@@ -97,6 +185,10 @@ pub(super) fn alter_table(
             AlterTableAction::ForceRowSecurity(is_forced) => {
                 change.table_mut(oid)?.row_security.is_forced = *is_forced
             }
+            AlterTableAction::AttachPartition { name, bound } => {
+                partitions::attach(change, oid, name, bound)?
+            }
+            AlterTableAction::DetachPartition(name) => partitions::detach(change, oid, name)?,
             AlterTableAction::Tune { column: None } => {}
             AlterTableAction::SetTriggers { choice, firing } => {
                 super::triggers::set_firing(change, oid, choice, *firing)?

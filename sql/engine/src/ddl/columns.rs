@@ -16,6 +16,7 @@ use sql_types::{
 use super::{
     change::{Change, RelationId},
     expressions::{nextval_argument, reworded},
+    partition_bounds::column_of_partition,
     sequences::{create_owned_sequence, take_first_number},
     table_rows::{check_no_nulls, rewrite, rewrite_with},
 };
@@ -332,6 +333,19 @@ pub(super) fn add_column(
     let position = change.table(oid)?.columns.len();
     define_columns(change, oid, std::slice::from_ref(definition))?;
     super::googlesql::check_unread_column(change, oid, position)?;
+    let table = change.table(oid)?;
+    for partition in
+        Vec::from_iter(change.schema.descendants(&table).into_iter().map(|partition| partition.oid))
+    {
+        push_column(change.table_mut(partition)?, table.columns[position].clone())?;
+        fill_column(change, partition, position)?;
+        change.column_mut(partition, position)?.default =
+            column_of_partition(&table.columns[position]).default;
+    }
+    fill_column(change, oid, position)
+}
+
+fn fill_column(change: &mut Change<'_, '_>, oid: u32, position: usize) -> RunResult<()> {
     let table = change.table(oid)?;
     let column = &table.columns[position];
     if column.domain.is_some() && column.default == ColumnDefault::Null {

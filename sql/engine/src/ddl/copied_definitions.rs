@@ -114,41 +114,40 @@ impl Model<'_> {
             };
             change.table_mut(oid)?.checks.push(copy);
         }
-        self.table
-            .indexes
-            .iter()
-            .filter(|_| self.includes(CopiedPart::Indexes))
-            .try_for_each(|index| self.copy_index(change, oid, index))
-    }
-
-    fn copy_index(&self, change: &mut Change<'_, '_>, oid: u32, model: &Index) -> RunResult<()> {
-        let (table, mut index) = (change.table(oid)?, model.with_positions(&self.moved));
-        index.oid = change.new_oid(oid)?;
-        let object;
-        (index.kind, object) = match model.kind {
-            IndexKind::PrimaryKey(_) => {
-                (IndexKind::PrimaryKey(change.new_oid(oid)?), NamedObject::PrimaryKey)
-            }
-            IndexKind::UniqueConstraint(_) => {
-                (IndexKind::UniqueConstraint(change.new_oid(oid)?), NamedObject::UniqueConstraint)
-            }
-            kind => (kind, NamedObject::Index),
-        };
-        let keys = index
-            .columns
-            .iter()
-            .map(|key| key.position().map_or("expr", |position| &table.columns[position].name));
-        let names = Vec::from_iter(
-            keys.chain(index.included.iter().map(|position| &*table.columns[*position].name))
-                .filter(|_| model.storage.is_some()),
-        );
-        index.name = default_name(&change.schema, &table, &names, object);
-        (index.is_building, index.comment, index.constraint_comment) =
-            (false, self.comment(&model.comment), self.comment(&model.constraint_comment));
-        if model.storage.is_some() {
-            add_secondary_index(change, oid, index)
-        } else {
-            add_primary_key(change, oid, index)
+        for index in self.table.indexes.iter().filter(|_| self.includes(CopiedPart::Indexes)) {
+            let (comment, constraint_comment) =
+                (self.comment(&index.comment), self.comment(&index.constraint_comment));
+            copy_index(
+                change,
+                oid,
+                Index { comment, constraint_comment, ..index.with_positions(&self.moved) },
+            )?;
         }
+        Ok(())
     }
+}
+
+/// Gives a table an index like one of another table, with a new name. Returns its OID.
+pub(super) fn copy_index(change: &mut Change<'_, '_>, oid: u32, mut index: Index) -> RunResult<u32> {
+    let (table, copy, is_primary) = (change.table(oid)?, change.new_oid(oid)?, index.storage.is_none());
+    let object;
+    (index.kind, object) = match index.kind {
+        IndexKind::PrimaryKey(_) => (IndexKind::PrimaryKey(change.new_oid(oid)?), NamedObject::PrimaryKey),
+        IndexKind::UniqueConstraint(_) => {
+            (IndexKind::UniqueConstraint(change.new_oid(oid)?), NamedObject::UniqueConstraint)
+        }
+        kind => (kind, NamedObject::Index),
+    };
+    let keys = index
+        .columns
+        .iter()
+        .map(|key| key.position().map_or("expr", |position| &table.columns[position].name));
+    let names = Vec::from_iter(
+        keys.chain(index.included.iter().map(|position| &*table.columns[*position].name))
+            .filter(|_| !is_primary),
+    );
+    index.name = default_name(&change.schema, &table, &names, object);
+    (index.oid, index.is_building) = (copy, false);
+    if is_primary { add_primary_key(change, oid, index) } else { add_secondary_index(change, oid, index) }
+        .map(|()| copy)
 }

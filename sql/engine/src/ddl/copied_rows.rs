@@ -19,6 +19,7 @@ pub(crate) fn can_load(state: &SessionState, table: &Table) -> bool {
         && table.watchers.is_empty()
         && table.triggers.is_empty()
         && !table.is_view()
+        && table.partitioning.is_none()
         && !table.columns.iter().any(|column| column.is_commit_timestamp)
         && !table.indexes.iter().any(|index| index.is_building)
         && !constraints.any(|(oid, deferral)| state.constraint_modes.defers(oid, deferral))

@@ -11,6 +11,7 @@ use super::{
     constraints::add_constraints,
     copied_definitions::copy_columns,
     owners::new_access,
+    partition_bounds::set_partition_key,
     temporary::commit_action,
 };
 use crate::{
@@ -34,8 +35,9 @@ pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) ->
         copies.push(copy_columns(change, oid, clause)?);
     }
     define_columns(change, oid, &create.columns[defined..])?;
-    add_constraints(change, oid, &create.constraints.iter().collect::<Vec<_>>())?;
+    create.partition_key.iter().try_for_each(|key| set_partition_key(change, oid, key))?;
     copies.iter().try_for_each(|copy| copy.add_constraints(change, oid))?;
+    add_constraints(change, oid, &create.constraints.iter().collect::<Vec<_>>())?;
     Ok(super::spanner::set_row_deletion(change, oid, create.row_deletion.as_ref(), false)?)
 }
 

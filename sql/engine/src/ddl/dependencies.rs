@@ -1,13 +1,13 @@
 //! Finds the objects that depend on dropped objects, and reports those that need `CASCADE`.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState, quote_identifier};
 
 use super::change::{Change, RelationId};
 use crate::{
-    schema::{ColumnDefault, ForeignKey, Table},
+    schema::{ColumnDefault, DatabaseSchema, ForeignKey, Table},
     stored_expression::StoredExpression,
 };
 
@@ -181,7 +181,28 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
         Object::Index(table, oid) => found.users = references(table, &|key| key.parent_index == oid),
         Object::Default(..) | Object::TypeParts(_) | Object::Trigger(..) | Object::Policy(..) => {}
     }
+    found.owned.extend(counterparts(schema, object)?);
     Ok(found)
+}
+
+/// Lists the partitions of a table, or what these have for a part of the table.
+fn counterparts(schema: &DatabaseSchema, object: Object) -> SqlResult<Vec<Object>> {
+    let (Object::Table(table)
+    | Object::Column(table, _)
+    | Object::Index(table, _)
+    | Object::Constraint(table, _)
+    | Object::Trigger(table, _)) = object
+    else {
+        return Ok(Vec::new());
+    };
+    let counterpart = |partition: &Arc<Table>| match object {
+        Object::Column(_, position) => Some(Object::Column(partition.oid, position)),
+        Object::Index(_, oid) => Some(Object::Index(partition.oid, partition.copy_of(oid)?)),
+        Object::Constraint(_, oid) => Some(Object::Constraint(partition.oid, partition.copy_of(oid)?)),
+        Object::Trigger(_, oid) => Some(Object::Trigger(partition.oid, partition.copy_of(oid)?)),
+        _ => Some(Object::Table(partition.oid)),
+    };
+    Ok(schema.table(table)?.partitions().filter_map(|oid| counterpart(schema.tables.get(&oid)?)).collect())
 }
 
 /// Lists the objects that name a type, a function or a relation.
@@ -218,6 +239,7 @@ pub(super) fn expressions_with(change: &Change<'_, '_>, oid: u32) -> Vec<Object>
                 Object::Default(table.oid, position)
             });
         }
+        users.extend(table.partition_key().expressions().any(names_it).then_some(Object::Table(table.oid)));
         let checks = table.checks.iter().filter(|check| names_it(&check.expression));
         users.extend(checks.map(|check| Object::Constraint(table.oid, check.oid)));
         let indexes = table.indexes.iter().filter(|index| index.expressions().any(names_it));
@@ -252,7 +274,7 @@ fn parts_with_column(table: &Table, position: usize) -> impl Iterator<Item = Obj
 pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<String> {
     let schema = &change.schema;
     let relation = |id: RelationId, namespace: u32, name: &str| {
-        let unqualified = QualifiedName { schema: None, name: name.into(), position: 0 };
+        let unqualified = QualifiedName::new(None, name.into(), 0);
         if change.look_up(&unqualified) == Ok(Some(id)) {
             return quote_identifier(name);
         }

@@ -1,5 +1,7 @@
 //! Drops namespaces, relations and parts of tables, together with the objects that depend on them.
 
+use std::collections::BTreeSet;
+
 use sql_syntax::ast::{QualifiedName, RelationKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -110,11 +112,53 @@ fn droppable(change: &Change<'_, '_>, relation: RelationId) -> SqlResult<Object>
         .with_hint(format!("You can drop {owner} instead.")))
 }
 
+/// Fails if an object belongs to a partition key, or is the copy of a part of a partitioned table that stays.
+fn check_partition_part(
+    change: &Change<'_, '_>,
+    object: Object,
+    dropped: &BTreeSet<Object>,
+) -> SqlResult<()> {
+    let (code, reason) = match object {
+        Object::Column(table, _)
+        | Object::Index(table, _)
+        | Object::Constraint(table, _)
+        | Object::Trigger(table, _)
+            if dropped.contains(&Object::Table(table)) =>
+        {
+            return Ok(());
+        }
+        Object::Column(table, position) if change.table(table)?.partition_key().uses(position) => {
+            (SqlState::INVALID_TABLE_DEFINITION, "it is part of the partition key")
+        }
+        Object::Index(table, oid) | Object::Constraint(table, oid) | Object::Trigger(table, oid) => {
+            let table = change.table(table)?;
+            let Some((parent, original)) = change.schema.parent_of(&table).zip(table.original_of(oid)) else {
+                return Ok(());
+            };
+            if [Object::Index, Object::Constraint, Object::Trigger]
+                .iter()
+                .any(|kind| dropped.contains(&kind(parent.oid, original)))
+            {
+                return Ok(());
+            }
+            let code = if matches!(object, Object::Constraint(..)) {
+                SqlState::INVALID_TABLE_DEFINITION
+            } else {
+                SqlState::DEPENDENT_OBJECTS_STILL_EXIST
+            };
+            (code, "the partitioned table requires it")
+        }
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(code, format!("cannot drop {} because {reason}", describe(change, object)?)))
+}
+
 /// Drops objects and their dependents. A table that loses its primary key is rewritten, because its rows need
 /// new keys.
 pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], cascade: bool) -> RunResult<()> {
     targets.iter().try_for_each(|target| super::spanner::check_drop(&change.schema, *target))?;
     let objects = objects_to_drop(change, targets, cascade)?;
+    objects.iter().try_for_each(|object| check_partition_part(change, *object, &objects))?;
     let mut without_key = Vec::new();
     for object in &objects {
         match *object {
@@ -122,7 +166,18 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
                 change.schema.namespaces.remove(&oid);
             }
             Object::Table(oid) => {
-                change.schema.tables.remove(&oid);
+                let parent = change
+                    .schema
+                    .tables
+                    .remove(&oid)
+                    .and_then(|table| Some(table.partition_of.as_ref()?.parent));
+                if let Some(parent) = parent.filter(|parent| !objects.contains(&Object::Table(*parent))) {
+                    change
+                        .table_mut(parent)?
+                        .partitioning
+                        .iter_mut()
+                        .for_each(|partitioning| drop(partitioning.partitions.remove(&oid)));
+                }
             }
             Object::Type(oid) => {
                 change.schema.types.remove(&oid);

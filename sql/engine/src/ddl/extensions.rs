@@ -28,11 +28,7 @@ pub(super) fn create_extension(
         return Ok(change.skip_or_fail(if_not_exists, error)?);
     }
     change.state.rights.require_on_database(&change.schema.database, Privilege::Create)?;
-    let namespace = change.creation_namespace(&QualifiedName {
-        schema: schema.clone(),
-        name: name.to_owned(),
-        position: 0,
-    })?;
+    let namespace = change.creation_namespace(&QualifiedName::new(schema.clone(), name.to_owned(), 0))?;
     let extension = Extension {
         oid: change.new_oid(namespace)?,
         name: name.to_owned(),

@@ -55,7 +55,11 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
         return Ok(());
     }
     let kind = if create.is_unique { IndexKind::Unique } else { IndexKind::Plain };
-    let (is_building, storage, comment) = (create.is_concurrent, None, None);
+    if create.is_concurrent && table.partitioning.is_some() {
+        return Err(SqlError::unsupported("CREATE INDEX CONCURRENTLY for a partitioned table").into());
+    }
+    let (is_building, storage, comment) =
+        (create.is_concurrent || (create.table.is_only && table.partitions().next().is_some()), None, None);
     let mut index = Index {
         oid: change.new_oid(oid)?,
         name,
@@ -112,6 +116,22 @@ pub(super) fn set_stored_column(
     super::googlesql::check_index(&change.schema, &table, &index)?;
     change.table_mut(oid)?.indexes.retain(|other| other.oid != index.oid);
     add_secondary_index(change, oid, index)
+}
+
+/// Returns the columns of a partition key, which follow the rules for those of an index.
+pub(super) fn key_columns_of(
+    change: &Change<'_, '_>,
+    table: &Table,
+    values: &[Expr],
+) -> SqlResult<Vec<IndexedColumn>> {
+    check_column_count(values.len())?;
+    let column = |expr| {
+        let (value, collation) = index_value(change, table, expr)?;
+        Ok(IndexedColumn { value, collation, operator_class: None, is_descending: false, nulls_first: false })
+    };
+    let mut index =
+        Index { columns: values.iter().map(column).collect::<SqlResult<_>>()?, ..Index::default() };
+    check_expressions(change, table, &mut index).map(|()| index.columns)
 }
 
 fn position_of(table: &Table, name: &str) -> SqlResult<usize> {

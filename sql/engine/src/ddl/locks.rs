@@ -28,6 +28,7 @@ pub(super) fn mode_of(statement: &SchemaStatement) -> LockMode {
     match statement {
         SchemaStatement::CreateIndex(_)
         | SchemaStatement::CreateTable(_)
+        | SchemaStatement::CreatePartition { .. }
         | SchemaStatement::Grant(_)
         | SchemaStatement::Refresh { is_concurrent: true, .. }
         | SchemaStatement::Trigger(TriggerStatement { action: TriggerAction::Create(_), .. })
@@ -118,6 +119,7 @@ fn used_by_table(table: &Table) -> Vec<u32> {
     );
     used.extend(table.triggers.iter().flat_map(Trigger::objects));
     used.extend(table.row_security.policies.iter().flat_map(Policy::objects));
+    used.extend(table.partition_key().expressions().flat_map(StoredExpression::objects));
     used.push(table.namespace);
     used
 }

@@ -26,9 +26,15 @@ pub(super) fn truncate(
             return Err(wrong_kind(name, RelationKind::Table).into());
         };
         let table = change.table(oid)?;
-        if tables.insert(table.oid) {
-            pending.push(table);
+        if name.is_only && table.partitioning.is_some() {
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                "cannot truncate only a partitioned table",
+            )
+            .into());
         }
+        let whole = change.schema.descendants(&table).into_iter().chain([&table]);
+        pending.extend(whole.filter(|table| tables.insert(table.oid)).cloned());
     }
     while !pending.is_empty() {
         for parent in std::mem::take(&mut pending) {

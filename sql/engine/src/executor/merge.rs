@@ -34,10 +34,10 @@ impl Executor<'_> {
                 self.begin_change(rules, event, &assigned)?;
             }
         }
-        let mut count = 0;
+        let (layout, mut count) = (frame.layout, 0);
         let mut write = |old: Option<StoredRow>, mut new: Option<Vec<Datum>>| -> RunResult<()> {
-            if self.prepare_change(rules, old.as_ref(), new.as_mut(), &assigned)? {
-                self.write_change(rules, old, new, &assigned, queue)?;
+            if let Some(homes) = self.prepare_change(layout, rules, old.as_ref(), new.as_mut(), &assigned)? {
+                self.write_change(homes, old, new, &assigned, queue)?;
                 count += 1;
             }
             Ok(())

@@ -14,6 +14,7 @@ use super::{
     Executor, ReadCheck, RowSink,
     frame::{Flow, Frame},
     references::ReferenceQueue,
+    routing::home_of,
 };
 use crate::{
     index_entries::index_prefix,
@@ -36,6 +37,13 @@ pub(super) fn writes_at_once(layout: &Layout) -> bool {
     layout.has_calls && !layout.rules.values().any(|rules| rules.table.is_etcd())
 }
 
+/// Lets `tableoid` name the partition that gets a row.
+fn note_partition(target: &TableSlots, partition: &TableRules, frame: &mut Frame<'_>) {
+    if let Some(slot) = target.partition_slot() {
+        frame.slots[slot] = partition.table.oid.into();
+    }
+}
+
 pub(super) fn positions(assignments: Option<&Vec<(usize, Scalar)>>) -> Vec<usize> {
     assignments.into_iter().flatten().map(|(position, _)| *position).collect()
 }
@@ -56,6 +64,8 @@ impl Executor<'_> {
         update.map(|_| self.begin_change(rules, TriggerEvent::Update, &assigned)).transpose()?;
         let mut count = 0;
         let mut write = |mut row: Vec<Datum>, frame: &mut Frame<'p>| -> RunResult<()> {
+            let rules = self.route(frame.layout, rules, &mut row)?;
+            note_partition(&plan.target, rules, frame);
             if !self.prepare_row(rules, None, &mut row, &[])? {
                 return Ok(());
             }
@@ -122,7 +132,9 @@ impl Executor<'_> {
         conflict: &ConflictPlan,
         row: &[Datum],
     ) -> RunResult<Option<StoredRow>> {
-        for index in conflict.indexes.iter().map(|position| &table.indexes[*position]) {
+        for index in
+            conflict.indexes.get(&table.oid).into_iter().flatten().map(|position| &table.indexes[*position])
+        {
             let values =
                 self.index_values(table, index, row)?.filter(|values| index.forbids_duplicates_of(values));
             let Some(key) = values.map(|values| index_prefix(table, index, &values)) else { continue };
@@ -241,16 +253,21 @@ impl Executor<'_> {
                          frame: &mut Frame<'p>|
          -> RunResult<()> {
             // Of several changes of a row in one statement, only the first takes place.
-            let is_changed =
-                has_other_changes && !rules.table.is_view() && self.is_outdated(&rules.table, &old)?;
-            if is_changed || !self.prepare_change(rules, Some(&old), new.as_mut(), &assigned)? {
-                return Ok(());
-            }
+            let is_changed = has_other_changes
+                && !rules.table.is_view()
+                && self.is_outdated(&home_of(layout, rules, &old)?.table, &old)?;
+            let prepared = if is_changed {
+                None
+            } else {
+                self.prepare_change(layout, rules, Some(&old), new.as_mut(), &assigned)?
+            };
+            let Some(homes) = prepared else { return Ok(()) };
+            note_partition(target, homes[1], frame);
             new.iter_mut()
                 .try_for_each(|new| self.check_policies(&plan.checks.of_new_row, target, new, frame))?;
             let mut shown =
                 plan.returning.as_ref().map_or(Vec::new(), |_| new.as_ref().unwrap_or(&old.values).clone());
-            self.write_change(rules, Some(old), new, &assigned, queue)?;
+            self.write_change(homes, Some(old), new, &assigned, queue)?;
             count += 1;
             self.add_returned(plan.returning.as_deref(), target, &mut shown, frame, returned)
         };
@@ -284,34 +301,56 @@ impl Executor<'_> {
         Ok(count)
     }
 
-    /// Works like [`Executor::prepare_row`]. Without a new row, the old one is about to be deleted.
-    pub(super) fn prepare_change(
+    /// Works like [`Executor::prepare_row`], for the table that a statement names. Without a new row, the old one is deleted.
+    ///
+    /// Returns the tables of the old and of the new row, unless a trigger leaves the change out. A row that moves to another
+    /// partition is deleted from one, and inserted into the other.
+    pub(super) fn prepare_change<'p>(
         &self,
-        rules: &TableRules,
+        layout: &'p Layout,
+        named: &'p TableRules,
         old: Option<&StoredRow>,
         new: Option<&mut Vec<Datum>>,
         assigned: &[usize],
-    ) -> RunResult<bool> {
-        match new {
-            Some(new) => self.prepare_row(rules, old, new, assigned),
-            None => self.fire_before_row(rules, old.map(|old| &old.values[..]), None, &[]),
+    ) -> RunResult<Option<[&'p TableRules; 2]>> {
+        let from = old.map(|old| home_of(layout, named, old)).transpose()?;
+        let old = old.map(|old| &old.values[..]);
+        let is_deleted = |from| self.fire_before_row(from, old, None, &[]);
+        let Some(new) = new else {
+            return Ok(is_deleted(from.unwrap_or(named))?.then_some([from.unwrap_or(named); 2]));
+        };
+        if let Some(from) = from {
+            if !self.fire_before_row(from, old, Some(new), assigned)? {
+                return Ok(None);
+            } else if from.table.is_view() {
+                return Ok(Some([from; 2]));
+            } else if named.table.partitioning.is_none() || self.is_within_bounds(from, new)? {
+                return self.complete_row(from, new).map(|()| Some([from; 2]));
+            } else if !is_deleted(from)? {
+                return Ok(None);
+            }
         }
+        let to = self.route(layout, named, new)?;
+        Ok(self.prepare_row(to, None, new, &[])?.then_some([from.unwrap_or(to), to]))
     }
 
-    /// Writes the new row, or else deletes the old one. In a view, the triggers have done that.
+    /// Writes the new row, or else deletes the old one, in the tables that [`Executor::prepare_change`] has returned.
+    /// In a view, the triggers have done that.
     pub(super) fn write_change<'p>(
         &self,
-        rules: &'p TableRules,
-        old: Option<StoredRow>,
+        [from, to]: [&'p TableRules; 2],
+        mut old: Option<StoredRow>,
         new: Option<Vec<Datum>>,
         assigned: &[usize],
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
-        match (old, new) {
-            _ if rules.table.is_view() => Ok(()),
-            (old, Some(new)) => self.write_row(rules, old, new, assigned, queue).map(drop),
-            (old, None) => old.map_or(Ok(()), |old| self.delete_row(rules, old, queue)),
+        if to.table.is_view() {
+            return Ok(());
         }
+        if let Some(old) = old.take_if(|_| new.is_none() || from.table.oid != to.table.oid) {
+            self.delete_row(from, old, queue)?;
+        }
+        new.map_or(Ok(()), |new| self.write_row(to, old, new, assigned, queue).map(drop))
     }
 
     /// Computes the generated columns of a row, and checks the constraints that concern only this row.
@@ -345,6 +384,10 @@ impl Executor<'_> {
                     format!("new row for relation \"{}\" violates check constraint \"{name}\"", table.name);
                 return Err(violation(SqlState::CHECK_VIOLATION, message, row).with_constraint(name).into());
             }
+        }
+        if !self.is_within_bounds(rules, row)? {
+            let message = format!("new row for relation \"{}\" violates partition constraint", table.name);
+            return Err(violation(SqlState::CHECK_VIOLATION, message, row).into());
         }
         Ok(())
     }

@@ -34,6 +34,8 @@ struct ChangedTable {
     oid: u32,
     event: TriggerEvent,
     assigned: Vec<usize>,
+    /// `true` for a partition that the statement does not name. Only its triggers for rows fire.
+    is_partition: bool,
     /// The old and the new rows, if a trigger has transition tables.
     rows: [Vec<Datum>; 2],
 }
@@ -135,11 +137,32 @@ impl Executor<'_> {
         if rules.table.triggers.is_empty() || self.change_position(oid, event).is_some() {
             return Ok(());
         }
-        let change = ChangedTable { oid, event, assigned: assigned.to_vec(), rows: Default::default() };
+        let change = ChangedTable {
+            oid,
+            event,
+            assigned: assigned.to_vec(),
+            is_partition: false,
+            rows: Default::default(),
+        };
         let is_first = self.locals().is_some() || !self.attempts.follows_batch;
         self.fire_statement(rules, TriggerTiming::Before, &change, |_| is_first)?;
         self.after_triggers.borrow_mut().tables.push(change);
         Ok(())
+    }
+
+    /// Notes that the statement changes rows of a table, which may be a partition of the table that it names.
+    fn enter_partition(&self, rules: &TableRules, event: TriggerEvent, assigned: &[usize]) {
+        let oid = rules.table.oid;
+        if !rules.table.triggers.is_empty() && self.change_position(oid, event).is_none() {
+            let change = ChangedTable {
+                oid,
+                event,
+                assigned: assigned.to_vec(),
+                is_partition: true,
+                rows: Default::default(),
+            };
+            self.after_triggers.borrow_mut().tables.push(change);
+        }
     }
 
     fn change_position(&self, oid: u32, event: TriggerEvent) -> Option<usize> {
@@ -160,6 +183,7 @@ impl Executor<'_> {
         assigned: &[usize],
     ) -> RunResult<bool> {
         let (table, event) = (&*rules.table, event_of([old, new.as_deref()]));
+        self.enter_partition(rules, event, assigned);
         let timing = if table.is_view() { TriggerTiming::InsteadOf } else { TriggerTiming::Before };
         for (position, trigger) in self.triggers_for(table, (timing, true), event, assigned) {
             let rows = [old, new.as_deref()];
@@ -241,7 +265,7 @@ impl Executor<'_> {
             }
         }
         let is_last = self.locals().is_some() || !self.attempts.precedes_batch;
-        for change in tables.iter().rev() {
+        for change in tables.iter().rev().filter(|change| !change.is_partition) {
             // Each batch of a COPY has transition tables of its own.
             let is_wanted =
                 |trigger: &Trigger| is_last || (trigger.has_transitions() && !change.rows[1].is_empty());
@@ -260,6 +284,7 @@ impl Executor<'_> {
                     oid: *oid,
                     event: TriggerEvent::Truncate,
                     assigned: Vec::new(),
+                    is_partition: false,
                     rows: Default::default(),
                 };
                 let rules = table_rules(self.state, table.clone())?;

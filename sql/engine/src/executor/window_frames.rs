@@ -82,10 +82,14 @@ impl<'a> WindowRows<'a> {
     fn edge_by_value(&self, side: usize, row: usize) -> Option<usize> {
         let (sort_key, values) = (self.order.keys.last()?, self.frame_values(row));
         let (key, limit) = (Some(&values[FRAME_VALUES - 1]).filter(|key| !key.is_null())?, &values[2 + side]);
-        // An infinite key minus an infinite offset is NaN, but stands for the other infinity.
-        let limit = match (key, limit) {
-            (Datum::Float(key), Datum::Float(limit)) if limit.is_nan() => &Datum::Float(-key),
-            (Datum::Numeric(key), Datum::Numeric(limit)) if limit.is_nan() => &Datum::Numeric(key.negate()),
+        // An infinite key minus an infinite offset is NaN. The frame then reaches as far as it can.
+        let sign = if (side == 1) == sort_key.is_descending { -1.0 } else { 1.0 };
+        let limit = match limit {
+            _ if limit == key => limit,
+            Datum::Float(limit) if limit.is_nan() => &Datum::Float(sign * f64::INFINITY),
+            Datum::Numeric(limit) if limit.is_nan() => {
+                &Datum::Numeric(if sign < 0.0 { Numeric::NEGATIVE_INFINITY } else { Numeric::INFINITY })
+            }
             _ => limit,
         };
         Some(self.rows.partition_point(|other| match &other[self.order.keys.len() + FRAME_VALUES - 1] {

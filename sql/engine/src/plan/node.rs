@@ -108,6 +108,8 @@ pub(crate) enum NodeKind {
 }
 
 /// A table in a statement. It has one slot for each column, and then one for the key of the row.
+///
+/// A partitioned table also has one for the OID of the row's partition.
 #[derive(Clone, Debug)]
 pub(crate) struct TableSlots {
     pub(crate) table: Arc<Table>,
@@ -120,7 +122,11 @@ impl TableSlots {
     }
 
     pub(crate) fn all(&self) -> Range<usize> {
-        self.first_slot..self.key_slot() + 1
+        self.first_slot..self.partition_slot().unwrap_or(self.key_slot()) + 1
+    }
+
+    pub(crate) fn partition_slot(&self) -> Option<usize> {
+        self.table.partitioning.as_ref().map(|_| self.key_slot() + 1)
     }
 
     pub(crate) fn key_slot(&self) -> usize {

@@ -1,5 +1,6 @@
 //! Finds the slots that later steps read. Scans decode only those, other steps keep only those, and the rest is not computed.
 
+use sql_syntax::ast::SetOperator;
 use sql_types::SqlResult;
 
 use crate::plan::{Action, ChangePlan, JoinKind, MergePlan, Node, NodeKind, Plan, Scalar};
@@ -82,6 +83,13 @@ impl Needs {
             NodeKind::Join(join) if join.kind == JoinKind::Left => join.kept[1] = of(&join.right),
             NodeKind::Join(join) if join.kind == JoinKind::Full => {
                 join.kept = [of(&join.left), of(&join.right)]
+            }
+            NodeKind::Combine(union) if union.operator == SetOperator::Union && union.is_all => {
+                let outputs =
+                    union.sides.iter_mut().flat_map(|side| union.slots.clone().zip(&mut side.outputs));
+                outputs
+                    .filter(|(slot, output)| !self.slots[*slot] && output.is_simple())
+                    .for_each(|(_, output)| *output = Scalar::NULL);
             }
             NodeKind::Hash(hash) => hash.kept = of(&hash.input),
             NodeKind::Group(group) => group.kept = of(&group.input),

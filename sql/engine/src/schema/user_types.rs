@@ -159,8 +159,7 @@ impl DatabaseSchema {
             },
         };
         let find = |schema: Option<&str>, name: &str| {
-            let qualified =
-                QualifiedName { schema: schema.map(str::to_owned), name: name.into(), position: 0 };
+            let qualified = QualifiedName::new(schema.map(str::to_owned), name.into(), 0);
             self.namespaces_for(&qualified, search_path)
                 .into_iter()
                 .find_map(|namespace| find_in(namespace, name))

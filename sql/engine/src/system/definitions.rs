@@ -152,7 +152,8 @@ pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_
         index,
         is_pretty,
         &format!(
-            "{} USING {}",
+            "{}{} USING {}",
+            if table.partitioning.is_some() { "ONLY " } else { "" },
             spell(state.names(), table.namespace, &table.name),
             index.method.as_deref().unwrap_or("btree")
         ),

@@ -109,6 +109,14 @@ impl Dependencies<'_> {
         for (position, column) in table.live_columns() {
             self.add_uses((PG_CLASS, table.oid, position + 1), column.declared().definition());
         }
+        self.add_uses(
+            (PG_CLASS, table.oid, 0),
+            table.partition_key().expressions().flat_map(StoredExpression::objects),
+        );
+        table
+            .partition_of
+            .iter()
+            .for_each(|own| self.add((PG_CLASS, table.oid, 0), (PG_CLASS, own.parent, 0), "a"));
         self.add_array_type(row_type_of(table.oid));
         self.add((PG_TYPE, row_type_of(table.oid).oid(), 0), (PG_CLASS, table.oid, 0), "i");
         for trigger in &table.triggers {

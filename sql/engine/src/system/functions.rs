@@ -10,6 +10,7 @@ use super::{
     comments::comments,
     definitions::{Constraint, Rule, constraint_text, constraints, domain_checks, index_text},
     layouts::{LAYOUTS, PG_CLASS, find_layout},
+    partitions,
     privilege_functions::has_privilege,
     roles::{initial_grants, role_name},
     routines::{arguments_text, definition_text, result_text},
@@ -147,8 +148,11 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     obj_description(OID, NAME) -> TEXT = object_comment;
     col_description(OID, INT4) -> TEXT = column_comment;
 
+    pg_get_partkeydef(OID) -> TEXT = |state, values| Ok(about_table(state, values, partitions::key_text));
+    pg_get_partition_constraintdef(OID) -> TEXT = |state, values| Ok(about_table(state, values, partitions::condition_text));
+    pg_partition_root(REGCLASS) -> REGCLASS = |state, values| Ok(about_table(state, values, partitions::root));
+
     // No such objects exist here. PostgreSQL also returns NULL for an unknown OID.
-    pg_get_partkeydef(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_ruledef(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_ruledef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_statisticsobjdef_columns(OID) -> TEXT = |_, _| Ok(Datum::Null);
@@ -162,6 +166,12 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_function_identity_arguments(OID) -> TEXT =
         |state, values| describe(state, values, |own| arguments_text(state, own, false).into());
     pg_get_function_result(OID) -> TEXT = |state, values| describe(state, values, |own| result_text(state, own).into());
+};
+
+/// The sets that read the catalog. Each returns the values of all its rows as one array.
+pub(crate) static CATALOG_SETS: &[SystemFunction] = functions! {
+    pg_partition_ancestors(REGCLASS) -> INTEGERS = |state, values| Ok(about_table(state, values, partitions::ancestor_rows));
+    pg_partition_tree(REGCLASS) -> INTEGERS = |state, values| Ok(about_table(state, values, partitions::tree_rows));
 };
 
 /// Returns the first argument, which is an OID.
@@ -269,6 +279,15 @@ fn describe(
 fn trigger_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let found = all_triggers(&state.schema).find(|(_, trigger)| trigger.oid == oid(values));
     Ok(found.map(|(table, trigger)| trigger_text(state, table, trigger, is_true(values, 1))).into())
+}
+
+/// Returns a fact about the table that the first argument names, or NULL for an unknown OID.
+fn about_table<T: Into<Datum>>(
+    state: &SessionState,
+    values: &[Datum],
+    fact: fn(&SessionState, &schema::Table) -> Option<T>,
+) -> Datum {
+    state.schema.tables.get(&oid(values)).and_then(|table| fact(state, table)).map_or(Datum::Null, Into::into)
 }
 
 fn row_security_active(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {

@@ -113,7 +113,7 @@ impl<'a> Names<'a> {
 
     /// Returns true if the search path finds a function by its unqualified name.
     pub(super) fn is_function_visible(self, function: &Function) -> bool {
-        let name = QualifiedName { schema: None, name: function.name.clone(), position: 0 };
+        let name = QualifiedName::new(None, function.name.clone(), 0);
         self.schema.functions_named(&name, self.search_path).iter().any(|found| found.oid == function.oid)
     }
 
@@ -174,10 +174,9 @@ impl<'a> Names<'a> {
 
     fn procedure_oid(self, text: &str, name: &str, arguments: Option<&str>) -> SqlResult<u32> {
         let (namespace, name) = self.split_name(name)?;
-        let mut defined = self.schema.functions_named(
-            &QualifiedName { schema: namespace.clone(), name: name.clone(), position: 0 },
-            self.search_path,
-        );
+        let mut defined = self
+            .schema
+            .functions_named(&QualifiedName::new(namespace.clone(), name.clone(), 0), self.search_path);
         if let Some(list) = arguments.filter(|_| !defined.is_empty()) {
             let types = list
                 .split(',')

@@ -6,8 +6,9 @@ use sql_types::{Datum, SqlType};
 
 use super::{
     comments::comments,
-    definitions::{Rule, action_names, constraints, default_text, domain_checks, index_text},
+    definitions::{Constraint, Rule, action_names, constraints, default_text, domain_checks, index_text},
     layouts::{LAYOUTS, Row, Rows, column_number},
+    partitions::bound_text,
     roles::VisibleRoles,
     session_state::SessionState,
     stored_rows::StoredFacts,
@@ -89,6 +90,7 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
             .filter(|counts| counts.summary_time_us.is_some())
             .map_or(-1.0, |counts| counts.rows.max(0.0));
         let (kind, method, identity) = match table.query {
+            None if table.partitioning.is_some() => ("p", 0, "d"),
             None => ("r", HEAP, "d"),
             Some(_) if table.is_view() => ("v", 0, "n"),
             Some(_) => ("m", HEAP, "d"),
@@ -113,6 +115,9 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
             .set("relowner", owner)
             .set("relacl", roles.access_list(&table.access))
             .set("reloptions", (!options.is_empty()).then(|| Datum::array(options)))
+            .set("relhassubclass", table.partitions().next().is_some())
+            .set("relispartition", table.partition_of.is_some())
+            .set("relpartbound", bound_text(state, table))
             .set("relreplident", identity);
         for index in &table.indexes {
             add_class(
@@ -120,10 +125,11 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
                 index.oid,
                 table.namespace,
                 &index.name,
-                "i",
+                if table.partitioning.is_some() { "I" } else { "i" },
                 index.columns.len() + index.included.len(),
             )
             .set("relowner", owner)
+            .set("relispartition", table.original_of(index.oid).is_some())
             .set("relam", method_oid(index.method.as_deref()));
         }
     }
@@ -197,6 +203,8 @@ pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
                 continue;
             }
             row.set("attnotnull", column.is_not_null).set("atthasmissing", column.missing_value.is_some());
+            row.set("attislocal", table.partition_of.is_none())
+                .set("attinhcount", i32::from(table.partition_of.is_some()));
             match column.default {
                 ColumnDefault::Null => &mut row,
                 ColumnDefault::Expression(_) | ColumnDefault::Sequence(_) => row.set("atthasdef", true),
@@ -290,6 +298,18 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
     }
 }
 
+/// Returns the OID of the partitioned table's constraint of which this one is a copy.
+fn original_constraint(
+    schema: &DatabaseSchema,
+    Constraint { oid, table, rule, .. }: Constraint<'_>,
+) -> Option<u32> {
+    let (Rule::PrimaryKey(index) | Rule::Unique(index)) = rule else { return table.original_of(oid) };
+    match schema.parent_of(table)?.index(table.original_of(index.oid)?)?.kind {
+        IndexKind::PrimaryKey(oid) | IndexKind::UniqueConstraint(oid) => Some(oid),
+        IndexKind::Plain | IndexKind::Unique => None,
+    }
+}
+
 pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
     for (found, domain, check) in domain_checks(&state.schema) {
         let mut row = rows.add();
@@ -313,6 +333,9 @@ pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
         row.set("connamespace", constraint.table.namespace).set("conrelid", constraint.table.oid);
         row.set("conkey", (!positions.is_empty()).then(|| column_numbers(&positions)));
         row.set("convalidated", !constraint.rule.is_not_valid());
+        let original = original_constraint(&state.schema, constraint);
+        row.set("conislocal", original.is_none()).set("coninhcount", i32::from(original.is_some()));
+        row.set("conparentid", original.filter(|_| !matches!(constraint.rule, Rule::Check(_))).unwrap_or(0));
         let deferral = constraint.rule.deferral();
         row.set("condeferrable", deferral.is_some())
             .set("condeferred", deferral == Some(Deferral::InitiallyDeferred));

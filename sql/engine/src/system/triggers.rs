@@ -87,6 +87,7 @@ pub(super) fn pg_trigger(state: &SessionState, rows: &mut Rows) {
         rows.add()
             .set("oid", trigger.oid)
             .set("tgrelid", table.oid)
+            .set("tgparentid", table.original_of(trigger.oid).unwrap_or(0))
             .set("tgname", trigger.name.as_str())
             .set("tgfoid", trigger.function)
             .set("tgtype", type_bits(trigger))

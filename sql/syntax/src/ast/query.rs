@@ -7,7 +7,15 @@ use super::{googlesql::GoogleSqlExpr, statement::Statement};
 pub struct QualifiedName {
     pub schema: Option<String>,
     pub name: String,
+    /// `true` after `ONLY`, which leaves out the partitions of a table.
+    pub is_only: bool,
     pub position: usize,
+}
+
+impl QualifiedName {
+    pub fn new(schema: Option<String>, name: String, position: usize) -> Self {
+        Self { schema, name, is_only: false, position }
+    }
 }
 
 /// Names a type.

@@ -53,6 +53,20 @@ pub enum SchemaStatement {
     },
     CreateTable(CreateTable),
     CreateTableAs(CreateTableAs),
+    /// `CREATE TABLE .. PARTITION OF`. The actions stand for the options of columns and the constraints.
+    CreatePartition {
+        name: QualifiedName,
+        if_not_exists: bool,
+        parent: QualifiedName,
+        actions: Vec<AlterTableAction>,
+        bound: BoundClause,
+        key: Option<PartitionKeyClause>,
+    },
+    /// `ALTER INDEX .. ATTACH PARTITION`.
+    AttachIndex {
+        name: QualifiedName,
+        partition: QualifiedName,
+    },
     CreateView(CreateView),
     /// `REFRESH MATERIALIZED VIEW`.
     Refresh {
@@ -230,8 +244,36 @@ pub struct CreateTable {
     /// Holds the constraints of the columns and of the table, in the order of the text.
     pub constraints: Vec<TableConstraint>,
     pub models: Vec<LikeClause>,
+    pub partition_key: Option<PartitionKeyClause>,
     pub on_commit: Option<OnCommit>,
     pub row_deletion: Option<RowDeletion>,
+}
+
+/// `PARTITION BY`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PartitionKeyClause {
+    pub strategy: PartitionStrategy,
+    pub values: Vec<Expr>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum PartitionStrategy {
+    Range,
+    List,
+    Hash,
+}
+
+/// Says which values of the key belong to a partition. `MINVALUE` and `MAXVALUE` look like columns.
+#[derive(Clone, Debug, PartialEq)]
+pub enum BoundClause {
+    Default,
+    /// The values after `FROM`, and those after `TO`.
+    Range([Vec<Expr>; 2]),
+    List(Vec<Expr>),
+    Hash {
+        modulus: i64,
+        remainder: i64,
+    },
 }
 
 /// `LIKE`, which copies the columns of another relation.
@@ -496,6 +538,11 @@ pub enum AlterTableAction {
         choice: TriggerChoice,
         firing: char,
     },
+    AttachPartition {
+        name: QualifiedName,
+        bound: BoundClause,
+    },
+    DetachPartition(QualifiedName),
     /// `ENABLE` or `DISABLE ROW LEVEL SECURITY`.
     EnableRowSecurity(bool),
     /// `FORCE` or `NO FORCE ROW LEVEL SECURITY`.

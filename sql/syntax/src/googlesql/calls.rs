@@ -95,7 +95,7 @@ fn extract(parser: &mut Parser<'_>, position: usize) -> SqlResult<Expr> {
 
 fn plain_call(parser: &mut Parser<'_>, name: String, position: usize) -> SqlResult<Box<CallExpr>> {
     let schema = (name == "pending_commit_timestamp").then(|| "spanner".to_owned());
-    let mut call = build_plain_call(QualifiedName { schema, name, position }, Vec::new());
+    let mut call = build_plain_call(QualifiedName::new(schema, name, position), Vec::new());
     call.is_star = call.name.name == "count" && parser.eat("*");
     if !call.is_star && parser.peek() != ")" {
         call.is_distinct = parser.eat("distinct");

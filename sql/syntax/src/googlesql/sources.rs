@@ -96,7 +96,7 @@ fn named_item(parser: &mut Parser<'_>, position: usize) -> SqlResult<FromItem> {
         && parser.peek() == "("
     {
         let call = build_plain_call(
-            QualifiedName { schema: None, name: name.to_ascii_lowercase(), position },
+            QualifiedName::new(None, name.to_ascii_lowercase(), position),
             stream_arguments(parser)?,
         );
         return Ok(FromItem::Function { call, alias: None, with_ordinality: false });
@@ -141,10 +141,7 @@ fn unnest(parser: &mut Parser<'_>, array: Expr, name: String, position: usize) -
 pub(super) fn unnest_item(array: Expr, name: String, offset: Option<String>, position: usize) -> FromItem {
     FromItem::Function {
         with_ordinality: offset.is_some(),
-        call: build_plain_call(
-            QualifiedName { schema: None, name: "unnest".to_owned(), position },
-            vec![array],
-        ),
+        call: build_plain_call(QualifiedName::new(None, "unnest".to_owned(), position), vec![array]),
         alias: Some(TableAlias { columns: offset.into_iter().collect(), ..table_alias(name, position) }),
     }
 }

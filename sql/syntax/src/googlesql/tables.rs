@@ -79,6 +79,7 @@ pub(super) fn create_table(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement
         columns,
         constraints,
         models: Vec::new(),
+        partition_key: None,
         on_commit: None,
         row_deletion,
     }))

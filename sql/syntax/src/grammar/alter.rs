@@ -11,7 +11,7 @@ use crate::{
 /// Lists the first words of the unsupported actions on a whole relation.
 #[rustfmt::skip]
 const MISSING_ACTIONS: &[&str] = &[
-    "attach partition", "depends on", "detach partition", "disable",
+    "depends on", "disable",
     "enable", "inherit", "no depends on",
     "no inherit", "not of", "of", "owner to", "reset", "set schema", "set tablespace",
     "set",
@@ -92,6 +92,9 @@ impl Parser<'_> {
                     options: self.parse_sequence_options(true)?,
                 })
             }
+            RelationKind::Index if self.eat_clause("attach", "partition")? => {
+                Ok(SchemaStatement::AttachIndex { name, partition: self.parse_object_name()? })
+            }
             RelationKind::Index => {
                 self.refuse_any("ALTER INDEX with ", MISSING_ACTIONS)?;
                 self.refuse("alter", "ALTER INDEX with ALTER COLUMN")?;
@@ -134,6 +137,9 @@ impl Parser<'_> {
 
     pub(super) fn parse_table_action(&mut self, table: &str) -> SqlResult<AlterTableAction> {
         if let Some(action) = self.parse_spanner_action()? {
+            return Ok(action);
+        }
+        if let Some(action) = self.parse_partition_action()? {
             return Ok(action);
         }
         if let Some(action) = self.parse_row_security_switch() {

@@ -31,7 +31,7 @@ pub(crate) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box
 
 /// Builds the call that a special syntax stands for.
 pub(crate) fn build_call(name: &str, arguments: Vec<Expr>, position: usize) -> Expr {
-    let name = QualifiedName { schema: None, name: name.to_owned(), position };
+    let name = QualifiedName::new(None, name.to_owned(), position);
     Expr { kind: ExprKind::Call(build_plain_call(name, arguments)), position }
 }
 

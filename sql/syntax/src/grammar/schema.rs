@@ -280,7 +280,7 @@ impl Parser<'_> {
             let (first, second) =
                 (self.parse_label()?, self.eat(".").then(|| self.parse_label()).transpose()?);
             let (schema, name) = second.map_or((None, first.clone()), |name| (Some(first), name));
-            self.parse_call(QualifiedName { schema, name, position })?
+            self.parse_call(QualifiedName::new(schema, name, position))?
         } else {
             Expr { kind: ExprKind::Column(vec![self.parse_name()?]), position }
         };

@@ -7,7 +7,7 @@ use crate::{
     ast::{
         ColumnDefinition, CopiedPart, CreateTable, CreateTableAs, DefaultClause, Deferral, Expr,
         ForeignKeyClause, LikeClause, OnCommit, QualifiedName, ReferentialAction, SchemaStatement,
-        SequenceOptions, TableConstraint, TableConstraintKind,
+        SequenceOptions, TableConstraint, TableConstraintKind, TypeName,
     },
     parser::set_once,
 };
@@ -39,7 +39,10 @@ impl Parser<'_> {
         self.expect("table")?;
         let if_not_exists = self.parse_if_not_exists()?;
         let name = self.parse_new_name(is_temporary)?;
-        self.refuse_any("CREATE TABLE ", &["of", "partition of"])?;
+        self.refuse("of", "CREATE TABLE OF")?;
+        if self.eat_clause("partition", "of")? {
+            return self.parse_create_partition(name, if_not_exists);
+        }
         if self.peek() != "(" || (self.is_name_at(1) && matches!(self.peek_at(2), "," | ")")) {
             return self.parse_create_table_as(name, if_not_exists, false);
         }
@@ -62,10 +65,19 @@ impl Parser<'_> {
             })?;
         }
         self.expect(")")?;
-        self.refuse_any("", &["inherits", "partition by"])?;
+        self.refuse("inherits", "INHERITS")?;
+        let partition_key = self.parse_partition_key()?;
         let on_commit = self.parse_table_storage()?;
-        let mut create =
-            CreateTable { name, if_not_exists, columns, constraints, models, on_commit, row_deletion: None };
+        let mut create = CreateTable {
+            name,
+            if_not_exists,
+            columns,
+            constraints,
+            models,
+            partition_key,
+            on_commit,
+            row_deletion: None,
+        };
         self.finish_spanner_table(&mut create).map(|()| SchemaStatement::CreateTable(create))
     }
 
@@ -122,7 +134,7 @@ impl Parser<'_> {
         }))
     }
 
-    fn parse_table_storage(&mut self) -> SqlResult<Option<OnCommit>> {
+    pub(super) fn parse_table_storage(&mut self) -> SqlResult<Option<OnCommit>> {
         self.refuse("using", "a table access method")?;
         if !self.eat_clause("without", "oids")? {
             self.parse_storage_parameters()?;
@@ -178,6 +190,17 @@ impl Parser<'_> {
         constraints: &mut Vec<TableConstraint>,
     ) -> SqlResult<ColumnDefinition> {
         let type_name = self.parse_type()?;
+        self.parse_column_options(name, type_name, table, constraints)
+    }
+
+    /// Works like [`Parser::parse_column`], after the type.
+    pub(super) fn parse_column_options(
+        &mut self,
+        name: String,
+        type_name: TypeName,
+        table: &str,
+        constraints: &mut Vec<TableConstraint>,
+    ) -> SqlResult<ColumnDefinition> {
         self.refuse_any("a column with ", &["compression", "options"])?;
         let conflict = |problem: &str, position| {
             invalid(format!("{problem} for column \"{name}\" of table \"{table}\""), position)

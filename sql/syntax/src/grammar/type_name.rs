@@ -10,11 +10,41 @@ use crate::parser::{Parser, invalid};
 /// Refuses the types that PostgreSQL has and `sql_types` lacks.
 fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
     match type_name.name.as_str() {
-        "box" | "circle" | "datemultirange" | "int4multirange" | "int8multirange" | "jsonpath" | "line"
-        | "lseg" | "macaddr8" | "money" | "nummultirange" | "path" | "pg_lsn" | "point" | "polygon"
-        | "tsmultirange" | "tstzmultirange" | "xml" | "aclitem" | "cid" | "pg_snapshot" | "refcursor"
-        | "regcollation" | "regdictionary" | "regoper" | "regoperator" | "regrole" | "tid"
-        | "txid_snapshot" | "xid" | "xid8" => {
+        "anycompatiblemultirange"
+        | "anycompatiblerange"
+        | "anymultirange"
+        | "anyrange"
+        | "box"
+        | "circle"
+        | "datemultirange"
+        | "int4multirange"
+        | "int8multirange"
+        | "jsonpath"
+        | "line"
+        | "lseg"
+        | "macaddr8"
+        | "money"
+        | "nummultirange"
+        | "path"
+        | "pg_lsn"
+        | "point"
+        | "polygon"
+        | "tsmultirange"
+        | "tstzmultirange"
+        | "xml"
+        | "aclitem"
+        | "cid"
+        | "pg_snapshot"
+        | "refcursor"
+        | "regcollation"
+        | "regdictionary"
+        | "regoper"
+        | "regoperator"
+        | "regrole"
+        | "tid"
+        | "txid_snapshot"
+        | "xid"
+        | "xid8" => {
             Err(SqlError::unsupported(format_args!("type {}", type_name.name)).at(type_name.position))
         }
         _ => Ok(type_name),

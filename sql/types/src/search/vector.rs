@@ -125,7 +125,7 @@ fn take_lexeme(text: &mut &str) -> Option<Lexeme> {
         let weight = match take_while(text, |character| !is_space(character) && character != ',').as_bytes() {
             [] => 0,
             [b'*'] => 3,
-            [letter] => weight_of_letter((*letter).into())?,
+            [letter] | [b'd' | b'D', letter] => weight_of_letter((*letter).into())?,
             _ => return None,
         };
         occurrences.push(Occurrence { weight, ..Occurrence::at(position) });
