@@ -15,6 +15,7 @@ mod several_protocols;
 mod spanner_clients;
 mod spark;
 mod sql_frameworks;
+mod sql_regression;
 mod sql_speed;
 mod zipkin;
 
@@ -82,6 +83,7 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         ["spark"] => return exit_code(spark::run(root, None)),
         ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
         ["sql-frameworks", rest @ ..] => return exit_code(sql_frameworks::run(root, rest)),
+        ["sql-regression", rest @ ..] => return exit_code(sql_regression::run(root, rest)),
         ["sql-speed", rest @ ..] => return exit_code(sql_speed::run(root, rest)),
         _ => {}
     }
@@ -129,19 +131,19 @@ fn use_application(
             if *nodes > 1 {
                 program.env("HOLDFAST_FAILOVER", "1");
             }
-            run_with_failures(&mut program, &mut cluster)?
+            run_with_failures(&mut program, &mut cluster, ETCD.name)?
         }
     };
     if succeeds { Ok(()) } else { Err(format!("{name} fails; see {}", folder.display()).into()) }
 }
 
-/// Runs a program, and kills and restarts nodes when it asks for this. Returns whether the program succeeded.
-fn run_with_failures(program: &mut Command, cluster: &mut Cluster) -> io::Result<bool> {
+/// Runs a program, and kills the leader of `group` or restarts it when the program asks for this. Returns whether the program succeeded.
+fn run_with_failures(program: &mut Command, cluster: &mut Cluster, group: &str) -> io::Result<bool> {
     let (input, mut answers) = io::pipe()?;
     Ok(run::lines(program.stdin(input), LIMIT, |line| {
         println!("{line}");
         let change = match line {
-            "kill the leader" => cluster.kill_leader(ETCD.name),
+            "kill the leader" => cluster.kill_leader(group),
             "restart the node" => cluster.restart_killed(),
             _ => return,
         };

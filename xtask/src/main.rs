@@ -49,6 +49,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask application gcs-go|hdfs-differential|hdfs-spark|hdfs-speed [--nodes 3]
        cargo xtask application sql-speed [plans|orders|tpch|copy|keys] [--binary FILE] [--only NAMES] [--help]
        cargo xtask application sql-frameworks [NAMES] [--binary FILE | --postgresql HOST:PORT]
+       cargo xtask application sql-regression --source FOLDER [SCRIPTS] [--binary FILE] [--record]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
        cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
        cargo xtask sim --commits [--seeds N | --omissions | --without RULE | --lesson]
@@ -76,7 +77,8 @@ application
         runs Kubernetes' API server or Patroni with Holdfast instead of etcd, or Zipkin with Holdfast instead of
         Cassandra, or MirrorMaker 2 from Kafka to Holdfast, or eight tools for S3, on one node or three; --etcd, --cql,
         --kafka and --s3 use another server; sql-speed measures the CPU time of statements next to PostgreSQL 15;
-        sql-frameworks runs Rails, Airflow, dbt and other programs that use PostgreSQL
+        sql-frameworks runs Rails, Airflow, dbt and other programs that use PostgreSQL; sql-regression compares the
+        results of PostgreSQL's regression scripts
 sim     runs whole nodes under random faults; --table searches seeds for each injected bug and writes docs/sim.md;
         --servers runs whole servers with simulated sockets, and --commits the model of two-phase commit";
 

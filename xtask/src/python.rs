@@ -29,6 +29,11 @@ pub(crate) fn spanner_environment(root: &Path) -> Result<PathBuf, String> {
     environment_with(root, "spanner_requirements.txt", "spanner")
 }
 
+/// Returns the interpreter of an environment with Procrastinate, a queue of jobs for PostgreSQL.
+pub(crate) fn procrastinate_environment(root: &Path) -> Result<PathBuf, String> {
+    environment_with(root, "procrastinate_requirements.txt", "procrastinate")
+}
+
 /// Returns the interpreter of the environment in the folder `name` of Cargo's target folder. Creates the environment if
 /// necessary. The file `requirements` in [`PROGRAMS`] lists its packages.
 ///

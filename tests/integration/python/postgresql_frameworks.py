@@ -220,6 +220,18 @@ def procrastinate(db):
     expect(rows(db, "SELECT id FROM procrastinate_workers"), [])
 
 
+def river(db):
+    output_of(INSTALLED, "up")
+    db.execute("CREATE TABLE runs (number int)")
+    # The output also has the errors that River logs.
+    expect(output_of(INSTALLED, "work"), "24 jobs\n")
+    expect(rows(db, "SELECT number FROM runs ORDER BY number"), [(number,) for number in range(23)])
+    jobs = rows(db, "SELECT state::text, attempt, count(*) FROM river_job GROUP BY 1, 2 ORDER BY 1, 2")
+    expect(jobs, [("cancelled", 0, 1), ("completed", 1, 22), ("completed", 2, 1)])
+    output_of(INSTALLED, "down")
+    expect(rows(db, TABLES), [("runs",)])
+
+
 def mlflow(db):
     url = URL.replace("://", "+psycopg2://")
     os.environ.update(MLFLOW_TRACKING_URI=url, MLFLOW_DISABLE_TELEMETRY="true")

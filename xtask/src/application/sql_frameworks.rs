@@ -8,7 +8,7 @@ use std::{
     time::Instant,
 };
 
-use super::LIMIT;
+use super::{LIMIT, run_with_failures};
 use crate::{
     cluster::{ClientProtocol, Cluster},
     java, node, python, run, target,
@@ -22,7 +22,7 @@ const GOLANG_MIGRATE: &str = "github.com/golang-migrate/migrate/v4/cmd/migrate@v
 /// Finds or installs a program. Returns the path that `postgresql_frameworks.py` needs for it.
 type Install = fn(root: &Path) -> Result<PathBuf, String>;
 
-const PROGRAMS: [(&str, Install); 12] = [
+const PROGRAMS: [(&str, Install); 15] = [
     ("rails", |_| from_debian("rails", "ruby-railties ruby-activerecord ruby-pg")),
     ("flyway", flyway),
     ("golang-migrate", golang_migrate),
@@ -30,9 +30,10 @@ const PROGRAMS: [(&str, Install); 12] = [
     ("sequelize", node_modules),
     ("airflow", |root| python::environment_with(root, "airflow_requirements.txt", "airflow")),
     ("dbt", |root| python::environment_with(root, "dbt_requirements.txt", "dbt")),
-    ("procrastinate", |root| {
-        python::environment_with(root, "procrastinate_requirements.txt", "procrastinate")
-    }),
+    ("procrastinate", python::procrastinate_environment),
+    ("procrastinate-failover", python::procrastinate_environment),
+    ("river", river),
+    ("river-failover", river),
     ("mlflow", |root| python::environment_with(root, "mlflow_requirements.txt", "mlflow")),
     ("superset", |root| python::environment_with(root, "superset_requirements.txt", "superset")),
     ("psql", |_| from_debian("psql", "postgresql-client")),
@@ -40,7 +41,7 @@ const PROGRAMS: [(&str, Install); 12] = [
 ];
 
 enum Server<'a> {
-    /// Each program gets a new node of this binary.
+    /// Each program gets new nodes of this binary.
     Binary(PathBuf),
     /// A running Holdfast or PostgreSQL has this address.
     Running(&'a str),
@@ -72,22 +73,24 @@ fn run_program(root: &Path, name: &str, install: Install, server: &Server<'_>) -
     let folder = target(root).join("applications/sql-frameworks").join(name);
     crate::empty_folder(&folder)?;
     let mut program = Command::new(python::environment(root)?);
-    program.arg(root.join(python::PROGRAMS).join("postgresql_frameworks.py"));
-    program.arg(name).arg(install(root)?).arg(&folder);
+    let queue = name.strip_suffix("-failover");
+    let script = if queue.is_some() { "postgresql_queues.py" } else { "postgresql_frameworks.py" };
+    program.arg(root.join(python::PROGRAMS).join(script)).arg(queue.unwrap_or(name)).arg(install(root)?);
     program.env("PYTHONDONTWRITEBYTECODE", "1").env("HOLDFAST_PROGRAM_LIMIT_S", LIMIT.as_secs().to_string());
-    let _cluster = match server {
-        Server::Binary(binary) => {
-            let cluster = Cluster::start(binary, &folder, &POSTGRESQL, 1)?;
-            program.envs(cluster.variables());
-            Some(cluster)
-        }
-        Server::Running(address) => {
-            program.env("HOLDFAST_POSTGRESQL", address);
-            None
-        }
-    };
     let start = Instant::now();
-    if !run::succeeds(&mut program) {
+    let succeeds = match (server, queue) {
+        (Server::Binary(binary), Some(_)) => {
+            let mut cluster = Cluster::start(binary, &folder, &POSTGRESQL, 3)?;
+            run_with_failures(program.args(cluster.addresses()).env("HOLDFAST_FAILOVER", "1"), &mut cluster, "sql")?
+        }
+        (Server::Binary(binary), None) => {
+            let cluster = Cluster::start(binary, &folder, &POSTGRESQL, 1)?;
+            run::succeeds(program.arg(&folder).envs(cluster.variables()))
+        }
+        (Server::Running(address), Some(_)) => run::succeeds(program.arg(address)),
+        (Server::Running(address), None) => run::succeeds(program.arg(&folder).env("HOLDFAST_POSTGRESQL", address)),
+    };
+    if !succeeds {
         return Err(format!("see {}", folder.display()).into());
     }
     println!("{name} passes in {:.1?}", start.elapsed());
@@ -107,11 +110,20 @@ fn flyway(root: &Path) -> Result<PathBuf, String> {
 }
 
 fn golang_migrate(root: &Path) -> Result<PathBuf, String> {
-    let home = target(root).join("golang-migrate");
+    go_program(root, &["-tags=postgres", GOLANG_MIGRATE]).map(|folder| folder.join("migrate"))
+}
+
+fn river(root: &Path) -> Result<PathBuf, String> {
+    go_program(root, &["-buildvcs=false", "."]).map(|folder| folder.join("river"))
+}
+
+/// Runs `go install` in River's project, which only counts for a local package. Returns the folder with the program.
+fn go_program(root: &Path, args: &[&str]) -> Result<PathBuf, String> {
+    let folder = target(root).join("go-programs");
     let mut go = Command::new("go");
-    go.env("GOMODCACHE", target(root).join("go")).env("GOBIN", &home).env("CGO_ENABLED", "0");
-    run::output(go.args(["install", "-modcacherw", "-trimpath", "-tags=postgres", GOLANG_MIGRATE]))?;
-    Ok(home.join("migrate"))
+    go.env("GOMODCACHE", target(root).join("go")).env("GOBIN", &folder).env("CGO_ENABLED", "0");
+    go.current_dir(root.join(PROJECTS).join("river"));
+    run::output(go.args(["install", "-modcacherw", "-trimpath"]).args(args)).map(|_| folder)
 }
 
 fn node_modules(root: &Path) -> Result<PathBuf, String> {

@@ -8,9 +8,10 @@ use crate::{go, in_ci, java, node, python, s3};
 type Install = fn(&Path) -> Result<PathBuf, String>;
 
 /// Each tool: its name, the variable that gives its path to the tests, its installation, and whether CI requires it.
-const TOOLS: [(&str, &str, Install, bool); 9] = [
+const TOOLS: [(&str, &str, Install, bool); 10] = [
     ("Python clients", "HOLDFAST_PYTHON", python::environment, true),
     ("Spanner's client", "HOLDFAST_SPANNER_PYTHON", python::spanner_environment, true),
+    ("Procrastinate", "HOLDFAST_PROCRASTINATE", python::procrastinate_environment, true),
     ("moto", "HOLDFAST_MOTO", s3::moto, true),
     ("MinIO", "HOLDFAST_MINIO", s3::minio, false),
     ("Java clients", "HOLDFAST_JAVA", java::clients, false),

@@ -1,6 +1,8 @@
 """Tasks for Procrastinate. As a program, this file defers their jobs."""
 
 import contextlib
+import os
+import time
 
 import procrastinate
 import psycopg
@@ -18,6 +20,18 @@ def record(number):
 def flaky(context, failures):
     if context.job.attempts < failures:
         raise RuntimeError("not yet")
+
+
+@app.task(name="append")
+def append(number):
+    time.sleep(0.05)
+    with open(os.environ["RUNS_FILE"], "a") as runs:
+        runs.write(f"{number}\n")
+
+
+def defer_appends(count):
+    with app.open():
+        append.batch_defer(*({"number": number} for number in range(count)))
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ use crate::{
     harness::{
         Program, Server, ServerOptions,
         cluster::{Cluster, LIMIT, await_health, tool},
-        http,
+        http, interpreter_of,
         server::verify,
         signal, skip,
         users::{ADMIN, PASSWORD, operate, text},
@@ -193,6 +193,20 @@ fn listeners_get_each_notification_once_and_in_order_while_the_leader_is_killed(
         &addresses.each_ref().map(String::as_str),
     );
     program.expect("kill", 3 * LIMIT);
+    cluster.nodes[leader].kill();
+    program.tell("done");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
+fn procrastinate_runs_each_job_once_while_the_leader_is_killed() {
+    let Some(python) = interpreter_of("HOLDFAST_PROCRASTINATE", "procrastinate") else { return };
+    let mut cluster = Cluster::start("postgresql-queues", &["a", "b", "c"]);
+    let addresses = [0, 1, 2].map(|node| cluster.nodes[node].postgresql().to_string());
+    let args = ["procrastinate", python.to_str().unwrap(), &addresses[0], &addresses[1], &addresses[2]];
+    let mut program = Program::start_in(&python, &cluster.nodes[0], "postgresql_queues.py", &args, &[("HOLDFAST_FAILOVER", "1")]);
+    program.expect("kill the leader", 3 * LIMIT);
+    let leader = cluster.leader("sql");
     cluster.nodes[leader].kill();
     program.tell("done");
     assert_eq!(program.finish().last().unwrap(), "done");

@@ -1,0 +1,18 @@
+//! Compares Holdfast with the PostgreSQL 15 of this machine on PostgreSQL's regression scripts.
+
+use std::{error::Error, fs, path::Path, process::Command};
+
+use crate::{python, run, target, test::programs};
+
+/// Runs the Python program with `args`. Builds the server, unless `args` name a binary.
+pub(super) fn run(root: &Path, args: &[&str]) -> Result<(), Box<dyn Error>> {
+    let folder = target(root).join("applications");
+    fs::create_dir_all(&folder)?;
+    let mut program = Command::new(python::environment(root)?);
+    program.arg(root.join(python::PROGRAMS).join("postgresql_regression.py"));
+    program.arg("--log").arg(folder.join("sql-regression.log")).args(args).env("PYTHONDONTWRITEBYTECODE", "1");
+    if !args.iter().any(|arg| ["--binary", "--help"].iter().any(|name| arg.starts_with(name))) {
+        program.arg("--binary").arg(programs::build_release(root)?);
+    }
+    if run::succeeds(&mut program) { Ok(()) } else { Err("sql-regression fails".into()) }
+}
