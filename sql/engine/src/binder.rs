@@ -1,6 +1,7 @@
 //! Turns the tree of a statement into its first [`Plan`]: resolves names and types, and keeps the written order of steps.
 
 mod arrays;
+mod assignments;
 mod call;
 mod coercion;
 mod collations;

@@ -69,6 +69,7 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::AddEnumLabel { .. }
         | SchemaStatement::RenameEnumLabel { .. }
         | SchemaStatement::AddAttribute { .. }
+        | SchemaStatement::ReplaceAttribute { .. }
         | SchemaStatement::RenameAttribute { .. }
         | SchemaStatement::RenameType { .. } => "ALTER TYPE",
         SchemaStatement::DropType { .. } => "DROP TYPE",

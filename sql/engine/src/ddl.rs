@@ -18,6 +18,7 @@ mod dependencies;
 mod domains;
 mod drop;
 mod enum_types;
+mod exclusions;
 mod expressions;
 mod extensions;
 mod foreign_keys;
@@ -186,6 +187,9 @@ pub(crate) fn run(
         SchemaStatement::AddAttribute { name, attribute } => {
             user_types::add_attribute(&mut change, name, attribute)?
         }
+        SchemaStatement::ReplaceAttribute { name, attribute, definition, if_exists } => {
+            user_types::replace_attribute(&mut change, name, attribute, definition.as_ref(), *if_exists)?
+        }
         SchemaStatement::RenameAttribute { name, attribute, new_name } => {
             user_types::rename_attribute(&mut change, name, attribute, new_name)?
         }
@@ -212,6 +216,7 @@ pub(crate) fn run(
         SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
     }
     inheritance::update_partitions(&mut change)?;
+    exclusions::check_built_exclusions(&change)?;
     googlesql::drop_unused_indexes(&mut change)?;
     spanner::check_row_deletions(&change.schema)?;
     change_streams::update_watchers(&mut change)?;

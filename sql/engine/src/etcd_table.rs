@@ -47,6 +47,7 @@ pub(crate) fn etcd_table() -> Table {
         oid: OID - 1,
         name: "kv_pkey".to_owned(),
         kind: IndexKind::PrimaryKey(OID - 2),
+        operators: Vec::new(),
         nulls_are_equal: false,
         deferral: None,
         columns: vec![key],

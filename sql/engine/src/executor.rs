@@ -11,6 +11,7 @@ mod copied_rows;
 mod deferred;
 mod duplicates;
 mod etcd_rows;
+mod exclusions;
 mod facts;
 mod frame;
 mod group;
@@ -66,6 +67,7 @@ pub(crate) use self::{
     cached_plan::{CachedPlan, estimated_memory},
     copied_rows::CopyStep,
     deferred::DeferredCheck,
+    exclusions::excluding_operators,
     index_build::{BuildStage, IndexBuild},
     key_reads::BoundRead,
     loader::Loader,
@@ -589,10 +591,11 @@ impl<'a> Executor<'a> {
             self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
         }
         for ViewAccess { owner, table, privilege, .. } in &layout.view_accesses {
-            let (schema, rights) =
-                (&self.state.schema, self.state.rights.of_owner(&self.state.schema.database, *owner));
-            // Whoever may change all definitions could also grant the privilege.
-            if !rights.may_change_all(&schema.database) {
+            let schema = &self.state.schema;
+            let of_owner = owner.map(|owner| self.state.rights.of_owner(&schema.database, owner));
+            let rights = of_owner.as_ref().unwrap_or(&self.state.rights);
+            // An owner who may change all definitions could also grant the privilege.
+            if owner.is_none() || !rights.may_change_all(&schema.database) {
                 rights.require(schema, Protected::table(table), *privilege)?;
             }
         }

@@ -83,7 +83,8 @@ pub(crate) struct Layout {
 /// A table or a view that a statement uses through a view. The owner of that view needs the privilege, and not the client.
 #[derive(Clone, Debug)]
 pub(crate) struct ViewAccess {
-    pub(crate) owner: Holder,
+    /// `None` if the client itself needs the privilege.
+    pub(crate) owner: Option<Holder>,
     pub(crate) table: Arc<Table>,
     pub(crate) privilege: Privilege,
     /// The slots of the table, or of everything that the view reads.
@@ -218,6 +219,7 @@ pub(crate) struct MergeBranch {
     pub(crate) event: Option<TriggerEvent>,
     /// An insert assigns all columns.
     pub(crate) assignments: Vec<(usize, Scalar)>,
+    pub(crate) checks: PolicyChecks,
 }
 
 /// The expressions outside the steps of a tree: the outputs of a query, assignments or `RETURNING`.
@@ -259,7 +261,10 @@ impl Action {
     /// Returns whether a subquery may run after the action has changed a row.
     fn has_late_subquery(&self) -> bool {
         match self {
-            Action::Select(_) | Action::Merge(_) => false,
+            Action::Select(_) => false,
+            Action::Merge(merge) => {
+                merge.branches.iter().flat_map(|branch| branch.checks.conditions()).any(Scalar::has_subquery)
+            }
             Action::Insert(InsertPlan { on_conflict, checks, returning, .. }) => {
                 let updates = on_conflict.iter().flat_map(|conflict| &conflict.update);
                 let scalars = updates.flat_map(|update| {
@@ -308,7 +313,11 @@ impl Action {
                 source,
                 branches
                     .iter_mut()
-                    .flat_map(|branch| assigned(&mut branch.assignments).chain(&mut branch.condition))
+                    .flat_map(|branch| {
+                        assigned(&mut branch.assignments)
+                            .chain(&mut branch.condition)
+                            .chain(branch.checks.conditions_mut())
+                    })
                     .collect(),
             ),
         }

@@ -32,6 +32,21 @@ impl RoleChanges {
         own.unwrap_or_else(|| committed.roles.get(role).map(|found| found.id))
     }
 
+    /// Returns whether `member` is a direct member of `role` after these changes.
+    pub(crate) fn is_member(&self, committed: &AccessRules, role: &str, member: &str) -> bool {
+        let own = self.0.iter().rev().find_map(|change| match change {
+            AccessChange::GrantRole { role: own, member: other } if (&**own, &**other) == (role, member) => {
+                Some(true)
+            }
+            AccessChange::RevokeRole { role: own, member: other } if (&**own, &**other) == (role, member) => {
+                Some(false)
+            }
+            AccessChange::DropRole { name } if name == role || name == member => Some(false),
+            _ => None,
+        });
+        own.unwrap_or_else(|| committed.roles.get(member).is_some_and(|found| found.member_of.contains(role)))
+    }
+
     pub(crate) fn add(&mut self, change: AccessChange) -> SqlResult<()> {
         if self.0.len() >= MAX_CHANGES {
             let message = format!("a transaction can change roles at most {MAX_CHANGES} times");

@@ -43,7 +43,18 @@ pub(crate) fn check_role_change(
             SqlState::SUCCESSFUL_COMPLETION,
             format!("{}, skipping", undefined_role(name).message),
         ))),
-        (RoleAction::Alter(_) | RoleAction::Drop { .. }, None) => Err(undefined_role(name)),
+        (RoleAction::Alter(_) | RoleAction::Drop { .. } | RoleAction::SetMember { .. }, None) => {
+            Err(undefined_role(name))
+        }
+        (RoleAction::SetMember { member, is_member }, _) => {
+            state.role_changes.find(&rights.roles(), member).ok_or_else(|| undefined_role(member))?;
+            let message = format!(
+                "role \"{member}\" is {} a member of role \"{name}\"",
+                if *is_member { "already" } else { "not" }
+            );
+            let is_needless = state.role_changes.is_member(&rights.roles(), name, member) == *is_member;
+            Ok(is_needless.then(|| SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)))
+        }
         _ => Ok(None),
     }
 }
@@ -74,6 +85,12 @@ pub(crate) fn access_change(
             AccessChange::AlterRole { name, is_superuser, can_login, verifiers }
         }
         RoleAction::Drop { .. } => AccessChange::DropRole { name },
+        RoleAction::SetMember { ref member, is_member: true } => {
+            AccessChange::GrantRole { role: name, member: member.clone() }
+        }
+        RoleAction::SetMember { ref member, is_member: false } => {
+            AccessChange::RevokeRole { role: name, member: member.clone() }
+        }
     }
 }
 

@@ -270,6 +270,9 @@ pub(crate) struct Index {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) deferral: Option<Deferral>,
     pub(crate) columns: Vec<IndexedColumn>,
+    /// The place in `columns` and the operator of each part of an exclusion constraint. The columns with `=` come first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) operators: Vec<(usize, String)>,
     /// Positions of the columns whose values the entries have besides their keys (`INCLUDE`).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) included: Vec<usize>,
@@ -300,6 +303,8 @@ pub(crate) enum IndexKind {
     Unique,
     /// A unique constraint, with its OID.
     UniqueConstraint(u32),
+    /// An exclusion constraint, with its OID.
+    Exclusion(u32),
     /// The primary key, with the OID of its constraint.
     PrimaryKey(u32),
 }
@@ -494,10 +499,26 @@ impl Table {
     }
 }
 
+impl IndexKind {
+    pub(crate) fn is_unique(self) -> bool {
+        !matches!(self, IndexKind::Plain | IndexKind::Exclusion(_))
+    }
+
+    /// Returns the OID of the constraint that has the index.
+    pub(crate) fn constraint(self) -> Option<u32> {
+        match self {
+            IndexKind::PrimaryKey(oid) | IndexKind::UniqueConstraint(oid) | IndexKind::Exclusion(oid) => {
+                Some(oid)
+            }
+            IndexKind::Plain | IndexKind::Unique => None,
+        }
+    }
+}
+
 impl Index {
     /// Returns whether no two rows have equal values at any time. A deferrable constraint does not promise this.
     pub(crate) fn is_unique(&self) -> bool {
-        self.kind != IndexKind::Plain && self.deferral.is_none()
+        self.kind.is_unique() && self.deferral.is_none()
     }
 
     /// Returns whether queries may find rows through the index.
@@ -507,12 +528,12 @@ impl Index {
 
     /// Returns whether the index belongs to a primary key or a unique constraint.
     pub(crate) fn is_constraint(&self) -> bool {
-        matches!(self.kind, IndexKind::PrimaryKey(_) | IndexKind::UniqueConstraint(_))
+        self.kind.constraint().is_some()
     }
 
     /// Returns whether rows with these values would be duplicates of each other.
     pub(crate) fn forbids_duplicates_of(&self, values: &[Datum]) -> bool {
-        self.kind != IndexKind::Plain && (self.nulls_are_equal || !values.iter().any(Datum::is_null))
+        self.kind.is_unique() && (self.nulls_are_equal || !values.iter().any(Datum::is_null))
     }
 
     /// Returns the positions of the table's columns among the keys. It leaves out expressions.

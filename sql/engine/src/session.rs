@@ -380,7 +380,7 @@ impl SqlSession {
     fn begin_statement(&mut self, statement: &Statement) -> SqlResult<()> {
         self.begin_work(matches!(
             statement,
-            Statement::Commit | Statement::Rollback | Statement::RollbackTo(_)
+            Statement::Commit | Statement::Rollback | Statement::Chain { .. } | Statement::RollbackTo(_)
         ))
     }
 

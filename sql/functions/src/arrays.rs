@@ -52,6 +52,13 @@ pub(crate) fn declare(table: &mut Signatures) {
     });
     table.scalar("cardinality", &[AnyArray], INT4, |call| Ok(Datum::Int(call.array(0)?.len() as i64)));
 
+    table.scalar("trim_array", with_dimension, AnyArray, trim);
+    // The engine calls this function for an assignment to subscripts.
+    table
+        .scalar("array_set_element", &[AnyArray, AnyElement, INT4], AnyArray, set_element)
+        .variadic()
+        .accepts_null();
+
     let with_element = &[CompatibleArray, Compatible];
     let integers = Declared::Type(SqlType::INT4.array());
     table.scalar("array_remove", with_element, CompatibleArray, replace).accepts_null();
@@ -285,4 +292,27 @@ fn subscripts(call: &FunctionCall<'_>) -> SqlResult<Rows> {
     } else {
         single_column(ascending)
     })
+}
+
+/// Removes items from the end of the first dimension.
+fn trim(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (first, count) = (dimensions(call)?.first().copied().unwrap_or(Dimension::from_one(0)), call.int(1)?);
+    match call.value(0) {
+        Datum::Array(array) if (0..=first.length as i64).contains(&count) => {
+            array.slice(&[[first.lower.into(), first.upper() - count]]).map(Datum::from)
+        }
+        _ => Err(SqlError::new(
+            SqlState::ARRAY_SUBSCRIPT_ERROR,
+            format!("number of elements to trim must be between 0 and {}", first.length),
+        )),
+    }
+}
+
+/// Takes an array, a value, and the subscripts at which the array gets this value.
+fn set_element(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let is_null =
+        || SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "array subscript in assignment must not be null");
+    let subscripts =
+        call.values[2..].iter().map(Datum::as_int).collect::<Option<Vec<_>>>().ok_or_else(is_null)?;
+    SqlArray::with_element(call.value(0), &subscripts, call.value(1).clone()).map(Datum::from)
 }

@@ -4,7 +4,7 @@ use sql_types::calendar::{
     CivilDate, MICROS_PER_DAY, MICROS_PER_HOUR, MICROS_PER_MINUTE, MICROS_PER_SECOND, TIMESTAMP_INFINITY,
     TIMESTAMP_NEGATIVE_INFINITY, UNIX_EPOCH, check_date, check_timestamp,
 };
-use sql_types::{Datum, Interval, SessionZone, SqlError, SqlResult, SqlType, to_text};
+use sql_types::{Datum, Interval, SessionZone, SqlResult, SqlType, to_text};
 
 use crate::call::FunctionCall;
 use crate::errors::{datetime_overflow, invalid_parameter};
@@ -26,9 +26,6 @@ pub(crate) fn declare(table: &mut Signatures) {
         );
     }
     table.scalar("to_timestamp", &[FLOAT8], TIMESTAMPTZ, from_unix_seconds);
-    table.scalar("to_timestamp", &[TEXT, TEXT], TIMESTAMPTZ, |_| {
-        Err(SqlError::unsupported("to_timestamp with a format"))
-    });
 }
 
 fn date(call: &FunctionCall<'_>) -> SqlResult<i32> {

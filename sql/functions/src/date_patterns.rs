@@ -9,7 +9,7 @@ use sql_types::{Datum, Interval, SessionZone, SqlError, SqlResult, SqlState};
 use crate::call::FunctionCall;
 use crate::date_units::Unit;
 use crate::limits::append;
-use crate::signature::{FLOAT8, INTERVAL, NUMERIC, Signatures, TEXT, TIMESTAMP, TIMESTAMPTZ};
+use crate::signature::{INTERVAL, Signatures, TEXT, TIMESTAMP, TIMESTAMPTZ};
 
 /// The keywords of a pattern. Each stands before the keywords that are a prefix of it.
 const KEYWORDS: [&str; 54] = [
@@ -18,14 +18,12 @@ const KEYWORDS: [&str; 54] = [
     "MM", "MONTH", "MON", "MS", "OF", "P.M.", "PM", "Q", "RM", "SSSSS", "SSSS", "SS", "TZH", "TZM", "TZ",
     "US", "WW", "W", "Y,YYY", "YYYY", "YYY", "YY", "Y",
 ];
-const ROMAN_MONTHS: [&str; 12] = ["I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"];
+pub(crate) const ROMAN_MONTHS: [&str; 12] =
+    ["I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"];
 
 pub(crate) fn declare(table: &mut Signatures) {
     for source in [TIMESTAMPTZ, TIMESTAMP, INTERVAL] {
         table.scalar("to_char", &[source, TEXT], TEXT, to_char).stable();
-    }
-    for number in [NUMERIC, FLOAT8] {
-        table.scalar("to_char", &[number, TEXT], TEXT, |_| Err(SqlError::unsupported("to_char for numbers")));
     }
 }
 
@@ -74,24 +72,39 @@ fn to_char(call: &FunctionCall<'_>) -> SqlResult<Datum> {
 }
 
 /// Takes one of two spellings from the start of the pattern, and returns it.
-fn take<'a>(pattern: &mut &str, spellings: [&'a str; 2]) -> Option<&'a str> {
+pub(crate) fn take<'a>(pattern: &mut &str, spellings: [&'a str; 2]) -> Option<&'a str> {
     let found = spellings.into_iter().find(|spelling| pattern.starts_with(spelling))?;
     *pattern = &pattern[found.len()..];
     Some(found)
 }
 
-/// Takes the next keyword with its modifiers, or else some plain text, and returns what it stands for.
-fn next_part(pattern: &mut &str, source: &Source<'_>) -> SqlResult<String> {
+/// A keyword of a pattern with its modifiers.
+#[derive(Clone, Copy)]
+pub(crate) struct PatternKeyword<'a> {
+    pub(crate) keyword: &'static str,
+    spelling: &'a str,
+    pub(crate) is_padded: bool,
+    /// The spelling of the suffix `TH`.
+    pub(crate) ordinal: Option<&'static str>,
+}
+
+pub(crate) fn take_keyword<'a>(pattern: &mut &'a str) -> Option<PatternKeyword<'a>> {
     let is_padded = take(pattern, ["FM", "fm"]).is_none() && take(pattern, ["TM", "tm"]).is_none();
-    let spelled = KEYWORDS.into_iter().find_map(|keyword| {
+    let (keyword, spelling) = KEYWORDS.into_iter().find_map(|keyword| {
         let spelling = pattern.get(..keyword.len()).filter(|start| start.eq_ignore_ascii_case(keyword))?;
         let is_lower = !spelling.contains(|letter: char| letter.is_ascii_uppercase());
         let is_valid = is_lower || spelling == keyword || matches!(spelling, "Day" | "Dy" | "Month" | "Mon");
         is_valid.then_some((keyword, spelling))
-    });
-    let Some((keyword, spelling)) = spelled else { return Ok(take_plain_text(pattern)) };
+    })?;
     *pattern = &pattern[keyword.len()..];
-    let ordinal = take(pattern, ["TH", "th"]);
+    Some(PatternKeyword { keyword, spelling, is_padded, ordinal: take(pattern, ["TH", "th"]) })
+}
+
+/// Takes the next keyword with its modifiers, or else some plain text, and returns what it stands for.
+fn next_part(pattern: &mut &str, source: &Source<'_>) -> SqlResult<String> {
+    let Some(PatternKeyword { keyword, spelling, is_padded, ordinal }) = take_keyword(pattern) else {
+        return Ok(take_plain_text(pattern));
+    };
     let padding = |width| if is_padded { width } else { 0 };
     Ok(match source.field(keyword, is_padded)? {
         Field::Number(number, width) => {
@@ -107,7 +120,7 @@ fn next_part(pattern: &mut &str, source: &Source<'_>) -> SqlResult<String> {
     })
 }
 
-fn take_plain_text(pattern: &mut &str) -> String {
+pub(crate) fn take_plain_text(pattern: &mut &str) -> String {
     let mut characters = pattern.chars();
     let mut text = String::new();
     match characters.next() {
@@ -123,7 +136,7 @@ fn take_plain_text(pattern: &mut &str) -> String {
     text
 }
 
-fn match_case(word: &str, spelling: &str) -> String {
+pub(crate) fn match_case(word: &str, spelling: &str) -> String {
     if spelling.starts_with(|first: char| first.is_ascii_lowercase()) {
         word.to_ascii_lowercase()
     } else if spelling.contains(|letter: char| letter.is_ascii_lowercase()) {
@@ -133,7 +146,7 @@ fn match_case(word: &str, spelling: &str) -> String {
     }
 }
 
-fn ordinal_suffix(number: i64) -> &'static str {
+pub(crate) fn ordinal_suffix(number: i64) -> &'static str {
     match (number.abs() % 100, number.abs() % 10) {
         (11..=13, _) => "th",
         (_, 1) => "st",

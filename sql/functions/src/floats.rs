@@ -69,6 +69,9 @@ pub(crate) fn declare(table: &mut Signatures) {
     unary("sinh", |call| apply(call, f64::sinh));
     unary("cosh", |call| apply(call, f64::cosh));
     unary("tanh", |call| apply(call, f64::tanh));
+    unary("asinh", |call| apply(call, f64::asinh));
+    unary("acosh", |call| apply_in_domain(call, f64::acosh));
+    unary("atanh", |call| apply_in_domain(call, f64::atanh));
     table.scalar("atan2", &[FLOAT8, FLOAT8], FLOAT8, |call| {
         Ok(Datum::Float(call.float(0)?.atan2(call.float(1)?)))
     });

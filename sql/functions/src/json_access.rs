@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use sql_types::{Datum, JsonText, Jsonb, SqlResult, SqlType, validate_json_escapes};
+use sql_types::{Datum, JsonText, Jsonb, SqlResult, SqlType, validate_json_escapes, write_json_string};
 
 use crate::call::{FunctionCall, Rows, single_column};
 use crate::errors::invalid_parameter;
+use crate::limits::append;
 use crate::signature::{INT4, JSON, JSONB, Signatures, TEXT, TEXT_ARRAY};
 
 /// Declares the functions of `json` or of `jsonb`. Their names begin with the type's name.
@@ -41,6 +42,10 @@ const KEY: (&str, SqlType) = ("key", SqlType::TEXT);
 pub(crate) fn declare(table: &mut Signatures) {
     declare_for!(table, "json", JSON, SqlType::JSON);
     declare_for!(table, "jsonb", JSONB, SqlType::JSONB);
+    table.scalar("json_strip_nulls", &[JSON], JSON, |call| {
+        let mut text = String::new();
+        write_without_nulls(JsonNode::decodable_root(call)?, &mut text).map(|()| text.into())
+    });
     for document in [JSON, JSONB] {
         for (step, path, result) in [("->", "#>", document), ("->>", "#>>", TEXT)] {
             table.scalar(step, &[document, TEXT], result, |call| follow(call, [Step::Key(call.text(1)?)]));
@@ -52,15 +57,15 @@ pub(crate) fn declare(table: &mut Signatures) {
 
 /// A document or a part of it. A `json` value stays text, because its parts keep their spelling.
 #[derive(Clone, Copy)]
-enum Node<'a> {
+pub(crate) enum JsonNode<'a> {
     Text(&'a str),
     Tree(&'a Jsonb),
 }
 
-enum Level<'a> {
+pub(crate) enum JsonLevel<'a> {
     Scalar,
-    Array(Vec<Node<'a>>),
-    Object(Vec<(Arc<str>, Node<'a>)>),
+    Array(Vec<JsonNode<'a>>),
+    Object(Vec<(Arc<str>, JsonNode<'a>)>),
 }
 
 #[derive(Clone, Copy)]
@@ -100,18 +105,22 @@ pub(crate) fn position(index: i64, length: usize) -> Option<usize> {
         .filter(|&found| found < length)
 }
 
-impl<'a> Node<'a> {
-    fn root(call: &FunctionCall<'a>) -> SqlResult<Self> {
-        match call.optional_text(0) {
+impl<'a> JsonNode<'a> {
+    pub(crate) fn of_argument(call: &FunctionCall<'a>, index: usize) -> SqlResult<Self> {
+        match call.optional_text(index) {
             Some(text) => Ok(Self::Text(text.trim_ascii())),
-            None => call.jsonb(0).map(Self::Tree),
+            None => call.jsonb(index).map(Self::Tree),
         }
     }
 
     /// Returns the root for the functions that decode all strings in PostgreSQL, also those outside of their result.
     fn decodable_root(call: &FunctionCall<'a>) -> SqlResult<Self> {
         call.optional_text(0).map_or(Ok(()), validate_json_escapes)?;
-        Self::root(call)
+        Self::of_argument(call, 0)
+    }
+
+    pub(crate) fn is_null(self) -> bool {
+        matches!(self, Self::Text("null") | Self::Tree(Jsonb::Null))
     }
 
     fn child(self, step: Step<'_>) -> SqlResult<Option<Self>> {
@@ -133,30 +142,30 @@ impl<'a> Node<'a> {
         })
     }
 
-    fn level(self) -> SqlResult<Level<'a>> {
+    pub(crate) fn level(self) -> SqlResult<JsonLevel<'a>> {
         Ok(match self {
-            Self::Tree(Jsonb::Object(members)) => Level::Object(
+            Self::Tree(Jsonb::Object(members)) => JsonLevel::Object(
                 members.iter().map(|(key, value)| (Arc::clone(key), Self::Tree(value))).collect(),
             ),
-            Self::Tree(Jsonb::Array(elements)) => Level::Array(elements.iter().map(Self::Tree).collect()),
-            Self::Tree(_) => Level::Scalar,
+            Self::Tree(Jsonb::Array(elements)) => JsonLevel::Array(elements.iter().map(Self::Tree).collect()),
+            Self::Tree(_) => JsonLevel::Scalar,
             Self::Text(text) => match JsonText::parse(text)? {
-                JsonText::Object(members) => Level::Object(
+                JsonText::Object(members) => JsonLevel::Object(
                     members.into_iter().map(|(key, value)| (key.into(), Self::Text(value))).collect(),
                 ),
-                JsonText::Array(elements) => Level::Array(elements.into_iter().map(Self::Text).collect()),
-                _ => Level::Scalar,
+                JsonText::Array(elements) => JsonLevel::Array(elements.into_iter().map(Self::Text).collect()),
+                _ => JsonLevel::Scalar,
             },
         })
     }
 
     /// Returns the node as a document, or as `text`, in which a string loses its quotes and `null` is NULL.
-    fn to_datum(self, result: SqlType) -> SqlResult<Datum> {
+    pub(crate) fn to_datum(self, result: SqlType) -> SqlResult<Datum> {
         let is_text = result == SqlType::TEXT;
         match self {
-            Self::Text("null") | Self::Tree(Jsonb::Null) if is_text => Ok(Datum::Null),
+            _ if is_text && self.is_null() => Ok(Datum::Null),
             Self::Text(text) if is_text && text.starts_with('"') => {
-                Node::Tree(&Jsonb::parse(text)?).to_datum(result)
+                JsonNode::Tree(&Jsonb::parse(text)?).to_datum(result)
             }
             Self::Text(text) => Ok(text.into()),
             Self::Tree(Jsonb::String(text)) if is_text => Ok(Datum::Text(Arc::clone(text))),
@@ -167,7 +176,7 @@ impl<'a> Node<'a> {
 }
 
 fn follow<'a>(call: &FunctionCall<'_>, steps: impl IntoIterator<Item = Step<'a>>) -> SqlResult<Datum> {
-    let mut node = Node::decodable_root(call)?;
+    let mut node = JsonNode::decodable_root(call)?;
     for step in steps {
         let Some(child) = node.child(step)? else { return Ok(Datum::Null) };
         node = child;
@@ -187,9 +196,9 @@ fn follow_arguments(call: &FunctionCall<'_>) -> SqlResult<Datum> {
 }
 
 fn type_name(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    Ok(Datum::text(match Node::root(call)? {
-        Node::Tree(tree) => tree.type_name(),
-        Node::Text(text) => match text.bytes().next() {
+    Ok(Datum::text(match JsonNode::of_argument(call, 0)? {
+        JsonNode::Tree(tree) => tree.type_name(),
+        JsonNode::Text(text) => match text.bytes().next() {
             Some(b'{') => "object",
             Some(b'[') => "array",
             Some(b'"') => "string",
@@ -201,10 +210,10 @@ fn type_name(call: &FunctionCall<'_>) -> SqlResult<Datum> {
 }
 
 fn array_length(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    match Node::root(call)?.level()? {
-        Level::Array(elements) => Ok(Datum::Int(elements.len() as i64)),
-        Level::Object(_) => Err(invalid_parameter("cannot get array length of a non-array")),
-        Level::Scalar => Err(invalid_parameter("cannot get array length of a scalar")),
+    match JsonNode::of_argument(call, 0)?.level()? {
+        JsonLevel::Array(elements) => Ok(Datum::Int(elements.len() as i64)),
+        JsonLevel::Object(_) => Err(invalid_parameter("cannot get array length of a non-array")),
+        JsonLevel::Scalar => Err(invalid_parameter("cannot get array length of a scalar")),
     }
 }
 
@@ -214,44 +223,73 @@ fn text_suffix(call: &FunctionCall<'_>) -> &'static str {
 }
 
 fn keys(call: &FunctionCall<'_>) -> SqlResult<Rows> {
-    let found = match Node::decodable_root(call)?.level()? {
-        Level::Object(members) => {
+    let found = match JsonNode::decodable_root(call)?.level()? {
+        JsonLevel::Object(members) => {
             let keys: Vec<Datum> = members.into_iter().map(|(key, _)| Datum::Text(key)).collect();
             return Ok(single_column(keys.into_iter()));
         }
-        Level::Array(_) => "an array",
-        Level::Scalar => "a scalar",
+        JsonLevel::Array(_) => "an array",
+        JsonLevel::Scalar => "a scalar",
     };
     Err(invalid_parameter(format!("cannot call {}_object_keys on {found}", call.argument_type(0)?)))
 }
 
 fn elements(call: &FunctionCall<'_>) -> SqlResult<Rows> {
-    let root = if call.result == SqlType::TEXT { Node::decodable_root(call)? } else { Node::root(call)? };
+    let root = if call.result == SqlType::TEXT {
+        JsonNode::decodable_root(call)?
+    } else {
+        JsonNode::of_argument(call, 0)?
+    };
     Err(invalid_parameter(match (root.level()?, root) {
-        (Level::Array(elements), _) => {
+        (JsonLevel::Array(elements), _) => {
             let values = elements.into_iter().map(|element| element.to_datum(call.result));
             return Ok(single_column(values.collect::<SqlResult<Vec<_>>>()?.into_iter()));
         }
-        (Level::Object(_), Node::Tree(_)) => "cannot extract elements from an object".into(),
-        (Level::Scalar, Node::Tree(_)) => "cannot extract elements from a scalar".into(),
-        (Level::Object(_), _) => {
+        (JsonLevel::Object(_), JsonNode::Tree(_)) => "cannot extract elements from an object".into(),
+        (JsonLevel::Scalar, JsonNode::Tree(_)) => "cannot extract elements from a scalar".into(),
+        (JsonLevel::Object(_), _) => {
             format!("cannot call json_array_elements{} on a non-array", text_suffix(call))
         }
-        (Level::Scalar, _) => format!("cannot call json_array_elements{} on a scalar", text_suffix(call)),
+        (JsonLevel::Scalar, _) => format!("cannot call json_array_elements{} on a scalar", text_suffix(call)),
     }))
 }
 
 fn members(call: &FunctionCall<'_>) -> SqlResult<Rows> {
-    let root = Node::decodable_root(call)?;
+    let root = JsonNode::decodable_root(call)?;
     Err(invalid_parameter(match (root.level()?, root) {
-        (Level::Object(members), _) => {
+        (JsonLevel::Object(members), _) => {
             let rows = members
                 .into_iter()
                 .map(|(key, value)| Ok(vec![Datum::Text(key), value.to_datum(call.result)?]));
             return Ok(Box::new(rows.collect::<SqlResult<Vec<_>>>()?.into_iter()));
         }
-        (_, Node::Tree(_)) => format!("cannot call jsonb_each{} on a non-object", text_suffix(call)),
-        (Level::Array(_), _) => "cannot deconstruct an array as an object".into(),
-        (Level::Scalar, _) => "cannot deconstruct a scalar".into(),
+        (_, JsonNode::Tree(_)) => format!("cannot call jsonb_each{} on a non-object", text_suffix(call)),
+        (JsonLevel::Array(_), _) => "cannot deconstruct an array as an object".into(),
+        (JsonLevel::Scalar, _) => "cannot deconstruct a scalar".into(),
     }))
+}
+
+/// Writes a `json` document without spaces, and without the members that are `null`.
+fn write_without_nulls(node: JsonNode<'_>, text: &mut String) -> SqlResult<()> {
+    let ([opening, closing], items): (_, Vec<_>) = match (node.level()?, node) {
+        (JsonLevel::Array(elements), _) => {
+            (["[", "]"], elements.into_iter().map(|element| (None, element)).collect())
+        }
+        (JsonLevel::Object(members), _) => {
+            let kept = members.into_iter().filter(|(_, value)| !value.is_null());
+            (["{", "}"], kept.map(|(key, value)| (Some(key), value)).collect())
+        }
+        (JsonLevel::Scalar, JsonNode::Text(scalar)) => return append(text, scalar),
+        (JsonLevel::Scalar, JsonNode::Tree(scalar)) => return append(text, &scalar.to_string()),
+    };
+    text.push_str(opening);
+    for (place, (key, value)) in items.into_iter().enumerate() {
+        text.push_str(if place > 0 { "," } else { "" });
+        if let Some(key) = key {
+            write_json_string(&key, text);
+            text.push(':');
+        }
+        write_without_nulls(value, text)?;
+    }
+    append(text, closing)
 }

@@ -1,8 +1,8 @@
 //! Functions and aggregates that turn SQL values into JSON. A `jsonb` result is parsed from the `json` one.
 
 use sql_types::{
-    BaseType, Datum, Dimension, Environment, Jsonb, SqlRecord, SqlResult, SqlType, check_value_size,
-    write_json_string,
+    BaseType, Datum, Dimension, Environment, JsonText, Jsonb, SqlError, SqlRecord, SqlResult, SqlState,
+    SqlType, check_value_size, write_json_string,
 };
 
 use crate::call::{Accumulator, FunctionCall};
@@ -10,7 +10,7 @@ use crate::errors::invalid_parameter;
 use crate::formatting::output;
 use crate::limits::{append, checked_text};
 use crate::signature::Declared::{Any, AnyArray, AnyElement, Type};
-use crate::signature::{JSON, JSONB, Signatures};
+use crate::signature::{BOOL, JSON, JSONB, Signatures, TEXT_ARRAY};
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("to_json", &[AnyElement], JSON, convert).stable();
@@ -25,6 +25,12 @@ pub(crate) fn declare(table: &mut Signatures) {
         table.scalar(object, &[], result, build_object).stable();
         table.scalar(object, &[Any], result, build_object).variadic().accepts_null().stable();
     }
+    for (name, result) in [("json_object", JSON), ("jsonb_object", JSONB)] {
+        table.scalar(name, &[TEXT_ARRAY], result, object_of_arrays);
+        table.scalar(name, &[TEXT_ARRAY, TEXT_ARRAY], result, object_of_arrays);
+    }
+    table.scalar("array_to_json", &[AnyArray, BOOL], JSON, convert_with_lines).stable();
+    table.scalar("row_to_json", &[Type(SqlType::RECORD), BOOL], JSON, convert_with_lines).stable();
     for (array, object, result) in
         [("json_agg", "json_object_agg", JSON), ("jsonb_agg", "jsonb_object_agg", JSONB)]
     {
@@ -133,6 +139,48 @@ fn convert(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let mut json = String::new();
     write_argument(call, 0, &mut json)?;
     finish(json, call.result)
+}
+
+/// Works like [`convert`]. If the second argument is true, each item of the top level begins a line.
+fn convert_with_lines(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let converted = convert(call)?;
+    let member = |(key, value): (String, &str)| {
+        let mut text = String::new();
+        write_json_string(&key, &mut text);
+        text + ":" + value
+    };
+    match JsonText::parse(converted.as_str().unwrap_or_default())? {
+        _ if call.value(1).as_bool() != Some(true) => Ok(converted.clone()),
+        JsonText::Array(elements) => checked_text(format!("[{}]", elements.join(",\n "))),
+        JsonText::Object(members) => {
+            checked_text(format!("{{{}}}", Vec::from_iter(members.into_iter().map(member)).join(",\n ")))
+        }
+        _ => Ok(converted.clone()),
+    }
+}
+
+/// Builds an object from an array of keys and one of values, or from one array in which they alternate.
+fn object_of_arrays(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let wrong_shape = |message| Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
+    let values = match (call.values.len(), call.value(0).dimensions()) {
+        (2, _) if call.list(0)?.len() != call.list(1)?.len() => {
+            return wrong_shape("mismatched array dimensions");
+        }
+        (2, _) => call
+            .list(0)?
+            .iter()
+            .zip(call.list(1)?)
+            .flat_map(|(key, value)| [key.clone(), value.clone()])
+            .collect(),
+        (_, [] | [_] | [_, Dimension { length: 2, .. }]) if call.array(0)?.len() % 2 == 0 => {
+            call.array(0)?.to_vec()
+        }
+        _ => return wrong_shape("array must have an even number of elements, or two columns"),
+    };
+    if values.iter().step_by(2).any(Datum::is_null) {
+        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "null value not allowed for object key"));
+    }
+    call.pass_on(&values, &vec![SqlType::TEXT; values.len()], build_object)
 }
 
 fn build_array(call: &FunctionCall<'_>) -> SqlResult<Datum> {

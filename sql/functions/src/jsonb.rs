@@ -5,7 +5,10 @@
 use std::collections::BTreeSet;
 use std::slice;
 
-use sql_types::{Datum, Jsonb, SqlError, SqlResult, SqlState, count_steps, write_json_string};
+use sql_types::{
+    Datum, Jsonb, MAX_JSON_DEPTH, SqlError, SqlResult, SqlState, check_value_size, count_steps,
+    write_json_string,
+};
 
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
@@ -35,6 +38,13 @@ pub(crate) fn declare(table: &mut Signatures) {
             change_document(call, Change::Insert { value: call.jsonb(2)?, is_after })
         });
     }
+    for count in 3..=5 {
+        table
+            .scalar("jsonb_set_lax", &[JSONB, TEXT_ARRAY, JSONB, BOOL, TEXT][..count], JSONB, set_lax)
+            .accepts_null();
+    }
+    // The engine calls this function for an assignment to subscripts.
+    table.scalar("jsonb_set_element", &[JSONB, JSONB, TEXT], JSONB, set_element).variadic().accepts_null();
     table.scalar("jsonb_strip_nulls", &[JSONB], JSONB, |call| Datum::jsonb(strip_nulls(call.jsonb(0)?)));
     table.scalar("jsonb_pretty", &[JSONB], TEXT, |call| {
         let mut text = String::new();
@@ -210,6 +220,71 @@ impl<'a> Change<'a> {
         }
         Jsonb::array(elements)
     }
+}
+
+fn set_lax(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    if call.values.iter().enumerate().any(|(index, value)| matches!(index, 0 | 1 | 3) && value.is_null()) {
+        return Ok(Datum::Null);
+    }
+    let may_create = call.value(3).as_bool().unwrap_or(true);
+    match (
+        call.jsonb(2).ok(),
+        if call.values.len() > 4 { call.optional_text(4) } else { Some("use_json_null") },
+    ) {
+        (Some(value), Some(_)) => change_document(call, Change::Set { value, may_create }),
+        (_, Some("use_json_null")) => change_document(call, Change::Set { value: &Jsonb::Null, may_create }),
+        (_, Some("delete_key")) => change_document(call, Change::Delete),
+        (_, Some("return_target")) => Ok(call.value(0).clone()),
+        (_, Some("raise_exception")) => {
+            Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "JSON value must not be null"))
+        }
+        _ => Err(invalid_parameter(
+            "null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", or \"raise_exception\"",
+        )),
+    }
+}
+
+/// Takes a document, a value, and the subscripts at which the document gets this value.
+fn set_element(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let path = &call.values[2..];
+    if path.iter().any(Datum::is_null) {
+        return Err(SqlError::new(
+            SqlState::NULL_VALUE_NOT_ALLOWED,
+            "jsonb subscript in assignment must not be null",
+        ));
+    } else if path.len() > MAX_JSON_DEPTH {
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many subscripts"));
+    }
+    Datum::jsonb(with_element(call.jsonb(0).ok(), path, call.jsonb(1).unwrap_or(&Jsonb::Null))?)
+}
+
+/// Returns a tree that has `value` at the path. It adds the missing objects and arrays, and fills gaps with `null`.
+fn with_element(tree: Option<&Jsonb>, path: &[Datum], value: &Jsonb) -> SqlResult<Jsonb> {
+    let Some((step, rest)) = path.split_first() else { return Ok(value.clone()) };
+    let key = step.as_str().unwrap_or_default();
+    let mut elements = match (tree, parse_index(key)) {
+        (Some(Jsonb::Array(elements)), _) => elements.to_vec(),
+        (None, Some(_)) => Vec::new(),
+        (None, None) => return Ok(Jsonb::object(vec![(key.into(), with_element(None, rest, value)?)])),
+        (Some(Jsonb::Object(members)), _) => {
+            let changed = with_element(members.value(key), rest, value)?;
+            return Ok(Jsonb::object(members.iter().cloned().chain([(key.into(), changed)]).collect()));
+        }
+        _ => return Err(invalid_parameter("cannot replace existing key")),
+    };
+    let index = parse_index(key).ok_or_else(|| {
+        SqlError::new(
+            SqlState::INVALID_TEXT_REPRESENTATION,
+            format!("path element is not an integer: \"{key}\""),
+        )
+    })?;
+    let place = position(index, elements.len()).or(index.try_into().ok());
+    let place = place.ok_or_else(|| invalid_parameter(format!("path element is out of range: {index}")))?;
+    let changed = with_element(elements.get(place), rest, value)?;
+    check_value_size(place * size_of::<Jsonb>() + changed.memory_bytes())?;
+    elements.resize(elements.len().max(place + 1), Jsonb::Null);
+    elements[place] = changed;
+    Ok(Jsonb::array(elements))
 }
 
 fn strip_nulls(tree: &Jsonb) -> Jsonb {

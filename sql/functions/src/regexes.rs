@@ -41,12 +41,18 @@ pub(crate) fn declare(table: &mut Signatures) {
             Ok(Datum::Int(found.count() as i64))
         });
     }
-    for count in 2..=5 {
-        table.scalar("regexp_substr", &[TEXT, TEXT, INT4, INT4, TEXT][..count], TEXT, |call| {
-            let mut found =
-                matches(call, single_flags(call, 4, "regexp_substr")?, positive(call, 2, "start")? - 1)?;
-            Ok(found.nth(positive(call, 3, "n")? as usize - 1).map(|found| found.text).into())
+    for count in 2..=6 {
+        table.scalar("regexp_substr", &[TEXT, TEXT, INT4, INT4, TEXT, INT4][..count], TEXT, |call| {
+            Ok(numbered_match(call, 4, "regexp_substr")?.into())
         });
+    }
+    for count in 2..=7 {
+        table.scalar(
+            "regexp_instr",
+            &[TEXT, TEXT, INT4, INT4, INT4, TEXT, INT4][..count],
+            INT4,
+            match_position,
+        );
     }
     for parameters in [&[TEXT; 3][..], &[TEXT; 4]] {
         table.scalar("regexp_replace", parameters, TEXT, replace_requested);
@@ -107,6 +113,31 @@ fn requested_matches<'a>(
 ) -> SqlResult<impl Iterator<Item = Match<'a>> + use<'a>> {
     let flags = flags(call, index)?;
     Ok(matches(call, flags, 0)?.take(if flags.is_global { usize::MAX } else { 1 }))
+}
+
+/// Finds the match that the third and fourth arguments select. The argument after the flags may select a group of it.
+fn numbered_match<'a>(call: &FunctionCall<'a>, flags: usize, function: &str) -> SqlResult<Option<&'a str>> {
+    let group = if call.optional_int(flags + 1).unwrap_or(0) == 0 {
+        0
+    } else {
+        positive(call, flags + 1, "subexpr")? as usize
+    };
+    let mut found = matches(call, single_flags(call, flags, function)?, positive(call, 2, "start")? - 1)?;
+    Ok(found.nth(positive(call, 3, "n")? as usize - 1).and_then(|found| match group {
+        0 => Some(found.text),
+        1 if found.groups.is_empty() => Some(found.text),
+        _ => *found.groups.get(group - 1)?,
+    }))
+}
+
+fn match_position(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (text, after @ (0 | 1)) = (call.text(0)?, call.optional_int(4).unwrap_or(0)) else {
+        return Err(invalid_parameter("invalid value for parameter \"endoption\""));
+    };
+    // The match is a part of the text, so their addresses give its place.
+    let position =
+        |part: &str| 1 + length(&text[..part.as_ptr().addr() - text.as_ptr().addr()]) + after * length(part);
+    Ok(Datum::Int(numbered_match(call, 5, "regexp_instr")?.map_or(0, position)))
 }
 
 fn group_array(found: &Match<'_>) -> SqlResult<Datum> {

@@ -36,11 +36,15 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::date_builders::declare(&mut table);
     crate::date_fields::declare(&mut table);
     crate::date_patterns::declare(&mut table);
+    crate::date_parsing::declare(&mut table);
+    crate::number_patterns::declare(&mut table);
     crate::json_access::declare(&mut table);
     crate::json_builders::declare(&mut table);
+    crate::json_records::declare(&mut table);
     crate::jsonb::declare(&mut table);
     crate::keywords::declare(&mut table);
     crate::statistics::declare(&mut table);
+    crate::regression::declare(&mut table);
     crate::series::declare(&mut table);
     crate::random::declare(&mut table);
     table.scalar("gen_random_uuid", &[], crate::signature::UUID, crate::uuids::random_uuid).volatile();

@@ -81,14 +81,20 @@ fn run_program(root: &Path, name: &str, install: Install, server: &Server<'_>) -
     let succeeds = match (server, queue) {
         (Server::Binary(binary), Some(_)) => {
             let mut cluster = Cluster::start(binary, &folder, &POSTGRESQL, 3)?;
-            run_with_failures(program.args(cluster.addresses()).env("HOLDFAST_FAILOVER", "1"), &mut cluster, "sql")?
+            run_with_failures(
+                program.args(cluster.addresses()).env("HOLDFAST_FAILOVER", "1"),
+                &mut cluster,
+                "sql",
+            )?
         }
         (Server::Binary(binary), None) => {
             let cluster = Cluster::start(binary, &folder, &POSTGRESQL, 1)?;
             run::succeeds(program.arg(&folder).envs(cluster.variables()))
         }
         (Server::Running(address), Some(_)) => run::succeeds(program.arg(address)),
-        (Server::Running(address), None) => run::succeeds(program.arg(&folder).env("HOLDFAST_POSTGRESQL", address)),
+        (Server::Running(address), None) => {
+            run::succeeds(program.arg(&folder).env("HOLDFAST_POSTGRESQL", address))
+        }
     };
     if !succeeds {
         return Err(format!("see {}", folder.display()).into());

@@ -10,7 +10,11 @@ pub(super) fn run(root: &Path, args: &[&str]) -> Result<(), Box<dyn Error>> {
     fs::create_dir_all(&folder)?;
     let mut program = Command::new(python::environment(root)?);
     program.arg(root.join(python::PROGRAMS).join("postgresql_regression.py"));
-    program.arg("--log").arg(folder.join("sql-regression.log")).args(args).env("PYTHONDONTWRITEBYTECODE", "1");
+    program
+        .arg("--log")
+        .arg(folder.join("sql-regression.log"))
+        .args(args)
+        .env("PYTHONDONTWRITEBYTECODE", "1");
     if !args.iter().any(|arg| ["--binary", "--help"].iter().any(|name| arg.starts_with(name))) {
         program.arg("--binary").arg(programs::build_release(root)?);
     }

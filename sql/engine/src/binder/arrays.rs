@@ -6,6 +6,14 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, check_dimensio
 use super::{Binder, Typed, collations::Derivation, error_at};
 use crate::plan::{Scalar, SpecialFunction, SubqueryKind};
 
+pub(super) fn lacks_subscripts(sql_type: SqlType, at: usize) -> SqlError {
+    error_at(
+        SqlState::DATATYPE_MISMATCH,
+        format!("cannot subscript type {sql_type} because it does not support subscripting"),
+        at,
+    )
+}
+
 impl Binder<'_> {
     /// Binds `ARRAY[..]`. `element_type` is that of a cast around it.
     pub(super) fn array(
@@ -55,6 +63,23 @@ impl Binder<'_> {
         Ok(Typed { sql_type: value.sql_type.array(), ..value })
     }
 
+    /// Binds a key or an index of `jsonb` as a text.
+    pub(super) fn jsonb_subscript(&mut self, step: &Expr) -> SqlResult<Typed> {
+        match self.expression(step)? {
+            value
+                if value.sql_type.category() == b'S'
+                    || matches!(value.sql_type, SqlType::UNKNOWN | SqlType::INT2 | SqlType::INT4) =>
+            {
+                self.cast(value, (SqlType::TEXT, -1), step.position)
+            }
+            other => Err(error_at(
+                SqlState::DATATYPE_MISMATCH,
+                format!("subscript type {} is not supported", other.sql_type),
+                step.position,
+            )),
+        }
+    }
+
     /// Binds the selection of an element, or of a slice if any subscript has a colon.
     pub(super) fn subscript(
         &mut self,
@@ -74,14 +99,23 @@ impl Binder<'_> {
                 .cast(value, (SqlType::TEXT, -1), at)
                 .and_then(|text| self.cast(text, (SqlType::CHAR, -1), at));
         }
+        if value.sql_type == SqlType::JSONB {
+            let mut arguments = vec![value];
+            for subscript in subscripts {
+                let Subscript::Index(step) = subscript else {
+                    return Err(error_at(
+                        SqlState::DATATYPE_MISMATCH,
+                        "jsonb subscript does not support slices",
+                        at,
+                    ));
+                };
+                arguments.push(self.jsonb_subscript(step)?);
+            }
+            return self.function("jsonb_extract_path", arguments, at);
+        }
         let Typed { scalar, sql_type, modifier, collation, .. } = value;
         let Some(element) = sql_type.element() else {
-            if sql_type == SqlType::JSONB {
-                return Err(SqlError::unsupported("a subscript of jsonb").at(at));
-            }
-            let message =
-                format!("cannot subscript type {sql_type} because it does not support subscripting");
-            return Err(error_at(SqlState::DATATYPE_MISMATCH, message, at));
+            return Err(lacks_subscripts(sql_type, at));
         };
         check_dimension_count(subscripts.len()).map_err(|error| error.at(at))?;
         let is_slice = subscripts.iter().any(|subscript| matches!(subscript, Subscript::Slice(_)));

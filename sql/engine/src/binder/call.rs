@@ -253,7 +253,11 @@ impl Binder<'_> {
     }
 
     /// Returns a call, and the modifier of the rows that it passes from its arguments to its result.
-    fn bind_arguments(&mut self, function: ResolvedFunction, values: Vec<Typed>) -> SqlResult<(Call, i32)> {
+    pub(super) fn bind_arguments(
+        &mut self,
+        function: ResolvedFunction,
+        values: Vec<Typed>,
+    ) -> SqlResult<(Call, i32)> {
         if COMPARE_ELEMENTS.contains(&function.name) {
             self.require_similar_rows(&values)?;
         }

@@ -272,11 +272,10 @@ impl Binder<'_> {
                     (node, relation)
                 };
                 let (oid, privilege, slots) = (table.oid, Privilege::Select, first_slot..self.next_slot());
-                match self.view_owner() {
-                    Some(owner) => {
-                        self.layout.view_accesses.push(ViewAccess { owner, table, privilege, slots })
-                    }
-                    None => self.layout.accesses.push((table, privilege)),
+                let owner = self.view_owner();
+                self.layout.accesses.extend(owner.is_none().then(|| (table.clone(), privilege)));
+                if !self.views.is_empty() && (owner.is_some() || !table.is_etcd()) {
+                    self.layout.view_accesses.push(ViewAccess { owner, table, privilege, slots });
                 }
                 (oid, node, relation)
             }

@@ -1,6 +1,6 @@
 //! Binds a function in a `FROM` clause. If its result is a row, each field becomes a column.
 
-use sql_functions::is_set_returning;
+use sql_functions::{is_set_returning, resolve_function};
 use sql_syntax::ast::{CallExpr, TableAlias};
 use sql_types::{RecordField, SqlError, SqlResult, SqlState, SqlType};
 
@@ -13,6 +13,7 @@ use super::{
     from::column_in_slot,
     resolve_type,
     scope::{NamedRelation, in_slots},
+    types_of,
 };
 use crate::plan::{Call, Expand, Node, NodeKind, Scalar, SpecialFunction};
 
@@ -23,6 +24,21 @@ pub(super) struct FunctionItem<'a> {
     pub(super) alias: Option<&'a TableAlias>,
     pub(super) position: usize,
     pub(super) has_ordinality: bool,
+}
+
+/// Returns the function that does the work of `json_to_record` or one of its relatives.
+fn row_filler(name: &str) -> Option<String> {
+    let (document, rows) = name.split_once("_to_")?;
+    (matches!(document, "json" | "jsonb") && matches!(rows, "record" | "recordset"))
+        .then(|| format!("{document}_populate_{rows}"))
+}
+
+fn lacks_definitions(at: usize) -> SqlError {
+    error_at(
+        SqlState::SYNTAX_ERROR,
+        "a column definition list is required for functions returning \"record\"",
+        at,
+    )
 }
 
 impl Binder<'_> {
@@ -48,6 +64,12 @@ impl Binder<'_> {
                 }
                 None => check_form(call, at).and_then(|()| self.built_in_call(call, arguments, at))?,
             }
+        } else if let Some(filler) = row_filler(item.name) {
+            let (bound, modifier) = self.filling_call(&filler, call, item)?;
+            if is_set_returning(&filler) {
+                return self.set_source(vec![(bound, modifier)], &column, item);
+            }
+            call_value(bound, modifier, at)
         } else if is_set_returning(item.name) {
             let calls = self.built_in_set_calls(call, at)?;
             let column = if calls.len() > 1 { item.name } else { &column };
@@ -66,6 +88,25 @@ impl Binder<'_> {
             vec![result],
             ordinality,
             item,
+        )
+    }
+
+    /// Binds a call of `filler` that fills a row of NULLs with the fields of the column definition list.
+    fn filling_call(
+        &mut self,
+        filler: &str,
+        call: &CallExpr,
+        item: FunctionItem<'_>,
+    ) -> SqlResult<(Call, i32)> {
+        check_form(call, item.position)?;
+        let alias = item
+            .alias
+            .filter(|alias| !alias.types.is_empty())
+            .ok_or_else(|| lacks_definitions(item.position))?;
+        let arguments = [vec![self.defined_row(alias)?], self.expressions(&call.arguments)?].concat();
+        self.bind_arguments(
+            resolve_function(filler, &types_of(&arguments)).map_err(|error| error.at(item.position))?,
+            arguments,
         )
     }
 
@@ -132,11 +173,7 @@ impl Binder<'_> {
                 columns.push(result);
                 continue;
             } else if result.value.sql_type == SqlType::RECORD && result.value.modifier < 0 {
-                return Err(error_at(
-                    SqlState::SYNTAX_ERROR,
-                    "a column definition list is required for functions returning \"record\"",
-                    item.position,
-                ));
+                return Err(lacks_definitions(item.position));
             }
             let fields = self.field_values(&result.value)?;
             let slots = self.allocate(fields.len())?;
@@ -164,14 +201,25 @@ impl Binder<'_> {
             )
             .at(alias.position));
         }
+        let nulls = self.defined_row(alias)?;
+        Ok(Typed {
+            scalar: Scalar::Special(SpecialFunction::Reshape, vec![row.scalar, nulls.scalar]),
+            modifier: nulls.modifier,
+            ..row
+        })
+    }
+
+    /// Returns a row of NULLs that has the fields of a column definition list.
+    fn defined_row(&mut self, alias: &TableAlias) -> SqlResult<Typed> {
         let mut fields = Vec::new();
         for (name, type_name) in alias.columns.iter().zip(&alias.types) {
             let (sql_type, modifier) = resolve_type(self.state, type_name)?.target();
             fields.push(RecordField { name: name.clone(), sql_type, modifier });
         }
         let (modifier, nulls) = (self.add_row_type(fields.clone().into())?, vec![Scalar::NULL; fields.len()]);
-        let scalar =
-            Scalar::Special(SpecialFunction::Reshape, vec![row.scalar, Scalar::Row(fields.into(), nulls)]);
-        Ok(Typed { scalar, modifier, ..row })
+        Ok(Typed {
+            modifier,
+            ..Typed::new(Scalar::Row(fields.into(), nulls), SqlType::RECORD, alias.position)
+        })
     }
 }

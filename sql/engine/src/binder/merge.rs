@@ -1,12 +1,12 @@
 //! Binds `MERGE` as a join of its source with its table, and a list of actions for the joined rows.
 
-use sql_syntax::ast::{MergeAction, MergeClause, MergeStatement, TriggerEvent};
+use sql_syntax::ast::{MergeAction, MergeClause, MergeStatement, PolicyCommand, TriggerEvent};
 use sql_types::{SqlError, SqlResult};
 
 use super::{Binder, Planned, modify::fit_positions, writable::Writable};
 use crate::{
     access::Privilege,
-    plan::{Action, JoinKind, MergeBranch, MergePlan},
+    plan::{Action, JoinKind, MergeBranch, MergePlan, PolicyChecks, TableSlots},
 };
 
 /// Returns the change that an action makes, and the privilege for that.
@@ -38,12 +38,16 @@ impl Binder<'_> {
         }
         let source = self.sources(None, std::slice::from_ref(&merge.source))?;
         // The clauses for rows without a match do not see the table.
-        let mut branches = self.branches(merge, &writable, false)?;
+        let mut branches = self.branches(merge, &writable, None)?;
         let kind = if branches.is_empty() { JoinKind::Inner } else { JoinKind::Left };
         let target = self.add_target(&writable, merge.alias.as_deref())?;
-        self.refuse_policies(&target, "MERGE")?;
-        let (rows, condition) = (self.scan(target.clone())?, self.condition("JOIN/ON", &merge.condition)?);
-        branches.extend(self.branches(merge, &writable, true)?);
+        let (mut rows, condition) =
+            (self.scan(target.clone())?, self.condition("JOIN/ON", &merge.condition)?);
+        self.hide_rows(&mut rows, &target, &[PolicyCommand::Select])?;
+        branches.extend(self.branches(merge, &writable, Some(&target))?);
+        for branch in &mut branches {
+            branch.checks = self.merge_checks(&target, branch.event)?;
+        }
         Ok((
             Action::Merge(MergePlan {
                 target,
@@ -59,9 +63,9 @@ impl Binder<'_> {
         &mut self,
         merge: &MergeStatement,
         writable: &Writable,
-        is_matched: bool,
+        matched: Option<&TableSlots>,
     ) -> SqlResult<Vec<MergeBranch>> {
-        let (table, mut branches) = (&*writable.table, Vec::new());
+        let (table, is_matched, mut branches) = (&*writable.table, matched.is_some(), Vec::new());
         for MergeClause { condition, action, .. } in
             merge.clauses.iter().filter(|clause| clause.is_matched == is_matched)
         {
@@ -83,7 +87,8 @@ impl Binder<'_> {
                     self.count_work(row.iter().map(|(_, value)| value.size()).sum()).map(|()| row)?
                 }
                 MergeAction::Update(list) => {
-                    let assignments = self.assignments(writable, list)?;
+                    let target = matched.ok_or_else(|| SqlError::internal("UPDATE needs a matched row"))?;
+                    let assignments = self.assignments(writable, target, list)?;
                     self.check_constant_key(table, &assignments).map(|()| assignments)?
                 }
                 MergeAction::Delete | MergeAction::Nothing => Vec::new(),
@@ -93,6 +98,7 @@ impl Binder<'_> {
                 condition,
                 event: event_of(action).map(|(event, _)| event),
                 assignments,
+                checks: PolicyChecks::default(),
             });
         }
         Ok(branches)

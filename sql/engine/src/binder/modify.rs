@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use sql_syntax::ast::{
-    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert,
-    OnConflict, Overriding, PolicyCommand, QualifiedName, Query, QueryBody, SelectItem, Update,
+    ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, FromItem, Insert, OnConflict,
+    Overriding, PolicyCommand, QualifiedName, Query, QueryBody, SelectItem, Update,
 };
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Planned, Typed, bind_index, bind_row_expression, error_at,
+    Binder, Planned, Typed, bind_index, bind_row_expression,
     query::{BoundQuery, values_width},
     scope::table_relation,
     writable::Writable,
@@ -79,7 +79,12 @@ impl Binder<'_> {
         }
     }
 
-    fn assign_column(&mut self, table: &Table, position: usize, mut value: Typed) -> SqlResult<Scalar> {
+    pub(super) fn assign_column(
+        &mut self,
+        table: &Table,
+        position: usize,
+        mut value: Typed,
+    ) -> SqlResult<Scalar> {
         let column = &table.columns[position];
         // An untyped literal for a key of etcd is parsed as `bytea`, as it is in WHERE.
         let is_key_literal = table.is_etcd() && position == 0 && value.sql_type == SqlType::UNKNOWN;
@@ -224,6 +229,12 @@ impl Binder<'_> {
         let ConflictAction::Update { assignments, filter } = &clause.action else {
             return Ok(ConflictPlan { indexes, update: None });
         };
+        if indexes[&table.oid].iter().any(|position| !table.indexes[*position].operators.is_empty()) {
+            return Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                "ON CONFLICT DO UPDATE not supported with exclusion constraints",
+            ));
+        }
         let excluded = self.allocate(table.columns.len())?;
         let column_count = self.level().names.columns.len();
         self.add_relation(table_relation(self.state, table, "excluded", excluded.start))?;
@@ -231,7 +242,7 @@ impl Binder<'_> {
             // There, a column without a qualifier is that of the table.
             self.level().names.columns.truncate(column_count);
         }
-        let assignments = self.assignments(writable, assignments)?;
+        let assignments = self.assignments(writable, target, assignments)?;
         let condition = filter.as_ref().map(|filter| self.condition("WHERE", filter)).transpose()?;
         let names = &mut self.level().names;
         names.relations.pop();
@@ -242,36 +253,6 @@ impl Binder<'_> {
             indexes,
             update: Some(ConflictUpdate { excluded, assignments, condition, checks }),
         })
-    }
-
-    pub(super) fn assignments(
-        &mut self,
-        writable: &Writable,
-        list: &[Assignment],
-    ) -> SqlResult<Vec<(usize, Scalar)>> {
-        let table = &writable.table;
-        self.level().clause = "UPDATE";
-        let mut assignments: Vec<(usize, Scalar)> = Vec::new();
-        for Assignment { column: column @ ColumnName { name, position: at }, value } in list {
-            let position = writable.position(column)?;
-            if assignments.iter().any(|(other, _)| *other == position) {
-                return Err(error_at(
-                    SqlState::SYNTAX_ERROR,
-                    format!("multiple assignments to same column \"{name}\""),
-                    *at,
-                ));
-            }
-            let value = if value.kind == ExprKind::Default {
-                self.default_of(table, position)
-            } else if accepts_value(table, position, None).is_err() {
-                let message = format!("column \"{name}\" can only be updated to DEFAULT");
-                return Err(SqlError::new(SqlState::GENERATED_ALWAYS, message));
-            } else {
-                self.assigned_value(value).and_then(|value| self.assign_column(table, position, value))?
-            };
-            assignments.push((position, value));
-        }
-        Ok(assignments)
     }
 
     /// Binds the step that finds the rows of an `UPDATE` or a `DELETE`.
@@ -309,7 +290,7 @@ impl Binder<'_> {
             &update.from,
             update.filter.as_ref(),
         )?;
-        let assignments = self.assignments(&writable, &update.assignments)?;
+        let assignments = self.assignments(&writable, &target, &update.assignments)?;
         self.check_constant_key(&writable.table, &assignments)?;
         self.written_key_slot = Some(target.key_slot());
         let (returning, columns) = self.returning(&update.returning, &writable, &target)?;
@@ -415,7 +396,11 @@ pub(super) fn fit_positions(
 }
 
 /// Returns `true` if the column stores a given value, and `false` if the default replaces that value.
-fn accepts_value(table: &Table, position: usize, overriding: Option<Overriding>) -> SqlResult<bool> {
+pub(super) fn accepts_value(
+    table: &Table,
+    position: usize,
+    overriding: Option<Overriding>,
+) -> SqlResult<bool> {
     let column = &table.columns[position];
     match (&column.default, overriding) {
         (ColumnDefault::Identity { .. }, Some(Overriding::UserValue)) => Ok(false),
@@ -437,7 +422,11 @@ fn conflict_indexes(
     let is_unique = |index: &Index| {
         index.is_unique() || (state.schema.database.is_googlesql && index.kind == IndexKind::Unique)
     };
-    let is_usable = |index: &Index| is_unique(index) && !index.is_building;
+    let takes_exclusions = !matches!(target, Some(ConflictTarget::Index { .. }));
+    let is_usable = |index: &Index| {
+        (is_unique(index) || (takes_exclusions && !index.operators.is_empty() && index.deferral.is_none()))
+            && !index.is_building
+    };
     let matching = |test: &dyn Fn(&Index) -> bool| -> Vec<usize> {
         (0..table.indexes.len())
             .filter(|at| is_usable(&table.indexes[*at]) && test(&table.indexes[*at]))

@@ -6,7 +6,7 @@
 use std::mem::{replace, take};
 
 use sql_syntax::{
-    ast::{Expr, PolicyCommand},
+    ast::{Expr, PolicyCommand, TriggerEvent},
     parse_expression,
 };
 use sql_types::{SqlError, SqlResult, SqlState};
@@ -171,6 +171,24 @@ impl Binder<'_> {
             )?);
         }
         Ok(checks)
+    }
+
+    /// Returns the checks for one action of `MERGE`, which fails instead of leaving out a row that it may see.
+    pub(super) fn merge_checks(
+        &mut self,
+        target: &TableSlots,
+        event: Option<TriggerEvent>,
+    ) -> SqlResult<PolicyChecks> {
+        match event {
+            Some(TriggerEvent::Insert) => self.policy_checks(target, PolicyCommand::Insert, false),
+            Some(TriggerEvent::Update) => self.conflict_checks(target),
+            Some(_) => {
+                let of_old_row =
+                    self.named_checks(target, PolicyCommand::Delete, Clause::Using, " (USING expression)")?;
+                Ok(PolicyChecks { of_old_row, of_new_row: Vec::new() })
+            }
+            None => Ok(PolicyChecks::default()),
+        }
     }
 
     fn named_checks(

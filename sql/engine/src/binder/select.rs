@@ -61,6 +61,13 @@ fn later_scalars<'a>(
 
 impl Binder<'_> {
     pub(super) fn select(&mut self, select: &Select, query: &Query) -> SqlResult<BoundQuery> {
+        if let Some(table) = &select.into {
+            return Err(error_at(
+                SqlState::SYNTAX_ERROR,
+                "SELECT ... INTO is not allowed here",
+                table.position,
+            ));
+        }
         let first_slot = self.next_slot();
         let sources = self.sources(None, &select.from)?;
         let input_slots = first_slot..self.next_slot();

@@ -41,10 +41,14 @@ impl UpdatableView {
     }
 }
 
+fn has_barrier() -> SqlError {
+    SqlError::unsupported("changing rows through a view with security_barrier or with row-level security")
+}
+
 impl Binder<'_> {
     /// Binds a view for a change of its rows. Returns `None` if these are not the rows of one table.
     pub(super) fn updatable_view(&mut self, view: &Arc<Table>) -> SqlResult<Option<UpdatableView>> {
-        if view.is_invoker || self.is_googlesql() {
+        if self.is_googlesql() {
             return Ok(None);
         }
         let references = self.references.len();
@@ -80,8 +84,17 @@ impl Binder<'_> {
                     }
                     *input
                 }
+                NodeKind::Limit { offset: None, count: None, .. } => return Err(has_barrier()),
                 NodeKind::Scan(scan) if scan.target.table.query.is_none() => {
                     let target = scan.target.clone();
+                    if self
+                        .layout
+                        .secured_tables
+                        .iter()
+                        .any(|own| own.table.oid == target.table.oid && own.policies.is_some())
+                    {
+                        return Err(has_barrier());
+                    }
                     let source = Node::from(NodeKind::Scan(scan)).filtered(conditions);
                     return Ok(Some(UpdatableView { view: view.clone(), target, source, columns }));
                 }

@@ -100,6 +100,8 @@ impl Binder<'_> {
     /// Returns the owner whose privileges apply instead of the client's, because a view that others may grant is being bound.
     pub(super) fn view_owner(&self) -> Option<Holder> {
         let mut views = self.views.iter().rev().filter_map(|oid| self.state.schema.tables.get(oid));
-        views.find(|view| !is_temporary(view.oid) && !view.is_invoker).map(|view| view.access.owner)
+        // In GoogleSQL, a view of its invoker takes the privileges of the view around it.
+        let view = views.find(|view| !(view.is_invoker && self.is_googlesql()))?;
+        (!is_temporary(view.oid) && !view.is_invoker).then_some(view.access.owner)
     }
 }

@@ -1,6 +1,9 @@
 //! Runs the actions of `ALTER TABLE` in the order in which PostgreSQL runs them.
 
-use sql_syntax::ast::{AlterTableAction, Expr, QualifiedName, RelationKind};
+use sql_syntax::ast::{
+    AlterTableAction, ColumnDefinition, DefaultClause, Expr, QualifiedName, RelationKind, TableConstraint,
+    TableConstraintKind,
+};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -97,10 +100,20 @@ fn check_partition_rules(
         {
             "cannot change the columns of a partition"
         }
-        AddColumn { .. } | RenameColumn { .. } | SetType { .. } | SetNotNull { .. }
+        AddColumn { .. } | DropColumn { .. } | RenameColumn { .. } | SetType { .. } | SetNotNull { .. }
             if is_only && table.partitions().next().is_some() =>
         {
             "the columns of the partitions must be changed too"
+        }
+        AddConstraint(TableConstraint { kind: TableConstraintKind::Check(_), .. })
+            if is_only && table.partitions().next().is_some() =>
+        {
+            "the constraint must be added to the partitions too"
+        }
+        AddColumn {
+            column: ColumnDefinition { default: Some(DefaultClause::Identity { .. }), .. }, ..
+        } if table.partitions().next().is_some() => {
+            "cannot add an identity column to a table that has partitions"
         }
         SetNotNull { column, is_not_null: false }
             if schema.parent_of(table).is_some_and(|parent| {

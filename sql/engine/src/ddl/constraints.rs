@@ -5,6 +5,7 @@ use sql_types::{SqlError, SqlState};
 
 use super::{
     change::Change,
+    exclusions::add_exclusion,
     expressions::{CONDITION, condition_error},
     foreign_keys::{add_foreign_key, check_parents_exist},
     indexes::{Key, add_key},
@@ -35,8 +36,10 @@ pub(super) fn add_constraints(
         add_key(change, oid, &key)?;
     }
     for constraint in constraints {
-        if let TableConstraintKind::ForeignKey(clause) = &constraint.kind {
-            add_foreign_key(change, oid, constraint, clause)?;
+        match &constraint.kind {
+            TableConstraintKind::Exclusion(clause) => add_exclusion(change, oid, constraint, clause)?,
+            TableConstraintKind::ForeignKey(clause) => add_foreign_key(change, oid, constraint, clause)?,
+            _ => {}
         }
     }
     Ok(())

@@ -136,6 +136,7 @@ pub(super) fn copy_index(change: &mut Change<'_, '_>, oid: u32, mut index: Index
         IndexKind::UniqueConstraint(_) => {
             (IndexKind::UniqueConstraint(change.new_oid(oid)?), NamedObject::UniqueConstraint)
         }
+        IndexKind::Exclusion(_) => (IndexKind::Exclusion(change.new_oid(oid)?), NamedObject::Exclusion),
         kind => (kind, NamedObject::Index),
     };
     let keys = index

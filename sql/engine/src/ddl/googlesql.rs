@@ -124,6 +124,7 @@ pub(super) fn add_managed_index(
     let index = Index {
         name: default_name(&change.schema, &table, &names, NamedObject::Index),
         oid: change.new_oid(oid)?,
+        operators: Vec::new(),
         kind: if is_unique { IndexKind::Unique } else { IndexKind::Plain },
         nulls_are_equal: false,
         deferral: None,

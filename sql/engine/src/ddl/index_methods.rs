@@ -5,7 +5,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use super::change::Change;
 use crate::{
     operator_classes::{INDEX_METHODS, find_class},
-    schema::{Index, IndexKind, IndexedColumn, Table},
+    schema::{Index, IndexedColumn, Table},
 };
 
 pub(super) fn apply_method(change: &Change<'_, '_>, table: &Table, index: &mut Index) -> SqlResult<()> {
@@ -19,7 +19,7 @@ pub(super) fn apply_method(change: &Change<'_, '_>, table: &Table, index: &mut I
     index.columns.iter_mut().try_for_each(|column| check_class(change, table, method, column))?;
     if index.method.is_none() {
         return Ok(());
-    } else if index.kind != IndexKind::Plain
+    } else if index.kind.is_unique()
         || index.columns.iter().any(|column| column.is_descending || column.nulls_first)
     {
         let message = format!("access method \"{method}\" does not support unique indexes and orders");
@@ -27,7 +27,8 @@ pub(super) fn apply_method(change: &Change<'_, '_>, table: &Table, index: &mut I
     }
     // These two methods have no limit for the size of a value, but the key of an entry has one.
     let has_short_keys = index.columns.iter().all(|column| column.sql_type(table).length() > 0);
-    index.has_no_entries = !(matches!(method, "hash" | "brin") && has_short_keys);
+    index.has_no_entries =
+        index.operators.is_empty() && !(matches!(method, "hash" | "brin") && has_short_keys);
     if index.has_no_entries {
         change.inform(format!(
             "index \"{}\" uses the method {method}, and does not make queries faster",

@@ -29,27 +29,9 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
     let table = change.table(oid)?;
-    check_column_count(create.columns.len() + create.included.len())?;
-    let mut columns = Vec::new();
-    for ast::IndexedColumn { value, operator_class, is_descending, nulls_first } in &create.columns {
-        let (value, collation) = index_value(change, &table, value)?;
-        columns.push(IndexedColumn {
-            value,
-            collation,
-            operator_class: operator_class.clone(),
-            is_descending: *is_descending,
-            nulls_first: *nulls_first,
-        });
-    }
-    let included = create.included.iter().map(|name| position_of(&table, name)).collect::<SqlResult<_>>()?;
-    let store = |predicate| store_expression(change.state, &table, predicate, CONDITION, "index predicates");
-    let predicate = create.predicate.as_deref().map(store).transpose();
-    let predicate = predicate.map_err(|error| condition_error(error, "WHERE", "index predicates"))?;
+    let parts = index_parts(change, &table, &create.columns, &create.included, create.predicate.as_deref())?;
     let name = create.name.clone().unwrap_or_else(|| {
-        let keys = create.columns.iter().map(|column| column_name(&column.value));
-        let keys = keys.map(|name| if name == "?column?" { "expr" } else { name });
-        let names: Vec<&str> = keys.chain(create.included.iter().map(String::as_str)).collect();
-        default_name(&change.schema, &table, &names, NamedObject::Index)
+        name_after_columns(change, &table, &create.columns, &create.included, NamedObject::Index)
     });
     if !change.is_name_free(table.namespace, &name, create.if_not_exists)? {
         return Ok(());
@@ -58,8 +40,7 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
     if create.is_concurrent && table.partitioning.is_some() {
         return Err(SqlError::unsupported("CREATE INDEX CONCURRENTLY for a partitioned table").into());
     }
-    let (is_building, storage, comment) =
-        (create.is_concurrent || (create.table.is_only && table.partitions().next().is_some()), None, None);
+    let is_building = create.is_concurrent || (create.table.is_only && table.partitions().next().is_some());
     let mut index = Index {
         oid: change.new_oid(oid)?,
         name,
@@ -70,10 +51,6 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
         // Spanner checks a unique index at the end of a statement, or after all mutations.
         deferral: (create.is_unique && change.schema.database.is_googlesql)
             .then_some(Deferral::InitiallyImmediate),
-        columns,
-        included,
-        predicate,
-        storage,
         is_building,
         parent: create
             .parent
@@ -81,14 +58,60 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
             .map(|parent| change.require_table(parent))
             .transpose()?
             .map(|parent| parent.oid),
-        is_managed: false,
-        constraint_comment: None,
-        comment,
+        ..parts
     };
     super::googlesql::check_index(&change.schema, &table, &index)?;
     check_expressions(change, &table, &mut index)?;
     apply_method(change, &table, &mut index)?;
     add_secondary_index(change, oid, index)
+}
+
+/// Returns an index that has only its columns and its condition.
+pub(super) fn index_parts(
+    change: &Change<'_, '_>,
+    table: &Table,
+    keys: &[ast::IndexedColumn],
+    included: &[String],
+    predicate: Option<&Expr>,
+) -> SqlResult<Index> {
+    check_column_count(keys.len() + included.len())?;
+    let mut columns = Vec::new();
+    for ast::IndexedColumn { value, operator_class, is_descending, nulls_first } in keys {
+        let (value, collation) = index_value(change, table, value)?;
+        columns.push(IndexedColumn {
+            value,
+            collation,
+            operator_class: operator_class.clone(),
+            is_descending: *is_descending,
+            nulls_first: *nulls_first,
+        });
+    }
+    let included = included.iter().map(|name| position_of(table, name)).collect::<SqlResult<_>>()?;
+    let store = |predicate| store_expression(change.state, table, predicate, CONDITION, "index predicates");
+    let predicate = predicate
+        .map(store)
+        .transpose()
+        .map_err(|error| condition_error(error, "WHERE", "index predicates"))?;
+    Ok(Index { columns, included, predicate, ..Index::default() })
+}
+
+pub(super) fn name_after_columns(
+    change: &Change<'_, '_>,
+    table: &Table,
+    keys: &[ast::IndexedColumn],
+    included: &[String],
+    object: NamedObject,
+) -> String {
+    let keys = keys
+        .iter()
+        .map(|column| column_name(&column.value))
+        .map(|name| if name == "?column?" { "expr" } else { name });
+    default_name(
+        &change.schema,
+        table,
+        &Vec::from_iter(keys.chain(included.iter().map(String::as_str))),
+        object,
+    )
 }
 
 /// Adds a column to those that the entries of an index have besides their keys, or removes one. It builds the index again.
@@ -158,7 +181,7 @@ fn index_value(
 }
 
 /// Checks the keys and the predicate of an index against the types of the table's columns, and sets the types of the keys.
-fn check_expressions(change: &Change<'_, '_>, table: &Table, index: &mut Index) -> SqlResult<()> {
+pub(super) fn check_expressions(change: &Change<'_, '_>, table: &Table, index: &mut Index) -> SqlResult<()> {
     let type_of = |stored: &StoredExpression, target, kind: &str| {
         let (scalar, sql_type) = bind_stored(change.state, table, stored, target)?;
         let message = format!("functions in index {kind} must be marked IMMUTABLE");

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     interruption::RunResult,
-    schema::{Check, ForeignKey, Index, IndexKind, Table, Trigger},
+    schema::{Check, ForeignKey, Index, Table, Trigger},
 };
 
 pub(super) fn update_partitions(change: &mut Change<'_, '_>) -> RunResult<()> {
@@ -48,7 +48,12 @@ fn check_parent(change: &Change<'_, '_>, table: &Table) -> SqlResult<()> {
     let has_key = |index: &Index| {
         key.clone().all(|column| index.positions().any(|position| Some(position) == column.position()))
     };
-    if table.indexes.iter().any(|index| index.kind != IndexKind::Plain && !has_key(index)) {
+    if table.indexes.iter().any(|index| !index.operators.is_empty()) {
+        Err(SqlError::new(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "exclusion constraints are not supported on partitioned tables",
+        ))
+    } else if table.indexes.iter().any(|index| index.kind.is_unique() && !has_key(index)) {
         let message = "unique constraint on partitioned table must include all partitioning columns";
         Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
     } else if change.schema.references_to(table.oid).next().is_some() {

@@ -39,12 +39,12 @@ pub(super) fn refresh(
     replace_storage(change, oid)?;
     change.table_mut(oid)?.is_populated = Some(with_data);
     if with_data {
-        let mut query = bind_view(change.state, &view)?;
-        complete_plan(&mut query, change.state.variables.switches(), change.executor)?;
         let (view, executor) = (change.table(oid)?, &*change.executor);
-        // The functions of the query get the privileges of the owner, and not those of a superuser who refreshes the view.
+        // The query gets the privileges of the owner, and not those of a superuser who refreshes the view.
         executor
-            .as_owner(&view, || {
+            .in_session_of_owner(&view, |executor| {
+                let mut query = bind_view(executor.state, &view)?;
+                complete_plan(&mut query, executor.state.variables.switches(), executor)?;
                 executor.load(&view, |loader| executor.query_rows(&query, &mut |row| loader.add_row(&row)))
             })
             .map_err(as_failed_build)?;

@@ -50,6 +50,7 @@ pub(super) fn check_constraint_name(table: &Table, name: &str) -> SqlResult<()> 
 pub(super) enum NamedObject {
     PrimaryKey,
     UniqueConstraint,
+    Exclusion,
     Index,
     Sequence,
     Check,
@@ -66,6 +67,7 @@ pub(super) fn default_name(
     let (suffix, is_relation, is_constraint) = match object {
         NamedObject::PrimaryKey => ("pkey", true, true),
         NamedObject::UniqueConstraint => ("key", true, true),
+        NamedObject::Exclusion => ("excl", true, true),
         NamedObject::Index => ("idx", true, false),
         NamedObject::Sequence => ("seq", true, false),
         NamedObject::Check => ("check", false, true),

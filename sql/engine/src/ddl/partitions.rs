@@ -130,6 +130,14 @@ fn positions_in(parent: &Table, table: &Table) -> SqlResult<Vec<usize>> {
         }
         moved[own] = position;
     }
+    for (position, column) in table.live_columns() {
+        if let (ColumnDefault::Generated(own), Some(original)) =
+            (&column.default, parent.columns.get(moved[position]))
+            && original.default != ColumnDefault::Generated(own.with_positions(&moved))
+        {
+            return Err(mismatch(&column.name, "has a different generation expression"));
+        }
+    }
     let extra = table.live_columns().find(|(position, _)| moved[*position] == usize::MAX);
     extra.map_or(Ok(moved), |(_, column)| Err(mismatch(&column.name, "is not found in the parent")))
 }

@@ -8,6 +8,8 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
     change::{Change, RelationId, wrong_kind},
+    dependencies::Object,
+    drop::drop_objects,
     functions::find_function,
 };
 use crate::{
@@ -45,7 +47,8 @@ pub(super) fn run(
         TriggerAction::Drop { if_exists } => {
             return match owned_trigger(change, table, name) {
                 Ok((oid, place)) => {
-                    Ok(change.table_mut(oid).map(|table| _ = table.triggers.remove(place))?)
+                    let trigger = Object::Trigger(oid, change.table(oid)?.triggers[place].oid);
+                    Ok(drop_objects(change, &[trigger], false)?)
                 }
                 Err(error) => Ok(change
                     .skip_or_fail(*if_exists && error.code != SqlState::INSUFFICIENT_PRIVILEGE, error)?),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_syntax::ast::{ColumnDefinition, ObjectKind, QualifiedName};
-use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, duplicate_type},
@@ -95,6 +95,50 @@ pub(super) fn add_attribute(
             "adding a row or a domain as an attribute, or adding one to a type that a stored expression names,",
         ));
     }
+    kind_mut(change, table.oid).map(|kind| *kind = TypeKind::Composite(table.columns))
+}
+
+/// Gives an attribute another definition, or drops it. No stored value may have the composite type.
+pub(super) fn replace_attribute(
+    change: &mut Change<'_, '_>,
+    name: &QualifiedName,
+    attribute: &str,
+    definition: Option<&ColumnDefinition>,
+    if_exists: bool,
+) -> SqlResult<()> {
+    let mut table = require_composite(change, name)?;
+    let position = match table.column(attribute) {
+        Ok(position) => position,
+        Err(error) => return change.skip_or_fail(if_exists, error),
+    };
+    let later = table.columns.split_off(position).split_off(1);
+    definition.into_iter().try_for_each(|definition| push_attribute(change, &mut table, definition))?;
+    let is_plain = table.columns[position..]
+        .iter()
+        .map(Column::declared)
+        .all(|new| !new.sql_type.base.is_row() && new.domain.is_none());
+    let is_own = |sql_type: SqlType| sql_type.base == BaseType::Composite(table.oid);
+    let attributes =
+        change.schema.types.values().flat_map(|other| {
+            if let TypeKind::Composite(columns) = &other.kind { &columns[..] } else { &[] }
+        });
+    let is_stored = change
+        .schema
+        .tables
+        .values()
+        .flat_map(|other| other.live_columns().map(|(_, column)| column))
+        .chain(attributes)
+        .any(|column| is_own(column.sql_type));
+    if !is_plain
+        || is_stored
+        || change.schema.domains().any(|(_, domain)| is_own(domain.table().columns[0].sql_type))
+        || !expressions_with(change, table.oid).is_empty()
+    {
+        return Err(SqlError::unsupported(
+            "changing an attribute to a row or a domain, or changing one of a type that columns or stored expressions have,",
+        ));
+    }
+    table.columns.extend(later);
     kind_mut(change, table.oid).map(|kind| *kind = TypeKind::Composite(table.columns))
 }
 

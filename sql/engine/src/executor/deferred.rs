@@ -37,7 +37,7 @@ pub(super) enum DeferredCause {
     Reference(Bytes),
     /// The parent's row with the values was removed.
     Removal,
-    /// A second row has got the values of a unique constraint.
+    /// A second row has got the values of a unique constraint, or any row those of an exclusion constraint.
     Duplicate,
     /// A constraint trigger has not fired yet. The values are its old and its new row.
     Trigger(TriggerEvent),
@@ -109,9 +109,15 @@ impl Executor<'_> {
 
     /// Prepares a new entry of a deferrable unique constraint. A duplicate is checked again later.
     pub(super) fn admit_deferrable(&self, table: &Table, index: &Index, values: &[Datum]) -> RunResult<()> {
-        if !self.has_more_entries(table, index, values, 0)? {
-            return Ok(());
+        if self.has_more_entries(table, index, values, 0)? {
+            self.defer_duplicate(table, index, values)
+        } else {
+            Ok(())
         }
+    }
+
+    /// Has the values of a new entry checked after the statement, or before the commit.
+    pub(super) fn defer_duplicate(&self, table: &Table, index: &Index, values: &[Datum]) -> RunResult<()> {
         let (values, cause) = (values.to_vec(), DeferredCause::Duplicate);
         self.defer(DeferredCheck {
             table: table.oid,
@@ -171,10 +177,14 @@ impl Executor<'_> {
                 };
                 self.with_changes(true, || self.call_trigger(call))?;
             }
-            if let Some(index) = table.index(check.constraint)
-                && self.has_more_entries(table, index, &check.values, 1)?
-            {
-                return Err(self.duplicate_key(table, index, &check.values).into());
+            match table.index(check.constraint) {
+                Some(index) if !index.operators.is_empty() => {
+                    self.check_exclusion(table, index, &check.values)?
+                }
+                Some(index) if self.has_more_entries(table, index, &check.values, 1)? => {
+                    return Err(self.duplicate_key(table, index, &check.values).into());
+                }
+                _ => {}
             }
             let Some(key) = table.foreign_keys.iter().find(|key| key.oid == check.constraint) else {
                 continue;

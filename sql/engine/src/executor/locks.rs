@@ -87,14 +87,26 @@ impl Executor<'_> {
     ) -> RunResult<()> {
         let mode = lock_mode(mode);
         for name in names {
-            let Some(oid) = lockable_table(self.state, name, mode)? else { continue };
-            if !waits {
-                self.lock_at_once(&self.definition_key(oid), mode, &format!("relation \"{}\"", name.name))?;
+            let Some(named) = lockable_table(self.state, name, mode)? else { continue };
+            let partitions = self
+                .state
+                .schema
+                .descendants(self.state.schema.table(named)?)
+                .into_iter()
+                .filter(|_| !name.is_only);
+            for oid in [named].into_iter().chain(partitions.map(|partition| partition.oid)) {
+                if !waits {
+                    self.lock_at_once(
+                        &self.definition_key(oid),
+                        mode,
+                        &format!("relation \"{}\"", name.name),
+                    )?;
+                }
+                self.note_explicit_lock(&self.definition_key(oid), mode);
+                self.use_definition(oid, Some(mode))?;
+                announce_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
+                check_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
             }
-            self.note_explicit_lock(&self.definition_key(oid), mode);
-            self.use_definition(oid, Some(mode))?;
-            announce_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
-            check_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
         }
         Ok(())
     }

@@ -12,7 +12,11 @@ use super::{
     modify::{positions, rules_of, writes_at_once},
     references::ReferenceQueue,
 };
-use crate::{interruption::RunResult, plan::MergePlan, rows::StoredRow};
+use crate::{
+    interruption::RunResult,
+    plan::{MergePlan, PolicyChecks},
+    rows::StoredRow,
+};
 
 impl Executor<'_> {
     /// Returns the number of changed rows.
@@ -35,8 +39,14 @@ impl Executor<'_> {
             }
         }
         let (layout, mut count) = (frame.layout, 0);
-        let mut write = |old: Option<StoredRow>, mut new: Option<Vec<Datum>>| -> RunResult<()> {
+        let mut write = |old: Option<StoredRow>,
+                         mut new: Option<Vec<Datum>>,
+                         checks: &PolicyChecks,
+                         frame: &mut Frame<'p>|
+         -> RunResult<()> {
             if let Some(homes) = self.prepare_change(layout, rules, old.as_ref(), new.as_mut(), &assigned)? {
+                new.iter_mut()
+                    .try_for_each(|new| self.check_policies(&checks.of_new_row, target, new, frame))?;
                 self.write_change(homes, old, new, &assigned, queue)?;
                 count += 1;
             }
@@ -61,20 +71,24 @@ impl Executor<'_> {
                 let new = (event != TriggerEvent::Delete)
                     .then(|| self.assigned_row(target, &branch.assignments, frame))
                     .transpose()?;
-                let old = key.map(|key| StoredRow { key, values: frame.slots[target.columns()].to_vec() });
+                let mut old =
+                    key.map(|key| StoredRow { key, values: frame.slots[target.columns()].to_vec() });
+                old.iter_mut().try_for_each(|old| {
+                    self.check_policies(&branch.checks.of_old_row, target, &mut old.values, frame)
+                })?;
                 if is_at_once {
-                    return write(old, new).map(|()| Flow::Continue);
+                    return write(old, new, &branch.checks, frame).map(|()| Flow::Continue);
                 }
                 old.iter()
                     .map(|old| &old.values)
                     .chain(&new)
                     .try_for_each(|row| self.row_memory.borrow_mut().add_row(row))?;
-                changes.push((old, new));
+                changes.push((old, new, &branch.checks));
                 break;
             }
             Ok(Flow::Continue)
         })?;
-        changes.into_iter().try_for_each(|(old, new)| write(old, new))?;
+        changes.into_iter().try_for_each(|(old, new, checks)| write(old, new, checks, frame))?;
         Ok(count)
     }
 }

@@ -135,8 +135,13 @@ impl Executor<'_> {
         for index in
             conflict.indexes.get(&table.oid).into_iter().flatten().map(|position| &table.indexes[*position])
         {
-            let values =
-                self.index_values(table, index, row)?.filter(|values| index.forbids_duplicates_of(values));
+            let values = self.index_values(table, index, row)?;
+            if let Some(values) = values.as_ref().filter(|_| !index.operators.is_empty())
+                && let Some(other) = self.find_excluding(table, index, values, None)?
+            {
+                return Ok(Some(other));
+            }
+            let values = values.filter(|values| index.forbids_duplicates_of(values));
             let Some(key) = values.map(|values| index_prefix(table, index, &values)) else { continue };
             let mut found = None;
             if index.is_unique() {
@@ -193,7 +198,7 @@ impl Executor<'_> {
     }
 
     /// Fails unless `row` meets the conditions of policies.
-    fn check_policies(
+    pub(super) fn check_policies(
         &self,
         checks: &[(String, Scalar)],
         target: &TableSlots,

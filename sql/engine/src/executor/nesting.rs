@@ -116,11 +116,17 @@ impl Executor<'_> {
     }
 
     /// Runs `body`, whose functions get the privileges of the owner of `table` instead of those of the client.
-    pub(crate) fn as_owner<T>(&self, table: &Table, body: impl FnOnce() -> T) -> T {
+    pub(super) fn as_owner<T>(&self, table: &Table, body: impl FnOnce() -> T) -> T {
         let earlier = self.acting_owner.replace(Some(table.access.owner));
         let result = body();
         self.acting_owner.set(earlier);
         result
+    }
+
+    /// Runs `body` in a session of the owner of `table`. Variables that its functions set do not reach the client's session.
+    pub(crate) fn in_session_of_owner<T>(&self, table: &Table, body: impl FnOnce(&Executor<'_>) -> T) -> T {
+        let rights = Arc::new(self.state.rights.of_owner(&self.state.schema.database, table.access.owner));
+        self.nested(&SessionState { rights, ..self.state.copy() }, self.nesting, |executor| body(executor))
     }
 
     /// Lets a function that sleeps see newer commits, for which it may be waiting. That needs a new run, so the intervals double.

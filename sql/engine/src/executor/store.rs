@@ -216,7 +216,11 @@ impl Executor<'_> {
             bound.keys.iter().map(|key| self.value_for_row(key, &mut row)).collect::<RunResult<_>>().map(Some)
         };
         // The row and its entries are written one after the other, so nothing else may change the table now.
-        self.with_changes(false, || self.as_owner(table, &mut evaluate))
+        let settings = self.state.deferred_settings.lock().clone();
+        let values = self.with_changes(false, || self.as_owner(table, &mut evaluate));
+        // The owner's code must not set the variables of another user, such as `search_path`.
+        *self.state.deferred_settings.lock() = settings;
+        values
     }
 
     /// Returns the entry that a row has in a secondary index, if it has one.
@@ -236,6 +240,8 @@ impl Executor<'_> {
             self.claim_key(table, index, &entry.key, &entry.values)?;
         } else if index.forbids_duplicates_of(&entry.values) {
             self.admit_deferrable(table, index, &entry.values)?;
+        } else if !index.operators.is_empty() {
+            self.defer_duplicate(table, index, &entry.values)?;
         }
         self.write(entry.key, Some(entry.value))
     }
@@ -279,14 +285,21 @@ impl Executor<'_> {
 
     pub(super) fn duplicate_key(&self, table: &Table, index: &Index, values: &[Datum]) -> SqlError {
         let message = format!("duplicate key value violates unique constraint \"{}\"", index.name);
-        let names = index.columns.iter().map(|column| self.state.index_column_text(table, column, true));
-        let types = index.columns.iter().map(|column| column.sql_type(table));
-        let (names, values) =
-            (Vec::from_iter(names).join(", "), self.describe_typed(table, values.iter().zip(types)));
-        let detail = format!("Key ({names})={values} already exists.");
+        let detail = format!("Key {} already exists.", self.describe_entry(table, index, values));
         self.violation(SqlState::UNIQUE_VIOLATION, message, table)
             .with_detail(detail)
             .with_constraint(&index.name)
+    }
+
+    /// Returns a text such as `(a, b)=(1, x)`.
+    pub(super) fn describe_entry(&self, table: &Table, index: &Index, values: &[Datum]) -> String {
+        let names = index.columns.iter().map(|column| self.state.index_column_text(table, column, true));
+        let types = index.columns.iter().map(|column| column.sql_type(table));
+        format!(
+            "({})={}",
+            Vec::from_iter(names).join(", "),
+            self.describe_typed(table, values.iter().zip(types))
+        )
     }
 
     pub(super) fn violation(&self, code: SqlState, message: String, table: &Table) -> SqlError {

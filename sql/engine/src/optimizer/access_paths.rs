@@ -40,7 +40,7 @@ impl Optimizer<'_> {
         mut conditions: Vec<Scalar>,
         goal: Goal<'_>,
     ) -> SqlResult<Node> {
-        let slots = Slots::from(scan.target.columns());
+        let slots = Slots::from(scan.target.all());
         scan.preconditions = conditions.extract_if(.., |condition| !condition.reads(&slots)).collect();
         let all = Vec::from_iter(&conditions);
         let restrictions: Vec<_> =

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{DiscardTarget, Expr, SchemaStatement, Statement, TypeName};
+use sql_syntax::ast::{
+    DiscardTarget, Expr, QualifiedName, SchemaStatement, Statement, TransactionModes, TypeName,
+};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
@@ -16,6 +18,7 @@ use crate::{
     executor::{Attempts, Executor},
     interruption::{Interruption, read_only_error},
     results::{CommandTag, LaterRows, ResultColumn, ResultRows},
+    schema::{Relation, undefined_relation},
     variables::Isolation,
 };
 
@@ -51,6 +54,7 @@ impl SqlSession {
             }
             Statement::Commit => self.end(true).await,
             Statement::Rollback => self.end(false).await,
+            Statement::Chain { commits } => self.chain(*commits).await,
             Statement::Schema(change) => {
                 must_run_alone(change).map(|command| self.require_alone(command)).transpose()?;
                 match &**change {
@@ -125,6 +129,19 @@ impl SqlSession {
                 // Old versions of rows are removed anyway.
                 self.analyze(tables, *analyzes).await.map(|()| StatementOutcome::done("VACUUM"))
             }
+            Statement::Reindex { name, is_index, is_concurrent } => {
+                if *is_concurrent || name.is_none() {
+                    self.require_alone(if *is_concurrent {
+                        "REINDEX CONCURRENTLY"
+                    } else {
+                        "REINDEX DATABASE"
+                    })?;
+                }
+                self.take_snapshot().await?;
+                name.iter()
+                    .try_for_each(|name| self.check_reindexed(name, *is_index))
+                    .map(|()| StatementOutcome::done("REINDEX"))
+            }
             Statement::Split { name, is_index, keys } => {
                 let tag = if *is_index { "ALTER INDEX" } else { "ALTER TABLE" };
                 Box::pin(self.split(name, *is_index, keys)).await.map(|()| StatementOutcome::done(tag))
@@ -140,6 +157,41 @@ impl SqlSession {
                 prepared.check_columns(self.command_columns(statement)?.as_deref())?;
                 self.run_local_command(statement)
             }
+        }
+    }
+
+    /// Ends the transaction, and begins one with the same modes.
+    async fn chain(&mut self, commits: bool) -> SqlResult<StatementOutcome> {
+        self.require_explicit(if commits { "COMMIT AND CHAIN" } else { "ROLLBACK AND CHAIN" })?;
+        let names = ["transaction_isolation", "transaction_read_only", "transaction_deferrable"];
+        let modes =
+            names.iter().map(|name| self.state.variables.show(name)).collect::<SqlResult<Vec<_>>>()?;
+        let outcome = self.end(commits).await?;
+        self.begin(TransactionModes::default(), "BEGIN")?;
+        self.change_variables(|variables| {
+            modes.iter().try_for_each(|(name, value)| variables.set_text(name, Some(value), false))
+        })?;
+        Ok(outcome)
+    }
+
+    /// Checks the name in `REINDEX`, which has nothing else to do: an index keeps no dead entries.
+    fn check_reindexed(&self, name: &QualifiedName, is_index: bool) -> SqlResult<()> {
+        match (
+            self.state
+                .schema
+                .relation(name, self.state.search_path())
+                .ok_or_else(|| undefined_relation(name))?,
+            is_index,
+        ) {
+            (Relation::Index(_, index), true) if index.is_building => {
+                Err(SqlError::unsupported("REINDEX of an invalid index")
+                    .with_hint("Drop the index and create it again."))
+            }
+            (Relation::Index(..), true) | (Relation::Table(_), false) => Ok(()),
+            _ => Err(SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{}\" is not {}", name.name, if is_index { "an index" } else { "a table" }),
+            )),
         }
     }
 

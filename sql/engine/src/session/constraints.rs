@@ -1,5 +1,7 @@
 //! Keeps the deferred checks of a transaction, and runs them for `SET CONSTRAINTS` and before the commit.
 
+use std::collections::BTreeSet;
+
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -122,7 +124,13 @@ fn deferrable_constraints(
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
         }
         if !found.is_empty() {
-            return Ok(found.into_iter().filter_map(|(_, oid, deferral)| deferral.map(|_| oid)).collect());
+            let mut oids =
+                BTreeSet::from_iter(found.into_iter().filter_map(|(_, oid, deferral)| deferral.map(|_| oid)));
+            let roots = state.schema.tables.values().filter(|table| table.partition_of.is_none());
+            for partition in roots.flat_map(|root| state.schema.descendants(root)) {
+                oids.extend(Vec::from_iter(oids.iter().filter_map(|oid| partition.copy_of(*oid))));
+            }
+            return Ok(oids.into_iter().collect());
         }
     }
     Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("constraint \"{}\" does not exist", name.name)))

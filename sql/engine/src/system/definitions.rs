@@ -26,6 +26,7 @@ pub(super) struct Constraint<'a> {
 pub(super) enum Rule<'a> {
     PrimaryKey(&'a Index),
     Unique(&'a Index),
+    Exclusion(&'a Index),
     Check(&'a Check),
     ForeignKey(&'a ForeignKey),
 }
@@ -35,6 +36,7 @@ impl Rule<'_> {
         match self {
             Rule::PrimaryKey(_) => "PRIMARY KEY",
             Rule::Unique(_) => "UNIQUE",
+            Rule::Exclusion(_) => "EXCLUDE",
             Rule::Check(_) => "CHECK",
             Rule::ForeignKey(_) => "FOREIGN KEY",
         }
@@ -42,7 +44,7 @@ impl Rule<'_> {
 
     pub(super) fn deferral(self) -> Option<Deferral> {
         match self {
-            Rule::PrimaryKey(index) | Rule::Unique(index) => index.deferral,
+            Rule::PrimaryKey(index) | Rule::Unique(index) | Rule::Exclusion(index) => index.deferral,
             Rule::Check(_) => None,
             Rule::ForeignKey(key) => key.deferral,
         }
@@ -59,7 +61,9 @@ impl Rule<'_> {
     /// Returns the positions of the constrained columns.
     pub(super) fn positions(self) -> Vec<usize> {
         match self {
-            Rule::PrimaryKey(index) | Rule::Unique(index) => index.positions().collect(),
+            Rule::PrimaryKey(index) | Rule::Unique(index) | Rule::Exclusion(index) => {
+                index.positions().collect()
+            }
             Rule::Check(check) => check.expression.columns(),
             Rule::ForeignKey(key) => key.columns.clone(),
         }
@@ -75,6 +79,9 @@ pub(super) fn constraints(names: Names<'_>) -> impl Iterator<Item = Constraint<'
             }
             IndexKind::UniqueConstraint(oid) => {
                 Some((oid, &index.name, &index.constraint_comment, Rule::Unique(index)))
+            }
+            IndexKind::Exclusion(oid) => {
+                Some((oid, &index.name, &index.constraint_comment, Rule::Exclusion(index)))
             }
             IndexKind::Plain | IndexKind::Unique => None,
         });
@@ -120,7 +127,10 @@ pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, 
         _ => column_list(table, &rule.positions()),
     };
     let nulls = if let Rule::Unique(index) = rule { nulls_clause(index) } else { "" };
-    let mut text = format!("{}{nulls} ({argument})", rule.keyword());
+    let mut text = match rule {
+        Rule::Exclusion(index) => exclusion_text(state, table, index, is_pretty),
+        _ => format!("{}{nulls} ({argument})", rule.keyword()),
+    };
     if let Rule::ForeignKey(key) = rule
         && let Some(parent) = names.schema.tables.get(&key.parent)
     {
@@ -138,6 +148,32 @@ pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, 
         Some(Deferral::InitiallyDeferred) => " DEFERRABLE INITIALLY DEFERRED",
     };
     text + if rule.is_not_valid() { " NOT VALID" } else { "" }
+}
+
+fn exclusion_text(state: &SessionState, table: &Table, index: &Index, is_pretty: bool) -> String {
+    let part = |(place, operator): &(usize, String)| {
+        format!("{} WITH {operator}", state.index_column_text(table, &index.columns[*place], is_pretty))
+    };
+    let (method, parts) =
+        (index.method.as_deref().unwrap_or("btree"), Vec::from_iter(index.operators.iter().map(part)));
+    let predicate = index
+        .predicate
+        .as_ref()
+        .map(|predicate| format!(" WHERE ({})", state.expression_text(table, predicate, is_pretty)));
+    format!(
+        "EXCLUDE USING {method} ({}){}{}",
+        parts.join(", "),
+        included_text(table, index),
+        predicate.unwrap_or_default()
+    )
+}
+
+fn included_text(table: &Table, index: &Index) -> String {
+    if index.included.is_empty() {
+        String::new()
+    } else {
+        format!(" INCLUDE ({})", column_list(table, &index.included))
+    }
 }
 
 fn nulls_clause(index: &Index) -> &'static str {
@@ -186,13 +222,11 @@ pub(super) fn index_text_on(
     });
     let mut text = format!(
         "CREATE {}INDEX {} ON {target} ({})",
-        if index.kind == IndexKind::Plain { "" } else { "UNIQUE " },
+        if index.kind.is_unique() { "UNIQUE " } else { "" },
         quote_identifier(&index.name),
         columns.collect::<Vec<_>>().join(", ")
     );
-    if !index.included.is_empty() {
-        text += &format!(" INCLUDE ({})", column_list(table, &index.included));
-    }
+    text += &included_text(table, index);
     text += nulls_clause(index);
     text.extend(
         index

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     operator_classes::OPERATOR_CLASSES,
-    schema::{DatabaseSchema, Domain, Extension, IndexKind, Table, TypeKind, UserType, row_type_of},
+    schema::{DatabaseSchema, Domain, Extension, Table, TypeKind, UserType, row_type_of},
     stored_expression::StoredExpression,
 };
 
@@ -129,7 +129,7 @@ impl Dependencies<'_> {
         }
         for index in &table.indexes {
             let mut user = (PG_CLASS, index.oid, 0);
-            if let IndexKind::PrimaryKey(oid) | IndexKind::UniqueConstraint(oid) = index.kind {
+            if let Some(oid) = index.kind.constraint() {
                 self.add(user, (PG_CONSTRAINT, oid, 0), "i");
                 user = (PG_CONSTRAINT, oid, 0);
             }

@@ -225,8 +225,13 @@ pub(super) fn sequences(state: &SessionState, rows: &mut Rows) {
     }
 }
 
+/// Lists the constraints of the kinds that the standard has.
+fn standard_constraints(state: &SessionState) -> impl Iterator<Item = Constraint<'_>> {
+    constraints(state.names()).filter(|constraint| !matches!(constraint.rule, Rule::Exclusion(_)))
+}
+
 pub(super) fn table_constraints(state: &SessionState, rows: &mut Rows) {
-    for constraint in constraints(state.names()) {
+    for constraint in standard_constraints(state) {
         let (mut row, deferral) =
             (add_usage(rows, state, constraint, constraint.table), constraint.rule.deferral());
         row.set("constraint_type", constraint.rule.keyword())
@@ -257,7 +262,7 @@ pub(super) fn check_constraints(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn key_column_usage(state: &SessionState, rows: &mut Rows) {
-    for constraint in constraints(state.names()).filter(|found| !matches!(found.rule, Rule::Check(_))) {
+    for constraint in standard_constraints(state).filter(|found| !matches!(found.rule, Rule::Check(_))) {
         for (place, position) in constraint.rule.positions().into_iter().enumerate() {
             let mut row = add_usage(rows, state, constraint, constraint.table);
             row.set("column_name", constraint.table.columns[position].name.as_str());
@@ -275,7 +280,7 @@ pub(super) fn key_column_usage(state: &SessionState, rows: &mut Rows) {
 
 /// Lists the columns that each constraint uses. For a foreign key, they are those of the referenced table.
 pub(super) fn constraint_column_usage(state: &SessionState, rows: &mut Rows) {
-    for constraint in constraints(state.names()) {
+    for constraint in standard_constraints(state) {
         let (table, positions) = match constraint.rule {
             Rule::ForeignKey(key) => (key.parent, key.parent_columns.clone()),
             rule => (constraint.table.oid, rule.positions()),

@@ -4,7 +4,10 @@ use sql_syntax::ast::PolicyCommand;
 use sql_types::Datum;
 
 use super::{layouts::Rows, roles::VisibleRoles, session_state::SessionState};
-use crate::{schema::Table, stored_expression::StoredExpression};
+use crate::{
+    schema::{Policy, Table},
+    stored_expression::StoredExpression,
+};
 
 /// Returns the letter of a command in `pg_policy`, and its keyword.
 fn command_names(command: PolicyCommand) -> (&'static str, &'static str) {
@@ -25,9 +28,21 @@ fn condition_text(
     condition.as_ref().map(|stored| state.expression_text(table, stored, false))
 }
 
+/// Lists the policies that have a role. One whose roles were all dropped has no effect.
+fn shown_policies<'a>(
+    state: &'a SessionState,
+    roles: &VisibleRoles<'_>,
+) -> impl Iterator<Item = (&'a Table, &'a Policy)> {
+    state
+        .schema
+        .policies()
+        .filter(|(_, policy)| policy.roles.iter().any(|role| roles.find(*role).is_some()))
+        .map(|(table, policy)| (&**table, policy))
+}
+
 pub(super) fn pg_policy(state: &SessionState, rows: &mut Rows) {
     let roles = VisibleRoles::new(state);
-    for (table, policy) in state.schema.policies() {
+    for (table, policy) in shown_policies(state, &roles) {
         let oids = policy.roles.iter().filter_map(|role| roles.find(*role)).map(|(oid, _)| oid.into());
         rows.add()
             .set("oid", policy.oid)
@@ -43,7 +58,7 @@ pub(super) fn pg_policy(state: &SessionState, rows: &mut Rows) {
 
 pub(super) fn pg_policies(state: &SessionState, rows: &mut Rows) {
     let roles = VisibleRoles::new(state);
-    for (table, policy) in state.schema.policies() {
+    for (table, policy) in shown_policies(state, &roles) {
         let names = policy
             .roles
             .iter()

@@ -33,6 +33,7 @@ impl<'a> VisibleRoles<'a> {
         let schema = &state.schema;
         let accesses = schema.accesses().map(|(_, access)| access).chain([&schema.database.access]);
         let mut named = BTreeSet::from_iter(accesses.flat_map(Access::holders));
+        named.extend(schema.policies().flat_map(|(_, policy)| &policy.roles));
         for entry in schema
             .namespaces
             .values()

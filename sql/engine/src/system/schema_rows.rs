@@ -278,7 +278,8 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             .set("indrelid", table.oid)
             .set("indnatts", (index.columns.len() + index.included.len()) as i64)
             .set("indnkeyatts", index.columns.len() as i64)
-            .set("indisunique", index.kind != IndexKind::Plain)
+            .set("indisunique", index.kind.is_unique())
+            .set("indisexclusion", !index.operators.is_empty())
             .set("indnullsnotdistinct", index.nulls_are_equal)
             .set("indimmediate", index.deferral.is_none())
             .set("indisvalid", !index.is_building)
@@ -304,10 +305,7 @@ fn original_constraint(
     Constraint { oid, table, rule, .. }: Constraint<'_>,
 ) -> Option<u32> {
     let (Rule::PrimaryKey(index) | Rule::Unique(index)) = rule else { return table.original_of(oid) };
-    match schema.parent_of(table)?.index(table.original_of(index.oid)?)?.kind {
-        IndexKind::PrimaryKey(oid) | IndexKind::UniqueConstraint(oid) => Some(oid),
-        IndexKind::Plain | IndexKind::Unique => None,
-    }
+    schema.parent_of(table)?.index(table.original_of(index.oid)?)?.kind.constraint()
 }
 
 pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
@@ -343,6 +341,7 @@ pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
         match constraint.rule {
             Rule::PrimaryKey(index) => row.set("contype", "p").set("conindid", index.oid),
             Rule::Unique(index) => row.set("contype", "u").set("conindid", index.oid),
+            Rule::Exclusion(index) => row.set("contype", "x").set("conindid", index.oid),
             Rule::Check(check) => row
                 .set("contype", "c")
                 .set("connoinherit", false)

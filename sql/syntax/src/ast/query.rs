@@ -338,6 +338,8 @@ pub struct Select {
     pub distinct: Distinct,
     /// May be empty.
     pub items: Vec<SelectItem>,
+    /// A misplaced `INTO`. The parser turns a statement with a valid one into `CREATE TABLE AS`.
+    pub into: Option<QualifiedName>,
     /// Each entry after the first counts as a join towards `MAX_DEPTH`.
     pub from: Vec<FromItem>,
     /// The `WHERE` clause.
@@ -514,7 +516,20 @@ pub struct ChainLink {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Assignment {
     pub column: ColumnName,
-    pub value: Expr,
+    pub value: AssignedValue,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum AssignedValue {
+    Whole(Expr),
+    /// The subscripts of an element of an array or of `jsonb`, and its new value.
+    Element(Vec<Expr>, Expr),
+    /// The output at `place` of a query, which must have `width` outputs.
+    Output {
+        query: std::sync::Arc<Query>,
+        place: usize,
+        width: usize,
+    },
 }
 
 #[derive(Clone, Debug, PartialEq)]

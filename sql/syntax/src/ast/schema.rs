@@ -115,6 +115,13 @@ pub enum SchemaStatement {
         name: QualifiedName,
         attribute: ColumnDefinition,
     },
+    /// `ALTER ATTRIBUTE` with a new type, or without one `DROP ATTRIBUTE`.
+    ReplaceAttribute {
+        name: QualifiedName,
+        attribute: String,
+        definition: Option<ColumnDefinition>,
+        if_exists: bool,
+    },
     RenameAttribute {
         name: QualifiedName,
         attribute: String,
@@ -405,6 +412,7 @@ pub enum TableConstraintKind {
     },
     Check(Expr),
     ForeignKey(ForeignKeyClause),
+    Exclusion(ExclusionClause),
 }
 
 /// A foreign key with `MATCH SIMPLE`.
@@ -446,6 +454,16 @@ pub struct CreateIndex {
     pub predicate: Option<Box<Expr>>,
     /// The table after `INTERLEAVE IN`.
     pub parent: Option<QualifiedName>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct ExclusionClause {
+    /// The name after `USING`, unless that is `btree`.
+    pub method: Option<String>,
+    /// Each column with the operator after `WITH`.
+    pub columns: Vec<(IndexedColumn, String)>,
+    pub included: Vec<String>,
+    pub predicate: Option<Box<Expr>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

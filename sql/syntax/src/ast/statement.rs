@@ -103,6 +103,16 @@ pub enum Statement {
         tables: Vec<QualifiedName>,
         analyzes: bool,
     },
+    /// `REINDEX` of an index, of a table, or without a name of the database.
+    Reindex {
+        name: Option<QualifiedName>,
+        is_index: bool,
+        is_concurrent: bool,
+    },
+    /// `COMMIT AND CHAIN` or `ROLLBACK AND CHAIN`.
+    Chain {
+        commits: bool,
+    },
     Analyze(Vec<QualifiedName>),
     /// `ALTER TABLE` or `ALTER INDEX` with `SPLIT AT VALUES`. Each key has values for the first columns of the index.
     Split {
@@ -125,7 +135,14 @@ pub enum Statement {
 pub enum RoleAction {
     Create(RoleOptions),
     Alter(RoleOptions),
-    Drop { if_exists: bool },
+    Drop {
+        if_exists: bool,
+    },
+    /// `GRANT` or `REVOKE` of the role.
+    SetMember {
+        member: String,
+        is_member: bool,
+    },
 }
 
 impl RoleAction {
@@ -135,6 +152,8 @@ impl RoleAction {
             RoleAction::Create(_) => "CREATE ROLE",
             RoleAction::Alter(_) => "ALTER ROLE",
             RoleAction::Drop { .. } => "DROP ROLE",
+            RoleAction::SetMember { is_member: true, .. } => "GRANT ROLE",
+            RoleAction::SetMember { is_member: false, .. } => "REVOKE ROLE",
         }
     }
 }

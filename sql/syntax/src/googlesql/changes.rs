@@ -9,8 +9,8 @@ use super::{
 };
 use crate::{
     ast::{
-        Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, OnConflict,
-        QueryBody, SelectItem, Statement, Update,
+        AssignedValue, Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind,
+        Insert, OnConflict, QueryBody, SelectItem, Statement, Update,
     },
     grammar::build::build_query,
     parser::{Parser, invalid},
@@ -36,7 +36,10 @@ fn returning(parser: &mut Parser<'_>) -> SqlResult<Vec<SelectItem>> {
 /// Returns the assignment with which `INSERT OR UPDATE` changes a column of a row that exists.
 fn overwrite(column: &ColumnName) -> Assignment {
     let kind = ExprKind::Column(vec!["excluded".to_owned(), column.name.clone()]);
-    Assignment { column: column.clone(), value: Expr { kind, position: column.position } }
+    Assignment {
+        column: column.clone(),
+        value: AssignedValue::Whole(Expr { kind, position: column.position }),
+    }
 }
 
 pub(super) fn insert(parser: &mut Parser<'_>) -> SqlResult<Statement> {
@@ -110,7 +113,10 @@ fn assignments(parser: &mut Parser<'_>, table: &str) -> SqlResult<Vec<Assignment
         if target.name.eq_ignore_ascii_case(table) && parser.eat(".") {
             target = column(parser)?;
         }
-        Ok(Assignment { column: target, value: parser.expect("=").and_then(|()| value(parser))? })
+        Ok(Assignment {
+            column: target,
+            value: parser.expect("=").and_then(|()| value(parser)).map(AssignedValue::Whole)?,
+        })
     })
 }
 

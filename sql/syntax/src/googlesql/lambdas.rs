@@ -60,6 +60,7 @@ pub(super) fn call(parser: &mut Parser<'_>, name: &str, position: usize) -> SqlR
 
 fn select(items: Vec<SelectItem>, from: FromItem, filter: Option<Expr>) -> Box<Query> {
     let select = Select {
+        into: None,
         distinct: Distinct::No,
         items,
         from: vec![from],

@@ -144,6 +144,7 @@ fn simple_query(parser: &mut Parser<'_>) -> SqlResult<(Box<Query>, RowKind)> {
     let filter = expr_after(parser, "where")?;
     let group_by = if parser.eat_clause("group", "by")? { parser.parse_list(expr)? } else { Vec::new() };
     let select = Select {
+        into: None,
         distinct,
         items,
         from,

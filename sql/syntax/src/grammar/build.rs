@@ -49,6 +49,7 @@ pub(super) fn build_table_query(name: QualifiedName, columns: Vec<String>) -> Bo
     };
     let from = vec![FromItem::Table { name, alias: None }];
     let select = Select {
+        into: None,
         distinct: Distinct::No,
         items,
         from,

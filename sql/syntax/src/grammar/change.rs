@@ -3,8 +3,9 @@
 use sql_types::{SqlError, SqlResult};
 
 use crate::ast::{
-    Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert, MergeAction,
-    MergeClause, MergeStatement, OnConflict, Overriding, SelectItem, Statement, Update, WithClause,
+    AssignedValue, Assignment, ColumnName, ConflictAction, ConflictTarget, Delete, Expr, ExprKind, Insert,
+    MergeAction, MergeClause, MergeStatement, OnConflict, Overriding, SelectItem, Statement, Subscript,
+    Update, WithClause,
 };
 use crate::parser::{Parser, QUERY_LEVELS, invalid};
 
@@ -108,12 +109,16 @@ impl Parser<'_> {
     fn parse_target(&mut self) -> SqlResult<ColumnName> {
         let position = self.position();
         let name = self.parse_name()?;
+        self.refuse_part().map(|()| ColumnName { name, position })
+    }
+
+    fn refuse_part(&self) -> SqlResult<()> {
         match self.peek() {
-            "[" => Err(self.unsupported("assigning to a part of an array")),
+            "[" => Err(self.unsupported("a part of an array in a list of columns")),
             "." => {
                 Err(self.unsupported("assigning to a field").with_hint("Name the column without its table."))
             }
-            _ => Ok(ColumnName { name, position }),
+            _ => Ok(()),
         }
     }
 
@@ -149,9 +154,23 @@ impl Parser<'_> {
             if parser.peek() == "(" {
                 return parser.parse_row_assignment(&mut assignments);
             }
-            let column = parser.parse_target()?;
-            parser.expect("=")?;
-            assignments.push(Assignment { column, value: parser.parse_expr()? });
+            let (position, name) = (parser.position(), parser.parse_name()?);
+            let subscripts = if parser.peek() == "[" { parser.parse_subscripts()? } else { Vec::new() };
+            parser.refuse_part()?;
+            let index = |subscript| match subscript {
+                Subscript::Index(index) => Ok(index),
+                Subscript::Slice(_) => {
+                    Err(SqlError::unsupported("assigning to a slice of an array").at(position))
+                }
+            };
+            let subscripts = subscripts.into_iter().map(index).collect::<SqlResult<Vec<_>>>()?;
+            let value = parser.expect("=").and_then(|()| parser.parse_expr())?;
+            let value = if subscripts.is_empty() {
+                AssignedValue::Whole(value)
+            } else {
+                AssignedValue::Element(subscripts, value)
+            };
+            assignments.push(Assignment { column: ColumnName { name, position }, value });
             Ok(())
         })?;
         Ok(assignments)
@@ -163,10 +182,18 @@ impl Parser<'_> {
         let Expr { kind, position } = self.parse_expr()?;
         let is_star =
             |value: &Expr| matches!(value.kind, ExprKind::Star(_) | ExprKind::Field { name: None, .. });
-        let values = match kind {
-            ExprKind::Row(values) if !values.iter().any(is_star) => values,
+        let values: Vec<_> = match kind {
+            ExprKind::Row(values) if !values.iter().any(is_star) => {
+                values.into_iter().map(AssignedValue::Whole).collect()
+            }
+            ExprKind::Subquery(query) => {
+                let (query, width) = (std::sync::Arc::from(query), columns.len());
+                (0..width)
+                    .map(|place| AssignedValue::Output { query: std::sync::Arc::clone(&query), place, width })
+                    .collect()
+            }
             _ => {
-                let feature = "assigning anything but a list of values to several columns";
+                let feature = "assigning anything but a list of values or a subquery to several columns";
                 return Err(SqlError::unsupported(feature).at(position));
             }
         };

@@ -73,7 +73,7 @@ impl Parser<'_> {
             Vec::new()
         } else {
             let privileges = self.parse_list(Self::parse_privilege)?;
-            self.refuse(preposition, &format!("{command} of a role"))?;
+            self.refuse(preposition, &format!("{command} of several roles"))?;
             privileges
         };
         self.expect("on")?;

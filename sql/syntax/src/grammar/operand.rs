@@ -93,7 +93,7 @@ impl Parser<'_> {
         Ok(operand)
     }
 
-    fn parse_subscripts(&mut self) -> SqlResult<Vec<Subscript>> {
+    pub(super) fn parse_subscripts(&mut self) -> SqlResult<Vec<Subscript>> {
         let mut subscripts = Vec::new();
         while self.eat("[") {
             subscripts.push(match self.parse_expr_unless(":")? {

@@ -5,8 +5,9 @@ use sql_types::{SqlError, SqlResult, needs_as};
 use super::build::{build_literal, build_query, build_table_query};
 use crate::Dialect;
 use crate::ast::{
-    CommonTable, Distinct, Expr, ExprKind, GroupingKind, Literal, LockStrength, LockWait, LockingClause,
-    OrderItem, Query, QueryBody, Select, SelectItem, SetOperation, SetOperator, Statement, WithClause,
+    CommonTable, CreateTableAs, Distinct, Expr, ExprKind, GroupingKind, Literal, LockStrength, LockWait,
+    LockingClause, OrderItem, QualifiedName, Query, QueryBody, SchemaStatement, Select, SelectItem,
+    SetOperation, SetOperator, Statement, WithClause,
 };
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, QUERY_LEVELS, SET_OPERATION_LEVELS, invalid};
@@ -14,6 +15,28 @@ use crate::parser::{Parser, QUERY_LEVELS, SET_OPERATION_LEVELS, invalid};
 /// Returns true for the words that can follow a query in parentheses inside a larger query.
 fn continues_query(word: &str) -> bool {
     matches!(word, ")" | "union" | "intersect" | "except" | "order" | "limit" | "offset" | "fetch" | "for")
+}
+
+/// Turns `SELECT INTO` into `CREATE TABLE AS`, and leaves other statements as they are.
+pub(super) fn create_selected_table(statement: Statement) -> Statement {
+    let Statement::Query(mut query) = statement else { return statement };
+    let mut body = &mut query.body;
+    while let QueryBody::SetOperations { first, .. } = body {
+        body = &mut first.body;
+    }
+    let Some(name) = (if let QueryBody::Select(select) = body { select.into.take() } else { None }) else {
+        return Statement::Query(query);
+    };
+    let create = CreateTableAs {
+        name,
+        if_not_exists: false,
+        columns: Vec::new(),
+        query,
+        with_data: true,
+        on_commit: None,
+        is_materialized_view: false,
+    };
+    Statement::Schema(Box::new(SchemaStatement::CreateTableAs(create)))
 }
 
 fn repeated(clause: &str, position: usize) -> SqlError {
@@ -159,6 +182,15 @@ impl Parser<'_> {
         }
     }
 
+    fn parse_created_table(&mut self) -> SqlResult<QualifiedName> {
+        let is_temporary = ["local temporary", "local temp", "temporary", "temp"]
+            .iter()
+            .any(|phrase| self.eat_phrase(phrase));
+        self.eat("unlogged");
+        self.eat("table");
+        self.parse_new_name(is_temporary)
+    }
+
     fn parse_select(&mut self) -> SqlResult<Box<Select>> {
         let distinct = if self.eat("all") || !self.eat("distinct") {
             Distinct::No
@@ -169,13 +201,13 @@ impl Parser<'_> {
         };
         let is_empty = matches!(distinct, Distinct::No) && self.is_select_item_end_at(0);
         let items = if is_empty { Vec::new() } else { self.parse_list(Self::parse_select_item)? };
-        self.refuse("into", "SELECT INTO")?;
+        let into = self.eat("into").then(|| self.parse_created_table()).transpose()?;
         let from = self.parse_from_list("from")?;
         let filter = self.parse_expr_after("where")?;
         let group_by = self.parse_group_by()?;
         let having = self.parse_expr_after("having")?;
         let windows = self.parse_named_windows()?;
-        Ok(Box::new(Select { distinct, items, from, filter, group_by, having, windows }))
+        Ok(Box::new(Select { distinct, items, into, from, filter, group_by, having, windows }))
     }
 
     pub(super) fn is_select_item_end_at(&self, ahead: usize) -> bool {

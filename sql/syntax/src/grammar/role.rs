@@ -38,6 +38,17 @@ impl Parser<'_> {
         Ok(Statement::Role { name, action })
     }
 
+    /// Parses `GRANT` or `REVOKE` of one role for one member.
+    pub(super) fn parse_membership(&mut self) -> SqlResult<Statement> {
+        let (is_member, name) = (self.advance() == "grant", self.parse_name()?);
+        self.expect(if is_member { "to" } else { "from" })?;
+        self.refuse_any("a membership of ", &["current_user", "current_role", "session_user"])?;
+        let member = self.parse_name()?;
+        self.refuse(",", "a membership of several roles at once")?;
+        self.refuse_any("a membership ", &["with admin option", "granted by"])?;
+        Ok(Statement::Role { name: Some(name), action: RoleAction::SetMember { member, is_member } })
+    }
+
     pub(super) fn eat_current_user(&mut self) -> bool {
         self.eat("current_user") || self.eat("session_user") || self.eat("current_role")
     }

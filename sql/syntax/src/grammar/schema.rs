@@ -3,8 +3,8 @@
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::ast::{
-    CommentTarget, CreateIndex, CreateView, Expr, ExprKind, IndexedColumn, NamedDefinition, QualifiedName,
-    RelationKind, SchemaStatement, TEMPORARY_NAMESPACE,
+    CommentTarget, CreateIndex, CreateView, ExclusionClause, Expr, ExprKind, IndexedColumn, NamedDefinition,
+    QualifiedName, RelationKind, SchemaStatement, TEMPORARY_NAMESPACE,
 };
 use crate::parser::Parser;
 
@@ -228,6 +228,42 @@ impl Parser<'_> {
         }
     }
 
+    fn parse_index_method(&mut self) -> SqlResult<Option<String>> {
+        Ok(self.eat("using").then(|| self.parse_name()).transpose()?.filter(|method| method != "btree"))
+    }
+
+    fn parse_indexed_column(&mut self) -> SqlResult<IndexedColumn> {
+        let (value, operator_class) = self.parse_index_key()?;
+        let is_descending = self.parse_is_descending();
+        Ok(IndexedColumn {
+            value,
+            operator_class,
+            is_descending,
+            nulls_first: self.parse_nulls_first(is_descending),
+        })
+    }
+
+    fn parse_included(&mut self) -> SqlResult<Vec<String>> {
+        if self.eat("include") { self.parse_enclosed_list(Self::parse_name) } else { Ok(Vec::new()) }
+    }
+
+    /// Parses what follows `EXCLUDE`.
+    pub(super) fn parse_exclusion(&mut self) -> SqlResult<ExclusionClause> {
+        let method = self.parse_index_method()?;
+        let columns = self.parse_enclosed_list(|parser| {
+            let column = parser.parse_indexed_column()?;
+            parser.expect("with")?;
+            match parser.peek() {
+                "=" | "<>" | "&&" | "-|-" => Ok((column, parser.advance().to_owned())),
+                _ => Err(parser.unsupported("this operator in an exclusion constraint")),
+            }
+        })?;
+        let included = self.parse_included()?;
+        self.parse_storage_parameters()?;
+        let predicate = self.eat("where").then(|| self.parse_enclosed_expr().map(Box::new)).transpose()?;
+        Ok(ExclusionClause { method, columns, included, predicate })
+    }
+
     fn parse_create_index(&mut self) -> SqlResult<SchemaStatement> {
         let is_unique = self.eat("unique");
         self.expect("index")?;
@@ -236,18 +272,12 @@ impl Parser<'_> {
         let name = if if_not_exists || self.peek() != "on" { Some(self.parse_name()?) } else { None };
         self.expect("on")?;
         let table = self.parse_table_name()?;
-        let method =
-            self.eat("using").then(|| self.parse_name()).transpose()?.filter(|method| method != "btree");
-        let columns = self.parse_enclosed_list(|parser| {
-            let (value, operator_class) = parser.parse_index_key()?;
-            let is_descending = parser.parse_is_descending();
-            let nulls_first = parser.parse_nulls_first(is_descending);
-            Ok(IndexedColumn { value, operator_class, is_descending, nulls_first })
-        })?;
-        let included =
-            if self.eat("include") { self.parse_enclosed_list(Self::parse_name)? } else { Vec::new() };
+        let method = self.parse_index_method()?;
+        let columns = self.parse_enclosed_list(Self::parse_indexed_column)?;
+        let included = self.parse_included()?;
         let nulls_are_equal = self.parse_nulls_are_equal()?;
         self.parse_storage_parameters()?;
+        self.eat_phrase("tablespace pg_default");
         self.refuse("tablespace", "TABLESPACE")?;
         let parent = (self.is_spanner() && self.eat_clause("interleave", "in")?)
             .then(|| self.parse_object_name())

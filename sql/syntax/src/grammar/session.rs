@@ -71,9 +71,12 @@ impl Parser<'_> {
         if word == "rollback" && self.eat("to") {
             return self.parse_savepoint_name().map(Statement::RollbackTo);
         }
-        self.refuse("and chain", "AND CHAIN")?;
+        let commits = matches!(word, "commit" | "end");
+        if self.eat_phrase("and chain") {
+            return Ok(Statement::Chain { commits });
+        }
         self.eat_clause("and", "no chain")?;
-        Ok(if matches!(word, "commit" | "end") { Statement::Commit } else { Statement::Rollback })
+        Ok(if commits { Statement::Commit } else { Statement::Rollback })
     }
 
     pub(super) fn parse_savepoint(&mut self) -> SqlResult<Statement> {

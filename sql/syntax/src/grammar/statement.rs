@@ -9,7 +9,7 @@ use crate::parser::Parser;
 /// Lists the first words of the unsupported statements.
 #[rustfmt::skip]
 const MISSING_STATEMENTS: &[&str] = &[
-    "checkpoint", "cluster", "import foreign schema", "load", "reassign owned", "reindex", "security label",
+    "checkpoint", "cluster", "import foreign schema", "load", "reassign owned", "security label",
 ];
 
 /// The modes of `LOCK TABLE`. A phrase comes before those with which it begins.
@@ -57,7 +57,7 @@ impl Parser<'_> {
         }
         match self.peek() {
             "select" | "insert" | "update" | "delete" | "with" | "values" | "table" | "(" | "merge" => {
-                self.parse_query_or_change()
+                self.parse_query_or_change().map(super::query::create_selected_table)
             }
             "begin" | "start" => self.parse_begin(),
             "commit" | "end" | "rollback" | "abort" => self.parse_transaction_end(),
@@ -71,6 +71,7 @@ impl Parser<'_> {
             "create" | "alter" | "drop" | "truncate" | "refresh" | "comment" => {
                 self.parse_schema_statement().map(|statement| Statement::Schema(Box::new(statement)))
             }
+            "grant" | "revoke" if matches!(self.peek_at(2), "to" | "from") => self.parse_membership(),
             "grant" | "revoke" => self.parse_grant().map(|statement| Statement::Schema(Box::new(statement))),
             "do" => self.parse_do(),
             "call" => self.parse_procedure_call(),
@@ -83,6 +84,7 @@ impl Parser<'_> {
             "explain" => self.parse_explain(),
             "lock" => self.parse_lock(),
             "vacuum" | "analyze" | "analyse" => self.parse_maintenance(),
+            "reindex" => self.parse_reindex(),
             "listen" | "unlisten" | "notify" => self.parse_channel_statement(),
             _ => {
                 self.refuse_any("", MISSING_STATEMENTS)?;
@@ -256,6 +258,17 @@ impl Parser<'_> {
             self.parse_list(Self::parse_maintained_table)?
         };
         Ok(if is_vacuum { Statement::Vacuum { tables, analyzes } } else { Statement::Analyze(tables) })
+    }
+
+    fn parse_reindex(&mut self) -> SqlResult<Statement> {
+        self.expect("reindex")?;
+        self.refuse("(", "REINDEX with options")?;
+        self.refuse_any("REINDEX ", &["system", "schema"])?;
+        let is_database = self.eat("database");
+        let is_index = !is_database && (self.eat("index") || self.expect("table").map(|()| false)?);
+        let is_concurrent = self.eat("concurrently");
+        let name = self.parse_object_name()?;
+        Ok(Statement::Reindex { name: (!is_database).then_some(name), is_index, is_concurrent })
     }
 
     fn parse_maintained_table(&mut self) -> SqlResult<QualifiedName> {

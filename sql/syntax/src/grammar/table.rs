@@ -290,7 +290,6 @@ impl Parser<'_> {
     pub(super) fn parse_table_constraint(&mut self) -> SqlResult<TableConstraint> {
         let position = self.position();
         let name = if self.eat("constraint") { Some(self.parse_name()?) } else { None };
-        self.refuse("exclude", "an exclusion constraint")?;
         self.parse_constraint(name, None, position)
     }
 
@@ -306,6 +305,8 @@ impl Parser<'_> {
         } else if self.eat("unique") {
             let nulls_are_equal = self.parse_nulls_are_equal()?;
             TableConstraintKind::Unique { columns: self.parse_key(column)?, nulls_are_equal }
+        } else if column.is_none() && self.eat("exclude") {
+            TableConstraintKind::Exclusion(self.parse_exclusion()?)
         } else if self.eat("check") {
             TableConstraintKind::Check(self.parse_enclosed_expr()?)
         } else {
@@ -319,7 +320,11 @@ impl Parser<'_> {
         self.refuse_any("a constraint with ", &["no inherit"])?;
         let is_not_valid = column.is_none() && self.eat_phrase("not valid");
         match kind {
-            TableConstraintKind::PrimaryKey(_) | TableConstraintKind::Unique { .. } if is_not_valid => {
+            TableConstraintKind::PrimaryKey(_)
+            | TableConstraintKind::Unique { .. }
+            | TableConstraintKind::Exclusion(_)
+                if is_not_valid =>
+            {
                 Err(SqlError::unsupported("a unique key with NOT VALID").at(position))
             }
             TableConstraintKind::PrimaryKey(_) if deferral.is_some() => {
@@ -372,6 +377,7 @@ impl Parser<'_> {
         let columns = self.parse_constrained_columns(column)?;
         self.refuse("include", "INCLUDE")?;
         self.parse_storage_parameters()?;
+        self.eat_phrase("using index tablespace pg_default");
         self.refuse("using index tablespace", "TABLESPACE")?;
         Ok(columns)
     }

@@ -7,13 +7,6 @@ use crate::ast::{
 };
 use crate::parser::{Parser, invalid};
 
-/// Lists the first words of the unsupported actions on a type.
-#[rustfmt::skip]
-const MISSING_ACTIONS: &[&str] = &[
-    "alter attribute", "drop attribute", 
-    "set",
-];
-
 impl Parser<'_> {
     pub(super) fn parse_create_type(&mut self) -> SqlResult<SchemaStatement> {
         self.expect("type")?;
@@ -35,7 +28,11 @@ impl Parser<'_> {
     }
 
     fn parse_attribute(&mut self) -> SqlResult<ColumnDefinition> {
-        let (name, type_name) = (self.parse_name()?, self.parse_type()?);
+        self.parse_name().and_then(|name| self.parse_attribute_type(name))
+    }
+
+    fn parse_attribute_type(&mut self, name: String) -> SqlResult<ColumnDefinition> {
+        let type_name = self.parse_type()?;
         let collation = (self.peek() == "collate").then(|| self.parse_collation()).transpose()?;
         Ok(ColumnDefinition {
             name,
@@ -86,6 +83,17 @@ impl Parser<'_> {
             let attribute = self.parse_attribute()?;
             self.parse_cascade();
             return Ok(SchemaStatement::AddAttribute { name, attribute });
+        } else if self.peek_at(1) == "attribute" && matches!(self.peek(), "alter" | "drop") {
+            let is_drop = self.advance() == "drop";
+            self.skip(1);
+            let (if_exists, attribute) = (is_drop && self.eat_phrase("if exists"), self.parse_name()?);
+            self.eat_phrase("set data");
+            let definition = (!is_drop)
+                .then(|| self.expect("type").and_then(|()| self.parse_attribute_type(attribute.clone())))
+                .transpose()?;
+            self.parse_cascade();
+            self.refuse(",", "ALTER TYPE with several actions")?;
+            return Ok(SchemaStatement::ReplaceAttribute { name, attribute, definition, if_exists });
         } else if self.eat_phrase("rename attribute") {
             let attribute = self.parse_name()?;
             self.expect("to")?;
@@ -96,7 +104,7 @@ impl Parser<'_> {
             self.expect("to")?;
             return Ok(SchemaStatement::RenameEnumLabel { name, label, new_label: self.parse_string()? });
         }
-        self.refuse_any("ALTER TYPE with ", MISSING_ACTIONS)?;
+        self.refuse_any("ALTER TYPE with ", &["set"])?;
         self.expect("add")?;
         self.expect("value")?;
         let if_not_exists = self.parse_if_not_exists()?;

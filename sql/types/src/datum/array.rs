@@ -58,6 +58,15 @@ pub fn element_count(dimensions: &[Dimension]) -> SqlResult<usize> {
     Ok(count)
 }
 
+/// Returns the position of an element in the list of all elements.
+fn position_of(dimensions: &[Dimension], subscripts: &[i64]) -> Option<usize> {
+    let start = (subscripts.len() == dimensions.len()).then_some(0)?;
+    dimensions.iter().zip(subscripts).try_fold(start, |position, (dimension, subscript)| {
+        let offset = usize::try_from(subscript - i64::from(dimension.lower)).ok();
+        Some(position * dimension.length + offset.filter(|offset| *offset < dimension.length)?)
+    })
+}
+
 /// Holds an array, an `int2vector` or an `oidvector`. An array without elements has no dimensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqlArray(Arc<Content>);
@@ -123,15 +132,36 @@ impl SqlArray {
 
     /// Finds an element by one subscript for each dimension.
     pub fn element(&self, subscripts: &[i64]) -> Option<&Datum> {
-        if subscripts.len() != self.dimensions().len() {
-            return None;
-        }
-        let mut position = 0;
-        for (dimension, subscript) in self.dimensions().iter().zip(subscripts) {
-            let offset = usize::try_from(subscript - i64::from(dimension.lower)).ok();
-            position = position * dimension.length + offset.filter(|offset| *offset < dimension.length)?;
-        }
-        self.get(position)
+        self.get(position_of(self.dimensions(), subscripts)?)
+    }
+
+    /// Returns a copy of an array, which may be NULL, that has `value` at the subscripts.
+    ///
+    /// An array of one dimension grows at either end, and new elements between are NULL.
+    pub fn with_element(array: &Datum, subscripts: &[i64], value: Datum) -> SqlResult<Self> {
+        let wrong = |message| SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message);
+        let old = array.as_array().unwrap_or_default();
+        let (dimensions, skipped) = match (array.dimensions(), subscripts) {
+            ([], _) => (
+                Vec::from_iter(subscripts.iter().map(|lower| Dimension { lower: *lower as i32, length: 1 })),
+                0,
+            ),
+            ([only], &[subscript]) => {
+                let first = subscript.min(only.lower.into());
+                let length = (only.upper().max(subscript) + 1 - first) as usize;
+                (vec![Dimension { lower: first as i32, length }], (i64::from(only.lower) - first) as usize)
+            }
+            (all, _) if all.len() == subscripts.len() => (all.to_vec(), 0),
+            _ => return Err(wrong("wrong number of array subscripts")),
+        };
+        let (count, position) = (element_count(&dimensions)?, position_of(&dimensions, subscripts));
+        check_value_size(count * size_of::<Datum>())?;
+        count_steps(count)?;
+        let mut elements = vec![Datum::Null; count];
+        elements[skipped..][..old.len()].clone_from_slice(old);
+        elements[position.ok_or_else(|| wrong("array subscript out of range"))?] = value;
+        check_value_size(elements.iter().map(Datum::memory_bytes).sum())?;
+        Self::new(&dimensions, elements)
     }
 
     /// Copies the elements between pairs of a first and a last subscript. Dimensions without a pair stay whole.

@@ -14,7 +14,8 @@ use crate::{
     harness::{
         Program, Server, ServerOptions,
         cluster::{Cluster, LIMIT, await_health, tool},
-        http, interpreter_of,
+        http,
+        program::interpreter_of,
         server::verify,
         signal, skip,
         users::{ADMIN, PASSWORD, operate, text},
@@ -204,7 +205,13 @@ fn procrastinate_runs_each_job_once_while_the_leader_is_killed() {
     let mut cluster = Cluster::start("postgresql-queues", &["a", "b", "c"]);
     let addresses = [0, 1, 2].map(|node| cluster.nodes[node].postgresql().to_string());
     let args = ["procrastinate", python.to_str().unwrap(), &addresses[0], &addresses[1], &addresses[2]];
-    let mut program = Program::start_in(&python, &cluster.nodes[0], "postgresql_queues.py", &args, &[("HOLDFAST_FAILOVER", "1")]);
+    let mut program = Program::start_in(
+        &python,
+        &cluster.nodes[0],
+        "postgresql_queues.py",
+        &args,
+        &[("HOLDFAST_FAILOVER", "1")],
+    );
     program.expect("kill the leader", 3 * LIMIT);
     let leader = cluster.leader("sql");
     cluster.nodes[leader].kill();

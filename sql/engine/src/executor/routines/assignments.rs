@@ -7,8 +7,8 @@ use sql_syntax::{
     plpgsql::{AssignedPlace, Sql},
 };
 use sql_types::{
-    BaseType, Datum, Dimension, Environment, RecordField, SqlArray, SqlError, SqlRecord, SqlResult, SqlState,
-    SqlType, assign, assign_fields, check_value_size, count_bytes, element_count,
+    BaseType, Datum, Environment, RecordField, SqlArray, SqlError, SqlRecord, SqlResult, SqlState, SqlType,
+    assign, assign_fields,
 };
 
 use super::interpreter::Interpreter;
@@ -20,28 +20,6 @@ use crate::{
 
 pub(super) fn mismatch(message: &str) -> SqlError {
     SqlError::new(SqlState::DATATYPE_MISMATCH, message)
-}
-
-/// Returns an array that has `value` at this subscript. It grows at either end, and new elements between are NULL.
-fn with_element(array: &Datum, subscript: i64, value: Datum) -> SqlResult<Datum> {
-    let (old, lower) = match array {
-        Datum::Array(array) if array.dimensions().len() > 1 => {
-            return Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, "wrong number of array subscripts"));
-        }
-        Datum::Array(own) if let [only] = own.dimensions() => {
-            (array.as_array().unwrap_or_default(), i64::from(only.lower))
-        }
-        _ => (&[][..], subscript),
-    };
-    let (first, end) = (lower.min(subscript), (lower + old.len() as i64).max(subscript + 1));
-    let dimensions = [Dimension { lower: first as i32, ..Dimension::from_one((end - first) as usize) }];
-    let count = element_count(&dimensions)?;
-    count_bytes(count * size_of::<Datum>())?;
-    let mut elements = vec![Datum::Null; count];
-    elements[(lower - first) as usize..][..old.len()].clone_from_slice(old);
-    elements[(subscript - first) as usize] = value;
-    check_value_size(elements.iter().map(Datum::memory_bytes).sum())?;
-    SqlArray::new(&dimensions, elements).map(Datum::from)
 }
 
 impl Interpreter<'_, '_> {
@@ -134,7 +112,8 @@ impl Interpreter<'_, '_> {
                 .into());
             }
             let element = DeclaredType { sql_type: declared.sql_type.base.into(), domain: None, ..declared };
-            let array = with_element(&whole, subscript, self.convert(value, from, element)?)?;
+            let array =
+                SqlArray::with_element(&whole, &[subscript], self.convert(value, from, element)?)?.into();
             return self.convert(array, declared.sql_type, DeclaredType { modifier: -1, ..declared });
         };
         let (fields, mut values) = match (&whole, declared.sql_type.base) {
