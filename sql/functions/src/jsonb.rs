@@ -17,16 +17,28 @@ use crate::limits::append;
 use crate::signature::{BOOL, INT4, JSONB, Signatures, TEXT, TEXT_ARRAY};
 
 pub(crate) fn declare(table: &mut Signatures) {
-    table.scalar("@>", &[JSONB, JSONB], BOOL, |call| document_contains(call.jsonb(0)?, call.jsonb(1)?));
-    table.scalar("<@", &[JSONB, JSONB], BOOL, |call| document_contains(call.jsonb(1)?, call.jsonb(0)?));
-    table.scalar("?", &[JSONB, TEXT], BOOL, |call| Ok(has_key(call.jsonb(0)?, call.text(1)?).into()));
-    table.scalar("?|", &[JSONB, TEXT_ARRAY], BOOL, |call| Ok(find_keys(call)?.any(|found| found).into()));
-    table.scalar("?&", &[JSONB, TEXT_ARRAY], BOOL, |call| Ok(find_keys(call)?.all(|found| found).into()));
-    table.scalar("||", &[JSONB, JSONB], JSONB, concatenate);
-    table.scalar("-", &[JSONB, TEXT], JSONB, |call| delete_keys(call, slice::from_ref(call.value(1))));
-    table.scalar("-", &[JSONB, TEXT_ARRAY], JSONB, |call| delete_keys(call, call.list(1)?));
-    table.scalar("-", &[JSONB, INT4], JSONB, delete_index);
-    table.scalar("#-", &[JSONB, TEXT_ARRAY], JSONB, |call| change_document(call, Change::Delete));
+    // Programs for JDBC call the functions, because the driver takes `?` for a parameter.
+    let mut operator = |names: [&'static str; 2], right, result, body| {
+        for name in names {
+            table.scalar(name, &[JSONB, right], result, body);
+        }
+    };
+    operator(["@>", "jsonb_contains"], JSONB, BOOL, |call| document_contains(call.jsonb(0)?, call.jsonb(1)?));
+    operator(["<@", "jsonb_contained"], JSONB, BOOL, |call| {
+        document_contains(call.jsonb(1)?, call.jsonb(0)?)
+    });
+    operator(["?", "jsonb_exists"], TEXT, BOOL, |call| Ok(has_key(call.jsonb(0)?, call.text(1)?).into()));
+    operator(["?|", "jsonb_exists_any"], TEXT_ARRAY, BOOL, |call| {
+        Ok(find_keys(call)?.any(|found| found).into())
+    });
+    operator(["?&", "jsonb_exists_all"], TEXT_ARRAY, BOOL, |call| {
+        Ok(find_keys(call)?.all(|found| found).into())
+    });
+    operator(["||", "jsonb_concat"], JSONB, JSONB, concatenate);
+    operator(["-", "jsonb_delete"], TEXT, JSONB, |call| delete_keys(call, slice::from_ref(call.value(1))));
+    operator(["-", "jsonb_delete"], TEXT_ARRAY, JSONB, |call| delete_keys(call, call.list(1)?));
+    operator(["-", "jsonb_delete"], INT4, JSONB, delete_index);
+    operator(["#-", "jsonb_delete_path"], TEXT_ARRAY, JSONB, |call| change_document(call, Change::Delete));
     for count in 3..=4 {
         let parameters = &[JSONB, TEXT_ARRAY, JSONB, BOOL][..count];
         table.scalar("jsonb_set", parameters, JSONB, |call| {

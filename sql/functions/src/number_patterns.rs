@@ -106,11 +106,15 @@ impl<'a> NumberPattern<'a> {
     /// Returns what each digit and the point of the pattern show of an unsigned number. A space stands for padding.
     fn cells(&self, number: &str) -> Vec<Option<char>> {
         let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
-        let point = self.has(".").then_some(Some('.'));
         let Some(padding) = self.integer.len().checked_sub(integer.len()) else {
             let hashes = |digits: &[bool]| vec![Some('#'); digits.len()];
-            return hashes(&self.integer).into_iter().chain(point).chain(hashes(&self.fraction)).collect();
+            return hashes(&self.integer)
+                .into_iter()
+                .chain(self.has(".").then_some(Some('.')))
+                .chain(hashes(&self.fraction))
+                .collect();
         };
+        let point = self.has(".").then_some(number.contains('.').then_some('.'));
         let needed = self.fraction.iter().rposition(|is_zero| *is_zero).map_or(0, |last| last + 1);
         let shown =
             if self.has("FM") { fraction.trim_end_matches('0').len().max(needed) } else { fraction.len() };
@@ -211,7 +215,11 @@ fn scientific(number: &Numeric, pattern: &NumberPattern<'_>) -> SqlResult<String
     let exponent = digits
         .find(|digit| ('1'..='9').contains(&digit))
         .map_or(0, |first| point - first as i32 - i32::from((first as i32) < point));
-    let mantissa = number.multiply(&power_of_ten(-exponent)?)?.round(places as i32)?;
+    let significant = digits.replace('.', "");
+    let (first, rest) = significant.trim_start_matches('0').split_at_checked(1).unwrap_or(("0", ""));
+    let sign = if number.is_negative() { "-" } else { "" };
+    let mantissa = Numeric::parse(&format!("{sign}{first}.{}", &rest[..rest.len().min(places + 1)]))?
+        .round(places as i32)?;
     Ok(format!("{}{mantissa}e{exponent:+03}", if number.is_negative() { "" } else { " " }))
 }
 

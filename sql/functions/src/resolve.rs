@@ -13,6 +13,8 @@ const MAX_ARGUMENTS: usize = 100;
 
 /// Lists the functions that PostgreSQL has and that are missing here, or lack some of their overloads.
 const MISSING: &str = include_str!("missing.txt");
+const MISSING_OPERATORS: [&str; 11] =
+    ["*<", "*<=", "*<>", "*=", "*>", "*>=", "@?", "~<=~", "~<~", "~>=~", "~>~"];
 
 /// Returns whether a list of names has this name. An entry that ends with `*` stands for all names that begin so.
 pub(crate) fn is_listed(list: &str, name: &str) -> bool {
@@ -162,6 +164,14 @@ pub fn resolve_operator(symbol: &str, left: Option<SqlType>, right: SqlType) -> 
     };
     match exact.map_or_else(|| choose(overloads, arguments), Choice::One) {
         Choice::One(overload) => instantiate(overload, arguments),
+        Choice::None
+            if MISSING_OPERATORS.contains(&symbol) || (symbol, left) == ("@@", Some(SqlType::JSONB)) =>
+        {
+            Err(SqlError::unsupported(format_args!(
+                "the operator {}",
+                describe_operator(symbol, left, right)
+            )))
+        }
         Choice::None => Err(undefined_operator(symbol, left, right)),
         Choice::Ambiguous => {
             let message = format!("operator is not unique: {}", describe_operator(symbol, left, right));

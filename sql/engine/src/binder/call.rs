@@ -143,7 +143,8 @@ impl Binder<'_> {
             return self.grouping_call(&call.arguments, at);
         }
         if is_set_returning(name) {
-            return self.add_set_call(at, |binder| binder.resolve_call(call, at));
+            let value = self.add_set_call(at, |binder| binder.resolve_call(call, at))?;
+            return Ok(if fills_rows(name) { self.checked_row(value) } else { value });
         }
         self.expressions(&call.arguments).and_then(|arguments| self.built_in_call(call, arguments, at))
     }
@@ -166,6 +167,7 @@ impl Binder<'_> {
             ("pg_typeof", 1) => {
                 Ok(Typed::new(Scalar::Constant(arguments[0].sql_type.oid().into()), SqlType::REGTYPE, at))
             }
+            _ if fills_rows(name) => self.function(name, arguments, at).map(|row| self.checked_row(row)),
             _ if SEE_PADDING.contains(&name) => {
                 let padded =
                     arguments.into_iter().map(|value| self.padded(value)).collect::<SqlResult<_>>()?;
@@ -173,6 +175,12 @@ impl Binder<'_> {
             }
             _ => self.function(name, arguments, at),
         }
+    }
+
+    /// Lets a row that was filled from JSON be checked against the domains of its fields.
+    pub(super) fn checked_row(&mut self, row: Typed) -> Typed {
+        let declared = row.sql_type.into();
+        self.checked(row, declared)
     }
 
     /// Converts a `char(n)`, which is kept without trailing spaces, to a text of n characters. Other values stay.
@@ -434,6 +442,11 @@ impl Binder<'_> {
             columns.iter().zip(slots).map(|((name, sql_type), slot)| column_in_slot(name, *sql_type, slot));
         self.row(columns.collect(), Some(Scalar::And(has_ended)), at)
     }
+}
+
+/// Returns whether a function is `json_populate_record` or one of its relatives.
+pub(super) fn fills_rows(name: &str) -> bool {
+    name.starts_with("json") && name.contains("_populate_")
 }
 
 pub(super) fn call_value(call: Call, modifier: i32, at: usize) -> Typed {

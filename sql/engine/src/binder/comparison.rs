@@ -249,8 +249,13 @@ impl Binder<'_> {
                 Ok(if each.len() == 1 { each.remove(0) } else { Scalar::Or(each) })
             });
         };
-        let elements: Vec<_> =
-            values.into_iter().map(|value| self.convert(value, to)).collect::<SqlResult<_>>()?;
+        // A literal is the name of an object, although OIDs are compared.
+        let is_name = |value: &Typed| value.sql_type == SqlType::UNKNOWN && to == SqlType::OID;
+        let convert = |value: Typed| {
+            let value = if is_name(&value) { self.cast(value, (left.sql_type, -1), at)? } else { value };
+            self.convert(value, to)
+        };
+        let elements: Vec<_> = values.into_iter().map(convert).collect::<SqlResult<_>>()?;
         let (test, array) =
             (ElementTest::Compare(Comparison::Equal), Scalar::Special(SpecialFunction::Array, elements));
         Ok(searching(Quantified { left: self.convert(left, to)?, test, array, is_all: false }))

@@ -6,7 +6,7 @@ use sql_types::{RecordField, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Output, Typed,
-    call::{call_value, check_form},
+    call::{call_value, check_form, fills_rows},
     collations::Derivation,
     defined_calls::DefinedCall,
     error_at,
@@ -164,6 +164,9 @@ impl Binder<'_> {
         let (mut columns, mut computed, mut is_scalar) = (Vec::new(), Vec::new(), true);
         for mut result in results {
             result.value.position = item.position;
+            if fills_rows(item.name) {
+                result.value = self.checked_row(result.value);
+            }
             if let Some(alias) = item.alias.filter(|alias| !alias.types.is_empty()) {
                 let (slot, row) = (self.allocate(1)?.start, self.reshaped(result.value, alias)?);
                 result.value = Typed { scalar: Scalar::Slot(slot), ..row };

@@ -33,6 +33,9 @@ pub(super) fn add_foreign_key(
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
     check_reference(oid, parent)?;
+    if change.table(parent)?.partitioning.is_some() {
+        return Err(SqlError::unsupported("a foreign key that refers to a partitioned table").into());
+    }
     let columns = if clause.is_interleave {
         interleaved_columns(&table, &*change.table(parent)?)?
     } else {

@@ -33,7 +33,7 @@ pub(super) fn update_partitions(change: &mut Change<'_, '_>) -> RunResult<()> {
     );
     while let Some(oid) = pending.pop() {
         let parent = change.table(oid)?;
-        check_parent(change, &parent)?;
+        check_parent(&parent)?;
         for partition in parent.partitions() {
             inherit(change, &parent, partition)?;
             pending.extend(change.table(partition)?.partitioning.is_some().then_some(partition));
@@ -43,7 +43,7 @@ pub(super) fn update_partitions(change: &mut Change<'_, '_>) -> RunResult<()> {
 }
 
 /// Fails if a partitioned table has something that its partitions cannot provide together.
-fn check_parent(change: &Change<'_, '_>, table: &Table) -> SqlResult<()> {
+fn check_parent(table: &Table) -> SqlResult<()> {
     let key = table.partitioning.iter().flat_map(|partitioning| &partitioning.key);
     let has_key = |index: &Index| {
         key.clone().all(|column| index.positions().any(|position| Some(position) == column.position()))
@@ -56,8 +56,6 @@ fn check_parent(change: &Change<'_, '_>, table: &Table) -> SqlResult<()> {
     } else if table.indexes.iter().any(|index| index.kind.is_unique() && !has_key(index)) {
         let message = "unique constraint on partitioned table must include all partitioning columns";
         Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
-    } else if change.schema.references_to(table.oid).next().is_some() {
-        Err(SqlError::unsupported("a foreign key that refers to a partitioned table"))
     } else if table.triggers.iter().any(Trigger::has_transitions) {
         Err(SqlError::unsupported("a transition table of a partitioned table"))
     } else {

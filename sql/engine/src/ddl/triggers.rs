@@ -21,6 +21,9 @@ use crate::{
 
 /// Maximum number of triggers of one table.
 const MAX_TRIGGERS: usize = 1000;
+/// The trigger functions that PostgreSQL has built in.
+const MISSING_FUNCTIONS: [&str; 3] =
+    ["suppress_redundant_updates_trigger", "tsvector_update_trigger", "tsvector_update_trigger_column"];
 
 pub(super) fn run(
     change: &mut Change<'_, '_>,
@@ -107,6 +110,11 @@ fn define_trigger(
     create: &CreateTrigger,
 ) -> SqlResult<Trigger> {
     check_form(table, create)?;
+    if MISSING_FUNCTIONS.contains(&&*create.function.name)
+        && change.schema.functions_named(&create.function, change.state.search_path()).is_empty()
+    {
+        return Err(SqlError::unsupported(format_args!("the trigger function {}", create.function.name)));
+    }
     let function = find_function(
         change,
         &FunctionName {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sql_syntax::ast::{ColumnDefinition, ObjectKind, QualifiedName};
-use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     change::{Change, duplicate_type},
@@ -15,7 +15,7 @@ use super::{
 use crate::{
     binder::resolve_type,
     interruption::RunResult,
-    schema::{Column, Relation, Table, TypeKind, UserType},
+    schema::{Column, Relation, Table, TypeKind, UserType, row_type_of},
 };
 
 /// Adds a type, and returns its OID.
@@ -117,7 +117,7 @@ pub(super) fn replace_attribute(
         .iter()
         .map(Column::declared)
         .all(|new| !new.sql_type.base.is_row() && new.domain.is_none());
-    let is_own = |sql_type: SqlType| sql_type.base == BaseType::Composite(table.oid);
+    let is_own = |sql_type: SqlType| sql_type.base == row_type_of(table.oid).base;
     let attributes =
         change.schema.types.values().flat_map(|other| {
             if let TypeKind::Composite(columns) = &other.kind { &columns[..] } else { &[] }

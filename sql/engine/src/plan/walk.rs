@@ -152,6 +152,7 @@ impl Node {
     pub(crate) fn is_volatile(&self) -> bool {
         self.steps().any(|step| {
             matches!(step.kind, NodeKind::Lock { .. } | NodeKind::Common { is_volatile: true, .. })
+ || matches!(&step.kind, NodeKind::Expand(expand) if expand.calls.iter().any(|(call, _)| call.function.is_volatile))
                 || step.scalars().into_iter().any(Scalar::is_volatile)
         })
     }

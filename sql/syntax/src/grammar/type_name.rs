@@ -17,6 +17,8 @@ fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
         | "box"
         | "circle"
         | "datemultirange"
+        | "event_trigger"
+        | "unknown"
         | "int4multirange"
         | "int8multirange"
         | "jsonpath"

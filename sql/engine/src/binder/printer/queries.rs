@@ -9,7 +9,7 @@ use sql_syntax::ast::{
 };
 use sql_types::{SqlError, SqlResult, SqlType, quote_identifier};
 
-use super::{Place, Printer, lacks_note};
+use super::{Place, Printer, lacks_note, resolve_type};
 use crate::{
     binder::{Output, expression::column_name},
     stored_expression::{Piece, order_text},
@@ -294,8 +294,20 @@ impl<'a> Printer<'a> {
                 self.subquery(if *is_lateral { "LATERAL (" } else { "(" }, query)?;
                 self.text(&alias(&given.columns));
             }
+            (FromItem::Function { call, alias: Some(given), with_ordinality: false }, _)
+                if !given.types.is_empty() =>
+            {
+                self.call(call)?;
+                self.text(&format!(" {}(", quote_identifier(&relation.alias)));
+                for (place, (name, type_name)) in given.columns.iter().zip(&given.types).enumerate() {
+                    self.text(&format!("{}{} ", if place == 0 { "" } else { ", " }, quote_identifier(name)));
+                    let (sql_type, modifier) = resolve_type(self.binder.state, type_name)?.shown();
+                    self.pieces.push(Piece::Type(sql_type, modifier));
+                }
+                self.text(")");
+            }
             (FromItem::Function { alias: Some(given), .. }, _) if !given.types.is_empty() => {
-                return Err(SqlError::unsupported("a column definition list in a view"));
+                return Err(SqlError::unsupported("a column definition list with WITH ORDINALITY in a view"));
             }
             (FromItem::Function { call, with_ordinality, .. }, _) => {
                 self.call(call)?;

@@ -1,0 +1,13 @@
+SELECT B'1010' & B'0110', B'1010' | B'0110', B'1010' # B'0110', ~B'10', B'1011' << 1, B'10' || X'F', 5::bit(4), B'101'::int, get_bit(B'010', 1), set_bit(B'000', 2, 1), length(B'101'), bit_count(B'101');
+SELECT B'10' & B'101';
+CREATE TABLE flags (fixed bit(3) PRIMARY KEY, free varbit(4));
+INSERT INTO flags VALUES ('101', '1'), ('001', '1100');
+INSERT INTO flags VALUES ('10', '1');
+INSERT INTO flags VALUES ('111', '11111');
+SELECT fixed, substring(free FROM 2), position(B'0' IN free) FROM flags ORDER BY free;
+SELECT bit_or(fixed), bit_and(fixed) FROM flags;
+SELECT timetz '12:00+02', timetz '23:30:15.5-07:30' + interval '1 hour', timetz '12:00+02' AT TIME ZONE 'UTC', timetz '12:00+02' < '11:00+00', extract(timezone FROM timetz '1:00+02'), date '2020-01-01' + timetz '1:00+02';
+SELECT (date '2020-01-01', date '2020-02-01') OVERLAPS (date '2020-01-31', interval '1 day');
+SELECT '10.1'::cidr, '10.1.2.3/16'::inet::cidr, network('10.1.2.3/16'), broadcast('10.1.2.3/16'), netmask('10.1.2.3/16'), inet '10.1.2.3' << cidr '10/8', '08-00-2B-01-02-03'::macaddr;
+SELECT '10.1.2.3/8'::cidr;
+SELECT int8send(258), uuid_send('00000000-0000-0000-0000-000000000001');
