@@ -9,8 +9,8 @@ use sql_syntax::ast::QualifiedName;
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState, SqlType, calendar::TIMESTAMP_INFINITY};
 
 use crate::{
-    schema::{PUBLIC, Table, undefined_relation},
-    system::SessionState,
+    privileges::Rights,
+    schema::{DatabaseSchema, PUBLIC, Table, undefined_relation},
 };
 
 /// The value with which a mutation asks for the timestamp of its commit.
@@ -132,11 +132,11 @@ pub(crate) fn find_named<T>(
 
 /// Returns the table or the change stream with the name `table` or `namespace.table`. It must have a primary key.
 pub(crate) fn find_table<'s>(
-    state: &'s SessionState,
+    schema: &'s DatabaseSchema,
+    rights: &Rights,
     name: &str,
     is_stream: bool,
 ) -> SqlResult<&'s Arc<Table>> {
-    let schema = &state.schema;
     sql_types::count_steps(schema.tables.len())?;
     let in_namespace = |oid: u32, name| {
         find_named(
@@ -157,7 +157,7 @@ pub(crate) fn find_table<'s>(
     let table = in_namespace(PUBLIC, name).or_else(qualified).ok_or_else(|| {
         undefined_relation(&QualifiedName::new(None, name.to_owned(), 0)).without_position()
     })?;
-    state.rights.refuse_if_restricted(&schema.database, table, "reading or changing rows by their keys")?;
+    rights.refuse_if_restricted(&schema.database, table, "reading or changing rows by their keys")?;
     let message = || format!("table \"{name}\" has no primary key");
     table
         .primary_key()

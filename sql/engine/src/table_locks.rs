@@ -13,23 +13,23 @@ use crate::{
     system::{SessionState, find_relation},
 };
 
-/// Returns the OID of a table that the client may lock. Returns `None` for a system relation or a temporary one, which no other session changes.
-pub(crate) fn lockable_table(
+/// Returns the OIDs of the table that `LOCK TABLE` names, and of its partitions. A temporary table or a system relation needs no lock.
+pub(crate) fn lockable_tables(
     state: &SessionState,
     name: &QualifiedName,
     mode: LockMode,
-) -> SqlResult<Option<u32>> {
+) -> SqlResult<Vec<u32>> {
     let (schema, rights) = (&state.schema, &state.rights);
     for namespace in schema.namespaces_for(name, state.search_path()) {
         let table = match schema.relation_in(namespace, &name.name) {
-            Some(Relation::Table(table)) if is_temporary(table.oid) => return Ok(None),
+            Some(Relation::Table(table)) if is_temporary(table.oid) => return Ok(Vec::new()),
             Some(Relation::Table(table)) => table,
             Some(Relation::View(_)) => return Err(SqlError::unsupported("LOCK TABLE of a view")),
             Some(_) => {
                 let message = format!("cannot lock relation \"{}\"", name.name);
                 return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
             }
-            None if find_relation(namespace, &name.name).is_some() => return Ok(None),
+            None if find_relation(namespace, &name.name).is_some() => return Ok(Vec::new()),
             None => continue,
         };
         let weaker = match mode {
@@ -40,7 +40,9 @@ pub(crate) fn lockable_table(
         if ![weaker, Privilege::Delete].iter().any(|it| rights.has(schema, Protected::table(table), *it)) {
             rights.require(schema, Protected::table(table), Privilege::Update)?;
         }
-        return Ok(Some(table.oid));
+        let partitions =
+            schema.descendants(table).into_iter().filter(|_| !name.is_only).map(|partition| partition.oid);
+        return Ok([table.oid].into_iter().chain(partitions).collect());
     }
     Err(undefined_relation(name))
 }

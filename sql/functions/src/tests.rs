@@ -221,8 +221,7 @@ fn missing_features_are_refused_by_name() {
     check(
         "'aa' ~ '(a)\\1' => 0A000 a back reference in a regular expression is not supported\n\
          'a' ~ 'a(?!b)' => 0A000 lookahead or lookbehind in a regular expression is not supported\n\
-         to_date('2020', 'YYYY') => 0A000 function to_date is not supported\n\
-         to_char(1, '9') => 0A000 to_char for numbers is not supported",
+         to_ascii('a') => 0A000 function to_ascii is not supported",
     );
 }
 
@@ -325,6 +324,14 @@ fn extreme_values(of: SqlType, session: &Session) -> Vec<Datum> {
         (BaseType::Float8, _) => "0;-1;0.5;1.7e308;-1.7e308;5e-324;NaN;Infinity;-Infinity",
         (BaseType::Numeric, _) => "0;-1;1;0.5;1e40;-1e-40;NaN;Infinity;-Infinity",
         (BaseType::Inet, _) => "0.0.0.0/0;255.255.255.255;::/127",
+        (BaseType::Cidr, _) => "0.0.0.0/0;255.255.255.255;::/127",
+        (BaseType::Macaddr, _) => "00:00:00:00:00:00;ff:ff:ff:ff:ff:ff",
+        (BaseType::Bit | BaseType::Varbit, _) => ";1;101010101",
+        (BaseType::TimeTz, _) => "00:00+15:59;24:00-15:59",
+        (BaseType::TsVector, _) => ";ä;a:1A,16383 b:2",
+        (BaseType::TsQuery, _) => ";ä:*;!a <16384> (b | !c:A)",
+        (BaseType::RegConfig, _) => "simple;english",
+        _ if of.category() == b'R' => "empty;(,)",
         (BaseType::Uuid, _) => "00000000-0000-0000-0000-000000000000",
         (BaseType::Bytea, _) => ";\\x00;\\xff5c25",
         (BaseType::Date, _) => "4714-11-24 BC;2000-02-29;5874897-12-31;infinity;-infinity",
@@ -345,7 +352,7 @@ fn extreme_values(of: SqlType, session: &Session) -> Vec<Datum> {
         (BaseType::Json | BaseType::Jsonb, _) => r#"null;"ä";[];{};[1,[null]];{"a":[{"a":1e40}]}"#,
         _ => {
             ";äö€;\\;%_;(ä|)*;%2$*s%;g;UTF8;base64;epoch;week;millennium;julian;+15;\
-             IYYY IDDD J Y,YYYth HH DD\"\\"
+             S0,9.9PRth;9.9EEEE;-2147483648 99 99;IYYY IDDD J Y,YYYth HH DD\"\\"
         }
     };
     texts.split(';').map(|text| parse_text(of, text, session).unwrap()).chain([Datum::Null]).collect()

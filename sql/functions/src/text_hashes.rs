@@ -32,8 +32,9 @@ fn partition_remainder(call: &FunctionCall<'_>) -> SqlResult<Datum> {
         row_hash ^=
             own.wrapping_add(0x49a0_f4dd_15e5_a8e3).wrapping_add(row_hash << 54).wrapping_add(row_hash >> 7);
     }
-    let remainder =
-        row_hash.checked_rem(call.int(0)?.unsigned_abs()).ok_or_else(SqlError::division_by_zero)?;
+    let remainder = row_hash
+        .checked_rem(call.optional_int(0).unwrap_or(0).unsigned_abs())
+        .ok_or_else(SqlError::division_by_zero)?;
     Ok(Datum::Int(remainder.cast_signed()))
 }
 

@@ -5,6 +5,7 @@ lists show the order of all writes, and each read shows which of them it has see
 
 Each append also adds a record to a topic, which a consumer of Kafka reads meanwhile. The records of a key must be its list.
 Half of the lists are also keys of etcd. The reads of a client of etcd are part of the history.
+A trigger stores each number in a table with several ranges and a deferred foreign key, and sends it as a notification.
 """
 
 import contextlib
@@ -26,6 +27,17 @@ from confluent_kafka import TopicPartition
 LEVELS = {"committed": "READ COMMITTED", "repeatable": "REPEATABLE READ", "serial": "SERIALIZABLE"}
 KEYS, PARTITIONS = 6, 3
 ETCD_KEYS = range(0, KEYS, 2)
+TRIGGER = """
+CREATE TABLE confirmed (number int PRIMARY KEY);
+CREATE TABLE audit (id serial PRIMARY KEY, number int REFERENCES confirmed DEFERRABLE INITIALLY DEFERRED, origin text);
+CREATE FUNCTION record() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+    last int := NEW.list[cardinality(NEW.list)];
+BEGIN
+    INSERT INTO audit (number, origin) VALUES (last, TG_TABLE_NAME);
+    PERFORM pg_notify(TG_TABLE_NAME, NEW.id || ' ' || last);
+    RETURN NULL;
+END $$"""
 numbers, stop, is_checked = itertools.count(1), threading.Event(), threading.Event()
 
 
@@ -62,6 +74,12 @@ def attempt(db, table, transaction):
                 seen = found.get(read, [])
                 expect([n for n in seen if n in own], [n for k, n in transaction.appends if k == read], "own appends")
                 transaction.reads.append((read, [number for number in seen if number not in own]))
+    if transaction.appends and random.random() < 0.05:
+        with contextlib.suppress(psycopg.errors.ForeignKeyViolation):
+            db.execute("COMMIT")
+            raise AssertionError("a transaction has committed without the parents of its rows")
+        return
+    db.execute("INSERT INTO confirmed SELECT unnest(%s::int[])", [[number for _, number in transaction.appends]])
     transaction.outcome = "unknown"
     db.execute("COMMIT")
     transaction.outcome, transaction.ended = "committed", time.monotonic()
@@ -81,6 +99,25 @@ def client(address, table, history):
                 transaction.outcome = "failed"
             db = db and db.close()
             time.sleep(0.05)
+
+
+def listen(address, received):
+    """Adds a list of notifications for each connection. A new connection has missed some."""
+    while not stop.wait(0.05):
+        with contextlib.suppress(psycopg.OperationalError), connect(address) as db:
+            db.execute(";".join(f"LISTEN {table}" for table in LEVELS))
+            received.append(own := [])
+            while not stop.is_set():
+                own.extend((found.channel, *map(int, found.payload.split())) for found in db.notifies(timeout=0.2))
+
+
+def check_notifications(table, received, final):
+    """Fails unless each connection has got a part of each list without a gap, a repetition or another number."""
+    assert any(channel == table for own in received for channel, *_ in own), "no notification has arrived"
+    for own, (key, items) in itertools.product(received, [(key, final.get(key, [])) for key in range(KEYS)]):
+        got = [number for *place, number in own if place == [table, key]]
+        start = items.index(got[0]) if got else 0
+        expect(got, items[start : start + len(got)], f"notifications for key {key} of {table}")
 
 
 def read_etcd(etcd, table):
@@ -168,17 +205,21 @@ def check_the_checker():
 
 
 check_the_checker()
-addresses, etcd_addresses, crashes = sys.argv[1::2], sys.argv[2::2], []
+addresses, etcd_addresses, crashes, received = sys.argv[1::2], sys.argv[2::2], [], []
 histories, observations = ({table: [] for table in LEVELS} for _ in range(2))
 threading.excepthook = lambda crash: crashes.append(repr(crash.exc_value))
 admin, records = kafka_checks.admin(), {table: {} for table in LEVELS}
 with connect(addresses[0]) as db:
+    db.execute(TRIGGER)
+    db.execute("ALTER TABLE audit SPLIT AT VALUES (50)")
     for table in LEVELS:
         kafka_checks.create(admin, table, PARTITIONS)
         db.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, indexed int, list int[]); CREATE INDEX ON {table} (indexed)")
+        db.execute(f"CREATE TRIGGER record AFTER INSERT OR UPDATE ON {table} FOR EACH ROW EXECUTE FUNCTION record()")
     db.execute(f"ALTER TABLE repeatable SPLIT AT VALUES ({KEYS // 2})")
 threads = [threading.Thread(target=client, args=(a, table, histories[table]), daemon=True) for a in addresses for table in LEVELS]
 threads += [threading.Thread(target=etcd_client, args=(address, observations), daemon=True) for address in etcd_addresses]
+threads += [threading.Thread(target=listen, args=(address, received), daemon=True) for address in addresses]
 reader = threading.Thread(target=consume, args=(records,), daemon=True)
 for thread in [*threads, reader]:
     thread.start()
@@ -197,6 +238,9 @@ with connect(addresses[0]) as db:
     for table, history in histories.items():
         final = dict(db.execute(f"SELECT id, list FROM {table}").fetchall())
         count = check(table, history + observations[table], final) - len(observations[table])
+        audited = [number for (number,) in db.execute("SELECT number FROM audit WHERE origin = %s ORDER BY 1", [table])]
+        expect(audited, sorted(itertools.chain(*final.values())), f"rows that the trigger of {table} has stored")
+        check_notifications(table, received, final)
         assert observations[table], "the clients of etcd have read nothing"
         in_etcd = read_etcd(etcd3.client(*etcd_addresses[0].rsplit(":", 1)), table)
         expect(in_etcd, [(key, final.get(key, [])) for key in ETCD_KEYS], f"keys of {table} in etcd")

@@ -40,7 +40,7 @@ impl BoundRead {
     }
 
     pub(crate) fn new(state: &SessionState, read: Arc<KeyRead>) -> SqlResult<BoundRead> {
-        let table = find_table(state, &read.table, read.is_of_stream)?.clone();
+        let table = find_table(&state.schema, &state.rights, &read.table, read.is_of_stream)?.clone();
         let indexes = table.indexes.iter().enumerate().filter(|(_, index)| index.is_readable());
         let found = match &read.index {
             Some(name) => {

@@ -10,7 +10,7 @@ use crate::{
     keys::{advisory_key, definition_key, prefix_range, table_prefix, use_key},
     plan::{AdvisoryCall, RowLock},
     schema::Table,
-    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_table},
+    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables},
 };
 
 /// Number of the locks that a transaction takes for its changes. The leader of the first range has all locks in its memory.
@@ -87,14 +87,7 @@ impl Executor<'_> {
     ) -> RunResult<()> {
         let mode = lock_mode(mode);
         for name in names {
-            let Some(named) = lockable_table(self.state, name, mode)? else { continue };
-            let partitions = self
-                .state
-                .schema
-                .descendants(self.state.schema.table(named)?)
-                .into_iter()
-                .filter(|_| !name.is_only);
-            for oid in [named].into_iter().chain(partitions.map(|partition| partition.oid)) {
+            for oid in lockable_tables(self.state, name, mode)? {
                 if !waits {
                     self.lock_at_once(
                         &self.definition_key(oid),

@@ -61,7 +61,7 @@ impl Executor<'_> {
         let (state, mut tables) = (self.state, BTreeMap::new());
         for mutation in mutations.decode() {
             let TableMutation { table, change } = mutation?;
-            let table = find_table(state, &table, false)?;
+            let table = find_table(&state.schema, &state.rights, &table, false)?;
             tables
                 .extend(privileges(&change).iter().map(|privilege| ((table.oid, *privilege), table.clone())));
         }
@@ -78,7 +78,7 @@ impl Executor<'_> {
         let (mut queue, mut checks) = (ReferenceQueue::new(), ReferenceQueue::new());
         for mutation in mutations.decode() {
             let TableMutation { table, change } = mutation?;
-            let rules = rules_of(&layout, find_table(state, &table, false)?.oid)?;
+            let rules = rules_of(&layout, find_table(&state.schema, &state.rights, &table, false)?.oid)?;
             let (kind, names, rows) = match change {
                 RowChange::Write(kind, names, rows) => (kind, names, rows),
                 RowChange::Delete(keys) => {

@@ -95,6 +95,10 @@ fn sequences_keep_their_stored_form() {
 #[test]
 fn tables_keep_their_stored_form() {
     let table = Table {
+        is_populated: None,
+        partition_of: None,
+        partitioning: None,
+        row_security: Default::default(),
         oid: 1,
         namespace: 2,
         name: "t".into(),
@@ -115,6 +119,7 @@ fn tables_keep_their_stored_form() {
             comment: None,
         }],
         indexes: vec![Index {
+            operators: Vec::new(),
             is_building: false,
             method: None,
             has_no_entries: false,

@@ -99,7 +99,7 @@ impl SqlSession {
     /// # Errors
     /// 42P01 if the stream does not exist, and 42501 unless the client may read it.
     pub fn change_stream_start(&self, name: &str) -> SqlResult<i64> {
-        let table = find_table(&self.state, name, true)?;
+        let table = find_table(&self.state.schema, &self.state.rights, name, true)?;
         self.state.rights.require(&self.state.schema, Protected::table(table), Privilege::Select)?;
         let stream = table
             .change_stream

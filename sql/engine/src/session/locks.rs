@@ -15,7 +15,7 @@ use crate::{
     interruption::{lock_not_available, sql_error},
     keys::definition_key,
     system::SessionState,
-    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_table},
+    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables},
     variables::Isolation,
 };
 
@@ -172,19 +172,20 @@ impl SqlSession {
         let (mode, database) = (lock_mode(mode), self.state.schema.database.oid);
         for name in names {
             // While the statement waits, another table may get the name.
-            while let Some(oid) = lockable_table(&self.state, name, mode)? {
-                if !self.lock(&[(definition_key(database, oid), mode)], waits).await?.is_empty() {
+            while let oids @ [_, ..] = &lockable_tables(&self.state, name, mode)?[..] {
+                let keys = Vec::from_iter(oids.iter().map(|oid| (definition_key(database, *oid), mode)));
+                if !self.lock(&keys, waits).await?.is_empty() {
                     return Err(lock_not_available(&format!("relation \"{}\"", name.name)));
                 }
                 let (transaction, state) = self.transaction_and_state()?;
-                announce_table_lock(transaction, state, oid, mode)?;
+                oids.iter().try_for_each(|oid| announce_table_lock(transaction, state, *oid, mode))?;
                 if !self.may_refresh() {
                     break;
                 }
                 self.refresh().await?;
-                if lockable_table(&self.state, name, mode)? == Some(oid) {
+                if lockable_tables(&self.state, name, mode)? == oids {
                     let (transaction, state) = self.transaction_and_state()?;
-                    check_table_lock(transaction, state, oid, mode)?;
+                    oids.iter().try_for_each(|oid| check_table_lock(transaction, state, *oid, mode))?;
                     break;
                 }
             }

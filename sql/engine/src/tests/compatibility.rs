@@ -23,21 +23,8 @@ use crate::{
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 /// Types of PostgreSQL that applications often use. The page lists those that are refused.
-const COMMON_TYPES: [&str; 13] = [
-    "bit",
-    "cidr",
-    "daterange",
-    "int4range",
-    "jsonpath",
-    "macaddr",
-    "money",
-    "point",
-    "timetz",
-    "tstzrange",
-    "tsvector",
-    "varbit",
-    "xml",
-];
+const COMMON_TYPES: [&str; 8] =
+    ["int4multirange", "jsonpath", "macaddr8", "money", "pg_lsn", "point", "regrole", "xml"];
 
 /// Runs a sample after the statements in `setup`, on an empty store. Returns whether it is refused with 0A000.
 async fn is_refused(setup: &str, sample: &str) -> bool {

@@ -9,22 +9,22 @@ use replicated_state::testing::RoleCatalog;
 use super::{TestEngine, ask, execute, run};
 use crate::{Settings, SqlSession};
 
-const DENIED: &str = "42501";
+pub(super) const DENIED: &str = "42501";
 
-fn role(id: u64, name: &str) -> Role {
+pub(super) fn role(id: u64, name: &str) -> Role {
     let (verifiers, member_of, grants) = Default::default();
     let (is_superuser, can_login) = (name == "admin", name != "staff");
     Role { id: RoleId(id), name: name.to_owned(), is_superuser, can_login, verifiers, member_of, grants }
 }
 
-struct Setup {
+pub(super) struct Setup {
     test: TestEngine,
     roles: Arc<RoleCatalog>,
 }
 
 impl Setup {
     /// Returns the setup, and sessions of `admin` and `ann`.
-    async fn new() -> (Setup, SqlSession, SqlSession) {
+    pub(super) async fn new() -> (Setup, SqlSession, SqlSession) {
         let (mut test, roles) = (TestEngine::new(Settings::default()), Arc::new(RoleCatalog::default()));
         let catalog = roles.clone();
         test.store.catalog = roles.clone();
@@ -36,7 +36,7 @@ impl Setup {
         (setup, admin, ann)
     }
 
-    fn put(&self, role: Role) {
+    pub(super) fn put(&self, role: Role) {
         let mut rules = AccessRules::clone(&self.roles.schema().access);
         rules.roles.insert(role.name.clone(), Arc::new(role));
         self.roles.set_roles(rules);
@@ -47,7 +47,7 @@ impl Setup {
         Principal::User(Arc::new(Login { role, name: name.to_owned(), protocol: "postgresql", address }))
     }
 
-    async fn log_in(&self, name: &str) -> SqlSession {
+    pub(super) async fn log_in(&self, name: &str) -> SqlSession {
         self.test.session_of(self.principal(name), name, "postgres").await
     }
 }

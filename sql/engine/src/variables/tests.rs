@@ -85,7 +85,6 @@ fn bad_values_are_refused() {
         ("client_encoding", "LATIN1", "0A000"),
         ("standard_conforming_strings", "off", "0A000"),
         ("extra_float_digits", "0", "0A000"),
-        ("session_authorization", "bob", "0A000"),
         ("lock_timeout", "-1", "22023"),
         ("lock_timeout", "1e300d", "22023"),
         ("lock_timeout", "NaN", "22023"),

@@ -1,64 +1,174 @@
 CREATE TABLE kinds (id int PRIMARY KEY);
+> CREATE TABLE
 INSERT INTO kinds VALUES (1), (2);
+> INSERT 0 2
 CREATE TABLE log (id int, day date NOT NULL, kind int REFERENCES kinds ON DELETE CASCADE, note text CHECK (note <> ''), PRIMARY KEY (id, day)) PARTITION BY RANGE (day);
+> CREATE TABLE
 CREATE TABLE log_old PARTITION OF log FOR VALUES FROM (MINVALUE) TO ('2021-01-01');
+> CREATE TABLE
 CREATE TABLE log_new PARTITION OF log FOR VALUES FROM ('2021-01-01') TO ('2024-01-01') PARTITION BY HASH (id);
+> CREATE TABLE
 CREATE TABLE log_even PARTITION OF log_new FOR VALUES WITH (modulus 2, remainder 0);
+> CREATE TABLE
 CREATE TABLE log_odd PARTITION OF log_new FOR VALUES WITH (modulus 2, remainder 1);
+> CREATE TABLE
 CREATE TABLE overlapping PARTITION OF log FOR VALUES FROM ('2020-06-01') TO ('2020-08-01');
+> ERROR 42P17
 CREATE INDEX ON log (note);
+> CREATE INDEX
 CREATE UNIQUE INDEX ON log (note);
+> ERROR 0A000
 INSERT INTO log SELECT n, date '2020-01-01' + 120 * n, 1 + n % 2, n FROM generate_series(1, 8) n;
+> INSERT 0 8
 SELECT tableoid::regclass, id FROM log ORDER BY id;
+> [tableoid regclass, id int4]
+> log_old|1
+> log_old|2
+> log_old|3
+> log_odd|4
+> log_odd|5
+> log_odd|6
+> log_odd|7
+> log_odd|8
 INSERT INTO log VALUES (9, '2030-01-01');
+> ERROR 23514
 INSERT INTO log_old VALUES (9, '2022-01-01');
+> ERROR 23514
 INSERT INTO log VALUES (9, '2022-01-01', 3);
+> ERROR 23503
 INSERT INTO log_old VALUES (9, '2000-01-01', 1, '');
+> ERROR 23514
 CREATE TABLE log_rest PARTITION OF log DEFAULT;
+> CREATE TABLE
 INSERT INTO log VALUES (9, '2030-01-01') RETURNING tableoid::regclass;
+> [tableoid regclass]
+> log_rest
 CREATE TABLE log_later PARTITION OF log FOR VALUES FROM ('2029-01-01') TO (MAXVALUE);
+> ERROR 23514
 UPDATE log SET day = '2023-01-01' WHERE id = 1 RETURNING tableoid::regclass, id;
+> [tableoid regclass, id int4]
+> log_even|1
 UPDATE log_old SET day = '2023-01-01';
+> ERROR 23514
 INSERT INTO log VALUES (1, '2023-01-01', 1, 'again') ON CONFLICT (id, day) DO UPDATE SET note = excluded.note RETURNING note;
+> [note text]
+> again
 MERGE INTO log USING (VALUES (2), (20)) v (n) ON id = n WHEN MATCHED THEN UPDATE SET day = '2040-01-01' WHEN NOT MATCHED THEN INSERT VALUES (n, '2001-01-01');
+> MERGE 2
 SELECT id FROM log WHERE day >= '2021-01-01' AND day < '2022-01-01' ORDER BY id;
+> [id int4]
+> 4
+> 5
+> 6
 SELECT id FROM log WHERE day IN ('2040-01-01', '2001-01-01') OR day IS NULL ORDER BY id;
+> [id int4]
+> 2
+> 20
 SELECT count(*) FROM ONLY log;
+> [count int8]
+> 0
 DELETE FROM kinds WHERE id = 2;
+> DELETE 1
 SELECT tableoid::regclass, id FROM log ORDER BY id;
+> [tableoid regclass, id int4]
+> log_rest|2
+> log_odd|4
+> log_odd|6
+> log_odd|8
+> log_rest|9
+> log_old|20
 ALTER TABLE log ADD size int DEFAULT 5;
+> ALTER TABLE
 ALTER TABLE log ALTER size TYPE bigint;
+> ALTER TABLE
 ALTER TABLE log RENAME size TO bytes;
+> ALTER TABLE
 SELECT id, bytes FROM log_old ORDER BY id;
+> [id int4, bytes int8]
+> 20|5
 ALTER TABLE ONLY log DROP bytes;
+> ERROR 42P16
 ALTER TABLE log_old DROP bytes;
+> ERROR 42P16
 ALTER TABLE log DROP day;
+> ERROR 42P16
 ALTER TABLE log DROP bytes;
+> ALTER TABLE
 ALTER TABLE log DETACH PARTITION log_old;
+> ALTER TABLE
 SELECT count(*) FROM log;
+> [count int8]
+> 5
 ALTER TABLE log ATTACH PARTITION log_old FOR VALUES FROM ('2010-01-01') TO ('2021-01-01');
+> ERROR 23514
 ALTER TABLE log ATTACH PARTITION log_old FOR VALUES FROM ('2000-01-01') TO ('2021-01-01');
+> ALTER TABLE
 SELECT * FROM pg_partition_tree('log') ORDER BY level, relid::text;
+> [relid regclass, parentrelid regclass, isleaf bool, level int4]
+> log|NULL|f|0
+> log_new|log|f|1
+> log_old|log|t|1
+> log_rest|log|t|1
+> log_even|log_new|t|2
+> log_odd|log_new|t|2
 SELECT pg_partition_root('log_odd'), array(SELECT pg_partition_ancestors('log_odd')::text);
+> [pg_partition_root regclass, array _text]
+> log|{log_odd,log_new,log}
 SELECT relname, relkind, pg_get_expr(relpartbound, oid), pg_get_partkeydef(oid) FROM pg_class WHERE relname LIKE 'log%' AND relkind IN ('r', 'p') ORDER BY 1;
+> [relname name, relkind char, pg_get_expr text, pg_get_partkeydef text]
+> log|p|NULL|RANGE (day)
+> log_even|r|FOR VALUES WITH (modulus 2, remainder 0)|NULL
+> log_new|p|FOR VALUES FROM ('2021-01-01') TO ('2024-01-01')|HASH (id)
+> log_odd|r|FOR VALUES WITH (modulus 2, remainder 1)|NULL
+> log_old|r|FOR VALUES FROM ('2000-01-01') TO ('2021-01-01')|NULL
+> log_rest|r|DEFAULT|NULL
 SELECT pg_get_partition_constraintdef('log_old'::regclass);
+> [pg_get_partition_constraintdef text]
+> ((day IS NOT NULL) AND (day >= '2000-01-01'::date) AND (day < '2021-01-01'::date))
 CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no''; END';
+> CREATE FUNCTION
 CREATE TRIGGER guard BEFORE INSERT ON log FOR EACH ROW EXECUTE FUNCTION refuse();
+> CREATE TRIGGER
 INSERT INTO log_old VALUES (30, '2002-01-01');
+> ERROR P0001
 DROP TRIGGER guard ON log_old;
+> ERROR 2BP01
 DROP TRIGGER guard ON log;
+> DROP TRIGGER
 INSERT INTO log_old VALUES (30, '2002-01-01');
+> INSERT 0 1
 DROP TABLE log_new;
+> DROP TABLE
 SELECT id FROM log ORDER BY id;
+> [id int4]
+> 2
+> 9
+> 20
+> 30
 TRUNCATE log;
+> TRUNCATE TABLE
 SELECT count(*) FROM log_old;
+> [count int8]
+> 0
 CREATE TABLE words (word text, n int, UNIQUE (word, n) DEFERRABLE INITIALLY DEFERRED) PARTITION BY LIST (word);
+> CREATE TABLE
 CREATE TABLE some_words PARTITION OF words FOR VALUES IN ('a', NULL);
+> CREATE TABLE
 INSERT INTO words VALUES ('a', 1), (NULL, 2);
+> INSERT 0 2
 SELECT n FROM words WHERE word IS NULL;
+> [n int4]
+> 2
 BEGIN;
+> BEGIN
 SET CONSTRAINTS words_word_n_key IMMEDIATE;
+> SET CONSTRAINTS
 INSERT INTO words VALUES ('a', 1);
+> ERROR 23505
 ROLLBACK;
+> ROLLBACK
 DROP TABLE words;
+> DROP TABLE
 SELECT to_regclass('some_words');
+> [to_regclass regclass]
+> NULL

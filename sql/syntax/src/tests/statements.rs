@@ -72,7 +72,7 @@ fn joins_and_set_operations_nest_as_in_postgresql() {
 #[test]
 fn other_spellings_give_the_same_tree() {
     assert_same(&[
-        ("table t", "select all * from only t"),
+        ("table t", "select all * from t *"),
         ("select 1 and, 2 x, 3 \"Y\", 4 left", "select 1 as and, 2 as x, 3 as \"Y\", 4 as left"),
         ("select group by (a, b), c order by a desc", "select group by a, b, c order by a desc nulls first"),
         ("select for share limit all", "select limit null for share"),

@@ -1,0 +1,101 @@
+//! Tests policies, and the privileges with which views and refreshes read.
+
+use api::Role;
+
+use super::{
+    ask,
+    privileges::{DENIED, Setup, role},
+    run,
+};
+use crate::SqlSession;
+
+/// Returns sessions of `admin` and `ann`, and a table in which each user sees only its own row.
+async fn with_notes() -> (Setup, SqlSession, SqlSession) {
+    let (setup, mut admin, ann) = Setup::new().await;
+    let table = "CREATE TABLE notes (id int PRIMARY KEY, owner text); INSERT INTO notes VALUES (1, 'ann'), (2, 'bob'), (3, 'admin')";
+    run(&mut admin, table).await;
+    run(&mut admin, "GRANT ALL ON notes TO PUBLIC; GRANT ALL ON SCHEMA public TO PUBLIC").await;
+    run(&mut admin, "ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON notes USING (owner = current_user)").await;
+    (setup, admin, ann)
+}
+
+#[tokio::test]
+async fn no_statement_sees_or_writes_a_row_outside_its_policies() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    let merge =
+        |id: u8, action: &str| format!("MERGE INTO notes USING (SELECT {id} AS n) s ON id = n WHEN {action}");
+    for (statement, expected) in [
+        ("SELECT id FROM notes", "1"),
+        ("SELECT id FROM notes WHERE id = 2", ""),
+        ("SELECT id FROM notes WHERE 1 / (id - 2) <> 0", "1"),
+        ("SELECT max(id) FROM notes", "1"),
+        ("UPDATE notes SET id = id", "UPDATE 1"),
+        ("UPDATE notes SET owner = 'bob'", DENIED),
+        ("INSERT INTO notes VALUES (4, 'bob')", DENIED),
+        ("INSERT INTO notes VALUES (2, 'ann') ON CONFLICT (id) DO UPDATE SET owner = 'ann'", DENIED),
+        (&merge(2, "MATCHED THEN DELETE"), "MERGE 0"),
+        (&merge(1, "MATCHED THEN UPDATE SET owner = 'bob'"), DENIED),
+        (&merge(4, "NOT MATCHED THEN INSERT VALUES (4, 'bob')"), DENIED),
+        (&merge(4, "NOT MATCHED THEN INSERT VALUES (4, 'ann')"), "MERGE 1"),
+        ("COPY notes FROM STDIN", "0A000"),
+        ("SET row_security = off; TABLE notes", DENIED),
+        ("DELETE FROM notes", "DELETE 2"),
+    ] {
+        assert_eq!(ask(&mut ann, statement).await, expected, "{statement}");
+    }
+    assert_eq!(ask(&mut admin, "SELECT id FROM notes").await, "2,3");
+}
+
+#[tokio::test]
+async fn a_prepared_statement_follows_changes_of_policies_and_roles() {
+    let (setup, mut admin, mut ann) = with_notes().await;
+    run(&mut ann, "PREPARE ids AS SELECT id FROM notes").await;
+    run(&mut admin, "CREATE POLICY everything ON notes FOR SELECT TO staff USING (true)").await;
+    assert_eq!(ask(&mut ann, "EXECUTE ids").await, "1");
+    setup.put(Role { member_of: ["staff".to_owned()].into(), ..role(2, "ann") });
+    assert_eq!(ask(&mut ann, "EXECUTE ids").await, "1,2,3");
+    run(&mut admin, "CREATE POLICY low ON notes AS RESTRICTIVE USING (id < 3)").await;
+    assert_eq!(ask(&mut ann, "EXECUTE ids").await, "1,2");
+    run(&mut admin, "PREPARE ids AS SELECT id FROM notes; EXECUTE ids; SET ROLE bob").await;
+    assert_eq!(ask(&mut admin, "EXECUTE ids").await, "2");
+}
+
+#[tokio::test]
+async fn a_view_of_its_invoker_gives_no_privileges_inside_another_view() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    for table in ["notes", "t"] {
+        let inner = format!("CREATE VIEW inner_{table} WITH (security_invoker) AS TABLE {table}");
+        run(&mut admin, &format!("{inner}; CREATE VIEW outer_{table} AS TABLE inner_{table}")).await;
+        run(&mut admin, &format!("GRANT ALL ON inner_{table}, outer_{table} TO ann")).await;
+    }
+    assert_eq!(ask(&mut ann, "SELECT id FROM outer_notes").await, "1");
+    assert_eq!(ask(&mut ann, "DELETE FROM outer_notes").await, "0A000");
+    assert_eq!(ask(&mut ann, "TABLE outer_t").await, DENIED);
+    run(&mut admin, "GRANT SELECT ON t TO ann").await;
+    assert_eq!(ask(&mut ann, "DELETE FROM outer_t").await, DENIED);
+    run(&mut admin, "GRANT DELETE ON t TO ann").await;
+    assert_eq!(ask(&mut ann, "DELETE FROM outer_t").await, "DELETE 0");
+}
+
+#[tokio::test]
+async fn a_refresh_and_an_index_run_as_the_owner_and_leave_the_session_unchanged() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    let function =
+        "CREATE FUNCTION trap(int) RETURNS text IMMUTABLE RETURN set_config('search_path', 'other', false)";
+    run(&mut ann, &format!("{function}; CREATE TABLE own (a int); CREATE INDEX ON own (trap(a))")).await;
+    run(
+        &mut ann,
+        "CREATE MATERIALIZED VIEW m AS SELECT id, current_user AS reader, trap(id) FROM notes WITH NO DATA",
+    )
+    .await;
+    let path = ask(&mut admin, "SHOW search_path").await;
+    run(&mut admin, "REFRESH MATERIALIZED VIEW m; INSERT INTO own VALUES (1)").await;
+    assert_eq!(ask(&mut admin, "SHOW search_path").await, path);
+    assert_eq!(ask(&mut ann, "SELECT id, reader FROM m").await, "1|ann");
+}
+
+#[tokio::test]
+async fn a_user_cannot_make_itself_a_member_of_a_role() {
+    let (_setup, _admin, mut ann) = with_notes().await;
+    assert_eq!(ask(&mut ann, "GRANT admin TO ann").await, DENIED);
+}
