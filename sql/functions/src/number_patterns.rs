@@ -293,6 +293,9 @@ fn to_number(call: &FunctionCall<'_>) -> SqlResult<Datum> {
             Item::Keyword(..) => {}
         }
     }
+    if digits.split('.').next().unwrap_or_default().trim_start_matches('0').len() > pattern.integer.len() {
+        return Err(crate::errors::out_of_range("numeric field overflow"));
+    }
     let number =
         Numeric::parse(&format!("{}{}", if is_negative { "-" } else { " " }, digits.trim_end_matches('.')))?;
     Ok(Datum::Numeric(if pattern.shift > 0 {

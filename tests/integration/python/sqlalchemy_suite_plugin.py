@@ -1,7 +1,6 @@
 """A pytest plugin that runs SQLAlchemy's suite for dialects with Holdfast instead of PostgreSQL.
 
-`cargo xtask suite` uses it, and starts the server. The tests themselves are unchanged. The plugin switches off the
-suite's flag for materialized views, because fixtures that most tests share would create them."""
+`cargo xtask suite` uses it, and starts the server. The tests themselves are unchanged."""
 
 import configparser
 import os
@@ -15,35 +14,12 @@ sys.path.insert(0, os.path.abspath("lib"))
 pytest.register_assert_rewrite("sqlalchemy.testing.assertions", "sqlalchemy.testing.plugin.pytestplugin")
 
 import sqlalchemy.dialects.postgresql.provision  # Registers the step that this file replaces.
-from sqlalchemy.testing import exclusions, provision
+from sqlalchemy.testing import provision
 from sqlalchemy.testing.plugin import plugin_base
-from test.requirements import DefaultRequirements
 
 pytest_plugins = ["suite_report", "suite_time_limit", "sqlalchemy.testing.plugin.pytestplugin"]
 
 SERVER = "postgres@" + os.environ["HOLDFAST_POSTGRESQL"]
-
-
-class MissingFlag(exclusions.compound):
-    """A flag that is off. It is also false, because one fixture tests the flag instead of its field `enabled`."""
-
-    def __init__(self, feature):
-        super().__init__()
-        self.skips = exclusions.skip_if(lambda: True, f"needs {feature}").skips
-
-    def __bool__(self):
-        return False
-
-
-def missing(feature):
-    """Returns a property that creates a flag for each use, because the suite changes the flags that it combines."""
-    return property(lambda _: MissingFlag(feature))
-
-
-class Requirements(DefaultRequirements):
-    """The features of PostgreSQL, without those that fixtures use and Holdfast refuses."""
-
-    materialized_views = missing("materialized views")
 
 
 def read_config(_):
@@ -52,7 +28,7 @@ def read_config(_):
     plugin_base.file_config.read_dict(
         {
             "db": {"default": f"postgresql+psycopg://{SERVER}/test"},
-            "sqla_testing": {"requirement_cls": f"{__name__}:Requirements", "profile_file": "test/profiles.txt"},
+            "sqla_testing": {"requirement_cls": "test.requirements:DefaultRequirements", "profile_file": "test/profiles.txt"},
         }
     )
 
@@ -63,7 +39,7 @@ def pytest_ignore_collect(collection_path):
 
 plugin_base.read_config = read_config
 
-# This step creates extensions.
+# This step creates the extension `hstore`.
 provision.post_configure_engine.for_db("postgresql")(lambda *_: None)
 
 with psycopg.connect(f"postgresql://{SERVER}/postgres", autocommit=True) as connection:

@@ -64,18 +64,19 @@ impl Binder<'_> {
     }
 
     /// Binds a key or an index of `jsonb` as a text.
-    pub(super) fn jsonb_subscript(&mut self, step: &Expr) -> SqlResult<Typed> {
-        match self.expression(step)? {
+    pub(super) fn jsonb_subscript(&mut self, step: Typed) -> SqlResult<Typed> {
+        let at = step.position;
+        match step {
             value
                 if value.sql_type.category() == b'S'
                     || matches!(value.sql_type, SqlType::UNKNOWN | SqlType::INT2 | SqlType::INT4) =>
             {
-                self.cast(value, (SqlType::TEXT, -1), step.position)
+                self.cast(value, (SqlType::TEXT, -1), at)
             }
             other => Err(error_at(
                 SqlState::DATATYPE_MISMATCH,
                 format!("subscript type {} is not supported", other.sql_type),
-                step.position,
+                at,
             )),
         }
     }
@@ -109,7 +110,7 @@ impl Binder<'_> {
                         at,
                     ));
                 };
-                arguments.push(self.jsonb_subscript(step)?);
+                arguments.push(self.expression(step).and_then(|step| self.jsonb_subscript(step))?);
             }
             return self.function("jsonb_extract_path", arguments, at);
         }

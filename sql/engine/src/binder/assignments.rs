@@ -1,7 +1,7 @@
 //! Binds the `SET` of `UPDATE`, `ON CONFLICT` and `MERGE`.
 
 use sql_syntax::ast::{AssignedValue, Assignment, Expr, ExprKind};
-use sql_types::{SqlError, SqlResult, SqlState, SqlType};
+use sql_types::{Datum, Jsonb, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{Binder, Typed, error_at, modify::accepts_value, writable::Writable};
 use crate::plan::{Scalar, TableSlots};
@@ -84,14 +84,27 @@ impl Binder<'_> {
         let (element, value) = (SqlType::from(of.base), self.expression(value)?);
         let mut arguments =
             vec![whole, Typed::new(self.assign(value, (element, -1), "the element")?, element, at)];
-        for subscript in subscripts {
-            arguments.push(match of.is_array {
-                true => self
-                    .expression(subscript)
-                    .and_then(|index| self.argument_of("a subscript", index, SqlType::INT4))
-                    .map(|index| Typed::new(index, SqlType::INT4, at))?,
-                false => self.jsonb_subscript(subscript)?,
-            });
+        for (place, subscript) in self.expressions(subscripts)?.into_iter().enumerate() {
+            if of.is_array {
+                arguments.push(Typed::new(
+                    self.argument_of("a subscript", subscript, SqlType::INT4)?,
+                    SqlType::INT4,
+                    at,
+                ));
+                continue;
+            } else if place == 0 {
+                // The type of the first subscript decides what NULL becomes.
+                let empty = if subscript.sql_type.base.is_integer() {
+                    Jsonb::array(Vec::new())
+                } else {
+                    Jsonb::object(Vec::new())
+                };
+                arguments[0].scalar = Scalar::Coalesce(vec![
+                    arguments[0].scalar.clone(),
+                    Scalar::Constant(Datum::jsonb(empty)?),
+                ]);
+            }
+            arguments.push(self.jsonb_subscript(subscript)?);
         }
         self.function(if of.is_array { "array_set_element" } else { "jsonb_set_element" }, arguments, at)
     }

@@ -178,7 +178,11 @@ impl Binder<'_> {
             } else if result.value.sql_type == SqlType::RECORD && result.value.modifier < 0 {
                 return Err(lacks_definitions(item.position));
             }
-            let fields = self.field_values(&result.value)?;
+            let mut fields = self.field_values(&result.value)?;
+            for (field, type_name) in fields.iter_mut().zip(item.alias.iter().flat_map(|alias| &alias.types))
+            {
+                field.value = self.checked(field.value.clone(), resolve_type(self.state, type_name)?);
+            }
             let slots = self.allocate(fields.len())?;
             columns.extend(in_slots(&fields, slots.start));
             computed.extend(slots.zip(fields.into_iter().map(|field| field.value.scalar)));

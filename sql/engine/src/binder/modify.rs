@@ -141,6 +141,7 @@ impl Binder<'_> {
                 limit: None,
                 offset: None,
                 locking,
+                ..
             }) if order_by.is_empty() && locking.is_empty() => {
                 fit_positions(&mut positions, values_width(rows)?, &insert.columns)?;
                 let slots = self.allocate(positions.len())?;

@@ -1,6 +1,6 @@
 //! Binds queries: `WITH`, `VALUES`, set operations, `ORDER BY` and `LIMIT`.
 
-use sql_functions::Collation;
+use sql_functions::{Collation, resolve_operator};
 use sql_syntax::ast::{
     self, Expr, ExprKind, Literal, Query, QueryBody, SetOperation, SetOperator, Statement, WithClause,
 };
@@ -14,7 +14,10 @@ use super::{
     scope::{CommonSource, CommonTable, in_slots, rename_columns},
 };
 use crate::{
-    plan::{Combine, Node, NodeKind, Recursive, Rows, Scalar, Subplan},
+    plan::{
+        Call, Combine, Comparison, Node, NodeKind, Recursive, Rows, Scalar, Subplan, Window, WindowCall,
+        WindowFunction, WindowOrder,
+    },
     results::ResultColumn,
 };
 
@@ -71,7 +74,7 @@ impl Binder<'_> {
         sources.into_iter().filter_map(renew).collect()
     }
 
-    fn limit(&mut self, bound: BoundQuery, query: &Query) -> SqlResult<BoundQuery> {
+    fn limit(&mut self, mut bound: BoundQuery, query: &Query) -> SqlResult<BoundQuery> {
         if query.limit.is_none() && query.offset.is_none() {
             return Ok(bound);
         }
@@ -81,11 +84,48 @@ impl Binder<'_> {
             self.expression(expr).and_then(|value| self.argument_of(clause, value, SqlType::INT8))
         };
         let offset = query.offset.as_ref().map(|expr| number("OFFSET", expr)).transpose()?;
-        let count = query.limit.as_ref().map(|expr| number("LIMIT", expr)).transpose()?;
+        let mut count = query.limit.as_ref().map(|expr| number("LIMIT", expr)).transpose()?;
+        if let Some(count) = count.take_if(|_| query.has_ties) {
+            if query.order_by.is_empty() {
+                return Err(SqlError::new(
+                    SqlState::SYNTAX_ERROR,
+                    "WITH TIES cannot be specified without ORDER BY clause",
+                ));
+            }
+            bound.node = self.first_with_ties(bound.node, offset.as_ref(), count)?;
+        }
         Ok(BoundQuery {
             node: NodeKind::Limit { input: Box::new(bound.node), offset, count }.into(),
             ..bound
         })
+    }
+
+    /// Keeps the sorted rows whose rank is at most `offset + count`.
+    fn first_with_ties(&mut self, sorted: Node, offset: Option<&Scalar>, count: Scalar) -> SqlResult<Node> {
+        let is_repeatable = |value: &Scalar| !value.is_volatile() && !value.has_subquery();
+        let (NodeKind::Sort(sort), true) =
+            (sorted.kind, offset.into_iter().chain([&count]).all(is_repeatable))
+        else {
+            return Err(SqlError::unsupported("WITH TIES in this query"));
+        };
+        let (slot, zero) = (self.allocate(1)?.start, Scalar::Constant(0.into()));
+        let order = WindowOrder { keys: sort.keys.clone(), ..WindowOrder::default() };
+        let window = Window {
+            input: sort.input,
+            kept: Vec::new(),
+            order,
+            calls: vec![(WindowCall::Function(WindowFunction::Rank, Vec::new()), slot)],
+        };
+        let skipped = Scalar::Coalesce(offset.cloned().into_iter().chain([zero.clone()]).collect());
+        let function = resolve_operator("-", Some(SqlType::INT8), SqlType::INT8)?;
+        let place = Scalar::Call(Box::new(Call { function, arguments: vec![Scalar::Slot(slot), skipped] }));
+        let count = Scalar::Coalesce(vec![count, Scalar::Constant(i64::MAX.into())]);
+        let conditions = [[zero, count.clone()], [place, count]]
+            .into_iter()
+            .zip([Comparison::Less, Comparison::LessOrEqual]);
+        let conditions =
+            conditions.map(|(pair, comparison)| Scalar::Compare(comparison, Box::new(pair))).collect();
+        Ok(Node::from(NodeKind::Window(Box::new(window))).filtered(conditions).sorted(sort.keys))
     }
 
     /// Sorts the result of `VALUES` or of a set operation.

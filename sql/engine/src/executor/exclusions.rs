@@ -42,10 +42,14 @@ impl Executor<'_> {
 
     /// Fails if a row has these values in the columns of the index, and conflicts with another row.
     pub(super) fn check_exclusion(&self, table: &Table, index: &Index, values: &[Datum]) -> RunResult<()> {
-        let (from, to) = prefix_range(index_prefix(table, index, values));
-        let Some((own, _)) = self.transaction().scan(&from, &to, self.tier)?.next().transpose()? else {
+        let from = index_prefix(table, index, values);
+        let equal = index.operators.iter().filter(|(_, symbol)| symbol == "=").count();
+        let end = prefix_range(index_prefix(table, index, &values[..equal])).1;
+        // A row that is gone again may have hidden the entry before it from the one after it. So that one is checked instead.
+        let Some((own, entry)) = self.transaction().scan(&from, &end, self.tier)?.next().transpose()? else {
             return Ok(());
         };
+        let Some((_, values)) = &self.row_and_values(table, index, &entry)? else { return Ok(()) };
         let Some(other) = self.find_excluding(table, index, values, Some(&own))? else { return Ok(()) };
         let others = self.index_values(table, index, &other.values)?.unwrap_or_default();
         let [new, old] = [values, &others].map(|values| self.describe_entry(table, index, values));
@@ -102,6 +106,22 @@ impl Executor<'_> {
         Ok(found)
     }
 
+    /// Returns the row of an entry and its values in the columns of the index, unless one of these is NULL.
+    fn row_and_values(
+        &self,
+        table: &Table,
+        index: &Index,
+        entry: &[u8],
+    ) -> RunResult<Option<(StoredRow, Vec<Datum>)>> {
+        let key = Bytes::from([&storage_prefix(table.storage)[..], split_value(index, entry).0].concat());
+        let stored =
+            self.read_key(&key)?.ok_or_else(|| SqlError::internal("an entry names a missing row"))?;
+        let row = StoredRow::decode(&self.state.schema, table, key, &stored)?;
+        let values =
+            self.index_values(table, index, &row.values)?.filter(|values| !values.iter().any(Datum::is_null));
+        Ok(values.map(|values| (row, values)))
+    }
+
     /// Returns the row of an entry if all operators are true for it and the `values`.
     fn row_if_conflicting(
         &self,
@@ -111,15 +131,7 @@ impl Executor<'_> {
         values: &[Datum],
         operators: &[(usize, Option<ResolvedFunction>)],
     ) -> RunResult<Option<StoredRow>> {
-        let key = Bytes::from([&storage_prefix(table.storage)[..], split_value(index, entry).0].concat());
-        let stored =
-            self.read_key(&key)?.ok_or_else(|| SqlError::internal("an entry names a missing row"))?;
-        let row = StoredRow::decode(&self.state.schema, table, key, &stored)?;
-        let Some(others) =
-            self.index_values(table, index, &row.values)?.filter(|others| !others.iter().any(Datum::is_null))
-        else {
-            return Ok(None);
-        };
+        let Some((row, others)) = self.row_and_values(table, index, entry)? else { return Ok(None) };
         for (place, function) in operators {
             let pair = [values[*place].clone(), others[*place].clone()];
             let holds = match function {

@@ -7,7 +7,7 @@ use crate::{
     operator_classes::{OPERATOR_CLASSES, OperatorClass},
     schema::{
         Check, Column, ColumnDefault, DatabaseSchema, Deferral, Domain, ForeignKey, ForeignKeyAction, Index,
-        IndexKind, Table, UserType,
+        IndexKind, IndexedColumn, Table, UserType,
     },
     stored_expression::order_text,
 };
@@ -152,7 +152,7 @@ pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, 
 
 fn exclusion_text(state: &SessionState, table: &Table, index: &Index, is_pretty: bool) -> String {
     let part = |(place, operator): &(usize, String)| {
-        format!("{} WITH {operator}", state.index_column_text(table, &index.columns[*place], is_pretty))
+        format!("{} WITH {operator}", key_text(state, table, &index.columns[*place], is_pretty))
     };
     let (method, parts) =
         (index.method.as_deref().unwrap_or("btree"), Vec::from_iter(index.operators.iter().map(part)));
@@ -196,6 +196,23 @@ pub(super) fn index_text(state: &SessionState, table: &Table, index: &Index, is_
     )
 }
 
+/// Spells a column of an index with its collation, its operator class and its order.
+fn key_text(state: &SessionState, table: &Table, column: &IndexedColumn, is_pretty: bool) -> String {
+    let class = column.operator_class.as_ref().map_or(String::new(), |name| {
+        let extension =
+            OPERATOR_CLASSES.iter().find(|class| class.name == name).and_then(OperatorClass::extension);
+        format!(" {}{name}", extension.map_or(String::new(), |extension| state.extension_prefix(extension)))
+    });
+    let collation = column
+        .collation
+        .as_ref()
+        .map_or(String::new(), |name| format!(" COLLATE {}", quote_identifier(name)));
+    state.index_column_text(table, column, is_pretty)
+        + &collation
+        + &class
+        + order_text(column.is_descending, column.nulls_first)
+}
+
 /// Spells an index with `target` between `ON` and its columns.
 pub(super) fn index_text_on(
     state: &SessionState,
@@ -204,22 +221,7 @@ pub(super) fn index_text_on(
     is_pretty: bool,
     target: &str,
 ) -> String {
-    let columns = index.columns.iter().map(|column| {
-        let order = order_text(column.is_descending, column.nulls_first);
-        let class = column.operator_class.as_ref().map_or(String::new(), |name| {
-            let extension =
-                OPERATOR_CLASSES.iter().find(|class| class.name == name).and_then(OperatorClass::extension);
-            format!(
-                " {}{name}",
-                extension.map_or(String::new(), |extension| state.extension_prefix(extension))
-            )
-        });
-        let collation = column
-            .collation
-            .as_ref()
-            .map_or(String::new(), |name| format!(" COLLATE {}", quote_identifier(name)));
-        state.index_column_text(table, column, is_pretty) + &collation + &class + order
-    });
+    let columns = index.columns.iter().map(|column| key_text(state, table, column, is_pretty));
     let mut text = format!(
         "CREATE {}INDEX {} ON {target} ({})",
         if index.kind.is_unique() { "UNIQUE " } else { "" },

@@ -64,3 +64,12 @@ async fn the_neighbors_find_each_overlap_of_a_statement() {
         assert_eq!(ask(&mut a, &format!("INSERT INTO stays VALUES {rows}")).await, expected, "{rows}");
     }
 }
+
+#[tokio::test]
+async fn a_row_that_is_gone_before_its_check_hides_no_overlap() {
+    let (_engine, mut a, _) = with_stays().await;
+    let body = "INSERT INTO stays VALUES (1, '[15,16)'); DELETE FROM stays WHERE days = '[11,12)'; SELECT 9";
+    run(&mut a, &format!("CREATE FUNCTION swap() RETURNS int LANGUAGE sql AS $${body}$$")).await;
+    let insert = "INSERT INTO stays SELECT CASE n WHEN 1 THEN 1 ELSE swap() END, '[11,12)' FROM generate_series(1, 2) n";
+    assert_eq!(ask(&mut a, insert).await, "23P01");
+}

@@ -78,3 +78,6 @@ SELECT id, name, list FROM parts ORDER BY id;
 > [id int4, name text, list _int4]
 > 1|NULL|NULL
 > 2|n2|{2}
+UPDATE parts SET tree['2024'] = '1' WHERE id = 2 RETURNING tree;
+SELECT * FROM jsonb_to_record('{"a": 0}') x (a positive);
+SELECT to_number('12345678', '9999.99');

@@ -131,3 +131,8 @@ SELECT n, numbers FROM (VALUES (1), (2)) v (n) LEFT JOIN numbers() ON n + number
 SELECT count(*) FROM pg_class WHERE oid::regclass IN ('sales', 'copied');
 > [count int8]
 > 2
+SELECT n / 2 FROM generate_series(2, 9) n ORDER BY 1 OFFSET 1 FETCH FIRST 2 ROWS WITH TIES;
+SELECT n / 2 FROM generate_series(2, 9) n ORDER BY 1 OFFSET 1 FETCH FIRST 0 ROWS WITH TIES;
+CREATE VIEW leaders AS SELECT n / 2 AS half, count(*) FROM generate_series(2, 6) n GROUP BY 1 ORDER BY 2 DESC FETCH FIRST ROW WITH TIES;
+SELECT * FROM leaders WHERE half > 1;
+SELECT 1 FETCH FIRST ROW WITH TIES;

@@ -13,7 +13,9 @@ pub(super) const BLOCK_BYTES: usize = 16;
 type Block = [u8; BLOCK_BYTES];
 
 /// Changes a block in place. It encrypts if its second argument is true, and decrypts otherwise.
-pub(super) struct Aes(Box<dyn Fn(&mut Block, bool)>);
+type BlockCipher = dyn Fn(&mut Block, bool);
+
+pub(super) struct Aes(Box<BlockCipher>);
 
 impl Aes {
     /// Appends zeros to the key until it has 16, 24 or 32 bytes. Further bytes are ignored.

@@ -285,6 +285,8 @@ pub struct Query {
     pub order_by: Vec<OrderItem>,
     /// `LIMIT ALL` is the literal NULL.
     pub limit: Option<Expr>,
+    /// `true` after `FETCH .. WITH TIES`.
+    pub has_ties: bool,
     pub offset: Option<Expr>,
     pub locking: Vec<LockingClause>,
 }

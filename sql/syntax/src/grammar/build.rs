@@ -36,7 +36,15 @@ pub(crate) fn build_call(name: &str, arguments: Vec<Expr>, position: usize) -> E
 }
 
 pub(crate) fn build_query(body: QueryBody) -> Box<Query> {
-    Box::new(Query { with: None, body, order_by: Vec::new(), limit: None, offset: None, locking: Vec::new() })
+    Box::new(Query {
+        with: None,
+        body,
+        order_by: Vec::new(),
+        limit: None,
+        has_ties: false,
+        offset: None,
+        locking: Vec::new(),
+    })
 }
 
 /// Builds `SELECT columns FROM table`. An empty list of columns means `*`.

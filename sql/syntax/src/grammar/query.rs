@@ -306,7 +306,8 @@ impl Parser<'_> {
             let (clause, target, value) = match self.peek() {
                 "limit" | "fetch" if !has_limit => {
                     has_limit = true;
-                    ("LIMIT", &mut query.limit, self.parse_limit()?)
+                    let limit = self.parse_limit(&mut query.has_ties)?;
+                    ("LIMIT", &mut query.limit, limit)
                 }
                 "offset" if !has_offset => {
                     has_offset = true;
@@ -328,7 +329,7 @@ impl Parser<'_> {
         self.eat("row") || self.eat("rows")
     }
 
-    fn parse_limit(&mut self) -> SqlResult<Expr> {
+    fn parse_limit(&mut self, has_ties: &mut bool) -> SqlResult<Expr> {
         let position = self.position();
         if self.eat("limit") {
             let limit =
@@ -350,9 +351,8 @@ impl Parser<'_> {
         if !self.eat_rows() {
             return Err(self.syntax_error());
         }
-        self.refuse("with ties", "WITH TIES")?;
-        self.expect("only")?;
-        Ok(limit)
+        *has_ties = self.eat_phrase("with ties");
+        if *has_ties { Ok(limit) } else { self.expect("only").map(|()| limit) }
     }
 
     fn parse_locking(&mut self, clauses: &mut Vec<LockingClause>) -> SqlResult<()> {

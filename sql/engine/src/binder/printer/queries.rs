@@ -56,7 +56,12 @@ impl<'a> Printer<'a> {
         }
         self.order("\n  ORDER BY ", &query.order_by)?;
         self.clause("\n OFFSET ", query.offset.as_ref())?;
-        self.clause("\n LIMIT ", query.limit.as_ref())
+        match &query.limit {
+            Some(count) if query.has_ties => {
+                self.arguments("\n FETCH FIRST (", std::slice::from_ref(count), ") ROWS WITH TIES")
+            }
+            count => self.clause("\n LIMIT ", count.as_ref()),
+        }
     }
 
     /// Prints `start`, which ends with a parenthesis, then a query, and the closing parenthesis.
