@@ -79,5 +79,9 @@ SELECT id, name, list FROM parts ORDER BY id;
 > 1|NULL|NULL
 > 2|n2|{2}
 UPDATE parts SET tree['2024'] = '1' WHERE id = 2 RETURNING tree;
+> [tree jsonb]
+> {"2024": 1}
 SELECT * FROM jsonb_to_record('{"a": 0}') x (a positive);
+> ERROR 23514
 SELECT to_number('12345678', '9999.99');
+> ERROR 22003

@@ -132,7 +132,16 @@ SELECT count(*) FROM pg_class WHERE oid::regclass IN ('sales', 'copied');
 > [count int8]
 > 2
 SELECT n / 2 FROM generate_series(2, 9) n ORDER BY 1 OFFSET 1 FETCH FIRST 2 ROWS WITH TIES;
+> [?column? int4]
+> 1
+> 2
+> 2
 SELECT n / 2 FROM generate_series(2, 9) n ORDER BY 1 OFFSET 1 FETCH FIRST 0 ROWS WITH TIES;
+> [?column? int4]
 CREATE VIEW leaders AS SELECT n / 2 AS half, count(*) FROM generate_series(2, 6) n GROUP BY 1 ORDER BY 2 DESC FETCH FIRST ROW WITH TIES;
+> CREATE VIEW
 SELECT * FROM leaders WHERE half > 1;
+> [half int4, count int8]
+> 2|2
 SELECT 1 FETCH FIRST ROW WITH TIES;
+> ERROR 42601
