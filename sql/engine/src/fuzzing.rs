@@ -85,6 +85,14 @@ fn values() -> Vec<Vec<u8>> {
         (SqlType::JSONB, r#"{"a":[1e40,null,"\u00e4\n"],"b":{"":true}}"#),
         (SqlType::TEXT.array(), r#"{a,NULL,"b \"c"}"#),
         (SqlType::INT2VECTOR, "1 2"),
+        (SqlType::VARBIT, "x1f"),
+        (SqlType::TIMETZ, "04:05:06.7-08:30"),
+        (SqlType::CIDR, "10.1/16"),
+        (SqlType::MACADDR, "0800.2b01.0203"),
+        (SqlType::NUMRANGE, "(1.50,\"2e3\"]"),
+        (SqlType::DATERANGE, "[2020-01-01,infinity]"),
+        (SqlType::TSVECTOR, "a:1A,3 'b ''c':2"),
+        (SqlType::TSQUERY, "!a:*AB <2> (b | 'c d') & e"),
     ];
     let in_both_formats = |(sql_type, text): (SqlType, &str)| {
         let number = SqlType::all().position(|other| other == sql_type).expect("the type is listed") as u8;
@@ -165,6 +173,14 @@ fn scripts() -> Vec<Vec<u8>> {
          BEGIN; UPDATE t SET a = a + 2 RETURNING *\nALTER TABLE t ADD c int CHECK (c > 0); COMMIT\n\
          SELECT b, sum(a) OVER (ORDER BY b) FROM t LEFT JOIN t u USING (a, b) WHERE a IN (SELECT 3)",
         "SELECT 1.5 ^ x, '{\"a\":1}'::jsonb -> 'a', to_char(now(), 'YYYY') FROM generate_series(1, 3) x GROUP BY x",
+        "CREATE TABLE p (a int, r int4range) PARTITION BY RANGE (a); CREATE TABLE q PARTITION OF p FOR VALUES FROM (0) TO (9)\n\
+         ALTER TABLE q ADD EXCLUDE USING gist (r WITH &&); INSERT INTO p VALUES (1, '[1,3)'), (2, '(4,)')\n\
+         SELECT sum(a) OVER (ORDER BY a RANGE 1 PRECEDING EXCLUDE TIES) FROM p GROUP BY CUBE (a, r)",
+        "DO $$ DECLARE a int[]; r record; BEGIN FOR r IN SELECT 2 AS n LOOP a[r.n] := 1 / 0; END LOOP; \
+         EXCEPTION WHEN others THEN EXECUTE 'SELECT $1' INTO r USING SQLERRM; RAISE NOTICE '%', r; END $$",
+        "SELECT to_char(-1.5, 'S0,9.9'), to_number('1-', '9MI'), to_timestamp('5 dec 99 +2', 'DD Mon YY TZH')\n\
+         SELECT ts_headline('a.b/c ran <i>x@y.de', websearch_to_tsquery('\"run x\" or -c')), word_similarity('ab', 'b ä')\n\
+         SELECT * FROM json_to_record('{\"a\":[[1]]}') x (a int[], b text)",
     ];
     scripts.map(|script| script.as_bytes().to_vec()).into()
 }
