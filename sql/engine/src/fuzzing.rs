@@ -113,6 +113,12 @@ fn value(bytes: &[u8]) -> bool {
             0 => parse_text(sql_type, str::from_utf8(input).ok()?, session).ok()?,
             _ => parse_binary(sql_type, input).ok()?,
         };
+        // As in PostgreSQL, the text of a query does not show how a chain of `&` or `|` is nested.
+        let datum = if sql_type.base == SqlType::TSQUERY.base {
+            parse_text(sql_type, &to_text(&datum, sql_type, session), session).ok()?
+        } else {
+            datum
+        };
         let describe =
             |datum: Datum| (to_text(&datum, sql_type, session), written(|out| write_key(&datum, out)), datum);
         let stored = written(|out| write_stored(&datum, out));

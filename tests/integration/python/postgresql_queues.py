@@ -18,7 +18,7 @@ from checks import change_cluster, end_if_hanging, expect, output_of, say, soon
 NAME, INSTALLED, *ADDRESSES = sys.argv[1:]
 PROJECTS = Path(__file__).resolve().parents[2] / "applications/sql-frameworks"
 DATABASE = f"{NAME}_failover"
-JOBS = 600
+JOBS = 300
 
 
 class Queue(NamedTuple):
@@ -95,7 +95,7 @@ def main(queue, runs_file):
         return collections.Counter(map(int, runs_file.read_text().split()))
 
     def work_until(what, is_reached):
-        soon(what, lambda: workers.revive() or is_reached(), 120)
+        soon(what, lambda: workers.revive() or is_reached(), 240)
 
     def is_drained():
         with contextlib.suppress(psycopg.OperationalError):

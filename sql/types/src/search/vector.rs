@@ -103,7 +103,10 @@ impl SearchVector {
             let count = u16::from_be_bytes(take_array(&mut bytes)?);
             let occurrences = (0..count).map(|_| {
                 let bits = u16::from_be_bytes(take_array(&mut bytes)?);
-                Ok(Occurrence { position: bits & MAX_POSITION, weight: (bits >> 14) as u8 })
+                match bits & MAX_POSITION {
+                    0 => Err(malformed("tsvector")),
+                    position => Ok(Occurrence { position, weight: (bits >> 14) as u8 }),
+                }
             });
             lexemes.push(Lexeme { word, occurrences: occurrences.collect::<SqlResult<_>>()? });
         }

@@ -48,6 +48,11 @@ fn dimensions_are_bounded_before_elements_are_read() {
 }
 
 #[test]
+fn a_binary_tsvector_cannot_have_a_position_that_its_text_lacks() {
+    assert_eq!(code(parse_binary(SqlType::TSVECTOR, b"\0\0\0\x01a\0\0\x01\0\0")), "22P03");
+}
+
+#[test]
 fn rows_nest_only_while_their_text_fits_into_a_value() {
     let field = RecordField { name: "f1".into(), sql_type: SqlType::RECORD, modifier: -1 };
     let wrap =
