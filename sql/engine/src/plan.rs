@@ -147,7 +147,7 @@ pub(crate) struct TableRules {
     pub(crate) checks: Vec<(String, Scalar)>,
     /// The conditions that the rows of a partition must meet.
     pub(crate) bounds: Vec<Scalar>,
-    /// The OIDs of the partitions that have the rows of a partitioned table.
+    /// Lists the OIDs of the leaf partitions, which store the rows of a partitioned table.
     pub(crate) leaves: Vec<u32>,
     /// The foreign keys that refer to the table, each as its own table and its position there.
     pub(crate) children: Vec<(Arc<Table>, usize)>,

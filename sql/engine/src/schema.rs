@@ -521,6 +521,10 @@ impl Index {
         self.kind.is_unique() && self.deferral.is_none()
     }
 
+    pub(crate) fn is_exclusion(&self) -> bool {
+        matches!(self.kind, IndexKind::Exclusion(_))
+    }
+
     /// Returns whether queries may find rows through the index.
     pub(crate) fn is_readable(&self) -> bool {
         !self.is_building && !self.has_no_entries

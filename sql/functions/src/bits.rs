@@ -96,7 +96,7 @@ fn combine(operator: char, left: &str, right: &str) -> SqlResult<Datum> {
     .into())
 }
 
-/// Moves the bits, and fills the free places with zeros. A negative count moves them to the right.
+/// Shifts a bit string to the left, and fills it with zeros. A negative count shifts it to the right.
 fn shift_left(digits: &str, count: i64) -> Datum {
     let zeros = "0".repeat(digits.len().min(count.unsigned_abs() as usize));
     if count < 0 { [&zeros, &digits[..digits.len() - zeros.len()]] } else { [&digits[zeros.len()..], &zeros] }

@@ -88,7 +88,7 @@ fn construct(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     SqlRange::new(call.argument_type(0)?, bounds).map(Datum::from)
 }
 
-/// Applies a test to both arguments. It fails if one of them is empty.
+/// Applies a test to two ranges. The result is false if one of them is empty.
 fn test(call: &FunctionCall<'_>, holds: fn(Places<'_>, Places<'_>) -> bool) -> SqlResult<Datum> {
     Ok(call
         .range(0)?

@@ -53,7 +53,7 @@ impl Inet {
         self.octets().iter().enumerate().map(|(place, octet)| octet & mask(place)).collect()
     }
 
-    /// Returns the network, which has zeros after the prefix.
+    /// Returns the network address, in which the host bits are zero.
     pub fn to_network(self) -> Inet {
         Inet { address: address_of(&self.network(self.prefix_bits)).unwrap_or(self.address), ..self }
     }

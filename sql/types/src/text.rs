@@ -168,7 +168,7 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
     }
 }
 
-/// Returns whether the bytes in a datum of this type stand for something else than bytes.
+/// Returns whether this type stores an encoded value in `Datum::Bytes`, as `inet` does.
 fn has_own_encoding(base: BaseType) -> bool {
     use BaseType::*;
     matches!(base, Inet | Cidr | Macaddr | TimeTz | TsVector | TsQuery)

@@ -123,7 +123,7 @@ fn river(root: &Path) -> Result<PathBuf, String> {
     go_program(root, &["-buildvcs=false", "."]).map(|folder| folder.join("river"))
 }
 
-/// Runs `go install` in River's project, which only counts for a local package. Returns the folder with the program.
+/// Runs `go install` with River's project as the working directory. Returns the folder with the program.
 fn go_program(root: &Path, args: &[&str]) -> Result<PathBuf, String> {
     let folder = target(root).join("go-programs");
     let mut go = Command::new("go");

@@ -6,7 +6,7 @@ use sql_types::{BaseType, CastContext, SqlError, SqlResult, SqlState, SqlType};
 use super::{Binder, Typed, coercion::is_allowed, error_at};
 use crate::plan::{FRAME_VALUES, Scalar};
 
-/// Returns the type of the offsets for a key of `RANGE`, and the type in which the key is moved. That one does not overflow or wrap.
+/// Returns the type of the offsets of a `RANGE` frame, and the type in which they are added to the sort key without overflow.
 fn range_types(key: SqlType) -> Option<[SqlType; 2]> {
     Some(match key.base {
         _ if key.is_array => return None,

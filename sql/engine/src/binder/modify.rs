@@ -230,7 +230,7 @@ impl Binder<'_> {
         let ConflictAction::Update { assignments, filter } = &clause.action else {
             return Ok(ConflictPlan { indexes, update: None });
         };
-        if indexes[&table.oid].iter().any(|position| !table.indexes[*position].operators.is_empty()) {
+        if indexes[&table.oid].iter().any(|position| table.indexes[*position].is_exclusion()) {
             return Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
                 "ON CONFLICT DO UPDATE not supported with exclusion constraints",
@@ -425,7 +425,7 @@ fn conflict_indexes(
     };
     let takes_exclusions = !matches!(target, Some(ConflictTarget::Index { .. }));
     let is_usable = |index: &Index| {
-        (is_unique(index) || (takes_exclusions && !index.operators.is_empty() && index.deferral.is_none()))
+        (is_unique(index) || (takes_exclusions && index.is_exclusion() && index.deferral.is_none()))
             && !index.is_building
     };
     let matching = |test: &dyn Fn(&Index) -> bool| -> Vec<usize> {

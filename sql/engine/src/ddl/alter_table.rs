@@ -69,7 +69,7 @@ pub(super) fn alter_table(
     Ok(())
 }
 
-/// Returns whether a partition needs an action of its table too. New columns, new constraints and drops reach it in other ways.
+/// Returns whether `ALTER TABLE` repeats an action on a partition. Other code adds and drops the columns and constraints of partitions.
 fn is_repeated(action: &AlterTableAction, table: &Table, partition: &Table) -> bool {
     use AlterTableAction::*;
     match action {

@@ -17,7 +17,7 @@ use crate::{
     schema::{Check, Column, ColumnDefault, Index, IndexKind, Table},
 };
 
-/// A relation whose columns a table has got.
+/// Holds the relation that a `LIKE` clause copies.
 pub(super) struct Model<'a> {
     table: Arc<Table>,
     /// The position in the new table of each column.
@@ -73,7 +73,7 @@ impl Model<'_> {
         position: usize,
     ) -> RunResult<ColumnDefault> {
         Ok(match &self.table.columns[position].default {
-            // The numbers of such a default need no further privilege.
+            // A column's default calls `nextval` without a check, so copying it needs the privilege.
             ColumnDefault::Sequence(sequence) if self.includes(CopiedPart::Defaults) => change
                 .require_privilege(*sequence, Privilege::Usage)
                 .map(|()| ColumnDefault::Sequence(*sequence))?,

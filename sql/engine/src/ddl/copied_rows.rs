@@ -21,7 +21,7 @@ pub(crate) fn can_load(state: &SessionState, table: &Table) -> bool {
         && !table.is_view()
         && table.partitioning.is_none()
         && !table.columns.iter().any(|column| column.is_commit_timestamp)
-        && !table.indexes.iter().any(|index| index.is_building || !index.operators.is_empty())
+        && !table.indexes.iter().any(|index| index.is_building || index.is_exclusion())
         && !constraints.any(|(oid, deferral)| state.constraint_modes.defers(oid, deferral))
 }
 

@@ -185,7 +185,7 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
     Ok(found)
 }
 
-/// Lists the partitions of a table, or what these have for a part of the table.
+/// Lists the partitions of a table, or their copies of its column, index, constraint or trigger.
 fn counterparts(schema: &DatabaseSchema, object: Object) -> SqlResult<Vec<Object>> {
     let (Object::Table(table)
     | Object::Column(table, _)

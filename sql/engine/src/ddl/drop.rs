@@ -172,11 +172,7 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
                     .remove(&oid)
                     .and_then(|table| Some(table.partition_of.as_ref()?.parent));
                 if let Some(parent) = parent.filter(|parent| !objects.contains(&Object::Table(*parent))) {
-                    change
-                        .table_mut(parent)?
-                        .partitioning
-                        .iter_mut()
-                        .for_each(|partitioning| drop(partitioning.partitions.remove(&oid)));
+                    change.table_mut(parent)?.remove_partition(oid);
                 }
             }
             Object::Type(oid) => {

@@ -55,10 +55,8 @@ pub(super) fn check_built_exclusions(change: &Change<'_, '_>) -> RunResult<()> {
     for table in change.schema.tables.values() {
         let old_storage =
             |index: &Index| change.state.schema.tables.get(&table.oid)?.index(index.oid)?.storage;
-        for index in table
-            .indexes
-            .iter()
-            .filter(|index| !index.operators.is_empty() && index.storage != old_storage(index))
+        for index in
+            table.indexes.iter().filter(|index| index.is_exclusion() && index.storage != old_storage(index))
         {
             excluding_operators(table, index)?;
             for_each_row(change, table, |row| change.executor.check_excluded_row(table, index, &row.values))?;

@@ -27,8 +27,7 @@ pub(super) fn apply_method(change: &Change<'_, '_>, table: &Table, index: &mut I
     }
     // These two methods have no limit for the size of a value, but the key of an entry has one.
     let has_short_keys = index.columns.iter().all(|column| column.sql_type(table).length() > 0);
-    index.has_no_entries =
-        index.operators.is_empty() && !(matches!(method, "hash" | "brin") && has_short_keys);
+    index.has_no_entries = !(index.is_exclusion() || (matches!(method, "hash" | "brin") && has_short_keys));
     if index.has_no_entries {
         change.inform(format!(
             "index \"{}\" uses the method {method}, and does not make queries faster",

@@ -13,6 +13,7 @@ use super::{
     copied_definitions::copy_index,
     foreign_keys::check_parents_exist,
     names::check_constraint_name,
+    triggers::new_position,
 };
 use crate::{
     interruption::RunResult,
@@ -48,7 +49,7 @@ fn check_parent(table: &Table) -> SqlResult<()> {
     let has_key = |index: &Index| {
         key.clone().all(|column| index.positions().any(|position| Some(position) == column.position()))
     };
-    if table.indexes.iter().any(|index| !index.operators.is_empty()) {
+    if table.indexes.iter().any(|index| index.is_exclusion()) {
         Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,
             "exclusion constraints are not supported on partitioned tables",
@@ -163,10 +164,7 @@ fn inherit_trigger(change: &mut Change<'_, '_>, oid: u32, original: &Trigger) ->
     let copy = change.table(oid)?.copy_of(original.oid).map_or_else(|| change.new_oid(oid), Ok)?;
     let table = change.table_mut(oid)?;
     table.triggers.retain(|trigger| trigger.oid != copy);
-    let Err(place) = table.triggers.binary_search_by(|other| other.name.cmp(&original.name)) else {
-        let message = format!("trigger \"{}\" for relation \"{}\" already exists", original.name, table.name);
-        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message).into());
-    };
+    let place = new_position(table, &original.name)?;
     table.triggers.insert(place, Trigger { oid: copy, comment: None, ..original.clone() });
     Ok(link(change, oid, original.oid, copy)?)
 }

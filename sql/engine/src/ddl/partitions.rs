@@ -205,10 +205,6 @@ pub(super) fn detach(change: &mut Change<'_, '_>, parent: u32, name: &QualifiedN
         change.table_mut(oid)?.triggers.retain(|trigger| !names.contains(&&trigger.name));
     }
     change.table_mut(table.oid)?.partition_of = None;
-    change
-        .table_mut(parent)?
-        .partitioning
-        .iter_mut()
-        .for_each(|partitioning| drop(partitioning.partitions.remove(&table.oid)));
+    change.table_mut(parent)?.remove_partition(table.oid);
     Ok(())
 }

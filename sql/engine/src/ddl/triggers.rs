@@ -59,10 +59,7 @@ pub(super) fn run(
         }
     };
     let table = change.table_mut(oid)?;
-    let Err(place) = table.triggers.binary_search_by(|other| other.name.cmp(&trigger.name)) else {
-        let message = format!("trigger \"{}\" for relation \"{}\" already exists", trigger.name, table.name);
-        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message).into());
-    };
+    let place = new_position(table, &trigger.name)?;
     if table.triggers.len() >= MAX_TRIGGERS {
         return Err(SqlError::new(
             SqlState::PROGRAM_LIMIT_EXCEEDED,
@@ -72,6 +69,15 @@ pub(super) fn run(
     }
     table.triggers.insert(place, trigger);
     Ok(())
+}
+
+/// Returns the position for a new trigger, which keeps the triggers sorted by name. Fails if the name is in use.
+pub(super) fn new_position(table: &Table, name: &str) -> SqlResult<usize> {
+    let Err(place) = table.triggers.binary_search_by(|other| other.name.as_str().cmp(name)) else {
+        let message = format!("trigger \"{name}\" for relation \"{}\" already exists", table.name);
+        return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
+    };
+    Ok(place)
 }
 
 fn table_oid(found: RelationId, name: &QualifiedName) -> SqlResult<u32> {

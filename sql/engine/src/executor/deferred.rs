@@ -37,7 +37,7 @@ pub(super) enum DeferredCause {
     Reference(Bytes),
     /// The parent's row with the values was removed.
     Removal,
-    /// A second row has got the values of a unique constraint, or any row those of an exclusion constraint.
+    /// A new entry duplicates a unique key, or belongs to an exclusion constraint.
     Duplicate,
     /// A constraint trigger has not fired yet. The values are its old and its new row.
     Trigger(TriggerEvent),
@@ -116,7 +116,7 @@ impl Executor<'_> {
         }
     }
 
-    /// Has the values of a new entry checked after the statement, or before the commit.
+    /// Defers the check of a new index entry to the end of the statement, or to the commit.
     pub(super) fn defer_duplicate(&self, table: &Table, index: &Index, values: &[Datum]) -> RunResult<()> {
         let (values, cause) = (values.to_vec(), DeferredCause::Duplicate);
         self.defer(DeferredCheck {
@@ -178,9 +178,7 @@ impl Executor<'_> {
                 self.with_changes(true, || self.call_trigger(call))?;
             }
             match table.index(check.constraint) {
-                Some(index) if !index.operators.is_empty() => {
-                    self.check_exclusion(table, index, &check.values)?
-                }
+                Some(index) if index.is_exclusion() => self.check_exclusion(table, index, &check.values)?,
                 Some(index) if self.has_more_entries(table, index, &check.values, 1)? => {
                     return Err(self.duplicate_key(table, index, &check.values).into());
                 }

@@ -7,13 +7,13 @@ use bytes::Bytes;
 use core_types::ScanDirection;
 use kv::LockMode;
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction, resolve_operator};
-use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use sql_types::{Datum, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck};
 use crate::{
-    index_entries::{index_prefix, split_value},
+    index_entries::index_prefix,
     interruption::RunResult,
-    keys::{prefix_range, storage_prefix},
+    keys::prefix_range,
     rows::StoredRow,
     schema::{Index, Table},
 };
@@ -45,7 +45,7 @@ impl Executor<'_> {
         let from = index_prefix(table, index, values);
         let equal = index.operators.iter().filter(|(_, symbol)| symbol == "=").count();
         let end = prefix_range(index_prefix(table, index, &values[..equal])).1;
-        // A row that is gone again may have hidden the entry before it from the one after it. So that one is checked instead.
+        // If the row was deleted before this check, its two neighbors may overlap. So the check takes the next entry.
         let Some((own, entry)) = self.transaction().scan(&from, &end, self.tier)?.next().transpose()? else {
             return Ok(());
         };
@@ -111,11 +111,9 @@ impl Executor<'_> {
         &self,
         table: &Table,
         index: &Index,
-        entry: &[u8],
+        entry: &Bytes,
     ) -> RunResult<Option<(StoredRow, Vec<Datum>)>> {
-        let key = Bytes::from([&storage_prefix(table.storage)[..], split_value(index, entry).0].concat());
-        let stored =
-            self.read_key(&key)?.ok_or_else(|| SqlError::internal("an entry names a missing row"))?;
+        let (key, stored) = self.row_of_entry(None, table, index, Bytes::new(), entry.clone())?;
         let row = StoredRow::decode(&self.state.schema, table, key, &stored)?;
         let values =
             self.index_values(table, index, &row.values)?.filter(|values| !values.iter().any(Datum::is_null));
@@ -127,7 +125,7 @@ impl Executor<'_> {
         &self,
         table: &Table,
         index: &Index,
-        entry: &[u8],
+        entry: &Bytes,
         values: &[Datum],
         operators: &[(usize, Option<ResolvedFunction>)],
     ) -> RunResult<Option<StoredRow>> {

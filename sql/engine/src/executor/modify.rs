@@ -37,7 +37,7 @@ pub(super) fn writes_at_once(layout: &Layout) -> bool {
     layout.has_calls && !layout.rules.values().any(|rules| rules.table.is_etcd())
 }
 
-/// Lets `tableoid` name the partition that gets a row.
+/// Sets `tableoid` to the partition that stores the new row.
 fn note_partition(target: &TableSlots, partition: &TableRules, frame: &mut Frame<'_>) {
     if let Some(slot) = target.partition_slot() {
         frame.slots[slot] = partition.table.oid.into();
@@ -136,7 +136,7 @@ impl Executor<'_> {
             conflict.indexes.get(&table.oid).into_iter().flatten().map(|position| &table.indexes[*position])
         {
             let values = self.index_values(table, index, row)?;
-            if let Some(values) = values.as_ref().filter(|_| !index.operators.is_empty())
+            if let Some(values) = values.as_ref().filter(|_| index.is_exclusion())
                 && let Some(other) = self.find_excluding(table, index, values, None)?
             {
                 return Ok(Some(other));
@@ -197,7 +197,7 @@ impl Executor<'_> {
         Ok(row)
     }
 
-    /// Fails unless `row` meets the conditions of policies.
+    /// Fails with 42501 unless `row` passes these checks of row level security.
     pub(super) fn check_policies(
         &self,
         checks: &[(String, Scalar)],

@@ -1,4 +1,4 @@
-//! Finds the partition that has a row, or that gets it. Any other table has all its rows itself.
+//! Routes rows to partitions: finds the one that stores an existing row, or that must store a new one.
 
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 

@@ -83,7 +83,7 @@ impl Executor<'_> {
     }
 
     /// Returns the key and the stored form of the row that an entry of `index` stands for.
-    fn row_of_entry(
+    pub(super) fn row_of_entry(
         &self,
         read_view: Option<usize>,
         table: &Table,

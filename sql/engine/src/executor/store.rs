@@ -240,7 +240,7 @@ impl Executor<'_> {
             self.claim_key(table, index, &entry.key, &entry.values)?;
         } else if index.forbids_duplicates_of(&entry.values) {
             self.admit_deferrable(table, index, &entry.values)?;
-        } else if !index.operators.is_empty() {
+        } else if index.is_exclusion() {
             self.defer_duplicate(table, index, &entry.values)?;
         }
         self.write(entry.key, Some(entry.value))

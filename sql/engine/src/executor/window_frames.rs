@@ -78,7 +78,7 @@ impl<'a> WindowRows<'a> {
         }
     }
 
-    /// Works like [`WindowRows::edge`] for `RANGE` with an offset. Returns `None` for a key of NULL, whose frame ends with its peers.
+    /// Finds the start or the end of a `RANGE` frame with an offset, by binary search. Returns `None` if the row's sort key is NULL.
     fn edge_by_value(&self, side: usize, row: usize) -> Option<usize> {
         let (sort_key, values) = (self.order.keys.last()?, self.frame_values(row));
         let (key, limit) = (Some(&values[FRAME_VALUES - 1]).filter(|key| !key.is_null())?, &values[2 + side]);

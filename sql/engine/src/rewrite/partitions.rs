@@ -1,4 +1,4 @@
-//! Gives the scan of a partition the conditions under which it can have a wanted row. Unless they hold, nothing is read.
+//! Prunes partitions: adds to each scan the conditions under which its partition can have matching rows. If one is false, it reads nothing.
 //!
 //! These conditions do not depend on the row. So they also skip partitions for the values of parameters.
 
@@ -35,7 +35,7 @@ pub(super) fn prune(plan: &mut Plan, _: StackLimit) -> SqlResult<()> {
 /// The slot of a column, and how it is compared with a value.
 type ColumnTest<'a> = (usize, Comparison, &'a Scalar);
 
-/// Takes a condition apart, if it compares one of these slots with a value that can be computed without them.
+/// Returns the slot, the operator and the value of a comparison between a column in `own` and a value that reads no such column.
 fn test_of_column<'a>(condition: &'a Scalar, own: &Slots) -> Option<ColumnTest<'a>> {
     let Scalar::Compare(comparison, pair) = condition else { return None };
     let is_known = |value: &Scalar| !value.reads(own) && !value.is_volatile() && !value.has_subquery();
@@ -50,7 +50,7 @@ fn test_of_column<'a>(condition: &'a Scalar, own: &Slots) -> Option<ColumnTest<'
     }
 }
 
-/// Returns a condition for the value of a test that holds whenever a row passes both the test and the bound.
+/// Derives a condition on the compared value from a partition's bound. If it is false, no row of the partition passes the test.
 fn implied((slot, comparison, value): ColumnTest<'_>, bound: &Scalar) -> Option<Scalar> {
     use Comparison::{Equal, Greater, GreaterOrEqual, Less, LessOrEqual};
     let own = match bound {

@@ -56,6 +56,12 @@ impl Table {
         self.partitioning.iter().flat_map(|partitioning| partitioning.partitions.keys().copied())
     }
 
+    pub(crate) fn remove_partition(&mut self, oid: u32) {
+        if let Some(partitioning) = &mut self.partitioning {
+            partitioning.partitions.remove(&oid);
+        }
+    }
+
     /// Returns the partition key as the columns of an index. A table without partitions has none.
     pub(crate) fn partition_key(&self) -> Index {
         Index {

@@ -168,7 +168,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_function_result(OID) -> TEXT = |state, values| describe(state, values, |own| result_text(state, own).into());
 };
 
-/// The sets that read the catalog. Each returns the values of all its rows as one array.
+/// Lists the set-returning functions that read the catalog. Each returns the values of all its rows as one array.
 pub(crate) static CATALOG_SETS: &[SystemFunction] = functions! {
     pg_partition_ancestors(REGCLASS) -> INTEGERS = |state, values| Ok(about_table(state, values, partitions::ancestor_rows));
     pg_partition_tree(REGCLASS) -> INTEGERS = |state, values| Ok(about_table(state, values, partitions::tree_rows));

@@ -23,7 +23,7 @@ use crate::{
     },
 };
 
-/// OID of the access method of tables.
+/// Identifies `heap`, the access method of tables, in `pg_am`.
 pub(super) const HEAP: u32 = 2;
 
 /// First OID in `pg_attrdef`.
@@ -279,7 +279,7 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             .set("indnatts", (index.columns.len() + index.included.len()) as i64)
             .set("indnkeyatts", index.columns.len() as i64)
             .set("indisunique", index.kind.is_unique())
-            .set("indisexclusion", !index.operators.is_empty())
+            .set("indisexclusion", index.is_exclusion())
             .set("indnullsnotdistinct", index.nulls_are_equal)
             .set("indimmediate", index.deferral.is_none())
             .set("indisvalid", !index.is_building)

@@ -54,7 +54,7 @@ impl Hash {
         ALL.into_iter().find(|hash| hash.number == number)
     }
 
-    /// Returns the hash of all parts in a row.
+    /// Returns the hash of the concatenated parts.
     pub(super) fn digest(&self, parts: &[&[u8]]) -> Vec<u8> {
         let mut state = (self.start)();
         parts.iter().for_each(|part| state.update(part));

@@ -49,7 +49,7 @@ impl Parser<'_> {
         Ok(SchemaStatement::CreatePartition { name, if_not_exists, parent, actions, bound, key })
     }
 
-    /// Parses a constraint or the options of a column, and adds the actions that give them to a table.
+    /// Parses a constraint or a column's options in `PARTITION OF`, and appends the equivalent `ALTER TABLE` actions.
     fn parse_partition_item(&mut self, table: &str, actions: &mut Vec<AlterTableAction>) -> SqlResult<()> {
         if self.is_at_table_constraint() {
             return self

@@ -18,7 +18,7 @@ pub struct RangeBound {
     pub is_inclusive: bool,
 }
 
-/// The place of a bound among all values. It orders lower bounds, upper bounds and values with each other.
+/// Serves as the sort key of a range's bound, so that lower bounds, upper bounds and single values can be compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BoundPlace<'a> {
     BeforeAll,
@@ -94,7 +94,7 @@ impl SqlRange {
     }
 }
 
-/// Gives a bound of a discrete subtype the wanted inclusion, by moving it to the next value.
+/// Makes a bound of a discrete range inclusive or exclusive, by replacing its value with the next one.
 fn canonical(bound: RangeBound, is_inclusive: bool, subtype: SqlType) -> SqlResult<RangeBound> {
     let value = match bound.value {
         _ if bound.is_inclusive == is_inclusive => return Ok(bound),

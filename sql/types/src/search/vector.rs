@@ -10,7 +10,7 @@ use crate::error::SqlResult;
 use crate::scan::{check_consumed, is_space, take_array, take_prefix, take_while};
 use crate::supervision::{check_value_size, count_steps, sort_in_steps};
 
-/// Later positions become this one.
+/// Limits the position of a lexeme. A larger position is reduced to it.
 pub const MAX_POSITION: u16 = (1 << 14) - 1;
 const MAX_OCCURRENCES: usize = 256;
 
