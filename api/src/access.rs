@@ -29,6 +29,12 @@ pub const SYSTEM_KEYSPACES: [&str; 7] = [
     "system_virtual_schema",
 ];
 
+/// The option of a role that does not have the permissions of the roles of which it is a member.
+pub const NO_INHERIT: &str = "noinherit";
+
+/// Begins the name of an option that gives a variable its first value in the sessions of a role.
+pub const SESSION_DEFAULT: &str = "default.";
+
 /// A user, or a group of users.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Role {
@@ -47,12 +53,15 @@ pub struct Role {
     pub member_of: BTreeSet<String>,
     /// Permissions that were granted to this role, by resource.
     pub grants: BTreeMap<ResourceName, Permissions>,
+    /// Values that a protocol keeps for this role, by name. Only superusers can change those that are no
+    /// [defaults of sessions](SESSION_DEFAULT), because they may give privileges.
+    pub options: BTreeMap<String, String>,
 }
 
 impl fmt::Debug for Role {
     /// Prints only the kinds of the verifiers.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Role { id, name, is_superuser, can_login, verifiers, member_of, grants } = self;
+        let Role { id, name, is_superuser, can_login, verifiers, member_of, grants, options } = self;
         f.debug_struct("Role")
             .field("id", id)
             .field("name", name)
@@ -61,6 +70,7 @@ impl fmt::Debug for Role {
             .field("verifiers", &verifiers.keys())
             .field("member_of", member_of)
             .field("grants", grants)
+            .field("options", options)
             .finish()
     }
 }
@@ -368,6 +378,13 @@ pub enum AccessChange {
         /// `true` if clients must log in.
         is_required: bool,
     },
+    /// Sets or removes some [options](Role::options) of a role.
+    SetOptions {
+        /// Name of the role.
+        name: String,
+        /// The new value of each option. `None` removes it.
+        options: BTreeMap<String, Option<String>>,
+    },
 }
 
 impl fmt::Debug for AccessChange {
@@ -388,6 +405,9 @@ impl fmt::Debug for AccessChange {
                 .field("can_login", can_login)
                 .field("verifiers", &verifiers.keys())
                 .finish(),
+            AccessChange::SetOptions { name, options } => {
+                write!(f, "SetOptions({name:?}: {:?})", options.keys())
+            }
             AccessChange::DropRole { name } => write!(f, "DropRole({name:?})"),
             AccessChange::GrantRole { role, member } => write!(f, "GrantRole({role:?} to {member:?})"),
             AccessChange::RevokeRole { role, member } => write!(f, "RevokeRole({role:?} from {member:?})"),
@@ -415,13 +435,22 @@ pub struct AccessRules {
 }
 
 impl AccessRules {
-    /// Returns a role, and all roles of which it is a member, directly or not. The first one is the role itself.
+    /// Returns a role, and all roles whose permissions it has as a member, directly or not. The first one is the role itself.
     pub fn with_memberships(&self, name: &str) -> Vec<&Arc<Role>> {
+        self.follow_memberships(name, |role| !role.options.contains_key(NO_INHERIT))
+    }
+
+    /// Works like [`AccessRules::with_memberships`], and also follows the memberships of roles with [`NO_INHERIT`].
+    pub fn with_all_memberships(&self, name: &str) -> Vec<&Arc<Role>> {
+        self.follow_memberships(name, |_| true)
+    }
+
+    fn follow_memberships(&self, name: &str, is_followed: impl Fn(&Role) -> bool) -> Vec<&Arc<Role>> {
         let mut found: Vec<&Arc<Role>> = self.roles.get(name).into_iter().collect();
         let mut checked = 0;
         while let Some(role) = found.get(checked) {
             checked += 1;
-            for parent in &role.member_of {
+            for parent in is_followed(role).then_some(&role.member_of).into_iter().flatten() {
                 if let Some(parent) = self.roles.get(parent)
                     && !found.iter().any(|known| known.id == parent.id)
                 {
@@ -494,6 +523,7 @@ mod tests {
             verifiers: BTreeMap::new(),
             member_of: member_of.iter().map(|name| (*name).to_owned()).collect(),
             grants: grants.collect(),
+            options: BTreeMap::new(),
         })
     }
 
@@ -575,6 +605,16 @@ mod tests {
             assert_eq!(granted.iter().collect::<Vec<_>>(), expected, "{resource}");
         }
         assert!(rules.permissions("r3", &"keys:a".parse().unwrap()).is_empty());
+    }
+
+    #[test]
+    fn a_role_that_does_not_inherit_passes_on_only_its_own_permissions() {
+        let options = [(NO_INHERIT.to_owned(), Some(String::new()))].into();
+        let rules =
+            rules().after(&AccessChange::SetOptions { name: "r2".to_owned(), options }, RoleId(0)).unwrap();
+        let permissions = rules.permissions("r1", &"table:k.t".parse().unwrap());
+        assert_eq!(permissions.iter().collect::<Vec<_>>(), [Permission::Read, Permission::Write]);
+        assert_eq!((rules.with_memberships("r1").len(), rules.with_all_memberships("r1").len()), (2, 3));
     }
 
     #[test]

@@ -362,7 +362,9 @@ impl Authorizer {
             Principal::Anonymous | Principal::Node => None,
         };
         let is_superuser = self.is_superuser(principal);
-        let is_protected = |name: &String| !is_superuser && access.is_superuser(name);
+        let is_protected = |name: &String| {
+            !is_superuser && access.with_all_memberships(name).iter().any(|role| role.is_superuser)
+        };
         if let AccessChange::AlterRole { name, is_superuser: new_status, can_login, verifiers } = change {
             let own_roles = own_name.map(|own| access.with_memberships(own)).unwrap_or_default();
             if new_status.is_some() && own_roles.iter().any(|own| own.name == *name) {
@@ -379,12 +381,21 @@ impl Authorizer {
                 return Ok(());
             }
         }
+        if let AccessChange::SetOptions { name, options } = change {
+            if !is_superuser && options.keys().any(|option| !option.starts_with(crate::SESSION_DEFAULT)) {
+                return refuse("Only superusers can change this option of a role");
+            } else if own_name == Some(name) && self.is_valid(principal) {
+                return Ok(());
+            }
+        }
         self.check(principal, needed.0, needed.1)?;
         match change {
             AccessChange::CreateRole { is_superuser: true, .. } if !is_superuser => {
                 refuse("Only superusers can create a role with superuser status")
             }
-            AccessChange::AlterRole { name, .. } if is_protected(name) => {
+            AccessChange::AlterRole { name, .. } | AccessChange::SetOptions { name, .. }
+                if is_protected(name) =>
+            {
                 refuse("Only superusers are allowed to alter a superuser")
             }
             // Nobody can log in with a certificate that a second role claims.
@@ -556,7 +567,9 @@ fn needed_for(schema: &Schema, change: &SchemaChange) -> (Permission, ResourceNa
         // [`Authorizer::check_access_change`] contains further rules for these changes.
         SchemaChange::ChangeAccess(change) => match change {
             AccessChange::CreateRole { .. } => (Create, ResourceName::Roles),
-            AccessChange::AlterRole { name, .. } => (Alter, ResourceName::Role(name.clone())),
+            AccessChange::AlterRole { name, .. } | AccessChange::SetOptions { name, .. } => {
+                (Alter, ResourceName::Role(name.clone()))
+            }
             AccessChange::DropRole { name } => (Drop, ResourceName::Role(name.clone())),
             AccessChange::GrantRole { role, .. } | AccessChange::RevokeRole { role, .. } => {
                 (Authorize, ResourceName::Role(role.clone()))

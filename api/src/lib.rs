@@ -33,7 +33,10 @@ mod ring;
 mod state_machines;
 mod tables;
 
-pub use access::{AccessChange, AccessRules, Permission, Permissions, ResourceName, Role, SYSTEM_KEYSPACES};
+pub use access::{
+    AccessChange, AccessRules, NO_INHERIT, Permission, Permissions, ResourceName, Role, SESSION_DEFAULT,
+    SYSTEM_KEYSPACES,
+};
 pub use authorizer::{AccessObserver, Action, Authorizer, Login, Permit, Principal, Resource};
 pub use catalog::{
     AdvertisedAddresses, AnnouncedNode, BackupSchedule, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind,

@@ -34,6 +34,7 @@ impl AccessRules {
                     verifiers: BTreeMap::new(),
                     member_of: BTreeSet::new(),
                     grants: BTreeMap::new(),
+                    options: BTreeMap::new(),
                 };
                 set_verifiers(&mut role, verifiers);
                 rules.roles.insert(name.clone(), Arc::new(role));
@@ -43,6 +44,13 @@ impl AccessRules {
                 role.is_superuser = is_superuser.unwrap_or(role.is_superuser);
                 role.can_login = can_login.unwrap_or(role.can_login);
                 set_verifiers(role, verifiers);
+            }
+            AccessChange::SetOptions { name, options } => {
+                let own = &mut rules.role_mut(name)?.options;
+                own.retain(|option, _| !options.contains_key(option));
+                own.extend(
+                    options.iter().filter_map(|(option, value)| Some((option.clone(), value.clone()?))),
+                );
             }
             AccessChange::DropRole { name } => {
                 rules.roles.remove(name).ok_or_else(|| role_not_found(name))?;
@@ -121,7 +129,7 @@ impl AccessRules {
         self.check_exists(member)?;
         self.check_exists(name)?;
         let has_role =
-            |one: &str, other: &str| self.with_memberships(one).iter().any(|role| role.name == other);
+            |one: &str, other: &str| self.with_all_memberships(one).iter().any(|role| role.name == other);
         if has_role(name, member) {
             return Err(Error::invalid(format!("{name} is a member of {member}")));
         }
@@ -130,7 +138,7 @@ impl AccessRules {
         }
         self.role_mut(member)?.member_of.insert(name.to_owned());
         // The members of the new member also get more roles.
-        if self.roles.keys().any(|role| self.with_memberships(role).len() > MAX_COMBINED_ROLES) {
+        if self.roles.keys().any(|role| self.with_all_memberships(role).len() > MAX_COMBINED_ROLES) {
             return Err(Error::invalid(format!(
                 "a role may have at most {MAX_COMBINED_ROLES} roles, directly or through other roles"
             )));

@@ -107,6 +107,7 @@ fn role(id: u64, name: &str) -> Role {
         can_login: true,
         verifiers: BTreeMap::new(),
         member_of: [].into(),
+        options: Default::default(),
         grants: BTreeMap::new(),
     }
 }

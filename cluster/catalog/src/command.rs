@@ -171,7 +171,10 @@ fn change_uses_memory(change: &SchemaChange) -> bool {
         | SchemaChange::AlterType { .. }
         | SchemaChange::CreateIndex { .. }
         | SchemaChange::ChangeAccess(
-            AccessChange::CreateRole { .. } | AccessChange::GrantRole { .. } | AccessChange::Grant { .. },
+            AccessChange::CreateRole { .. }
+            | AccessChange::GrantRole { .. }
+            | AccessChange::Grant { .. }
+            | AccessChange::SetOptions { .. },
         ) => true,
         SchemaChange::DropKeyspace { .. }
         | SchemaChange::AlterTable { alteration: TableAlteration::DropColumns { .. }, .. }

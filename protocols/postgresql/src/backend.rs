@@ -155,6 +155,7 @@ fn put_error_fields(out: &mut Vec<u8>, severity: &str, error: &SqlError) {
     put_field(out, b's', error.schema.as_deref());
     put_field(out, b't', error.table.as_deref());
     put_field(out, b'c', error.column.as_deref());
+    put_field(out, b'd', error.data_type.as_deref());
     put_field(out, b'n', error.constraint.as_deref());
 }
 

@@ -4,7 +4,6 @@ mod copy;
 mod extended_query;
 mod login;
 mod results;
-mod roles;
 mod simple_query;
 mod startup;
 

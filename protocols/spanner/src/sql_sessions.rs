@@ -26,6 +26,7 @@ impl Service {
         database: &DatabaseName,
     ) -> Outcome<PooledSession> {
         let start = SessionStart {
+            password_hasher: None,
             principal: caller.principal.clone(),
             user: caller.principal.user_name().unwrap_or("postgres").to_owned(),
             database: database.in_sql.clone(),

@@ -315,9 +315,17 @@ mod tests {
     fn only_the_current_login_makes_a_client_a_superuser() {
         let role = |id, name: &str, is_superuser| {
             let (name, can_login) = (name.to_owned(), true);
-            let (verifiers, member_of, grants) = Default::default();
-            let role =
-                api::Role { id: RoleId(id), name, is_superuser, can_login, verifiers, member_of, grants };
+            let (verifiers, member_of, grants, options) = Default::default();
+            let role = api::Role {
+                id: RoleId(id),
+                name,
+                is_superuser,
+                can_login,
+                verifiers,
+                member_of,
+                grants,
+                options,
+            };
             (role.name.clone(), Arc::new(role))
         };
         let roles = [role(1, "admin", true), role(2, "pat", false)].into();

@@ -39,6 +39,7 @@ mod tests {
             can_login: true,
             verifiers: [].into(),
             member_of: member_of.map(str::to_owned).into_iter().collect(),
+            options: Default::default(),
             grants: grant
                 .into_iter()
                 .map(|(path, permission)| {

@@ -10,6 +10,17 @@ use sql_types::{SqlError, SqlResult};
 /// Name of the role [`Holder::DatabaseOwner`].
 pub(crate) const DATABASE_OWNER: &str = "pg_database_owner";
 
+/// The OIDs and the names of PostgreSQL's roles that scripts grant privileges to. They have no members here.
+pub(crate) const PREDEFINED_ROLES: [(u32, &str); 7] = [
+    (3373, "pg_monitor"),
+    (3374, "pg_read_all_settings"),
+    (3375, "pg_read_all_stats"),
+    (3377, "pg_stat_scan_tables"),
+    (4200, "pg_signal_backend"),
+    (6181, "pg_read_all_data"),
+    (6182, "pg_write_all_data"),
+];
+
 /// Owns an object, or has privileges on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Holder {
@@ -22,6 +33,8 @@ pub(crate) enum Holder {
     DatabaseOwner,
     /// Ids are never used again, so the grants of a dropped role have no effect.
     Role(RoleId),
+    /// One of the [`PREDEFINED_ROLES`], by its OID.
+    Predefined(u32),
 }
 
 /// A privilege on an object. The variants have the order in which the catalog lists them.

@@ -64,6 +64,7 @@ struct Sessions {
 
 /// The sessions of a node.
 pub(crate) struct Activity {
+    pub(crate) started_at: i64,
     store: KvStore,
     sessions: Mutex<Sessions>,
 }
@@ -76,8 +77,8 @@ pub(crate) struct Registration {
 }
 
 impl Activity {
-    pub(crate) fn new(store: KvStore) -> Activity {
-        Activity { store, sessions: Mutex::default() }
+    pub(crate) fn new(store: KvStore, started_at: i64) -> Activity {
+        Activity { started_at, store, sessions: Mutex::default() }
     }
 
     /// Adds the session to which `transaction` belongs.

@@ -18,6 +18,7 @@ mod grouping_sets;
 mod locals;
 mod merge;
 mod modify;
+mod named_arguments;
 mod notes;
 mod partitions;
 mod policies;
@@ -104,6 +105,8 @@ struct Binder<'a> {
     views: Vec<u32>,
     /// The OIDs of the tables whose policies are being bound.
     secured_tables: Vec<u32>,
+    /// The first slot of each scan that policies have put behind a barrier, with the views around that scan.
+    policy_barriers: std::collections::BTreeMap<usize, Vec<u32>>,
     /// Combines the collations of the current expression's operands that are already bound.
     operand_collation: Derivation,
     /// The fields of the rows that are values so far.
@@ -276,6 +279,7 @@ impl<'a> Binder<'a> {
             is_defining: false,
             views: Vec::new(),
             secured_tables: Vec::new(),
+            policy_barriers: Default::default(),
             operand_collation: Derivation::Default,
             row_types: Vec::new(),
             unread_witnesses: BTreeSet::new(),

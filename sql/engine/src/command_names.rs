@@ -2,7 +2,7 @@
 
 use sql_syntax::ast::{
     FunctionName, FunctionStatement, GrantStatement, GrantTarget, NamedDefinition, PolicyAction,
-    RelationKind, SchemaStatement, TriggerAction,
+    RelationKind, RoutineWord, SchemaStatement, TriggerAction,
 };
 
 /// Returns the name of a statement that cannot run inside a transaction block, and `None` for other
@@ -23,7 +23,10 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
     match statement {
         SchemaStatement::CreateDatabase { .. } => "CREATE DATABASE",
         SchemaStatement::DropDatabase { .. } => "DROP DATABASE",
-        SchemaStatement::SetDatabaseOptions { .. } => "ALTER DATABASE",
+        SchemaStatement::SetViewOptions { .. } => "ALTER VIEW",
+        SchemaStatement::SetDatabaseOptions { .. } | SchemaStatement::SetDatabaseDefault { .. } => {
+            "ALTER DATABASE"
+        }
         SchemaStatement::CreateSchema { .. } => "CREATE SCHEMA",
         SchemaStatement::DropSchema { .. } => "DROP SCHEMA",
         SchemaStatement::CreateTable(_) | SchemaStatement::CreatePartition { .. } => "CREATE TABLE",
@@ -50,15 +53,19 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::Function(FunctionStatement::Create(create)) if create.is_procedure => {
             "CREATE PROCEDURE"
         }
+        SchemaStatement::Function(FunctionStatement::Create(create)) if create.aggregate.is_some() => {
+            "CREATE AGGREGATE"
+        }
         SchemaStatement::Function(FunctionStatement::Create(_)) => "CREATE FUNCTION",
         SchemaStatement::Function(FunctionStatement::Alter(name, _) | FunctionStatement::Rename(name, _)) => {
             alter_command(name)
         }
         SchemaStatement::Function(FunctionStatement::Drop { names, .. }) => {
-            match names.first().and_then(|name| name.is_procedure) {
-                Some(false) => "DROP FUNCTION",
-                Some(true) => "DROP PROCEDURE",
-                None => "DROP ROUTINE",
+            match names.first().map(|name| name.word) {
+                Some(RoutineWord::Function) => "DROP FUNCTION",
+                Some(RoutineWord::Procedure) => "DROP PROCEDURE",
+                Some(RoutineWord::Aggregate) => "DROP AGGREGATE",
+                Some(RoutineWord::Routine) | None => "DROP ROUTINE",
             }
         }
         SchemaStatement::Trigger(statement) => match statement.action {
@@ -113,9 +120,10 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
 }
 
 fn alter_command(name: &FunctionName) -> &'static str {
-    match name.is_procedure {
-        Some(false) => "ALTER FUNCTION",
-        Some(true) => "ALTER PROCEDURE",
-        None => "ALTER ROUTINE",
+    match name.word {
+        RoutineWord::Function => "ALTER FUNCTION",
+        RoutineWord::Procedure => "ALTER PROCEDURE",
+        RoutineWord::Aggregate => "ALTER AGGREGATE",
+        RoutineWord::Routine => "ALTER ROUTINE",
     }
 }

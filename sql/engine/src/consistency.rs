@@ -12,7 +12,7 @@ use sql_types::{SqlError, SqlState};
 
 use crate::{
     engine::SqlEngine,
-    executor::{Attempts, Executor, Services, WriterState, referenced_key, refuse_waits},
+    executor::{Attempts, Executor, Services, WriterState, find_parent, has_null, refuse_waits},
     index_entries::{split_value, unique_key},
     interruption::{Interruption, RunResult, sql_error},
     keys::{STORAGE_PREFIX_BYTES, prefix_range, storage_prefix},
@@ -194,11 +194,16 @@ impl Snapshot<'_> {
         if !table.primary_key().is_none_or(is_own_key) {
             checked.add_fault("row", &row.key, format_args!("is not stored under its primary key"));
         }
-        for key in table.foreign_keys.iter().filter(|key| !key.is_not_valid) {
-            let Some(parent) = referenced_key(schema.table(key.parent)?, key, &row.values)? else { continue };
+        for key in table
+            .foreign_keys
+            .iter()
+            .filter(|key| !key.is_not_valid && !has_null(key, &key.columns, &row.values))
+        {
             checked.references += 1;
             // If the key is an index entry, the check of the parent's table proves that its row exists.
-            if self.get(&parent)?.is_none() {
+            if find_parent(schema, key, (&key.columns, &row.values), |unique_key| self.get(unique_key))?
+                .is_none()
+            {
                 checked.add_fault(
                     "row",
                     &row.key,

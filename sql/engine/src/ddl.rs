@@ -3,6 +3,7 @@
 //! A statement changes a copy of the schema (`change.rs`), and reads or rewrites rows in its own transaction
 //! as it goes. `locks.rs` keeps it apart from concurrent changes of the same objects.
 
+mod aggregates;
 mod alter_table;
 mod change;
 mod change_streams;
@@ -60,7 +61,8 @@ use crate::{
     command_names::command_name,
     executor::{CommitStep, Executor, IndexBuild},
     interruption::RunResult,
-    schema::DatabaseSchema,
+    role_options::CREATES_DATABASES,
+    schema::{Database, DatabaseSchema},
     system::SessionState,
 };
 
@@ -75,7 +77,7 @@ pub(crate) struct SchemaChangeOutcome {
 /// Fails if the client may not run the statement, whatever it names. The owners of objects are checked as it finds them.
 pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> SqlResult<()> {
     match statement {
-        SchemaStatement::CreateDatabase { .. } if !state.rights.is_superuser() => {
+        SchemaStatement::CreateDatabase { .. } if !state.rights.has_option(CREATES_DATABASES) => {
             Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to create database"))
         }
         SchemaStatement::CreateComposite { .. }
@@ -101,127 +103,145 @@ pub(crate) fn run(
     statement: &SchemaStatement,
 ) -> RunResult<SchemaChangeOutcome> {
     authorize(executor.state, statement)?;
-    let (mut tag, mut truncated) = (command_name(statement).to_owned(), Vec::new());
     let mut change = Change::new(executor, locks::mode_of(statement));
-    match statement {
-        SchemaStatement::CreateDatabase { name, is_googlesql, owner } => {
-            databases::create_database(&mut change, name, *is_googlesql, owner.as_ref())?
-        }
-        SchemaStatement::DropDatabase { name, if_exists } => {
-            databases::drop_database(change.executor, name, *if_exists)?;
-        }
-        SchemaStatement::SetDatabaseOptions { name, options } => {
-            spanner::set_database_options(&mut change, name, options)?
-        }
-        SchemaStatement::CreateSchema { name, if_not_exists, owner } => {
-            databases::create_namespace(&mut change, name.as_deref(), *if_not_exists, owner.as_ref())?;
-        }
-        SchemaStatement::RenameSchema { name, new_name } => {
-            databases::rename_namespace(&mut change, name, new_name)?
-        }
-        SchemaStatement::SetOwner { object, if_exists, owner } => {
-            owners::set_owner(&mut change, object, *if_exists, owner)?
-        }
-        SchemaStatement::SetSchema { object, if_exists, schema } => {
-            rename::set_namespace(&mut change, object, *if_exists, schema)?
-        }
-        SchemaStatement::DropSchema { names, if_exists, cascade } => {
-            drop::drop_namespaces(&mut change, names, *if_exists, *cascade)?;
-        }
-        SchemaStatement::CreateTable(create) => create_table::create_table(&mut change, create)?,
-        SchemaStatement::CreateTableAs(create) => {
-            if let Some(count) = create_table::create_table_as(&mut change, create)? {
-                tag = format!("SELECT {count}");
-            }
-        }
-        SchemaStatement::CreatePartition { name, if_not_exists, parent, actions, bound, key } => {
-            let created = partitions::create_partition(
-                &mut change,
-                (name, *if_not_exists),
-                parent,
-                bound,
-                key.as_ref(),
-            )?;
-            created.into_iter().try_for_each(|oid| alter_table::apply_actions(&mut change, oid, actions))?
-        }
-        SchemaStatement::AttachIndex { name, partition } => {
-            inheritance::attach_index(&mut change, name, partition)?
-        }
-        SchemaStatement::CreateView(create) => views::create_view(&mut change, create)?,
-        SchemaStatement::Refresh { name, is_concurrent, with_data } => {
-            materialized_views::refresh(&mut change, name, *is_concurrent, *with_data)?
-        }
-        SchemaStatement::Policy(statement) => policies::run(&mut change, statement)?,
-        SchemaStatement::CreateIndex(create) => indexes::create_index(&mut change, create)?,
-        SchemaStatement::SetStoredColumn { index, column, is_stored } => {
-            indexes::set_stored_column(&mut change, index, column, *is_stored)?
-        }
-        SchemaStatement::CreateSequence { name, if_not_exists, options } => {
-            sequences::create_sequence(&mut change, name, *if_not_exists, options)?;
-        }
-        SchemaStatement::AlterSequence { name, if_exists, options } => {
-            sequences::alter_sequence(&mut change, name, *if_exists, options)?;
-        }
-        SchemaStatement::CreateExtension { name, if_not_exists, schema } => {
-            extensions::create_extension(&mut change, name, *if_not_exists, schema)?
-        }
-        SchemaStatement::DropExtension { names, if_exists } => {
-            extensions::drop_extensions(&mut change, names, *if_exists)?
-        }
-        SchemaStatement::CreateEnum { name, labels } => enum_types::create_enum(&mut change, name, labels)?,
-        SchemaStatement::AddEnumLabel { name, label, if_not_exists, neighbor, is_before } => {
-            enum_types::add_label(&mut change, name, label, *if_not_exists, neighbor.as_deref(), *is_before)?;
-        }
-        SchemaStatement::RenameEnumLabel { name, label, new_label } => {
-            enum_types::rename_label(&mut change, name, label, new_label)?
-        }
-        SchemaStatement::RenameType { name, new_name } => {
-            user_types::rename_type(&mut change, name, new_name)?
-        }
-        SchemaStatement::DropType { names, if_exists, is_domain, cascade } => {
-            user_types::drop_types(&mut change, names, *if_exists, *is_domain, *cascade)?
-        }
-        SchemaStatement::CreateComposite { name, attributes } => {
-            user_types::create_composite(&mut change, name, attributes)?
-        }
-        SchemaStatement::AddAttribute { name, attribute } => {
-            user_types::add_attribute(&mut change, name, attribute)?
-        }
-        SchemaStatement::ReplaceAttribute { name, attribute, definition, if_exists } => {
-            user_types::replace_attribute(&mut change, name, attribute, definition.as_ref(), *if_exists)?
-        }
-        SchemaStatement::RenameAttribute { name, attribute, new_name } => {
-            user_types::rename_attribute(&mut change, name, attribute, new_name)?
-        }
-        SchemaStatement::CreateDomain { name, value, checks } => {
-            domains::create_domain(&mut change, name, value, checks)?
-        }
-        SchemaStatement::AlterDomain { name, action } => domains::alter_domain(&mut change, name, action)?,
-        SchemaStatement::Function(statement) => functions::run(&mut change, statement)?,
-        SchemaStatement::Trigger(statement) => triggers::run(&mut change, statement)?,
-        SchemaStatement::AlterTable { kind, name, if_exists, actions } => {
-            alter_table::alter_table(&mut change, *kind, name, *if_exists, actions)?;
-        }
-        SchemaStatement::Rename { kind, name, if_exists, new_name } => {
-            rename::rename_relation(&mut change, *kind, name, *if_exists, new_name)?;
-        }
-        SchemaStatement::Drop { kind, names, if_exists, cascade } => {
-            drop::drop_relations(&mut change, *kind, names, *if_exists, *cascade)?;
-        }
-        SchemaStatement::Truncate { tables, restart_identity, cascade } => {
-            truncated = truncate::truncate(&mut change, tables, *restart_identity, *cascade)?;
-        }
-        SchemaStatement::Grant(grant) => grants::grant(&mut change, grant)?,
-        SchemaStatement::ChangeStream(statement) => change_streams::run(&mut change, statement)?,
-        SchemaStatement::Comment { target, text } => comments::comment(&mut change, target, text.as_deref())?,
-    }
+    let Applied { rows, truncated } = apply(&mut change, statement)?;
     inheritance::update_partitions(&mut change)?;
     exclusions::check_built_exclusions(&change)?;
     googlesql::drop_unused_indexes(&mut change)?;
     spanner::check_row_deletions(&change.schema)?;
     change_streams::update_watchers(&mut change)?;
-    let outcome = finish(change, tag)?;
+    let outcome =
+        finish(change, rows.map_or(command_name(statement).to_owned(), |count| format!("SELECT {count}")))?;
     executor.fire_truncate(&truncated, TriggerTiming::After).map(|()| outcome)
+}
+
+#[derive(Default)]
+struct Applied {
+    /// Number of the rows of `CREATE TABLE AS`.
+    rows: Option<u64>,
+    /// The OIDs of the emptied tables.
+    truncated: Vec<u32>,
+}
+
+/// Makes the changes that a statement names.
+fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<Applied> {
+    let mut applied = Applied::default();
+    match statement {
+        SchemaStatement::CreateDatabase { name, is_googlesql, has_c_locale, owner } => {
+            let database = Database {
+                name: name.clone(),
+                is_googlesql: *is_googlesql,
+                has_c_locale: *has_c_locale,
+                ..Database::default()
+            };
+            databases::create_database(change, database, owner.as_ref())?
+        }
+        SchemaStatement::SetDatabaseDefault { name, change: setting } => {
+            databases::set_default(change, name, setting)?
+        }
+        SchemaStatement::SetViewOptions { name, if_exists, options } => {
+            views::set_options(change, name, *if_exists, *options)?
+        }
+        SchemaStatement::DropDatabase { name, if_exists } => {
+            databases::drop_database(change.executor, name, *if_exists)?;
+        }
+        SchemaStatement::SetDatabaseOptions { name, options } => {
+            spanner::set_database_options(change, name, options)?
+        }
+        SchemaStatement::CreateSchema { name, if_not_exists, owner } => {
+            databases::create_namespace(change, name.as_deref(), *if_not_exists, owner.as_ref())?;
+        }
+        SchemaStatement::RenameSchema { name, new_name } => {
+            databases::rename_namespace(change, name, new_name)?
+        }
+        SchemaStatement::SetOwner { object, if_exists, owner } => {
+            owners::set_owner(change, object, *if_exists, owner)?
+        }
+        SchemaStatement::SetSchema { object, if_exists, schema } => {
+            rename::set_namespace(change, object, *if_exists, schema)?
+        }
+        SchemaStatement::DropSchema { names, if_exists, cascade } => {
+            drop::drop_namespaces(change, names, *if_exists, *cascade)?;
+        }
+        SchemaStatement::CreateTable(create) => create_table::create_table(change, create)?,
+        SchemaStatement::CreateTableAs(create) => {
+            applied.rows = create_table::create_table_as(change, create)?;
+        }
+        SchemaStatement::CreatePartition { name, if_not_exists, parent, actions, bound, key } => {
+            let created =
+                partitions::create_partition(change, (name, *if_not_exists), parent, bound, key.as_ref())?;
+            created.into_iter().try_for_each(|oid| alter_table::apply_actions(change, oid, actions))?
+        }
+        SchemaStatement::AttachIndex { name, partition } => {
+            inheritance::attach_index(change, name, partition)?
+        }
+        SchemaStatement::CreateView(create) => views::create_view(change, create)?,
+        SchemaStatement::Refresh { name, is_concurrent, with_data } => {
+            materialized_views::refresh(change, name, *is_concurrent, *with_data)?
+        }
+        SchemaStatement::Policy(statement) => policies::run(change, statement)?,
+        SchemaStatement::CreateIndex(create) => indexes::create_index(change, create)?,
+        SchemaStatement::SetStoredColumn { index, column, is_stored } => {
+            indexes::set_stored_column(change, index, column, *is_stored)?
+        }
+        SchemaStatement::CreateSequence { name, if_not_exists, options } => {
+            sequences::create_sequence(change, name, *if_not_exists, options)?;
+        }
+        SchemaStatement::AlterSequence { name, if_exists, options } => {
+            sequences::alter_sequence(change, name, *if_exists, options)?;
+        }
+        SchemaStatement::CreateExtension { name, if_not_exists, schema } => {
+            extensions::create_extension(change, name, *if_not_exists, schema)?
+        }
+        SchemaStatement::DropExtension { names, if_exists } => {
+            extensions::drop_extensions(change, names, *if_exists)?
+        }
+        SchemaStatement::CreateEnum { name, labels } => enum_types::create_enum(change, name, labels)?,
+        SchemaStatement::AddEnumLabel { name, label, if_not_exists, neighbor, is_before } => {
+            enum_types::add_label(change, name, label, *if_not_exists, neighbor.as_deref(), *is_before)?;
+        }
+        SchemaStatement::RenameEnumLabel { name, label, new_label } => {
+            enum_types::rename_label(change, name, label, new_label)?
+        }
+        SchemaStatement::RenameType { name, new_name } => user_types::rename_type(change, name, new_name)?,
+        SchemaStatement::DropType { names, if_exists, is_domain, cascade } => {
+            user_types::drop_types(change, names, *if_exists, *is_domain, *cascade)?
+        }
+        SchemaStatement::CreateComposite { name, attributes } => {
+            user_types::create_composite(change, name, attributes)?
+        }
+        SchemaStatement::AddAttribute { name, attribute } => {
+            user_types::add_attribute(change, name, attribute)?
+        }
+        SchemaStatement::ReplaceAttribute { name, attribute, definition, if_exists } => {
+            user_types::replace_attribute(change, name, attribute, definition.as_ref(), *if_exists)?
+        }
+        SchemaStatement::RenameAttribute { name, attribute, new_name } => {
+            user_types::rename_attribute(change, name, attribute, new_name)?
+        }
+        SchemaStatement::CreateDomain { name, value, checks } => {
+            domains::create_domain(change, name, value, checks)?
+        }
+        SchemaStatement::AlterDomain { name, action } => domains::alter_domain(change, name, action)?,
+        SchemaStatement::Function(statement) => functions::run(change, statement)?,
+        SchemaStatement::Trigger(statement) => triggers::run(change, statement)?,
+        SchemaStatement::AlterTable { kind, name, if_exists, actions } => {
+            alter_table::alter_table(change, *kind, name, *if_exists, actions)?;
+        }
+        SchemaStatement::Rename { kind, name, if_exists, new_name } => {
+            rename::rename_relation(change, *kind, name, *if_exists, new_name)?;
+        }
+        SchemaStatement::Drop { kind, names, if_exists, cascade } => {
+            drop::drop_relations(change, *kind, names, *if_exists, *cascade)?;
+        }
+        SchemaStatement::Truncate { tables, restart_identity, cascade } => {
+            applied.truncated = truncate::truncate(change, tables, *restart_identity, *cascade)?;
+        }
+        SchemaStatement::Grant(grant) => grants::grant(change, grant)?,
+        SchemaStatement::ChangeStream(statement) => change_streams::run(change, statement)?,
+        SchemaStatement::Comment { target, text } => comments::comment(change, target, text.as_deref())?,
+    }
+    Ok(applied)
 }
 
 /// Stores and locks what a statement has changed.

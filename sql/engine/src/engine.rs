@@ -21,6 +21,7 @@ use crate::{
     sequences::Sequences,
     spill::TemporaryFolder,
     statistics::Statistics,
+    system::sql_time,
 };
 
 /// Number of statements that may run on threads of their own at the same time. Further ones wait.
@@ -111,7 +112,7 @@ impl SqlEngine {
         let kv_settings = kv::Settings { history_ms: settings.history_ms, splits, ..kv::Settings::default() };
         let store = KvStore::new(clock.clone(), entropy.clone(), kv_settings);
         SqlEngine {
-            activity: Arc::new(Activity::new(store.clone())),
+            activity: Arc::new(Activity::new(store.clone(), sql_time(clock.wall_micros()))),
             store,
             advisory_locks: Arc::new(AdvisoryLocks::new(clock.clone(), entropy.clone())),
             statistics: Arc::new(Statistics::new(clock.clone())),

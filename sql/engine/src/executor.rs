@@ -4,6 +4,8 @@
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
+mod aggregates;
+mod built_in_triggers;
 mod cached_plan;
 mod change_streams;
 mod commit_timestamps;
@@ -71,7 +73,7 @@ pub(crate) use self::{
     index_build::{BuildStage, IndexBuild},
     key_reads::BoundRead,
     loader::Loader,
-    references::referenced_key,
+    references::{find_parent, has_null},
     routines::{RoutineCache, Suspended, compile_function},
 };
 use self::{
@@ -88,17 +90,20 @@ use self::{
 use crate::{
     access::{Holder, Privilege},
     advisory::SessionLocks,
+    constraint_modes::ConstraintModes,
     exported_snapshots::{Export, ExportedSnapshots},
     interruption::{Interruption, LockName, RunResult, Wait},
+    kept_cursors::KeptCursors,
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
     notifications::Notification,
     plan::{Action, BoundIndex, Layout, Measurements, Node, Plan, RowLock, Scalar, ViewAccess},
     privileges::Protected,
-    results::Notice,
+    results::{Notice, ResultColumn},
     role_changes::RoleChanges,
     rows::StoredRow,
     schema::{DatabaseSchema, Sequence, StorageId, is_temporary},
     sequences::Sequences,
+    session::PreparedSql,
     spill::{KeptRows, RowBuffer, SpillSpace},
     statistics::{RowChanges, Statistics, TableSummary},
     system::SessionState,
@@ -123,6 +128,8 @@ pub(crate) struct Services {
     pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Mutex<SessionLocks>,
     pub(crate) routines: Mutex<RoutineCache>,
+    /// The statements of `PREPARE`, which functions can run too.
+    pub(crate) named_statements: Mutex<BTreeMap<String, Arc<PreparedSql>>>,
     /// Runs a schema change for a function, and returns its tag.
     pub(crate) change_schema: fn(&mut Executor<'_>, &SchemaStatement) -> RunResult<String>,
     /// See [`Settings::outbox_bytes`](crate::Settings::outbox_bytes).
@@ -157,6 +164,8 @@ pub(crate) struct WriterState {
     pub(crate) pending_rows: BTreeMap<u32, BTreeSet<Vec<u8>>>,
     /// `true` if the transaction locks the keys that it reads.
     pub(crate) locks_reads: bool,
+    /// The number that `txid_current` has returned.
+    number: Option<i64>,
     /// The snapshot that the transaction has exported last, with its timestamp.
     export: Mutex<Option<(u64, Export)>>,
     /// Accounts for the transaction's changes.
@@ -174,6 +183,7 @@ impl WriterState {
             summaries: BTreeMap::new(),
             pending_rows: BTreeMap::new(),
             locks_reads: false,
+            number: None,
             export: Mutex::default(),
             etcd_reads: Mutex::new((EtcdReads::default(), memory.reservation())),
             memory: memory.reservation(),
@@ -220,6 +230,8 @@ pub(crate) struct Attempts {
     pub(crate) is_measured: bool,
     /// `true` if a cursor takes the [skipping locks](Plan::skipping_locks) later. Each row then ends with their keys.
     pub(crate) leaves_locks: bool,
+    /// `true` if a cursor keeps all rows of the query.
+    pub(crate) keeps_rows: bool,
     /// `true` if this read locks its keys, and the commit checks them at every isolation level.
     pub(crate) is_exclusive: bool,
     /// `true` if a batch of the same `COPY` comes before this one, or after it.
@@ -308,6 +320,11 @@ pub(crate) struct Effects {
     /// The schema and the changes of roles that the run leaves, if it has changed them.
     pub(crate) schema: Option<Arc<DatabaseSchema>>,
     pub(crate) role_changes: Option<RoleChanges>,
+    /// The kept cursors and the modes of constraints that the run leaves, if a function has used them.
+    pub(crate) cursors: Option<Arc<KeptCursors>>,
+    pub(crate) constraint_modes: Option<ConstraintModes>,
+    /// The `LISTEN` (`true`) and `UNLISTEN` of functions, each with its channel unless it is for all.
+    pub(crate) subscriptions: Vec<(bool, Option<String>)>,
     pub(crate) suspended: Option<Box<Suspended>>,
     /// `true` if a function has read rows after a [new lock](Attempts::has_new_lock).
     pub(crate) reads_after_lock: bool,
@@ -363,9 +380,10 @@ pub(crate) struct PlanOutput {
 pub(crate) type RowSink<'s> = &'s mut dyn FnMut(Vec<Datum>) -> RunResult<()>;
 
 /// Adds the trailing spaces that values of `char(n)` have only in results.
-fn padded(plan: &Plan, mut row: Vec<Datum>) -> SqlResult<Vec<Datum>> {
-    let columns = row.iter_mut().zip(plan.columns.as_deref().unwrap_or_default());
-    for (value, column) in columns.filter(|(_, column)| column.sql_type.base == BaseType::Bpchar) {
+pub(crate) fn padded(columns: &[ResultColumn], mut row: Vec<Datum>) -> SqlResult<Vec<Datum>> {
+    for (value, column) in
+        row.iter_mut().zip(columns).filter(|(_, column)| column.sql_type.base == BaseType::Bpchar)
+    {
         let elements = value.as_array().map_or(1, <[Datum]>::len);
         let bytes = elements.saturating_mul(usize::try_from(column.modifier).unwrap_or(0));
         request_memory::check_room(bytes).map_err(|_| out_of_query_memory())?;
@@ -474,7 +492,11 @@ impl<'a> Executor<'a> {
         let (mut rows, is_nested) = (RowBuffer::new(&self.services.spill), self.locals().is_some());
         let mut keep = |row| match began {
             Some(_) => Ok(()),
-            None => Ok(rows.push(if is_nested { row } else { padded(plan, row)? })?),
+            None => Ok(rows.push(if is_nested || self.attempts.keeps_rows {
+                row
+            } else {
+                padded(plan.columns.as_deref().unwrap_or_default(), row)?
+            })?),
         };
         if !is_nested {
             self.allows_changes.set(true);
@@ -564,7 +586,7 @@ impl<'a> Executor<'a> {
 
     /// Passes each row of a query's result to `sink`.
     pub(crate) fn run_query(&self, plan: &Plan, sink: RowSink<'_>) -> RunResult<()> {
-        self.query_rows(plan, &mut |row| sink(padded(plan, row)?))
+        self.query_rows(plan, &mut |row| sink(padded(plan.columns.as_deref().unwrap_or_default(), row)?))
     }
 
     /// Passes each row of a query to `sink`, with the values as tables store them.
@@ -635,10 +657,18 @@ impl<'a> Executor<'a> {
     fn raise_notice(&self, severity: &'static str, error: SqlError) -> SqlResult<()> {
         let notices = &mut self.effects.borrow_mut().notices;
         if notices.len() < MAX_NOTICES {
-            let texts =
-                [&error.detail, &error.hint, &error.schema, &error.table, &error.column, &error.constraint];
+            let texts = [
+                &error.detail,
+                &error.hint,
+                &error.schema,
+                &error.table,
+                &error.column,
+                &error.constraint,
+                &error.data_type,
+            ];
+            // The protocol makes a copy of each text.
             self.memory.borrow_mut().add(
-                256 + error.message.len() + texts.into_iter().flatten().map(String::len).sum::<usize>(),
+                256 + 2 * (error.message.len() + texts.into_iter().flatten().map(String::len).sum::<usize>()),
             )?;
             notices.push(Notice { severity, error });
         } else if notices.len() == MAX_NOTICES {

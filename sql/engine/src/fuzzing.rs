@@ -91,6 +91,11 @@ fn values() -> Vec<Vec<u8>> {
         (SqlType::MACADDR, "0800.2b01.0203"),
         (SqlType::NUMRANGE, "(1.50,\"2e3\"]"),
         (SqlType::DATERANGE, "[2020-01-01,infinity]"),
+        (SqlType::INT4MULTIRANGE, "{[1,3), empty, (2,9], (20,)}"),
+        (
+            SqlType::JSONPATH,
+            r#"strict $.**{1 to last}."a\n"[0, last - 1] ? (-@.b.size() * 2 >= $x || !exists(@.*) && @ like_regex "a" flag "i")"#,
+        ),
         (SqlType::TSVECTOR, "a:1A,3 'b ''c':2"),
         (SqlType::TSQUERY, "!a:*AB <2> (b | 'c d') & e"),
     ];
@@ -184,6 +189,10 @@ fn scripts() -> Vec<Vec<u8>> {
          SELECT sum(a) OVER (ORDER BY a RANGE 1 PRECEDING EXCLUDE TIES) FROM p GROUP BY CUBE (a, r)",
         "DO $$ DECLARE a int[]; r record; BEGIN FOR r IN SELECT 2 AS n LOOP a[r.n] := 1 / 0; END LOOP; \
          EXCEPTION WHEN others THEN EXECUTE 'SELECT $1' INTO r USING SQLERRM; RAISE NOTICE '%', r; END $$",
+        "SELECT jsonb_path_query('{\"a\":[1,{\"b\":2}]}', '$.** ? (@.b > 1 || @ starts with \"x\").keyvalue().value + 1')\n\
+         SELECT range_agg(r) * '{[2,5),[7,)}' - int4multirange(int4range(3, 4)) FROM (VALUES ('[1,9)'::int4range)) v (r)",
+        "CREATE AGGREGATE g(int) (SFUNC = array_append, STYPE = int[]); DECLARE s SCROLL CURSOR WITH HOLD FOR SELECT g(1)\n\
+         DO $$ DECLARE c refcursor := 's'; a int[]; BEGIN FETCH LAST FROM c INTO a; MOVE BACKWARD 2 c; END $$; FETCH ABSOLUTE -1 s",
         "SELECT to_char(-1.5, 'S0,9.9'), to_number('1-', '9MI'), to_timestamp('5 dec 99 +2', 'DD Mon YY TZH')\n\
          SELECT ts_headline('a.b/c ran <i>x@y.de', websearch_to_tsquery('\"run x\" or -c')), word_similarity('ab', 'b ä')\n\
          SELECT * FROM json_to_record('{\"a\":[[1]]}') x (a int[], b text)",

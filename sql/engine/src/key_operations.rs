@@ -158,6 +158,13 @@ pub(crate) fn find_table<'s>(
         undefined_relation(&QualifiedName::new(None, name.to_owned(), 0)).without_position()
     })?;
     rights.refuse_if_restricted(&schema.database, table, "reading or changing rows by their keys")?;
+    let mut watched = schema
+        .tables
+        .values()
+        .filter(|other| table.change_stream.is_some() && other.watchers.contains(&table.oid));
+    watched.try_for_each(|other| {
+        rights.refuse_if_restricted(&schema.database, other, "reading a change stream of a table")
+    })?;
     let message = || format!("table \"{name}\" has no primary key");
     table
         .primary_key()

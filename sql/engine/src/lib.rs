@@ -33,6 +33,7 @@ mod exported_snapshots;
 pub mod fuzzing;
 mod index_entries;
 mod interruption;
+mod kept_cursors;
 mod key_operations;
 mod keys;
 mod limits;
@@ -47,6 +48,7 @@ mod protocol_records;
 mod results;
 mod rewrite;
 mod role_changes;
+mod role_options;
 mod role_statements;
 mod row_queue;
 mod row_security;
@@ -55,6 +57,7 @@ mod schema;
 mod schema_store;
 mod sequences;
 mod session;
+mod session_defaults;
 mod spill;
 mod statement_threads;
 mod statistics;
@@ -84,8 +87,8 @@ pub use notifications::Notification;
 pub use protocol_records::ProtocolRecords;
 pub use results::{Notice, ResultColumn, ResultRows};
 pub use session::{
-    CopyTarget, ParsedStatement, PreparedSql, ReadWriteMode, SessionStart, SqlSession, StatementKind,
-    StatementOutcome, Supervisor, TimedTransaction, TransactionStatus,
+    CopyTarget, ParsedStatement, PasswordHasher, PreparedSql, ReadWriteMode, SessionStart, SqlSession,
+    StatementKind, StatementOutcome, Supervisor, TimedTransaction, TransactionStatus,
 };
 pub use statement_threads::with_statement_threads;
 

@@ -85,6 +85,7 @@ impl Listener {
         let bytes = self.memory.bytes() + notification.memory_bytes();
         if bytes <= MAX_WAITING_BYTES && self.memory.try_resize(bytes) {
             self.waiting.push_back(notification.clone());
+            metrics::counter!("holdfast_sql_notifications_delivered_total").increment(1);
             self.arrival.notify_one();
         } else {
             self.end();
@@ -92,6 +93,8 @@ impl Listener {
     }
 
     fn end(&mut self) {
+        metrics::counter!("holdfast_sql_listeners_disconnected_total")
+            .increment((!self.channels.is_empty()).into());
         self.channels.clear();
         self.termination.notify_one();
     }
@@ -128,11 +131,13 @@ impl Listeners {
             self.position.send_replace(now);
         }
         listeners.insert(session, listener);
+        metrics::gauge!("holdfast_sql_listeners").increment(1);
         self.changed.notify_one();
     }
 
     pub(crate) fn remove(&self, session: TransactionId) {
         self.table.lock().by_session.remove(&session);
+        metrics::gauge!("holdfast_sql_listeners").decrement(1);
     }
 
     pub(crate) fn with<T>(&self, session: TransactionId, body: impl FnOnce(&mut Listener) -> T) -> Option<T> {

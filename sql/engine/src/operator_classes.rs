@@ -10,6 +10,7 @@ pub(crate) const INDEX_METHODS: [(u32, &str); 6] =
 const ANY_ARRAY: u32 = 2277;
 const ANY_ENUM: u32 = 3500;
 const ANY_RANGE: u32 = 3831;
+const ANY_MULTIRANGE: u32 = 4537;
 
 pub(crate) struct OperatorClass {
     pub(crate) oid: u32,
@@ -73,6 +74,8 @@ pub(crate) const OPERATOR_CLASSES: &[OperatorClass] = classes! {
     10072 gist tsvector_ops 3655 3614 true,
     10018 spgist inet_ops 3794 869 true,
     10079 spgist range_ops 3474 ANY_RANGE true,
+    10080 btree multirange_ops 4199 ANY_MULTIRANGE true,
+    10082 gist multirange_ops 6158 ANY_MULTIRANGE true,
     10086 spgist text_ops 4017 25 true,
     16002 gin gin_trgm_ops 16002 25 false,
     16003 gist gist_trgm_ops 16003 25 false,
@@ -96,6 +99,7 @@ pub(crate) fn find_class(
         BaseType::Varchar | BaseType::Citext => SqlType::TEXT.oid(),
         BaseType::Cidr => SqlType::INET.oid(),
         base if base.range_subtype().is_some() => ANY_RANGE,
+        base if base.range_of_multirange().is_some() => ANY_MULTIRANGE,
         base if base.is_oid_alias() => SqlType::OID.oid(),
         _ => sql_type.oid(),
     };

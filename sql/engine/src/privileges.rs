@@ -12,6 +12,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use crate::{
     access::{Access, Holder, Privilege, kind_names},
     role_changes::undefined_role,
+    role_options::BYPASSES_POLICIES,
     schema::{Database, DatabaseSchema, Function, Namespace, Sequence, Table, UserType, is_temporary},
     variables::Variables,
 };
@@ -111,7 +112,7 @@ impl<'a> Memberships<'a> {
         match if holder == Holder::DatabaseOwner { self.database.access.owner } else { holder } {
             Holder::Public => true,
             Holder::Role(id) => self.roles.iter().any(|role| role.id == id),
-            Holder::Unnamed | Holder::DatabaseOwner => false,
+            Holder::Unnamed | Holder::DatabaseOwner | Holder::Predefined(_) => false,
         }
     }
 
@@ -165,9 +166,19 @@ impl Rights {
         }
     }
 
+    /// Returns whether the client is a superuser, or its role has an option.
+    pub(crate) fn has_option(&self, option: &str) -> bool {
+        let roles = self.roles();
+        self.is_superuser()
+            || self
+                .own_name(&roles)
+                .and_then(|name| roles.roles.get(name))
+                .is_some_and(|role| role.options.contains_key(option))
+    }
+
     /// Returns whether a role exists, and the client is a superuser or one of its members.
     pub(crate) fn may_become(&self, roles: &AccessRules, role: &str) -> bool {
-        let is_member = |name| roles.with_memberships(name).iter().any(|own| own.name == role);
+        let is_member = |name| roles.with_all_memberships(name).iter().any(|own| own.name == role);
         roles.roles.contains_key(role)
             && (self.store.authorizer.is_superuser(&self.principal)
                 || self.login_name(roles).is_some_and(is_member))
@@ -193,18 +204,22 @@ impl Rights {
 
     /// Returns whether the client has a privilege. A refusal does not reach the audit log.
     pub(crate) fn has(&self, schema: &DatabaseSchema, object: Protected<'_>, privilege: Privilege) -> bool {
-        if self.is_superuser() || is_temporary(object.namespace) {
+        // Everyone may use the temporary namespace, but its objects have owners: functions with other rights run in the session too.
+        let is_open = is_temporary(object.namespace);
+        if self.is_superuser() || (is_open && object.kind == ObjectKind::Schema) {
             return true;
         }
         let roles = self.roles();
-        let Some(name) = self.own_name(&roles) else { return false };
+        let Some(name) = self.own_name(&roles).or((self.owner == Some(Holder::Public)).then_some("")) else {
+            return false;
+        };
         let own = Memberships::new(&roles, name, &schema.database);
         let namespace = schema
             .namespaces
             .get(&object.namespace)
             .filter(|_| matches!(object.kind, ObjectKind::Table | ObjectKind::Sequence));
         let may_enter =
-            namespace.is_none_or(|found| own.allow(Protected::namespace(found), Privilege::Usage));
+            is_open || namespace.is_none_or(|found| own.allow(Protected::namespace(found), Privilege::Usage));
         (may_enter && own.allow(object, privilege))
             || roles.permissions(name, &object.resource(schema, privilege)).contains(permission(privilege))
     }
@@ -256,10 +271,7 @@ impl Rights {
 
     /// Fails unless the client owns the object, or may change the whole database.
     pub(crate) fn require_owner(&self, database: &Database, object: Protected<'_>) -> SqlResult<()> {
-        if is_temporary(object.namespace)
-            || self.is_member(database, object.access.owner)
-            || self.may_change_all(database)
-        {
+        if self.is_member(database, object.access.owner) || self.may_change_all(database) {
             return Ok(());
         }
         self.check(
@@ -269,14 +281,12 @@ impl Rights {
         )
     }
 
-    /// Returns whether the policies of a table restrict the client's rows. They exempt superusers, and the owner unless they are forced.
+    /// Returns whether the policies of a table restrict the client's rows. They exempt superusers, roles with `BYPASSRLS`, and the owner unless they are forced.
     pub(crate) fn is_restricted(&self, database: &Database, table: &Table) -> bool {
-        let is_owner = || {
-            is_temporary(table.oid)
-                || self.is_member(database, table.access.owner)
-                || self.may_change_all(database)
-        };
-        table.row_security.is_enabled && !self.is_superuser() && (table.row_security.is_forced || !is_owner())
+        let is_owner = || self.is_member(database, table.access.owner) || self.may_change_all(database);
+        table.row_security.is_enabled
+            && !self.has_option(BYPASSES_POLICIES)
+            && (table.row_security.is_forced || !is_owner())
     }
 
     /// Fails if the policies of a table restrict the client, because an operation does not apply them.
@@ -409,7 +419,7 @@ impl Rights {
     pub(crate) fn visible_roles(&self) -> Vec<Arc<Role>> {
         let (roles, is_superuser) = (self.roles(), self.is_superuser());
         let name = self.own_name(&roles);
-        let own = name.map(|name| roles.with_memberships(name)).unwrap_or_default();
+        let own = name.map(|name| roles.with_all_memberships(name)).unwrap_or_default();
         let may_describe = |role: &Role| {
             let resource = ResourceName::Role(role.name.clone());
             name.is_some_and(|name| roles.permissions(name, &resource).contains(Permission::Describe))

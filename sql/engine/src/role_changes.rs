@@ -2,12 +2,17 @@
 //!
 //! A new role has no id until then. So its grants name a placeholder, which the commit replaces.
 
+use std::sync::Arc;
+
 use api::{AccessChange, AccessRules};
 use core_types::RoleId;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 /// Maximum number of changes in one transaction.
 const MAX_CHANGES: usize = 1000;
+
+/// The kind of verifier that holds a password until the commit replaces it with its hashes.
+pub(crate) const PLAIN_PASSWORD: &str = "plain password";
 
 #[derive(Clone, Default)]
 pub(crate) struct RoleChanges(pub(crate) Vec<AccessChange>);
@@ -47,12 +52,23 @@ impl RoleChanges {
         own.unwrap_or_else(|| committed.roles.get(member).is_some_and(|found| found.member_of.contains(role)))
     }
 
-    pub(crate) fn add(&mut self, change: AccessChange) -> SqlResult<()> {
-        if self.0.len() >= MAX_CHANGES {
-            let message = format!("a transaction can change roles at most {MAX_CHANGES} times");
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    /// Returns the roles as the transaction sees them. It leaves out a change that will fail at the commit.
+    pub(crate) fn apply_to(&self, committed: Arc<AccessRules>) -> Arc<AccessRules> {
+        self.0.iter().enumerate().fold(committed, |roles, (position, change)| {
+            roles.after(change, placeholder(position)).map_or(roles, Arc::new)
+        })
+    }
+
+    pub(crate) fn check_count(count: usize) -> SqlResult<()> {
+        let message = format!("a transaction can change roles at most {MAX_CHANGES} times");
+        if count > MAX_CHANGES {
+            Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message))
+        } else {
+            Ok(())
         }
-        self.0.push(change);
-        Ok(())
+    }
+
+    pub(crate) fn add(&mut self, change: AccessChange) -> SqlResult<()> {
+        RoleChanges::check_count(self.0.len() + 1).map(|()| self.0.push(change))
     }
 }

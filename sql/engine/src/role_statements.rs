@@ -1,26 +1,31 @@
-//! Checks `CREATE ROLE`, `ALTER ROLE` and `DROP ROLE`, and turns them into changes of the store's roles.
+//! Checks `CREATE ROLE`, `ALTER ROLE`, `DROP ROLE` and memberships, and turns them into changes of the store's roles.
 
 use std::collections::BTreeMap;
 
-use api::{AccessChange, SchemaChange};
+use api::{AccessChange, AccessRules, NO_INHERIT, Permission, ResourceName, SchemaChange};
 use core_types::{Error, ErrorKind};
-use sql_syntax::ast::{RoleAction, RoleOptions};
-use sql_types::{SqlError, SqlResult, SqlState};
+use credentials::{MAX_PASSWORD_BYTES, PASSWORD_KINDS};
+use sql_syntax::ast::{RoleAction, RoleName, RoleOptions};
+use sql_types::{SqlError, SqlResult, SqlState, count_steps};
 
-use crate::{interruption::read_only_error, role_changes::undefined_role, system::SessionState};
+use crate::{
+    access::PREDEFINED_ROLES,
+    interruption::read_only_error,
+    role_changes::{PLAIN_PASSWORD, RoleChanges, undefined_role},
+    role_options::{BYPASSES_POLICIES, CREATES_DATABASES, defaults_of, defaults_prefix},
+    session_defaults::checked_default,
+    system::SessionState,
+};
 
-/// Checks a statement for a role. Returns a notice if it has nothing to do.
-pub(crate) fn check_role_change(
+/// Returns the transaction's changes of roles after a statement, and the notices about what it need not do.
+pub(crate) fn run_role_statement(
     state: &SessionState,
-    name: &str,
+    name: Option<&str>,
     action: &RoleAction,
-) -> SqlResult<Option<SqlError>> {
-    let (rights, tag) = (&state.rights, action.command_name());
+) -> SqlResult<(RoleChanges, Vec<SqlError>)> {
+    let (rights, tag, name) = (&state.rights, action.command_name(), name.unwrap_or(state.current_user()));
     if state.variables.is_read_only() {
         return Err(read_only_error(tag));
-    }
-    if matches!(action, RoleAction::Create(_)) {
-        check_name(name)?;
     }
     // The store checks the permissions of the client, and not those of the role that it has set.
     if (rights.role.is_some() || rights.is_of_owner()) && !rights.is_superuser() {
@@ -29,31 +34,53 @@ pub(crate) fn check_role_change(
             format!("permission denied for {tag} after SET ROLE"),
         ));
     }
-    let without_password = SchemaChange::ChangeAccess(access_change(name, action, BTreeMap::new()));
-    rights
-        .store
-        .authorizer
-        .check_change(&rights.principal, &without_password)
-        .map_err(|error| role_error(&error))?;
-    match (action, state.role_changes.find(&rights.roles(), name)) {
-        (RoleAction::Create(_), Some(_)) => {
+    let (committed, mut all, mut notices) = (rights.roles(), state.role_changes.clone(), Vec::new());
+    for change in access_changes(state, name, action)? {
+        let wanted = SchemaChange::ChangeAccess(change.clone());
+        rights
+            .store
+            .authorizer
+            .check_change(&rights.principal, &wanted)
+            .map_err(|error| role_error(&error))?;
+        match check_change(&all, &committed, &change, action)? {
+            Some(notice) => notices.push(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, notice)),
+            None => all.add(change)?,
+        }
+    }
+    Ok((all, notices))
+}
+
+/// Fails unless a change fits the roles as the transaction sees them. Returns a notice if it has nothing to do.
+fn check_change(
+    earlier: &RoleChanges,
+    committed: &AccessRules,
+    change: &AccessChange,
+    action: &RoleAction,
+) -> SqlResult<Option<String>> {
+    let require = |name: &str| earlier.find(committed, name).ok_or_else(|| undefined_role(name));
+    match change {
+        AccessChange::CreateRole { name, .. } if require(name).is_ok() => {
             Err(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("role \"{name}\" already exists")))
         }
-        (RoleAction::Drop { if_exists: true }, None) => Ok(Some(SqlError::new(
-            SqlState::SUCCESSFUL_COMPLETION,
-            format!("{}, skipping", undefined_role(name).message),
-        ))),
-        (RoleAction::Alter(_) | RoleAction::Drop { .. } | RoleAction::SetMember { .. }, None) => {
-            Err(undefined_role(name))
+        AccessChange::DropRole { name } if *action == (RoleAction::Drop { if_exists: true }) => {
+            Ok(require(name).err().map(|missing| format!("{}, skipping", missing.message)))
         }
-        (RoleAction::SetMember { member, is_member }, _) => {
-            state.role_changes.find(&rights.roles(), member).ok_or_else(|| undefined_role(member))?;
-            let message = format!(
-                "role \"{member}\" is {} a member of role \"{name}\"",
-                if *is_member { "already" } else { "not" }
-            );
-            let is_needless = state.role_changes.is_member(&rights.roles(), name, member) == *is_member;
-            Ok(is_needless.then(|| SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)))
+        AccessChange::AlterRole { name, .. }
+        | AccessChange::DropRole { name }
+        | AccessChange::SetOptions { name, .. } => require(name).map(|_| None),
+        AccessChange::GrantRole { role, member } | AccessChange::RevokeRole { role, member } => {
+            if PREDEFINED_ROLES.iter().any(|(_, name)| name == role) {
+                return Err(SqlError::unsupported(format_args!("a membership in the role {role}")));
+            }
+            let (is_member, _) =
+                (earlier.is_member(committed, role, member), require(role).and(require(member))?);
+            let is_needless = is_member == matches!(change, AccessChange::GrantRole { .. });
+            Ok(is_needless.then(|| {
+                format!(
+                    "role \"{member}\" is {} a member of role \"{role}\"",
+                    if is_member { "already" } else { "not" }
+                )
+            }))
         }
         _ => Ok(None),
     }
@@ -70,27 +97,118 @@ fn check_name(name: &str) -> SqlResult<()> {
     Ok(())
 }
 
-pub(crate) fn access_change(
-    name: &str,
-    action: &RoleAction,
-    verifiers: BTreeMap<String, String>,
-) -> AccessChange {
-    let name = name.to_owned();
-    match *action {
-        RoleAction::Create(RoleOptions { is_superuser, can_login, .. }) => {
-            let (is_superuser, can_login) = (is_superuser == Some(true), can_login == Some(true));
-            AccessChange::CreateRole { name, is_superuser, can_login, verifiers }
+fn access_changes(state: &SessionState, role: &str, action: &RoleAction) -> SqlResult<Vec<AccessChange>> {
+    let name = role.to_owned();
+    Ok(match action {
+        RoleAction::Create(options) => {
+            check_name(role)?;
+            let (is_superuser, can_login) =
+                (options.is_superuser == Some(true), options.can_login == Some(true));
+            [
+                vec![AccessChange::CreateRole {
+                    name,
+                    is_superuser,
+                    can_login,
+                    verifiers: verifiers(options)?,
+                }],
+                option_changes(role, options, true),
+            ]
+            .concat()
         }
-        RoleAction::Alter(RoleOptions { is_superuser, can_login, .. }) => {
-            AccessChange::AlterRole { name, is_superuser, can_login, verifiers }
+        RoleAction::Alter(options @ RoleOptions { is_superuser, can_login, .. }) => {
+            let first = AccessChange::AlterRole {
+                name,
+                is_superuser: *is_superuser,
+                can_login: *can_login,
+                verifiers: verifiers(options)?,
+            };
+            [vec![first], option_changes(role, options, false)].concat()
         }
-        RoleAction::Drop { .. } => AccessChange::DropRole { name },
-        RoleAction::SetMember { ref member, is_member: true } => {
-            AccessChange::GrantRole { role: name, member: member.clone() }
+        RoleAction::SetDefault { database, change } => {
+            let ((variable, value), roles) =
+                (checked_default(state, change)?, state.role_changes.apply_to(state.rights.roles()));
+            let all = roles
+                .roles
+                .get(role)
+                .into_iter()
+                .flat_map(|found| defaults_of(found, database.as_deref()))
+                .map(|(own, _)| own.to_owned());
+            let names = variable.map_or_else(|| all.collect(), |only| vec![only]);
+            let options = names
+                .into_iter()
+                .map(|own| (defaults_prefix(database.as_deref()) + &own, value.clone()))
+                .collect();
+            vec![AccessChange::SetOptions { name, options }]
         }
-        RoleAction::SetMember { ref member, is_member: false } => {
-            AccessChange::RevokeRole { role: name, member: member.clone() }
+        RoleAction::Drop { .. } => vec![AccessChange::DropRole { name }],
+        RoleAction::SetMembers { roles, members, is_member } => {
+            let mut changes = Vec::new();
+            for (role, member) in
+                roles.iter().flat_map(|role| members.iter().map(move |member| (role.clone(), member)))
+            {
+                count_steps(1000)?;
+                let member = match member {
+                    RoleName::Named(name) => name.clone(),
+                    RoleName::Public => return Err(undefined_role("public")),
+                    RoleName::CurrentUser => state.current_user().to_owned(),
+                    RoleName::SessionUser => state.variables.session_user().to_owned(),
+                };
+                changes.push(if *is_member {
+                    AccessChange::GrantRole { role, member }
+                } else {
+                    AccessChange::RevokeRole { role, member }
+                });
+                RoleChanges::check_count(changes.len())?;
+            }
+            changes
         }
+    })
+}
+
+/// Returns the changes for the options that the store's `CreateRole` and `AlterRole` lack. A new role has none to remove.
+fn option_changes(name: &str, options: &RoleOptions, is_new: bool) -> Vec<AccessChange> {
+    let changed = |switch: Option<bool>| switch.filter(|is_on| *is_on || !is_new);
+    let switches = [
+        (NO_INHERIT, options.inherits.map(|inherits| !inherits)),
+        (BYPASSES_POLICIES, options.bypasses_policies),
+        (CREATES_DATABASES, options.creates_databases),
+    ];
+    let values = BTreeMap::from_iter(
+        switches
+            .into_iter()
+            .filter_map(|(option, switch)| Some((option.to_owned(), changed(switch)?.then(String::new)))),
+    );
+    let (role, resource, permissions) =
+        (name.to_owned(), ResourceName::Roles, [Permission::Create].into_iter().collect());
+    let creation = changed(options.creates_roles).map(|is_on| match is_on {
+        true => AccessChange::Grant { role, resource, permissions },
+        false => AccessChange::Revoke { role, resource, permissions },
+    });
+    let memberships = options
+        .member_of
+        .iter()
+        .map(|role| AccessChange::GrantRole { role: role.clone(), member: name.to_owned() });
+    let switched =
+        (!values.is_empty()).then(|| AccessChange::SetOptions { name: name.to_owned(), options: values });
+    switched.into_iter().chain(creation).chain(memberships).collect()
+}
+
+/// Returns the verifiers for the password of a role, which the commit hashes. An empty password removes the stored verifiers.
+fn verifiers(options: &RoleOptions) -> SqlResult<BTreeMap<String, String>> {
+    let Some(password) = &options.password else { return Ok(BTreeMap::new()) };
+    let is_md5 = |digits: &str| digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+    if password.starts_with("SCRAM-SHA-256$") || password.strip_prefix("md5").is_some_and(is_md5) {
+        let hint = "Send the password itself, because the other protocols need hashes of their own.";
+        Err(SqlError::unsupported("a password that is already hashed").with_hint(hint))
+    } else if password.len() > MAX_PASSWORD_BYTES {
+        Err(SqlError::new(
+            SqlState::PROGRAM_LIMIT_EXCEEDED,
+            format!("a password can have at most {MAX_PASSWORD_BYTES} bytes"),
+        ))
+    } else if password.is_empty() {
+        Ok(PASSWORD_KINDS.map(|kind| (kind.to_owned(), String::new())).into())
+    } else {
+        Ok([(PLAIN_PASSWORD.to_owned(), password.clone())].into())
     }
 }
 

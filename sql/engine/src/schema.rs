@@ -69,6 +69,12 @@ pub(crate) struct Database {
     /// `true` if the dialect is GoogleSQL. Names then match without their case.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_googlesql: bool,
+    /// `true` after `LC_CTYPE 'C'`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_c_locale: bool,
+    /// The first value of some variables in each session, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) defaults: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) comment: Option<String>,
     #[serde(default, skip_serializing_if = "Access::is_default")]
@@ -433,6 +439,31 @@ pub(crate) struct Sequence {
 }
 
 impl Sequence {
+    /// Returns the sequence that numbers the transactions of a database. The catalog does not list it.
+    pub(crate) fn of_transactions(database: u32) -> Sequence {
+        let (storage, first) = (StorageId { database, ..StorageId::default() }, 1000);
+        let (name, access) = Default::default();
+        Sequence {
+            oid: 0,
+            namespace: PG_CATALOG,
+            name,
+            storage,
+            sql_type: SqlType::INT8,
+            start: first,
+            first,
+            increment: 1,
+            min: first,
+            max: i64::MAX,
+            cycles: false,
+            cache: None,
+            is_bit_reversed: false,
+            skipped: None,
+            owner: None,
+            comment: None,
+            access,
+        }
+    }
+
     /// Returns the number that the sequence gives for a value of its counter, or `None` if it leaves that number out.
     pub(crate) fn number_of(&self, counter: i64) -> Option<i64> {
         let number = if self.is_bit_reversed {
@@ -523,6 +554,12 @@ impl Index {
 
     pub(crate) fn is_exclusion(&self) -> bool {
         matches!(self.kind, IndexKind::Exclusion(_))
+    }
+
+    /// Lists the columns in the order of the definition. An exclusion constraint stores them in another one.
+    pub(crate) fn declared_columns(&self) -> impl Iterator<Item = &IndexedColumn> {
+        (0..self.columns.len())
+            .map(|given| &self.columns[self.operators.get(given).map_or(given, |(place, _)| *place)])
     }
 
     /// Returns whether queries may find rows through the index.

@@ -12,6 +12,7 @@ mod constraints;
 mod control;
 mod copy;
 mod cursor_locks;
+mod cursors;
 mod etcd_commit;
 mod host;
 mod index_build;
@@ -33,20 +34,22 @@ mod timed;
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
+    pin::Pin,
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use api::{Principal, Store};
-use core_types::{GroupId, MemoryReservation, NodeId};
+use core_types::{Error, GroupId, MemoryReservation, NodeId};
 use kv::KvClient;
 use sql_syntax::{
     Dialect,
-    ast::{CopyOptions, RoleAction, Statement},
+    ast::{CopyOptions, Statement},
 };
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
+pub(crate) use self::prepared::{check_argument_count, undefined_statement};
 use self::{
     control::Block,
     cursor_locks::CursorLocks,
@@ -66,18 +69,27 @@ use crate::{
     engine::SqlEngine,
     executor::{Attempts, SequenceValues, Services},
     interruption::{read_with, sql_error},
+    kept_cursors::KeptCursors,
     limits::{Canceller, QueryMemory},
     privileges::Rights,
     results::{Notice, ResultColumn, ResultRows},
     schema::{Database, DatabaseSchema},
     schema_store::{find_database, undefined_database},
+    session_defaults::first_variables,
     spill::{FileQuota, SpillSpace},
     system::SessionState,
     variables::Variables,
 };
 
+/// Returns the verifiers of all protocols for the name of a role and its password.
+pub type PasswordHasher = Arc<
+    dyn Fn(String, String) -> Pin<Box<dyn Future<Output = Result<BTreeMap<String, String>, Error>> + Send>>
+        + Send
+        + Sync,
+>;
+
 /// Describes the client of a new session.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct SessionStart {
     /// The client, as the authorizer knows it.
     pub principal: Principal,
@@ -96,6 +108,8 @@ pub struct SessionStart {
     /// Gets a permit from `pg_terminate_backend`, or if the session has missed notifications.
     /// The caller must then drop the session, and close its connection.
     pub termination: Arc<Notify>,
+    /// `None` if the session cannot set passwords.
+    pub password_hasher: Option<PasswordHasher>,
 }
 
 /// Says whether a session is inside `BEGIN`.
@@ -125,13 +139,6 @@ pub enum StatementOutcome {
     CopyIn(CopyTarget),
     /// The rows must be sent in the format of `COPY`.
     CopyOut(ResultRows, CopyOptions),
-    /// The caller must hash the password, if there is one, and call [`SqlSession::change_role`].
-    ChangeRole {
-        /// Name of the role.
-        name: String,
-        /// The change.
-        action: RoleAction,
-    },
 }
 
 impl StatementOutcome {
@@ -190,6 +197,7 @@ pub struct SqlSession {
     /// Exists while the session listens to a channel.
     subscription: Option<Subscription>,
     termination: Arc<Notify>,
+    password_hasher: Option<PasswordHasher>,
     /// The variables as the client knows them.
     reported: Option<Variables>,
 }
@@ -225,6 +233,7 @@ impl SqlEngine {
             waiting_threads: self.waiting_threads.clone(),
             advisory_locks: Default::default(),
             routines: Default::default(),
+            named_statements: Default::default(),
             change_schema: |executor, change| ddl::run(executor, change).map(|outcome| outcome.tag),
             outbox_bytes: self.outbox_bytes,
             user: principal.user_name().map(str::to_owned),
@@ -240,6 +249,8 @@ impl SqlEngine {
             rights: Arc::new(Rights::new(store, principal)),
             process_id,
             activity: self.activity.clone(),
+            session: None,
+            cursors: Arc::default(),
             transaction_time: 0,
             statement_time: 0,
             clock: self.clock.clone(),
@@ -269,8 +280,8 @@ impl SqlEngine {
             process_id,
             address,
             termination,
+            password_hasher,
         } = start;
-        let variables = Variables::new(&user, store.authorizer.is_superuser(&principal), &parameters)?;
         let client = self.client(store, group).for_session();
         let find = move |transaction: &_, tier| {
             find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
@@ -284,11 +295,13 @@ impl SqlEngine {
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
         let dialect = if database.is_googlesql { Dialect::GoogleSql } else { dialect };
+        let variables =
+            first_variables(&Rights::new(store, principal.clone()), &user, &database, parameters)?;
         let (services, mut state) =
             self.session_parts(store, principal, (user, process_id), variables, database);
         state.dialect = dialect;
         state.rights.require_on_database(&state.schema.database, Privilege::Connect)?;
-        state.rights.authorize_variables(None, &state.variables)?;
+
         let activity = SessionActivity {
             process_id,
             user: state.user.clone(),
@@ -300,8 +313,11 @@ impl SqlEngine {
             termination: termination.clone(),
             status: Default::default(),
         };
+        let registration = self.activity.register(client.session().unwrap_or_default(), activity);
+        state.session = Some(registration.session.clone());
         let mut session = SqlSession {
-            registration: self.activity.register(client.session().unwrap_or_default(), activity),
+            registration,
+            password_hasher,
             engine: self.clone(),
             client,
             node: store.catalog.cluster().local,
@@ -451,7 +467,11 @@ impl SqlSession {
 
     /// Returns the columns of an open cursor.
     pub fn cursor_columns(&self, name: &str) -> Option<Arc<[ResultColumn]>> {
-        self.cursors.get(name).map(|cursor| cursor.rows.columns.clone())
+        self.cursors
+            .get(name)
+            .map(|cursor| &cursor.rows.columns)
+            .or(self.state.cursors.columns(name))
+            .cloned()
     }
 
     /// Returns the number for a new cursor or portal.
@@ -465,9 +485,14 @@ impl SqlSession {
         self.first_closed_portal.take()
     }
 
-    /// Closes a cursor if it is open.
-    pub fn close_cursor(&mut self, name: &str) {
-        self.cursors.remove(name);
+    /// Closes a cursor, and returns whether it was open.
+    pub fn close_cursor(&mut self, name: &str) -> bool {
+        self.cursors.remove(name).is_some() || Arc::make_mut(&mut self.state.cursors).close(name).is_ok()
+    }
+
+    fn close_all_cursors(&mut self) {
+        self.cursors.clear();
+        KeptCursors::retain(&mut self.state.cursors, |_| false);
     }
 
     fn warn(&mut self, code: SqlState, message: impl Into<String>) {

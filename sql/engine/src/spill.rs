@@ -3,6 +3,7 @@
 mod blocks;
 mod files;
 mod row_buffer;
+mod row_cursor;
 mod sorted_file;
 mod sorter;
 
@@ -15,6 +16,7 @@ pub(crate) use self::{
     blocks::{BLOCK_BYTES, RowWriter, read_row, read_rows, write_row},
     files::{Extent, FileQuota, TemporaryFolder},
     row_buffer::{KeptRows, RowBuffer},
+    row_cursor::RowCursor,
     sorted_file::{SortedFile, SortedFileWriter},
     sorter::{KeySorter, RowOrder, SortedRows, Sorter, key_of},
 };

@@ -34,7 +34,7 @@ pub(crate) use self::{
     functions::{CATALOG_SETS, SystemFunction, find_function},
     googlesql_definitions::googlesql_definitions,
     relations::{SystemRelation, find_relation, is_missing_relation},
-    session_state::{SessionState, Setting},
+    session_state::{SessionState, Setting, sql_time},
     spanner_definitions::spanner_definitions,
     stored_rows::StoredFacts,
 };

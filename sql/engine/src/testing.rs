@@ -35,8 +35,12 @@ impl TestEngine {
 
     /// Creates a database with the dialect GoogleSQL, and returns a session in it.
     pub(crate) async fn googlesql_session(&self) -> SqlSession {
-        let creation =
-            SchemaStatement::CreateDatabase { name: "google".to_owned(), is_googlesql: true, owner: None };
+        let creation = SchemaStatement::CreateDatabase {
+            name: "google".to_owned(),
+            is_googlesql: true,
+            has_c_locale: false,
+            owner: None,
+        };
         let mut first = self.session().await;
         first.begin_request();
         first
@@ -46,11 +50,18 @@ impl TestEngine {
         self.open(Dialect::GoogleSql, Principal::Anonymous, "postgres", "google").await
     }
 
-    async fn open(&self, dialect: Dialect, principal: Principal, user: &str, database: &str) -> SqlSession {
+    pub(crate) async fn open(
+        &self,
+        dialect: Dialect,
+        principal: Principal,
+        user: &str,
+        database: &str,
+    ) -> SqlSession {
         let (user, database) = (user.to_owned(), database.to_owned());
         let process_id =
             1 + self.engine.activity.sessions().values().map(|other| other.process_id).max().unwrap_or(0);
         let start = SessionStart {
+            password_hasher: None,
             dialect,
             principal,
             user,

@@ -22,6 +22,8 @@ pub struct ResolvedFunction {
     pub is_immutable: bool,
     /// A call takes time in proportion to its arguments, or counts its steps. Every other call is long work.
     pub is_cheap: bool,
+    /// The last argument is an array, of whose elements the function gets each as an argument.
+    pub spreads_last: bool,
     /// The named output columns of a set-returning function. Empty if its only column has no name.
     pub columns: Vec<(&'static str, SqlType)>,
     pub body: FunctionBody,

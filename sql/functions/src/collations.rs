@@ -104,6 +104,7 @@ fn internal_function(
         is_volatile: false,
         is_immutable: true,
         is_cheap: true,
+        spreads_last: false,
         columns,
         body,
     }

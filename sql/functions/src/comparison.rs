@@ -31,6 +31,7 @@ pub fn comparison_cast(from: SqlType, to: SqlType) -> Option<ResolvedFunction> {
         is_volatile: false,
         is_immutable: to == SqlType::TIMESTAMP,
         is_cheap: true,
+        spreads_last: false,
         columns: Vec::new(),
         body: FunctionBody::Scalar(to_comparable_timestamp),
     })

@@ -2,14 +2,14 @@
 
 use std::borrow::Cow;
 
-use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState, SqlType, check_value_size};
+use sql_types::{Datum, Environment, Numeric, SqlError, SqlResult, SqlState, SqlType, check_value_size};
 use sql_types::{cast, quote_identifier, quote_literal, to_text};
 
 use crate::call::FunctionCall;
 use crate::errors::{invalid_parameter, out_of_range};
 use crate::limits::{append, checked_text};
 use crate::signature::Declared::{Any, AnyElement};
-use crate::signature::{INT4, INT8, NUMERIC, Signatures, TEXT};
+use crate::signature::{BOOL, INT4, INT8, NUMERIC, Signatures, TEXT, TEXT_ARRAY};
 use crate::strings::length;
 
 pub(crate) fn declare(table: &mut Signatures) {
@@ -23,6 +23,10 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("format", &[TEXT, Any], TEXT, format).variadic().accepts_null().stable();
     table.scalar("quote_ident", &[TEXT], TEXT, |call| checked_text(quote_identifier(call.text(0)?)));
     table.scalar("quote_literal", &[TEXT], TEXT, quote_value);
+    for parameters in [&[TEXT][..], &[TEXT, BOOL]] {
+        table.scalar("parse_ident", parameters, TEXT_ARRAY, parse_identifiers);
+    }
+    table.scalar("pg_size_bytes", &[TEXT], INT8, parse_size);
     table.scalar("quote_literal", &[AnyElement], TEXT, quote_value).stable();
     table.scalar("quote_nullable", &[TEXT], TEXT, quote_value).accepts_null();
     table.scalar("quote_nullable", &[AnyElement], TEXT, quote_value).accepts_null().stable();
@@ -83,6 +87,49 @@ fn quote_value(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     }
     let text = cast(call.value(0).clone(), call.argument_type(0)?, SqlType::TEXT, call.environment)?;
     checked_text(quote_literal(text.as_str().unwrap_or_default()))
+}
+
+/// Splits a dotted name. Unless the second argument is false, nothing may follow it.
+fn parse_identifiers(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let (text, mut names) = (call.text(0)?, Vec::new());
+    let invalid = || invalid_parameter(format!("string is not a valid identifier: \"{text}\""));
+    let (is_letter, mut rest) =
+        (|next: char| next.is_ascii_alphabetic() || next == '_' || !next.is_ascii(), text.trim_ascii_start());
+    loop {
+        let mut name = String::new();
+        while let Some((part, after)) = rest.strip_prefix('"').and_then(|quoted| quoted.split_once('"')) {
+            (name, rest) = (name + part + if after.starts_with('"') { "\"" } else { "" }, after);
+        }
+        if name.is_empty() && rest.starts_with(is_letter) {
+            let length = rest
+                .find(|next: char| !is_letter(next) && !next.is_ascii_digit() && next != '$')
+                .unwrap_or(rest.len());
+            (name, rest) = (rest[..length].to_ascii_lowercase(), &rest[length..]);
+        }
+        names.push(Datum::from(Some(name).filter(|name| !name.is_empty()).ok_or_else(invalid)?));
+        check_value_size(names.len() * 2 * size_of::<Datum>())?;
+        match rest.trim_ascii_start().strip_prefix('.') {
+            Some(after) => rest = after.trim_ascii_start(),
+            None if rest.trim_ascii().is_empty() || call.value(1).as_bool() == Some(false) => {
+                return Ok(Datum::array(names));
+            }
+            None => return Err(invalid()),
+        }
+    }
+}
+
+/// Reads a size such as `1.5 GB`.
+fn parse_size(call: &FunctionCall<'_>) -> SqlResult<Datum> {
+    let text = call.text(0)?.trim_ascii();
+    let (number, unit) = text.split_at(text.trim_end_matches(|last: char| last.is_ascii_alphabetic()).len());
+    let power = ["bytes", "kb", "mb", "gb", "tb", "pb"]
+        .iter()
+        .position(|own| unit.is_empty() || unit.eq_ignore_ascii_case(own));
+    let (number, power) = Numeric::parse(number)
+        .ok()
+        .zip(power)
+        .ok_or_else(|| invalid_parameter(format!("invalid size: \"{text}\"")))?;
+    crate::integers::fit(number.multiply(&(1_i64 << (10 * power)).into())?.to_i64(), call.result)
 }
 
 fn count_values(call: &FunctionCall<'_>, is_null: bool) -> Datum {

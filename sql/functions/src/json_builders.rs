@@ -50,7 +50,7 @@ fn finish(text: String, result: SqlType) -> SqlResult<Datum> {
 }
 
 /// Formats a scalar for JSON, but without quotes.
-fn scalar_text(value: &Datum, of: SqlType, environment: &dyn Environment) -> String {
+pub(crate) fn scalar_text(value: &Datum, of: SqlType, environment: &dyn Environment) -> String {
     let text = output(value, of, environment).unwrap_or_default();
     match (value, text.split_once(' ')) {
         (Datum::Bool(value), _) => value.to_string(),

@@ -26,11 +26,13 @@ pub mod googlesql;
 mod integers;
 mod json_access;
 mod json_builders;
+mod json_paths;
 mod json_records;
 mod jsonb;
 mod keywords;
 mod like;
 mod limits;
+mod multiranges;
 mod networks;
 mod number_patterns;
 mod numerics;
@@ -64,6 +66,6 @@ pub use collations::{Collation, text_of_key_function};
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
     extension_of_function, function_names, is_aggregate, is_set_returning, operator_symbols, resolve_defined,
-    resolve_function, resolve_operator,
+    resolve_function, resolve_operator, resolve_variadic,
 };
 pub use signature::Declared;

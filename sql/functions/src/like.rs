@@ -28,7 +28,7 @@ pub(crate) fn like_text(text: &str, pattern: &str, is_equal: impl Fn(&u8, &u8) -
 
 pub(crate) fn like_without_case(call: &FunctionCall<'_>) -> SqlResult<bool> {
     let (text, pattern) = (call.text(0)?, call.text(1)?);
-    if text.is_ascii() && pattern.is_ascii() {
+    if (text.is_ascii() && pattern.is_ascii()) || call.environment.has_c_locale() {
         return like_text(text, pattern, u8::eq_ignore_ascii_case);
     }
     like_text(&lower(text)?, &lower(pattern)?, u8::eq)

@@ -3,7 +3,8 @@
 use sql_types::{Datum, Numeric, SqlResult};
 
 use crate::call::FunctionCall;
-use crate::signature::{INT4, NUMERIC, Signatures};
+use crate::errors::out_of_range;
+use crate::signature::{INT4, INT8, NUMERIC, Signatures};
 
 pub(crate) fn declare(table: &mut Signatures) {
     let mut binary = |names: &[&'static str], body| {
@@ -53,6 +54,13 @@ pub(crate) fn declare_powers(table: &mut Signatures) {
     }
     table.scalar("log", &[NUMERIC, NUMERIC], NUMERIC, |call| combine(call, |base, number| number.log(base)));
     table.scalar("sqrt", &[NUMERIC], NUMERIC, |call| apply(call, Numeric::sqrt));
+    table.scalar("factorial", &[INT8], NUMERIC, |call| {
+        let last = u64::try_from(call.int(0)?)
+            .map_err(|_| out_of_range("factorial of a negative number is undefined"))?;
+        (2..=last.cast_signed())
+            .try_fold(Numeric::ONE, |product, factor| product.multiply(&factor.into()))
+            .map(Datum::Numeric)
+    });
     table.scalar("exp", &[NUMERIC], NUMERIC, |call| apply(call, Numeric::exp));
     table.scalar("ln", &[NUMERIC], NUMERIC, |call| apply(call, Numeric::ln));
     for name in ["log", "log10"] {

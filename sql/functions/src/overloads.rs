@@ -183,6 +183,7 @@ pub(crate) fn instantiate(overload: &Signature, arguments: &[SqlType]) -> SqlRes
         is_volatile: overload.volatility == Volatility::Volatile,
         is_immutable: overload.volatility == Volatility::Immutable,
         is_cheap: overload.is_cheap,
+        spreads_last: false,
         columns: overload.columns.iter().map(column).collect(),
         body: overload.body,
     })

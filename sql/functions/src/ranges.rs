@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use sql_types::{BoundPlace, Datum, RangeBound, SqlError, SqlRange, SqlResult, SqlState, SqlType};
+use sql_types::{BoundPlace, Datum, RANGE_TYPES, RangeBound, SqlError, SqlRange, SqlResult, SqlState};
 
 use crate::call::{Accumulator, FunctionCall, ScalarBody};
 use crate::signature::{BOOL, Declared, Signatures, TEXT};
@@ -10,7 +10,7 @@ use crate::signature::{BOOL, Declared, Signatures, TEXT};
 /// The places of a range's lower and upper bound.
 type Places<'a> = [BoundPlace<'a>; 2];
 
-const TESTS: [(&str, ScalarBody); 8] = [
+pub(crate) const TESTS: [(&str, ScalarBody); 8] = [
     ("@>", |call| Ok(contains(call.range(0)?, call.range(1)?).into())),
     ("<@", |call| Ok(contains(call.range(1)?, call.range(0)?).into())),
     ("&&", |call| test(call, overlap)),
@@ -21,7 +21,7 @@ const TESTS: [(&str, ScalarBody); 8] = [
     ("-|-", |call| test(call, are_adjacent)),
 ];
 
-const PROPERTIES: [(&str, ScalarBody); 5] = [
+pub(crate) const PROPERTIES: [(&str, ScalarBody); 5] = [
     ("isempty", |call| Ok(call.range(0)?.bounds().is_empty().into())),
     ("lower_inc", |call| Ok(call.range(0)?.bounds().first().is_some_and(|bound| bound.is_inclusive).into())),
     ("upper_inc", |call| Ok(call.range(0)?.bounds().last().is_some_and(|bound| bound.is_inclusive).into())),
@@ -34,8 +34,7 @@ const PROPERTIES: [(&str, ScalarBody); 5] = [
 ];
 
 pub(crate) fn declare(table: &mut Signatures) {
-    for range_type in SqlType::all().filter(|sql_type| !sql_type.is_array) {
-        let Some(subtype) = range_type.base.range_subtype() else { continue };
+    for [subtype, range_type, _] in RANGE_TYPES {
         let (range, element) = (Declared::Type(range_type), Declared::Type(subtype));
         table.scalar(range_type.name(), &[element, element], range, construct).accepts_null();
         table.scalar(range_type.name(), &[element, element, TEXT], range, construct).accepts_null();
@@ -103,9 +102,7 @@ fn overlap(left: Places<'_>, right: Places<'_>) -> bool {
 }
 
 fn are_adjacent(left: Places<'_>, right: Places<'_>) -> bool {
-    [(left[1], right[0]), (right[1], left[0])].into_iter().any(|pair| {
-        matches!(pair, (BoundPlace::Near(end, before), BoundPlace::Near(start, after)) if end == start && after - before == 1)
-    })
+    left[1].touches(right[0]) || right[1].touches(left[0])
 }
 
 fn contains(outer: &SqlRange, inner: &SqlRange) -> bool {
@@ -114,7 +111,7 @@ fn contains(outer: &SqlRange, inner: &SqlRange) -> bool {
         .is_none_or(|inner| outer.places().is_some_and(|outer| outer[0] <= inner[0] && inner[1] <= outer[1]))
 }
 
-fn has_element(range: &SqlRange, element: &Datum) -> bool {
+pub(crate) fn has_element(range: &SqlRange, element: &Datum) -> bool {
     range.places().is_some_and(|[lower, upper]| (lower..=upper).contains(&BoundPlace::Near(element, 0)))
 }
 
@@ -133,7 +130,7 @@ fn intersection(left: &SqlRange, right: &SqlRange) -> SqlRange {
 }
 
 /// Returns the smallest range that contains both.
-fn merge(left: &SqlRange, right: &SqlRange) -> SqlRange {
+pub(crate) fn merge(left: &SqlRange, right: &SqlRange) -> SqlRange {
     pick_bounds(left, right, [Ordering::Less, Ordering::Greater])
         .unwrap_or_else(|| if left.bounds().is_empty() { right } else { left }.clone())
 }
@@ -150,6 +147,11 @@ fn union(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     }
 }
 
+/// Returns the bound at which a range ends or begins if it touches a range with this bound.
+pub(crate) fn beside(bound: &RangeBound) -> RangeBound {
+    RangeBound { value: bound.value.clone(), is_inclusive: !bound.is_inclusive }
+}
+
 fn difference(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let (whole, removed) = (call.range(0)?, call.range(1)?);
     let Some((outer, inner)) =
@@ -157,8 +159,6 @@ fn difference(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     else {
         return Ok(call.value(0).clone());
     };
-    let beside =
-        |bound: &RangeBound| RangeBound { value: bound.value.clone(), is_inclusive: !bound.is_inclusive };
     Ok(Datum::from(match (outer[0] < inner[0], inner[1] < outer[1]) {
         (true, true) => return Err(has_gap("difference")),
         (true, false) => SqlRange::between([whole.bounds()[0].clone(), beside(&removed.bounds()[0])]),

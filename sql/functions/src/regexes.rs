@@ -70,7 +70,11 @@ pub(crate) fn declare(table: &mut Signatures) {
 }
 
 pub(crate) fn test(call: &FunctionCall<'_>, letters: &str) -> SqlResult<bool> {
-    Matcher::cached(call.text(1)?, Flags::default().with(letters)?, Purpose::Test)?.is_match(call.text(0)?)
+    is_match(call.text(0)?, call.text(1)?, letters)
+}
+
+pub(crate) fn is_match(text: &str, pattern: &str, letters: &str) -> SqlResult<bool> {
+    Matcher::cached(pattern, Flags::default().with(letters)?, Purpose::Test)?.is_match(text)
 }
 
 fn flags(call: &FunctionCall<'_>, index: usize) -> SqlResult<Flags> {

@@ -13,8 +13,7 @@ const MAX_ARGUMENTS: usize = 100;
 
 /// Lists the functions that PostgreSQL has and that are missing here, or lack some of their overloads.
 const MISSING: &str = include_str!("missing.txt");
-const MISSING_OPERATORS: [&str; 11] =
-    ["*<", "*<=", "*<>", "*=", "*>", "*>=", "@?", "~<=~", "~<~", "~>=~", "~>~"];
+const MISSING_OPERATORS: [&str; 10] = ["*<", "*<=", "*<>", "*=", "*>", "*>=", "~<=~", "~<~", "~>=~", "~>~"];
 
 /// Returns whether a list of names has this name. An entry that ends with `*` stands for all names that begin so.
 pub(crate) fn is_listed(list: &str, name: &str) -> bool {
@@ -61,6 +60,8 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::numerics::declare_powers(&mut table);
     crate::regexes::declare(&mut table);
     crate::search::declare(&mut table);
+    crate::json_paths::declare(&mut table);
+    crate::multiranges::declare(&mut table);
     table.extension("pgcrypto", crate::crypto::declare);
     table.extension("pg_trgm", crate::trigrams::declare);
     table.extension("citext", crate::caseless::declare);
@@ -89,6 +90,24 @@ pub fn resolve_function(name: &str, arguments: &[SqlType]) -> SqlResult<Resolved
         }),
         Choice::Ambiguous => Err(ambiguous_function(name, arguments)),
     }
+}
+
+/// Finds the function for a call that has `VARIADIC` before its last argument.
+pub fn resolve_variadic(name: &str, arguments: &[SqlType]) -> SqlResult<ResolvedFunction> {
+    let mut spread = arguments.to_vec();
+    let last = spread.pop().map(|last| if last == SqlType::UNKNOWN { SqlType::TEXT.array() } else { last });
+    let not_array = || SqlError::new(SqlState::DATATYPE_MISMATCH, "VARIADIC argument must be an array");
+    spread.push(last.and_then(SqlType::element).ok_or_else(not_array)?);
+    let overloads = function_overloads(name);
+    if !overloads.iter().any(|overload| overload.is_variadic && overload.parameters.len() == spread.len()) {
+        return Err(SqlError::new(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("{} does not exist", describe_call(name, arguments)),
+        ));
+    }
+    let mut function = ResolvedFunction { spreads_last: true, ..resolve_function(name, &spread)? };
+    function.arguments.last_mut().into_iter().for_each(|element| *element = element.array());
+    Ok(function)
 }
 
 /// Chooses among functions of users. Each comes with its OID, its declared type for each argument, and its result.
@@ -146,6 +165,7 @@ fn cast_function(name: &str, arguments: &[SqlType]) -> Option<ResolvedFunction> 
         is_volatile: false,
         is_immutable: is_independent(from) && is_independent(result) && !parses_date,
         is_cheap: true,
+        spreads_last: false,
         columns: Vec::new(),
         body: FunctionBody::Scalar(|call| {
             cast(call.value(0).clone(), call.argument_type(0)?, call.result, call.environment)
@@ -164,14 +184,10 @@ pub fn resolve_operator(symbol: &str, left: Option<SqlType>, right: SqlType) -> 
     };
     match exact.map_or_else(|| choose(overloads, arguments), Choice::One) {
         Choice::One(overload) => instantiate(overload, arguments),
-        Choice::None
-            if MISSING_OPERATORS.contains(&symbol) || (symbol, left) == ("@@", Some(SqlType::JSONB)) =>
-        {
-            Err(SqlError::unsupported(format_args!(
-                "the operator {}",
-                describe_operator(symbol, left, right)
-            )))
-        }
+        Choice::None if MISSING_OPERATORS.contains(&symbol) => Err(SqlError::unsupported(format_args!(
+            "the operator {}",
+            describe_operator(symbol, left, right)
+        ))),
         Choice::None => Err(undefined_operator(symbol, left, right)),
         Choice::Ambiguous => {
             let message = format!("operator is not unique: {}", describe_operator(symbol, left, right));

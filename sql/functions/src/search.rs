@@ -2,6 +2,7 @@
 
 mod documents;
 mod headlines;
+mod languages;
 mod matching;
 mod queries;
 mod ranks;

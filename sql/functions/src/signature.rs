@@ -28,7 +28,7 @@ macro_rules! declared_types {
 
 declared_types!(BOOL INT2 INT4 INT8 OID FLOAT4 FLOAT8 NUMERIC TEXT BPCHAR NAME BYTEA);
 declared_types!(DATE TIME TIMESTAMP TIMESTAMPTZ INTERVAL UUID INET JSON JSONB);
-declared_types!(TIMETZ BIT VARBIT CIDR MACADDR CITEXT CHAR TSVECTOR TSQUERY REGCONFIG);
+declared_types!(TIMETZ BIT VARBIT CIDR MACADDR CITEXT CHAR TSVECTOR TSQUERY REGCONFIG JSONPATH);
 
 pub(crate) const TEXT_ARRAY: Declared = Declared::Type(SqlType { is_array: true, ..SqlType::TEXT });
 
@@ -70,13 +70,13 @@ impl Signature {
         self
     }
 
+    pub(crate) fn stable_if(&mut self, is_stable: bool) -> &mut Self {
+        if is_stable { self.stable() } else { self }
+    }
+
     /// Marks the overload as stable if one of its types depends on the session's time zone.
     pub(crate) fn stable_if_zoned(&mut self) -> &mut Self {
-        if self.result == TIMESTAMPTZ || self.parameters.contains(&TIMESTAMPTZ) {
-            self.stable()
-        } else {
-            self
-        }
+        self.stable_if(self.result == TIMESTAMPTZ || self.parameters.contains(&TIMESTAMPTZ))
     }
 
     pub(crate) fn volatile(&mut self) -> &mut Self {

@@ -22,10 +22,17 @@ pub(crate) fn declare(table: &mut Signatures) {
     }
     table.scalar("octet_length", &[TEXT], INT4, |call| Ok(Datum::Int(call.text(0)?.len() as i64)));
     table.scalar("bit_length", &[TEXT], INT4, |call| fit(Some(call.text(0)?.len() as i64 * 8), call.result));
-    table.scalar("lower", &[TEXT], TEXT, |call| checked_text(lower(call.text(0)?)?));
+    table.scalar("lower", &[TEXT], TEXT, |call| {
+        let text = call.text(0)?;
+        checked_text(if call.environment.has_c_locale() { text.to_ascii_lowercase() } else { lower(text)? })
+    });
     table.scalar("upper", &[TEXT], TEXT, |call| {
         let text = call.text(0)?;
-        checked_text(if text.is_ascii() { text.to_ascii_uppercase() } else { change_case(text, to_upper)? })
+        checked_text(if text.is_ascii() || call.environment.has_c_locale() {
+            text.to_ascii_uppercase()
+        } else {
+            change_case(text, to_upper)?
+        })
     });
     table.scalar("initcap", &[TEXT], TEXT, capitalize_words);
     for parameters in [&[TEXT, INT4][..], &[TEXT, INT4, INT4]] {

@@ -1,5 +1,6 @@
 //! The rules of the grammar. Each module adds the methods for one part of the language to the parser.
 
+mod aggregate;
 mod alter;
 pub(crate) mod build;
 mod call;

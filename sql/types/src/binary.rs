@@ -6,6 +6,7 @@ use crate::datum::range::SqlRange;
 use crate::datum::record::{RecordField, SqlRecord, unreadable_record};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
+use crate::json_path::JsonPath;
 use crate::modifier::{MAX_NAME_BYTES, string_value};
 use crate::numeric::Numeric;
 use crate::scan::{append, check_consumed, decode_utf8, take_array};
@@ -47,6 +48,7 @@ fn parse_value(sql_type: SqlType, bytes: &[u8], depth: usize) -> SqlResult<Datum
         | BaseType::Varchar
         | BaseType::Bpchar
         | BaseType::Name
+        | BaseType::Refcursor
         | BaseType::Citext => string_value(base, decode_utf8(bytes)?),
         BaseType::Enum(_) => Datum::text(decode_utf8(bytes)?),
         BaseType::Void => check_consumed(bytes).map(|()| Datum::text(""))?,
@@ -54,12 +56,13 @@ fn parse_value(sql_type: SqlType, bytes: &[u8], depth: usize) -> SqlResult<Datum
         BaseType::Bool => Datum::Bool(exactly(bytes)? != [0]),
         BaseType::Int2 => i16::from_be_bytes(exactly(bytes)?).into(),
         BaseType::Int4 => i32::from_be_bytes(exactly(bytes)?).into(),
-        BaseType::Int8 => i64::from_be_bytes(exactly(bytes)?).into(),
+        BaseType::Int8 | BaseType::Xid8 => i64::from_be_bytes(exactly(bytes)?).into(),
         BaseType::Oid
         | BaseType::RegClass
         | BaseType::RegType
         | BaseType::RegProc
         | BaseType::RegProcedure
+        | BaseType::RegRole
         | BaseType::RegNamespace => u32::from_be_bytes(exactly(bytes)?).into(),
         BaseType::Float4 => Datum::Float(f32::from_be_bytes(exactly(bytes)?).into()),
         BaseType::Float8 => Datum::Float(f64::from_be_bytes(exactly(bytes)?)),
@@ -112,7 +115,16 @@ fn parse_value(sql_type: SqlType, bytes: &[u8], depth: usize) -> SqlResult<Datum
         BaseType::Json => {
             decode_utf8(bytes).and_then(|text| validate_json(text).map(|()| Datum::text(text)))?
         }
-        BaseType::Jsonb => parse_jsonb(bytes)?,
+        BaseType::Jsonb => Datum::Jsonb(Jsonb::parse(versioned_text(base, bytes)?)?.into()),
+        BaseType::JsonPath => JsonPath::parse(versioned_text(base, bytes)?)?.to_string().into(),
+        BaseType::Int4Multirange
+        | BaseType::Int8Multirange
+        | BaseType::NumMultirange
+        | BaseType::DateMultirange
+        | BaseType::TsMultirange
+        | BaseType::TsTzMultirange => {
+            parse_multirange(base.range_of_multirange().unwrap_or(sql_type), bytes)?
+        }
         BaseType::Int2Vector => parse_vector(SqlType::INT2, bytes)?,
         BaseType::OidVector => parse_vector(SqlType::OID, bytes)?,
         BaseType::Record => return Err(unreadable_record()),
@@ -129,11 +141,24 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, message)
 }
 
-fn parse_jsonb(mut bytes: &[u8]) -> SqlResult<Datum> {
+/// Returns the text of a `jsonb` or a `jsonpath`, which follows the number of its version.
+fn versioned_text(base: BaseType, mut bytes: &[u8]) -> SqlResult<&str> {
     match take_array(&mut bytes)? {
-        [JSONB_VERSION] => Ok(Datum::Jsonb(Jsonb::parse(decode_utf8(bytes)?)?.into())),
-        [version] => Err(invalid(format!("unsupported jsonb version number {version}"))),
+        [JSONB_VERSION] => decode_utf8(bytes),
+        [version] => Err(invalid(format!("unsupported {} version number {version}", SqlType::from(base)))),
     }
+}
+
+fn parse_multirange(range_type: SqlType, mut bytes: &[u8]) -> SqlResult<Datum> {
+    let mut ranges = Vec::new();
+    for _ in 0..take_array(&mut bytes).map(u32::from_be_bytes)? {
+        let Datum::Range(range) = parse_with_length(range_type, &mut bytes, 0)? else {
+            return Err(invalid("a multirange cannot contain NULL"));
+        };
+        ranges.push(SqlRange::clone(&range));
+        check_value_size(ranges.len() * size_of::<SqlRange>())?;
+    }
+    check_consumed(bytes).and_then(|()| SqlRange::multirange(ranges))
 }
 
 fn parse_range(subtype: SqlType, mut bytes: &[u8]) -> SqlResult<SqlRange> {
@@ -219,7 +244,7 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Null, _) => {}
         (Datum::Bool(value), _) => out.push((*value).into()),
         (Datum::Int(integer), BaseType::Int2) => out.extend((*integer as i16).to_be_bytes()),
-        (Datum::Int(integer), BaseType::Int8)
+        (Datum::Int(integer), BaseType::Int8 | BaseType::Xid8)
         | (Datum::Time(integer) | Datum::Timestamp(integer) | Datum::PreciseTimestamp(integer, _), _) => {
             out.extend(integer.to_be_bytes());
         }
@@ -231,6 +256,9 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Text(digits), BaseType::Bit | BaseType::Varbit) => bits::write_binary(digits, out),
         (Datum::Text(name), BaseType::RegConfig) => {
             out.extend(SearchConfig::from_name(name).map_or(0, SearchConfig::oid).to_be_bytes())
+        }
+        (Datum::Text(text), BaseType::JsonPath) => {
+            out.extend([JSONB_VERSION].into_iter().chain(text.bytes()))
         }
         (Datum::Text(text) | Datum::Caseless(text), _) => out.extend_from_slice(text.as_bytes()),
         (Datum::Range(range), base) => {
@@ -256,6 +284,12 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Jsonb(tree), _) => {
             out.push(JSONB_VERSION);
             append(out, tree);
+        }
+        (Datum::Array(ranges), base)
+            if let (Some(range_type), false) = (base.range_of_multirange(), sql_type.is_array) =>
+        {
+            out.extend((ranges.len() as u32).to_be_bytes());
+            ranges.iter().for_each(|range| write_with_length(range, range_type, out));
         }
         (Datum::Array(array), _) => write_array(array, sql_type, out),
         (Datum::Record(record), _) => {

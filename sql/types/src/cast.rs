@@ -15,7 +15,7 @@ use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::check_value_size;
 use crate::text::{byte_to_char, char_to_byte, parse_float, parse_text, to_text};
 use crate::{
-    Inet, ZonedTime, bits,
+    Inet, SqlRange, ZonedTime, bits,
     calendar::{
         Interval, add_to_time, date_to_timestamp, is_finite_timestamp, split_timestamp, timestamp_to_date,
     },
@@ -70,6 +70,9 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
                 )));
             }
             assign_fields(&row, fields, environment)
+        }
+        (Datum::Range(range), base) if base.range_of_multirange().is_some() => {
+            SqlRange::multirange(vec![SqlRange::clone(&range)])
         }
         (Datum::Bool(value), BaseType::Int4) => Ok(Datum::Int(value.into())),
         (Datum::Bool(value), BaseType::Text | BaseType::Varchar | BaseType::Bpchar | BaseType::Citext) => {

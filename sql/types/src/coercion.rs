@@ -74,6 +74,7 @@ fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
         | (Jsonb, Json) => Assignment,
         (Bool | Char | Bit, Int4) | (Int4, Bool | Char | Bit) | (Int8, Bit) | (Bit, Int8) => Explicit,
         (Jsonb, Bool | Int2 | Int4 | Int8 | Numeric | Float4 | Float8) => Explicit,
+        _ if to.range_of_multirange() == Some(from.into()) => Explicit,
         _ => return None,
     })
 }

@@ -20,6 +20,10 @@ pub trait Environment: Send + Sync {
     fn escapes_bytes(&self) -> bool {
         false
     }
+    /// Returns whether the database has `LC_CTYPE 'C'`, in which only the letters of ASCII have a case.
+    fn has_c_locale(&self) -> bool {
+        false
+    }
     /// Returns whether the database has the dialect GoogleSQL.
     fn is_googlesql(&self) -> bool {
         false

@@ -23,6 +23,7 @@ pub struct ErrorFields {
     pub table: Option<String>,
     pub column: Option<String>,
     pub constraint: Option<String>,
+    pub data_type: Option<String>,
     /// Names the functions that were running, one in each line and the innermost first.
     pub context: Option<String>,
 }
@@ -44,6 +45,7 @@ impl SqlError {
             table: None,
             column: None,
             constraint: None,
+            data_type: None,
             context: None,
         }))
     }

@@ -11,6 +11,7 @@ mod error;
 mod inet;
 mod interval_style;
 mod json;
+pub mod json_path;
 mod key;
 mod keywords;
 mod mac_address;
@@ -52,7 +53,9 @@ pub use numeric::Numeric;
 pub use quote::{quote_identifier, quote_literal};
 pub use scan::decode_utf8;
 pub use sql_state::SqlState;
-pub use sql_type::{BaseType, COMPOSITE_OIDS, SqlType, precision_and_scale};
+pub use sql_type::{
+    BaseType, COMPOSITE_OIDS, INTERVAL_FIELDS, NO_PRECISION, RANGE_TYPES, SqlType, precision_and_scale,
+};
 pub use stored::{read_stored, skip_stored, write_stored};
 pub use supervision::{
     LONG_WORK_STEPS, WorkStop, check_value_size, count_bytes, count_long_work, count_steps,

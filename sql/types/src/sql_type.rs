@@ -13,6 +13,11 @@ pub(crate) const MODIFIER_OFFSET: i32 = 4;
 pub(crate) const MAX_TIME_PRECISION: i32 = 6;
 /// The upper half of an interval's modifier, which says that the interval has all fields.
 const ALL_INTERVAL_FIELDS: i32 = 0x7fff << 16;
+/// The lower half of the modifier of an interval that has fields and no precision.
+pub const NO_PRECISION: i64 = 0xffff;
+/// The supported fields of an interval type, with their bits in its modifier. They end with seconds, so they change no value.
+pub const INTERVAL_FIELDS: [(&str, i64); 3] =
+    [("second", 0x1000), ("hour to second", 0x1c00), ("day to second", 0x1c08)];
 const MAX_TEXT_LENGTH: i64 = 10_485_760;
 /// The OIDs of the types that users create begin here.
 const FIRST_ENUM_OID: u32 = 16_384;
@@ -145,7 +150,27 @@ types! {
     TsQuery TSQUERY 3615 3645 "tsquery" "tsquery" -1 b'U',
     RegConfig REGCONFIG 3734 3735 "regconfig" "regconfig" 4 b'N',
     Citext CITEXT 16000 16001 "citext" "citext" -1 b'S',
+    Refcursor REFCURSOR 1790 2201 "refcursor" "refcursor" -1 b'U',
+    JsonPath JSONPATH 4072 4073 "jsonpath" "jsonpath" -1 b'U',
+    Xid8 XID8 5069 271 "xid8" "xid8" 8 b'U',
+    RegRole REGROLE 4096 4097 "regrole" "regrole" 4 b'N',
+    Int4Multirange INT4MULTIRANGE 4451 6150 "int4multirange" "int4multirange" -1 b'R',
+    Int8Multirange INT8MULTIRANGE 4536 6157 "int8multirange" "int8multirange" -1 b'R',
+    NumMultirange NUMMULTIRANGE 4532 6151 "nummultirange" "nummultirange" -1 b'R',
+    DateMultirange DATEMULTIRANGE 4535 6155 "datemultirange" "datemultirange" -1 b'R',
+    TsMultirange TSMULTIRANGE 4533 6152 "tsmultirange" "tsmultirange" -1 b'R',
+    TsTzMultirange TSTZMULTIRANGE 4534 6153 "tstzmultirange" "tstzmultirange" -1 b'R',
 }
+
+/// Each subtype, with its range type and its multirange type.
+pub const RANGE_TYPES: [[SqlType; 3]; 6] = [
+    [SqlType::INT4, SqlType::INT4RANGE, SqlType::INT4MULTIRANGE],
+    [SqlType::INT8, SqlType::INT8RANGE, SqlType::INT8MULTIRANGE],
+    [SqlType::NUMERIC, SqlType::NUMRANGE, SqlType::NUMMULTIRANGE],
+    [SqlType::DATE, SqlType::DATERANGE, SqlType::DATEMULTIRANGE],
+    [SqlType::TIMESTAMP, SqlType::TSRANGE, SqlType::TSMULTIRANGE],
+    [SqlType::TIMESTAMPTZ, SqlType::TSTZRANGE, SqlType::TSTZMULTIRANGE],
+];
 
 impl BaseType {
     pub fn is_integer(self) -> bool {
@@ -164,15 +189,12 @@ impl BaseType {
 
     /// Returns the type of the bounds, if this is a range type.
     pub fn range_subtype(self) -> Option<SqlType> {
-        Some(match self {
-            Self::Int4Range => SqlType::INT4,
-            Self::Int8Range => SqlType::INT8,
-            Self::NumRange => SqlType::NUMERIC,
-            Self::DateRange => SqlType::DATE,
-            Self::TsRange => SqlType::TIMESTAMP,
-            Self::TsTzRange => SqlType::TIMESTAMPTZ,
-            _ => return None,
-        })
+        RANGE_TYPES.iter().find(|[_, range, _]| range.base == self).map(|[subtype, ..]| *subtype)
+    }
+
+    /// Returns the type of the ranges, if this is a multirange type.
+    pub fn range_of_multirange(self) -> Option<SqlType> {
+        RANGE_TYPES.iter().find(|[.., multirange]| multirange.base == self).map(|[_, range, _]| *range)
     }
 
     /// Returns the extension that a database must have to use this type.
@@ -199,7 +221,12 @@ impl BaseType {
     pub fn is_oid_alias(self) -> bool {
         matches!(
             self,
-            Self::RegClass | Self::RegType | Self::RegProc | Self::RegProcedure | Self::RegNamespace
+            Self::RegClass
+                | Self::RegType
+                | Self::RegProc
+                | Self::RegProcedure
+                | Self::RegNamespace
+                | Self::RegRole
         )
     }
 }
@@ -298,7 +325,7 @@ impl SqlType {
 
     /// Returns true if values of the type can be compared, sorted and grouped.
     pub fn is_comparable(self) -> bool {
-        !matches!(self.base, BaseType::Json | BaseType::Void)
+        !matches!(self.base, BaseType::Json | BaseType::JsonPath | BaseType::Void)
     }
 
     /// Encodes the numbers in parentheses after a type's name as PostgreSQL's `typmod`. No numbers give -1.
@@ -330,6 +357,16 @@ impl SqlType {
                 }
             }
             (BaseType::Numeric, _) => invalid("invalid NUMERIC type modifier".into()),
+            (BaseType::Interval, &[fields, precision @ 0..=NO_PRECISION])
+                if INTERVAL_FIELDS.iter().any(|own| own.1 == fields) =>
+            {
+                Ok((fields << 16
+                    | if precision == NO_PRECISION {
+                        precision
+                    } else {
+                        precision.min(MAX_TIME_PRECISION.into())
+                    }) as i32)
+            }
             (_, &[precision]) if self.has_time_precision() => {
                 if precision < 0 {
                     let name = self.base_name().to_ascii_uppercase();
@@ -380,6 +417,14 @@ impl SqlType {
             BaseType::Numeric if modifier >= MODIFIER_OFFSET => {
                 let (precision, scale) = precision_and_scale(modifier);
                 format!("{name}({precision},{scale})")
+            }
+            BaseType::Interval
+                if let Some((fields, _)) =
+                    INTERVAL_FIELDS.iter().find(|own| own.1 == i64::from(modifier >> 16)) =>
+            {
+                let precision =
+                    Some(i64::from(modifier) & NO_PRECISION).filter(|digits| *digits != NO_PRECISION);
+                format!("{name} {fields}{}", precision.map_or(String::new(), |digits| format!("({digits})")))
             }
             _ if self.has_time_precision() && modifier >= 0 => {
                 let (first_word, rest) = name.split_at(name.find(' ').unwrap_or(name.len()));

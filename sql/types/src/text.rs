@@ -20,6 +20,7 @@ use crate::datum::record::unreadable_record;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, validate_json};
+use crate::json_path::JsonPath;
 use crate::modifier::string_value;
 use crate::numeric::Numeric;
 use crate::scan::{append, decode_utf8, is_space};
@@ -46,6 +47,7 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         | BaseType::Varchar
         | BaseType::Bpchar
         | BaseType::Name
+        | BaseType::Refcursor
         | BaseType::Citext => string_value(base, text),
         BaseType::Void => Datum::text(""),
         BaseType::Char => byte_to_char(char_to_byte(text)),
@@ -73,6 +75,16 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         | BaseType::TsTzRange => {
             range::parse(text, base.range_subtype().unwrap_or(sql_type), environment)?.into()
         }
+        BaseType::Int4Multirange
+        | BaseType::Int8Multirange
+        | BaseType::NumMultirange
+        | BaseType::DateMultirange
+        | BaseType::TsMultirange
+        | BaseType::TsTzMultirange => {
+            range::parse_multirange(text, base.range_of_multirange().unwrap_or(sql_type), environment)?
+        }
+        BaseType::JsonPath => JsonPath::parse(text)?.to_string().into(),
+        BaseType::Xid8 => Datum::Int(scalar::parse_integer(BaseType::Int8, text)?),
         BaseType::TsVector => SearchVector::parse(text)?.to_datum()?,
         BaseType::TsQuery => SearchQuery::parse(text, SearchQuery::of_lexeme)?.to_datum()?,
         BaseType::RegConfig => SearchConfig::from_name(text)?.name().into(),
@@ -82,6 +94,7 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         | BaseType::RegType
         | BaseType::RegProc
         | BaseType::RegProcedure
+        | BaseType::RegRole
         | BaseType::RegNamespace => match text {
             "-" => Datum::Int(0),
             _ if scalar::is_digits(text) => Datum::Int(scalar::parse_integer(BaseType::Oid, text)?),
@@ -153,6 +166,11 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
         Datum::Uuid(uuid) => scalar::write_uuid(uuid, out),
         Datum::Jsonb(tree) => append(out, tree),
         Datum::Record(record) => record::write(record, environment, out),
+        Datum::Array(ranges)
+            if let (Some(range_type), false) = (base.range_of_multirange(), sql_type.is_array) =>
+        {
+            range::write_multirange(ranges, range_type, environment, out)
+        }
         Datum::Array(elements) => {
             let write =
                 |element: &Datum, out: &mut Vec<u8>| write_text(element, base.into(), environment, out);

@@ -105,6 +105,21 @@ eve = connect(user="eve", password="third")
 expect(rows(eve, "SELECT * FROM secret"), [(1,)])
 rejects(admin, "DROP ROLE undone", "42704")
 
+admin.execute("""DO $$ BEGIN CREATE USER gateway NOINHERIT PASSWORD 'fourth' IN ROLE eve; END $$;
+                 ALTER ROLE gateway SET statement_timeout = '1min'; ALTER DATABASE postgres SET app.name = 'shop';
+                 CREATE TABLE notes AS SELECT 'eve' AS owner UNION SELECT 'other'; GRANT SELECT ON notes TO eve;
+                 ALTER TABLE notes ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON notes USING (owner = current_user)""")
+gateway = connect(user="gateway", password="fourth")
+expect(rows(gateway, "SELECT current_setting('statement_timeout'), current_setting('app.name')"), [("1min", "shop")])
+for statement in ["TABLE notes", "ALTER ROLE gateway INHERIT", "ALTER ROLE gateway BYPASSRLS", "ALTER ROLE eve SET jit = off",
+                  "ALTER ROLE gateway SET session_replication_role = replica", "ALTER DATABASE postgres SET jit = off"]:
+    rejects(gateway, statement, "42501")
+gateway.execute("SET ROLE eve")
+expect(rows(gateway, "TABLE notes"), [("eve",)])
+admin.execute("ALTER ROLE eve BYPASSRLS")
+expect(value(gateway, "SELECT count(*) FROM notes"), 2)
+admin.execute("DROP TABLE notes")
+
 eve.execute("BEGIN; LOCK secret IN ACCESS SHARE MODE")
 rejects(ann, f"SELECT pg_terminate_backend({eve.info.backend_pid})", "42501")
 expect(rows(admin, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'eve'"), [(True,)])

@@ -81,6 +81,7 @@ fn role(name: &str, verifiers: BTreeMap<String, String>) -> Role {
         can_login: true,
         verifiers,
         member_of: Default::default(),
+        options: Default::default(),
         grants: Default::default(),
     }
 }

@@ -35,6 +35,7 @@ fn role(number: u64) -> Role {
         is_superuser: false,
         can_login: true,
         verifiers,
+        options: Default::default(),
         member_of,
         grants,
     }

@@ -169,6 +169,7 @@ fn roles_are_described_as_in_cassandra_but_without_hashes() {
         can_login: true,
         verifiers: values::map_of(&[(credentials::PASSWORD, "hash"), (credentials::CERTIFICATE, "CN=ann")]),
         member_of: ["readers".to_owned()].into(),
+        options: Default::default(),
         grants: [("table:k.t".parse().unwrap(), granted)].into(),
     };
     let access = AccessRules { roles: [("ann".to_owned(), Arc::new(ann))].into(), ..AccessRules::default() };

@@ -23,6 +23,7 @@ fn store() -> Arc<StubStore> {
         can_login: true,
         verifiers: credentials::password_verifiers("ann", "secret", [1; 16]),
         member_of: Default::default(),
+        options: Default::default(),
         grants: BTreeMap::from(
             readable.map(|resource| (resource.parse().unwrap(), [Permission::Read].into_iter().collect())),
         ),

@@ -3,7 +3,7 @@
 use sql::{ResultRows, StatementOutcome};
 use sql_types::{Datum, SqlResult};
 
-use super::{copy, roles};
+use super::copy;
 use crate::{
     backend::{self, Signal},
     client::Client,
@@ -29,13 +29,6 @@ pub(super) async fn complete_or_rows(
             return Ok(None);
         }
         StatementOutcome::Done { tag } => tag,
-        StatementOutcome::ChangeRole { name, action } => {
-            Box::pin(roles::change(client, &name, &action)).await?;
-            if is_last {
-                client.session.sync().await?;
-            }
-            action.command_name().to_owned()
-        }
         StatementOutcome::CopyOut(rows, options) => {
             format!("COPY {}", Box::pin(copy::send(client, rows, &options)).await?)
         }

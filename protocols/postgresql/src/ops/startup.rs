@@ -46,7 +46,12 @@ pub(crate) async fn start_up<'a>(
     backend::authentication(&mut output.buffer, Authentication::Ok, &[]);
 
     let cancel_key = service.cancellations.register();
+    let (authenticator, entropy) = (service.authenticator.clone(), service.entropy.clone());
     let start = SessionStart {
+        password_hasher: Some(Arc::new(move |name, password| {
+            let (authenticator, random) = (authenticator.clone(), entropy.bytes());
+            Box::pin(async move { authenticator.hash_password(&name, &password, random).await })
+        })),
         dialect: Dialect::Postgresql,
         principal,
         user,

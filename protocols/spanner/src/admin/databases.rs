@@ -118,6 +118,7 @@ pub(crate) async fn create(
         &service,
         &caller,
         SchemaStatement::CreateDatabase {
+            has_c_locale: false,
             name: database.in_sql.clone(),
             is_googlesql: request.database_dialect != POSTGRESQL,
             owner: None,

@@ -31,6 +31,7 @@ fn rules(grants: &[(&str, &[Permission])]) -> AccessRules {
         can_login: true,
         verifiers: [(credentials::CERTIFICATE.to_owned(), "CN=client".to_owned())].into(),
         member_of: [].into(),
+        options: Default::default(),
         grants: grants.iter().map(grant).collect(),
     };
     AccessRules { roles: [(role.name.clone(), Arc::new(role))].into(), ..AccessRules::default() }

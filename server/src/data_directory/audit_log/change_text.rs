@@ -38,6 +38,12 @@ fn describe_access(change: &AccessChange) -> String {
             let changes: Vec<String> = superuser.into_iter().chain(login).chain(verifiers).collect();
             format!("ALTER ROLE {name} WITH {}", changes.join(" AND "))
         }
+        AccessChange::SetOptions { name, options } => {
+            let changes = options
+                .iter()
+                .map(|(option, value)| format!("{} {option}", if value.is_some() { "SET" } else { "RESET" }));
+            format!("ALTER ROLE {name} {}", Vec::from_iter(changes).join(", "))
+        }
         AccessChange::DropRole { name } => format!("DROP ROLE {name}"),
         AccessChange::GrantRole { role, member } => format!("GRANT {role} TO {member}"),
         AccessChange::RevokeRole { role, member } => format!("REVOKE {role} FROM {member}"),

@@ -1,10 +1,13 @@
 //! Binds the `SET` of `UPDATE`, `ON CONFLICT` and `MERGE`.
 
-use sql_syntax::ast::{AssignedValue, Assignment, Expr, ExprKind};
+use sql_syntax::ast::{AssignedValue, Assignment, ColumnName, Expr, ExprKind};
 use sql_types::{Datum, Jsonb, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{Binder, Typed, error_at, modify::accepts_value, writable::Writable};
-use crate::plan::{Scalar, TableSlots};
+use crate::{
+    plan::{Scalar, TableSlots},
+    schema::fields_of,
+};
 
 impl Binder<'_> {
     /// Returns the position and the new value of each assigned column.
@@ -23,7 +26,7 @@ impl Binder<'_> {
                 .iter()
                 .position(|(other, _)| *other == position)
                 .map(|place| assignments.remove(place).1);
-            let is_element = matches!(value, AssignedValue::Element(..));
+            let is_element = matches!(value, AssignedValue::Element(..) | AssignedValue::Field(..));
             if earlier.is_some() && (!is_element || replaced.contains(&position)) {
                 return Err(error_at(
                     SqlState::SYNTAX_ERROR,
@@ -52,6 +55,10 @@ impl Binder<'_> {
                         value,
                     )?
                 }
+                AssignedValue::Field(field, value) => {
+                    let old = earlier.unwrap_or(Scalar::Slot(target.first_slot + position));
+                    self.with_field(Typed::new(old, table.columns[position].sql_type, at), field, value)?
+                }
                 AssignedValue::Output { query, place, width } => {
                     // Each column runs the query, so all runs must find the same row.
                     let (first_subplan, row) =
@@ -69,6 +76,38 @@ impl Binder<'_> {
             assignments.push((position, self.assign_column(table, position, value)?));
         }
         Ok(assignments)
+    }
+
+    /// Returns a row that has a new value in one field.
+    fn with_field(
+        &mut self,
+        whole: Typed,
+        ColumnName { name, position: at }: &ColumnName,
+        value: &Expr,
+    ) -> SqlResult<Typed> {
+        if !whole.sql_type.is_row() {
+            return Err(error_at(
+                SqlState::DATATYPE_MISMATCH,
+                format!("cannot assign to field \"{name}\" because its column is not of a composite type"),
+                *at,
+            ));
+        }
+        let fields = fields_of(self.state.schema.attributes(whole.sql_type)?);
+        // Each assignment to the same column copies the earlier ones for each field.
+        self.count_work(whole.scalar.size() * fields.len())?;
+        let missing = || {
+            error_at(
+                SqlState::UNDEFINED_COLUMN,
+                format!("cannot assign to field \"{name}\" because its type has no such column"),
+                *at,
+            )
+        };
+        let place = fields.iter().position(|field| field.name == *name).ok_or_else(missing)?;
+        let mut values =
+            Vec::from_iter(self.field_values(&whole)?.into_iter().map(|output| output.value.scalar));
+        let value = self.expression(value)?;
+        values[place] = self.assign(value, (fields[place].sql_type, fields[place].modifier), "the field")?;
+        Ok(Typed::new(Scalar::Row(fields, values), whole.sql_type, *at))
     }
 
     /// Returns an array or a `jsonb` that has a new value at the subscripts.

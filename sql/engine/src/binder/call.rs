@@ -2,7 +2,7 @@
 
 use sql_functions::{
     ResolvedFunction, comparison_type, extension_of_function, is_aggregate, is_set_returning,
-    resolve_function,
+    resolve_function, resolve_variadic,
 };
 use sql_syntax::ast::CallExpr;
 use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType};
@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// Name, arguments and result of the functions that have effects on the session, or read stored data.
-const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 17] = [
+const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 21] = [
     (
         "shobj_description",
         SpecialFunction::Stored(StoredFunction::DatabaseComment),
@@ -33,6 +33,20 @@ const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 17] = [
     ),
     ("pg_export_snapshot", SpecialFunction::ExportSnapshot, &[], SqlType::TEXT),
     ("pg_notify", SpecialFunction::Notify, &[SqlType::TEXT, SqlType::TEXT], SqlType::VOID),
+    ("txid_current", SpecialFunction::TransactionNumber { is_optional: false }, &[], SqlType::INT8),
+    (
+        "txid_current_if_assigned",
+        SpecialFunction::TransactionNumber { is_optional: true },
+        &[],
+        SqlType::INT8,
+    ),
+    ("pg_current_xact_id", SpecialFunction::TransactionNumber { is_optional: false }, &[], SqlType::XID8),
+    (
+        "pg_current_xact_id_if_assigned",
+        SpecialFunction::TransactionNumber { is_optional: true },
+        &[],
+        SqlType::XID8,
+    ),
     ("pg_trigger_depth", SpecialFunction::TriggerDepth, &[], SqlType::INT4),
     ("nextval", SpecialFunction::NextValue, &[SqlType::REGCLASS], SqlType::INT8),
     ("currval", SpecialFunction::CurrentValue, &[SqlType::REGCLASS], SqlType::INT8),
@@ -132,11 +146,14 @@ impl Binder<'_> {
                 None => check_form(call, at).and_then(|()| self.built_in_call(call, arguments, at)),
             };
         }
-        check_form(call, at)?;
+        let is_defined_aggregate = !self.defined_aggregates(call).is_empty();
+        if !is_defined_aggregate {
+            check_form(call, at)?;
+        }
         if is_window_call(call) {
             return self.window_call(call, at);
         }
-        if is_aggregate(name) {
+        if is_defined_aggregate || is_aggregate(name) {
             return self.aggregate(call, at);
         }
         if name == "grouping" {
@@ -156,8 +173,12 @@ impl Binder<'_> {
         arguments: Vec<Typed>,
         at: usize,
     ) -> SqlResult<Typed> {
-        let name = call.name.name.as_str();
+        let (name, arguments) = (call.name.name.as_str(), self.in_positions(call, arguments)?);
         match (name, arguments.len()) {
+            _ if call.is_variadic => {
+                let function = resolve_variadic(name, &types_of(&arguments)).map_err(|error| error.at(at))?;
+                self.scalar_call(function, arguments, at)
+            }
             ("coalesce" | "greatest" | "least", 1..) => self.choice(name, arguments, at),
             ("enum_range" | "enum_first" | "enum_last", 1) if arguments[0].sql_type.category() == b'E' => {
                 self.enum_labels(name, arguments[0].sql_type, at)
@@ -282,6 +303,13 @@ impl Binder<'_> {
         for item in call.order_by.iter().filter(|_| call.is_within_group) {
             arguments.push(self.expression(&item.expr)?);
         }
+        let defined = self.defined_aggregates(call);
+        if !defined.is_empty()
+            && let Some(found) = self.defined_call(call, &defined, &arguments, false)?
+        {
+            return Ok((found.call, found.modifier));
+        }
+        arguments = self.in_positions(call, arguments)?;
         let function = match self.is_googlesql() {
             true => super::googlesql::resolve(&call.name.name, &arguments, at)?,
             false => {
@@ -477,14 +505,12 @@ pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
         ));
     }
 
-    if call.is_variadic || !call.argument_names.is_empty() {
-        let is_built_in = sql_functions::function_names().any(|own| own == name);
-        let missing = error_at(SqlState::UNDEFINED_FUNCTION, format!("function {name} does not exist"), at);
-        return Err(if is_built_in {
-            SqlError::unsupported("VARIADIC or a named argument for a built-in function").at(at)
-        } else {
-            missing
-        });
+    if call.is_variadic && (is_aggregate(name) || is_set_returning(name)) {
+        return Err(error_at(
+            SqlState::UNDEFINED_FUNCTION,
+            format!("function {name} does not take VARIADIC"),
+            at,
+        ));
     }
     if call.is_within_group != ["mode", "percentile_cont", "percentile_disc"].contains(&name.as_str()) {
         let message =

@@ -60,16 +60,25 @@ fn accepted(parameter: &Parameter, call: &CallExpr) -> Declared {
 impl Binder<'_> {
     /// Lists the functions and procedures of users that the name of a call may stand for.
     pub(super) fn defined_candidates(&self, call: &CallExpr) -> Vec<Arc<Function>> {
+        // The arguments of a built-in aggregate must be bound in its own way.
+        let is_hidden = call.name.schema.is_none() && is_aggregate(&call.name.name);
+        self.defined_with_name(call).filter(|function| function.aggregate.is_none() && !is_hidden).collect()
+    }
+
+    pub(super) fn defined_aggregates(&self, call: &CallExpr) -> Vec<Arc<Function>> {
+        self.defined_with_name(call).filter(|function| function.aggregate.is_some()).collect()
+    }
+
+    fn defined_with_name(&self, call: &CallExpr) -> impl Iterator<Item = Arc<Function>> {
         let schema = &self.state.schema;
-        match call.name.schema.as_deref() {
-            Some(FUNCTION_BY_OID) if self.is_stored => Vec::from_iter(
-                call.name.name.parse().ok().and_then(|oid| schema.functions.get(&oid).cloned()),
-            ),
+        let found = match call.name.schema.as_deref() {
+            Some(FUNCTION_BY_OID) if self.is_stored => {
+                Vec::from_iter(call.name.name.parse().ok().and_then(|oid| schema.functions.get(&oid)))
+            }
             _ if self.is_stored => Vec::new(),
-            // The arguments of a built-in aggregate must be bound in its own way.
-            None if is_aggregate(&call.name.name) => Vec::new(),
-            _ => schema.functions_named(&call.name, self.state.search_path()).into_iter().cloned().collect(),
-        }
+            _ => schema.functions_named(&call.name, self.state.search_path()),
+        };
+        found.into_iter().cloned()
     }
 
     /// Binds a call of one of the `candidates`. Returns `None` if a built-in function may be meant instead.
@@ -238,6 +247,7 @@ fn check_use(function: &Function, call: &CallExpr, is_procedure: bool) -> SqlRes
     let problem = match (function.is_procedure, is_procedure) {
         (true, false) => "is a procedure",
         (false, true) => "is not a procedure",
+        _ if function.aggregate.is_some() => return Ok(()),
         _ if call.is_star
             || call.is_distinct
             || !call.order_by.is_empty()

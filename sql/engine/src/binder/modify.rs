@@ -11,7 +11,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 use super::{
     Binder, Planned, Typed, bind_index, bind_row_expression,
     query::{BoundQuery, values_width},
-    scope::table_relation,
+    scope::{NamedRelation, table_relation},
     writable::Writable,
 };
 use crate::{
@@ -56,8 +56,6 @@ impl Binder<'_> {
     }
 
     /// Applies the policies to the rows that a command finds, and returns the checks for those that it writes.
-    ///
-    /// A view is updatable only if its owner is exempt from the policies of its table.
     fn secure(
         &mut self,
         writable: &Writable,
@@ -65,17 +63,35 @@ impl Binder<'_> {
         command: PolicyCommand,
         source: &mut Node,
     ) -> SqlResult<PolicyChecks> {
-        if writable.view.is_some() || !target.table.row_security.is_enabled {
-            return Ok(PolicyChecks::default());
-        }
         let reads = self.reads_target(writable, target);
-        if command != PolicyCommand::Insert {
-            self.hide_rows(source, target, &[command, PolicyCommand::Select][..=reads.into()])?;
-        }
-        if command == PolicyCommand::Delete {
-            Ok(PolicyChecks::default())
-        } else {
-            self.policy_checks(target, command, reads)
+        self.with_policies_of(writable, |binder| {
+            if command != PolicyCommand::Insert {
+                binder.hide_rows(source, target, &[command, PolicyCommand::Select][..=reads.into()])?;
+            }
+            if command == PolicyCommand::Delete {
+                Ok(PolicyChecks::default())
+            } else {
+                binder.policy_checks(target, command, reads)
+            }
+        })
+    }
+
+    /// Binds policies for the role that reads the changed table: the owner of a view, or else the client.
+    fn with_policies_of(
+        &mut self,
+        writable: &Writable,
+        bind: impl FnOnce(&mut Self) -> SqlResult<PolicyChecks>,
+    ) -> SqlResult<PolicyChecks> {
+        match &writable.view {
+            None => bind(self),
+            // No policies apply to that role.
+            Some(view) if view.views.is_empty() => Ok(PolicyChecks::default()),
+            Some(view) => {
+                let outer = std::mem::replace(&mut self.views, view.views.clone());
+                let checks = bind(self);
+                self.views = outer;
+                checks
+            }
         }
     }
 
@@ -207,12 +223,17 @@ impl Binder<'_> {
                 "ON CONFLICT for a topic, or for a view with INSTEAD OF triggers",
             ));
         }
-        if writable.view.is_some() && clause.target.is_some() {
-            return Err(SqlError::unsupported("ON CONFLICT with a key for a view"));
-        }
+        let own_key = writable
+            .view
+            .as_ref()
+            .zip(clause.target.as_ref())
+            .map(|(view, key)| view.table_key(key))
+            .transpose()?;
         let table = &target.table;
-        let mut indexes =
-            BTreeMap::from([(table.oid, conflict_indexes(self.state, table, clause.target.as_ref())?)]);
+        let mut indexes = BTreeMap::from([(
+            table.oid,
+            conflict_indexes(self.state, table, own_key.as_ref().or(clause.target.as_ref()))?,
+        )]);
         for partition in self.state.schema.descendants(table) {
             let own = match (&clause.target, self.state.schema.parent_of(partition)) {
                 (Some(_), Some(parent)) => {
@@ -238,7 +259,11 @@ impl Binder<'_> {
         }
         let excluded = self.allocate(table.columns.len())?;
         let column_count = self.level().names.columns.len();
-        self.add_relation(table_relation(self.state, table, "excluded", excluded.start))?;
+        let mut relation = table_relation(self.state, table, "excluded", excluded.start);
+        if let Some(view) = &writable.view {
+            relation = NamedRelation::new("excluded", view.columns_in(excluded.start));
+        }
+        self.add_relation(relation)?;
         if self.is_googlesql() {
             // There, a column without a qualifier is that of the table.
             self.level().names.columns.truncate(column_count);
@@ -248,8 +273,7 @@ impl Binder<'_> {
         let names = &mut self.level().names;
         names.relations.pop();
         names.columns.truncate(column_count);
-        let checks =
-            if writable.view.is_none() { self.conflict_checks(target)? } else { PolicyChecks::default() };
+        let checks = self.with_policies_of(writable, |binder| binder.conflict_checks(target))?;
         Ok(ConflictPlan {
             indexes,
             update: Some(ConflictUpdate { excluded, assignments, condition, checks }),

@@ -137,6 +137,7 @@ impl Binder<'_> {
         if conditions.is_empty() {
             return Ok(());
         }
+        self.policy_barriers.insert(target.first_slot, self.views.clone());
         tree.change_steps(|step| {
             if !conditions.is_empty() && step.own_slots() == [target.all()] {
                 *step = take(step).filtered(take(&mut conditions)).behind_barrier();

@@ -445,20 +445,9 @@ impl Printer<'_> {
 
     fn call(&mut self, call: &CallExpr) -> SqlResult<()> {
         match (call.name.name.as_str(), &call.arguments[..]) {
-            (_, list) if let Some(oid) = self.notes.functions.get(&call.name.position) => {
+            _ if let Some(oid) = self.notes.functions.get(&call.name.position) => {
                 self.pieces.push(Piece::Function(*oid));
-                self.text("(");
-                for (place, argument) in list.iter().enumerate() {
-                    self.text(if place == 0 { "" } else { ", " });
-                    self.text(if call.is_variadic && place + 1 == list.len() { "VARIADIC " } else { "" });
-                    let name = (place + call.argument_names.len())
-                        .checked_sub(list.len())
-                        .map(|own| &call.argument_names[own]);
-                    self.text(&name.map_or(String::new(), |name| format!("{} => ", quote_identifier(name))));
-                    self.operand(argument, Place::Free)?;
-                }
-                self.text(")");
-                Ok(())
+                self.call_arguments(call)
             }
             (name, []) if SESSION_VALUES.contains(&name) => {
                 self.text(&name.to_uppercase());
@@ -472,22 +461,35 @@ impl Printer<'_> {
             (name @ ("coalesce" | "grouping" | "nullif" | "greatest" | "least"), list) => {
                 self.arguments(&format!("{}(", name.to_uppercase()), list, ")")
             }
-            (name, list) => {
-                let start = if call.is_star {
-                    "*"
-                } else if call.is_distinct {
-                    "DISTINCT "
-                } else {
-                    ""
-                };
+            (name, _) => {
                 self.pieces.extend(
                     extension_of_function(name).map(|extension| Piece::Extension(extension.to_owned())),
                 );
                 let schema = if super::spanner::is_shared_function(call) { "spanner." } else { "" };
-                self.arguments(&format!("{schema}{}({start}", quote_identifier(name)), list, "")?;
-                self.call_clauses(call)
+                self.text(&format!("{schema}{}", quote_identifier(name)));
+                self.call_arguments(call)
             }
         }
+    }
+
+    /// Prints all that follows the name of a function in a call.
+    fn call_arguments(&mut self, call: &CallExpr) -> SqlResult<()> {
+        self.text(match (call.is_star, call.is_distinct) {
+            (true, _) => "(*",
+            (_, true) => "(DISTINCT ",
+            _ => "(",
+        });
+        let list = &call.arguments;
+        for (place, argument) in list.iter().enumerate() {
+            self.text(if place == 0 { "" } else { ", " });
+            self.text(if call.is_variadic && place + 1 == list.len() { "VARIADIC " } else { "" });
+            let name = (place + call.argument_names.len())
+                .checked_sub(list.len())
+                .map(|own| &call.argument_names[own]);
+            self.text(&name.map_or(String::new(), |name| format!("{} => ", quote_identifier(name))));
+            self.operand(argument, Place::Free)?;
+        }
+        self.call_clauses(call)
     }
 
     fn case(

@@ -8,7 +8,7 @@ use super::{Binder, bind_stored, definitions::bind_trigger_condition, partitions
 use crate::{
     access::Privilege,
     plan::{Layout, Scalar, TableRules},
-    schema::{Column, ColumnDefault, Table, Trigger, fields_of},
+    schema::{Column, ColumnDefault, ForeignKey, Table, Trigger, fields_of},
     system::SessionState,
 };
 
@@ -80,11 +80,10 @@ pub(crate) fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<
         checks.push((check.name.clone(), stored(&check.expression, (SqlType::BOOL, -1))?));
     }
     checks.sort_by(|one, other| one.0.cmp(&other.0));
-    let mut children = Vec::new();
-    for child in state.schema.tables.values() {
-        let keys = child.foreign_keys.iter().enumerate().filter(|(_, key)| key.parent == table.oid);
-        children.extend(keys.map(|(position, _)| (child.clone(), position)));
-    }
+    let with_position = |(child, key): (&Arc<Table>, &ForeignKey)| {
+        Some((child.clone(), child.foreign_keys.iter().position(|own| std::ptr::eq(own, key))?))
+    };
+    let children = state.schema.references_to_rows(&table).filter_map(with_position).collect();
     let condition = |trigger: &Trigger| {
         trigger.condition.as_ref().map(|stored| bind_trigger_condition(state, &table, stored)).transpose()
     };

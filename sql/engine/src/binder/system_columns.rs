@@ -44,7 +44,9 @@ impl Binder<'_> {
                 );
             }
         };
-        self.references.extend(scalar.own_slots());
+        // The constant for `tableoid` counts as a read of the row too.
+        self.references
+            .extend(scalar.own_slots().into_iter().copied().chain(key_slot.filter(|_| is_written)));
         Ok(Some(Typed::new(scalar, sql_type, at)))
     }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::ColumnName;
+use sql_syntax::ast::{ColumnName, ConflictTarget, Expr, ExprKind};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Binder, Output, query::BoundQuery};
@@ -15,10 +15,12 @@ use crate::{
 pub(super) struct UpdatableView {
     pub(super) view: Arc<Table>,
     pub(super) target: TableSlots,
-    /// Produces the table's rows that the view has.
+    /// Produces the table's rows that the view has, without applying policies.
     pub(super) source: Node,
     /// The view's columns, which read the slots of `target`.
     pub(super) columns: Vec<Output>,
+    /// The views around the scan of the table, which decide whose policies apply.
+    pub(super) views: Vec<u32>,
 }
 
 impl UpdatableView {
@@ -28,6 +30,33 @@ impl UpdatableView {
         let position = slot.checked_sub(self.target.first_slot)?;
         // A cast that keeps the value leaves no trace in the expression.
         (self.target.table.columns.get(position)?.sql_type == column.value.sql_type).then_some(position)
+    }
+
+    /// Returns the view's columns that are columns of the table, for a row of the table whose slots begin at `first_slot`.
+    pub(super) fn columns_in(&self, first_slot: usize) -> Vec<Output> {
+        let moved = |column: &Output| {
+            let mut own = column.clone();
+            own.value.scalar = Scalar::Slot(first_slot + self.table_position(column)?);
+            Some(own)
+        };
+        self.columns.iter().filter_map(moved).collect()
+    }
+
+    /// Returns the key of `ON CONFLICT` with the names that its columns have in the table.
+    pub(super) fn table_key(&self, key: &ConflictTarget) -> SqlResult<ConflictTarget> {
+        let ConflictTarget::Index { keys, predicate } = key else { return Ok(key.clone()) };
+        let renamed = |Expr { kind, position }: &Expr| match kind {
+            ExprKind::Column(path) if let ([name], None) = (&path[..], predicate) => {
+                let own = &self.target.table.columns
+                    [self.position(&ColumnName { name: name.clone(), position: *position })?];
+                Ok(Expr { kind: ExprKind::Column(vec![own.name.clone()]), position: *position })
+            }
+            _ => Err(SqlError::unsupported("ON CONFLICT with an expression or a condition for a view")),
+        };
+        Ok(ConflictTarget::Index {
+            keys: keys.iter().map(renamed).collect::<SqlResult<_>>()?,
+            predicate: None,
+        })
     }
 
     /// Returns the position in the table of the view's column with this name.
@@ -41,10 +70,6 @@ impl UpdatableView {
     }
 }
 
-fn has_barrier() -> SqlError {
-    SqlError::unsupported("changing rows through a view with security_barrier or with row-level security")
-}
-
 impl Binder<'_> {
     /// Binds a view for a change of its rows. Returns `None` if these are not the rows of one table.
     pub(super) fn updatable_view(&mut self, view: &Arc<Table>) -> SqlResult<Option<UpdatableView>> {
@@ -54,7 +79,8 @@ impl Binder<'_> {
         let references = self.references.len();
         let BoundQuery { mut node, outputs: mut columns } = self.view(view)?;
         self.references.truncate(references);
-        let mut conditions = Vec::new();
+        // The conditions between each two barriers, outermost first.
+        let (mut layers, mut conditions) = (Vec::new(), Vec::new());
         loop {
             node = match node.kind {
                 NodeKind::Sort(sort) => sort.input,
@@ -65,8 +91,11 @@ impl Binder<'_> {
                 NodeKind::Compute { input, values } => {
                     let value_of = |slot| values.iter().find(|(own, _)| *own == slot).map(|(_, value)| value);
                     let largest = values.iter().map(|(_, value)| value.size()).max().unwrap_or(0);
-                    for reader in
-                        columns.iter_mut().map(|column| &mut column.value.scalar).chain(&mut conditions)
+                    for reader in columns
+                        .iter_mut()
+                        .map(|column| &mut column.value.scalar)
+                        .chain(&mut conditions)
+                        .chain(layers.iter_mut().flatten())
                     {
                         if reader.has_subquery() {
                             return Err(SqlError::unsupported(
@@ -84,19 +113,24 @@ impl Binder<'_> {
                     }
                     *input
                 }
-                NodeKind::Limit { offset: None, count: None, .. } => return Err(has_barrier()),
+                NodeKind::Limit { input, offset: None, count: None, .. } => {
+                    layers.push(std::mem::take(&mut conditions));
+                    *input
+                }
                 NodeKind::Scan(scan) if scan.target.table.query.is_none() => {
-                    let target = scan.target.clone();
-                    if self
-                        .layout
-                        .secured_tables
-                        .iter()
-                        .any(|own| own.table.oid == target.table.oid && own.policies.is_some())
-                    {
-                        return Err(has_barrier());
+                    let (target, barrier) =
+                        (scan.target.clone(), self.policy_barriers.get(&scan.target.first_slot));
+                    if barrier.is_some() {
+                        conditions = layers.pop().unwrap_or_default();
                     }
-                    let source = Node::from(NodeKind::Scan(scan)).filtered(conditions);
-                    return Ok(Some(UpdatableView { view: view.clone(), target, source, columns }));
+                    let (views, lowest) = (
+                        barrier.cloned().unwrap_or_default(),
+                        Node::from(NodeKind::Scan(scan)).filtered(conditions),
+                    );
+                    let source = layers
+                        .into_iter()
+                        .rfold(lowest, |input, conditions| input.behind_barrier().filtered(conditions));
+                    return Ok(Some(UpdatableView { view: view.clone(), target, source, columns, views }));
                 }
                 _ => return Ok(None),
             };

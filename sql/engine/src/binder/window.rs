@@ -178,7 +178,7 @@ impl Binder<'_> {
                 SqlError::unsupported("DISTINCT or ORDER BY in the arguments of a window function").at(at)
             );
         }
-        if is_aggregate(name) {
+        if is_aggregate(name) || !self.defined_aggregates(call).is_empty() {
             let (bound, _) = self.resolve_call(call, at)?;
             let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
             let result = bound.function.result;

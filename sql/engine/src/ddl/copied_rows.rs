@@ -2,7 +2,9 @@
 
 use kv::LockMode;
 
-use super::{SchemaChangeOutcome, change::Change, finish, table_rows::replace_storage};
+use super::{
+    SchemaChangeOutcome, change::Change, finish, foreign_keys::protect_parents, table_rows::replace_storage,
+};
 use crate::{
     executor::Executor,
     interruption::RunResult,
@@ -40,11 +42,10 @@ pub(crate) fn load_rows(
         change.executor.load(&table, |loader| read_rows(blocks).try_for_each(|row| loader.add_row(&row?)))?;
         let checks_keys = !table.has_disabled_triggers && !change.state.variables.skips_foreign_keys();
         for key in table.foreign_keys.iter().filter(|_| checks_keys) {
-            let parent = change.table(key.parent)?;
-            change.executor.protect_rows(&parent)?;
-            change
-                .executor
-                .for_each_row(&table, |row| change.executor.check_parent(&table, key, &parent, &row))?;
+            protect_parents(&change, key)?;
+            change.executor.for_each_row(&table, |row| {
+                change.executor.check_parent(&change.schema, &table, key, &row)
+            })?;
         }
     }
     finish(change, "COPY".to_owned())

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use sql_syntax::ast::{CreateTable, CreateTableAs, ObjectKind, OnCommit, QualifiedName};
+use sql_syntax::ast::{
+    CreateTable, CreateTableAs, ObjectKind, OnCommit, QualifiedName, Statement, TableSource,
+};
 use sql_types::{SqlError, SqlState};
 
 use super::{
@@ -43,9 +45,21 @@ pub(super) fn create_table(change: &mut Change<'_, '_>, create: &CreateTable) ->
 
 /// Creates a table from a query. Returns the number of rows if the query has run.
 pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableAs) -> RunResult<Option<u64>> {
-    let bind = || bind_query(change.state, &create.query, change.executor.locals());
-    let stored =
-        create.is_materialized_view.then(|| store_query(change.state, &create.query, None)).transpose()?;
+    let prepared;
+    let (source, locals) = match &create.source {
+        TableSource::Query(query) => (query, change.executor.locals()),
+        TableSource::Prepared(name) => {
+            prepared = change.executor.named_statement(name)?;
+            let Some(Statement::Query(query)) = prepared.statement() else {
+                return Err(
+                    SqlError::new(SqlState::WRONG_OBJECT_TYPE, "prepared statement is not a SELECT").into()
+                );
+            };
+            (query, None)
+        }
+    };
+    let bind = || bind_query(change.state, source, locals);
+    let stored = create.is_materialized_view.then(|| store_query(change.state, source, None)).transpose()?;
     let query = (create.with_data || stored.is_none()).then(bind).transpose()?;
     let columns = match (&stored, &query) {
         (Some((_, columns)), _) => columns.clone(),
@@ -60,6 +74,17 @@ pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableA
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, "too many column names were specified").into());
     }
     push_result_columns(change.table_mut(oid)?, &create.columns, &columns)?;
+    for (position, column) in columns.iter().enumerate() {
+        // A result has the base type of a domain, so only its source column tells the domain.
+        let source = change
+            .state
+            .schema
+            .tables
+            .get(&column.table_oid)
+            .and_then(|table| table.columns.get(usize::try_from(column.column_number - 1).ok()?));
+        change.column_mut(oid, position)?.domain =
+            source.filter(|source| source.sql_type == column.sql_type).and_then(|source| source.domain);
+    }
     change.table(oid)?.columns.iter().try_for_each(|column| {
         check_column_name(&change.schema, &column.name)
             .and_then(|()| check_stored_type(&change.schema, column.sql_type))

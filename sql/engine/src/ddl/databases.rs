@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kv::LockMode;
-use sql_syntax::ast::{NamedDefinition, ObjectKind, RoleName};
+use sql_syntax::ast::{NamedDefinition, ObjectKind, RoleName, SettingChange};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
@@ -15,21 +15,22 @@ use crate::{
     executor::Executor,
     interruption::RunResult,
     keys::NEXT_DATABASE_OID,
-    schema::{Database, Namespace, PUBLIC},
+    schema::{Database, Namespace, PUBLIC, Sequence},
     schema_store::{
         DEFAULT_DATABASE_OID, add_database, find_database, load_schema, remove_database, replace_database,
         undefined_database,
     },
+    session_defaults::checked_default,
 };
 
 pub(super) fn create_database(
     change: &mut Change<'_, '_>,
-    name: &str,
-    is_googlesql: bool,
+    database: Database,
     owner: Option<&RoleName>,
 ) -> RunResult<()> {
     let (access, executor) =
         (Access { owner: new_owner(change.state, owner)?, grants: None }, &mut *change.executor);
+    let name = &database.name;
     // The permissions on `a/*` would otherwise cover the database `a/b`.
     if name.contains('/') {
         return Err(SqlError::unsupported("a slash in the name of a database").into());
@@ -39,11 +40,16 @@ pub(super) fn create_database(
         return Err(SqlError::new(SqlState::DUPLICATE_DATABASE, message).into());
     }
     executor.lock(NEXT_DATABASE_OID.to_vec(), LockMode::Update);
-    add_database(
-        &mut executor.transaction_mut(),
-        Database { name: name.into(), is_googlesql, access, ..Database::default() },
-        executor.tier,
-    )
+    add_database(&mut executor.transaction_mut(), Database { access, ..database }, executor.tier)
+}
+
+/// Runs `ALTER DATABASE` with `SET` or `RESET`.
+pub(super) fn set_default(change: &mut Change<'_, '_>, name: &str, setting: &SettingChange) -> RunResult<()> {
+    let (variable, value) = checked_default(change.state, setting)?;
+    change_database(change, name, |database| {
+        database.defaults.retain(|own, _| variable.as_ref().is_some_and(|variable| own != variable));
+        database.defaults.extend(variable.zip(value));
+    })
 }
 
 /// Changes the properties of any database that the client owns.
@@ -104,7 +110,7 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
         return Err(SqlError::unsupported(format_args!("dropping the database \"{name}\"")).into());
     }
     let schema = load_schema(&executor.transaction(), &database, executor.tier)?;
-    for storage in storages(&schema) {
+    for storage in storages(&schema).into_iter().chain([Sequence::of_transactions(database.oid).storage]) {
         executor.drop_storage(storage);
     }
     for key in remove_database(&mut executor.transaction_mut(), &schema)? {

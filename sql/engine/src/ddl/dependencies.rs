@@ -144,6 +144,11 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
                 .owned
                 .extend(table.row_security.policies.iter().map(|policy| Object::Policy(oid, policy.oid)));
             found.users = references(oid, &|_| true);
+            found.users.extend(
+                schema
+                    .ancestors(table)
+                    .flat_map(|ancestor| -> Vec<Object> { references(ancestor.oid, &|_| true) }),
+            );
             found.users.extend(users_of(change, oid));
         }
         Object::Column(oid, position) => {

@@ -159,13 +159,22 @@ fn check_values(
     is_valid: impl Fn(&Change<'_, '_>, &Datum) -> RunResult<bool>,
 ) -> RunResult<()> {
     let schema = &change.state.schema;
-    let has_domain = |column: &Column| schema.domains_from(column.domain).any(|(found, _)| found.oid == oid);
-    if schema
+    let is_based = |domain| schema.domains_from(domain).any(|(found, _)| found.oid == oid);
+    let (has_domain, has_array) = (
+        |column: &Column| is_based(column.domain),
+        |column: &Column| is_based(schema.element_domain(column.domain)),
+    );
+    let attributes = schema
         .types
         .values()
-        .any(|other| matches!(&other.kind, TypeKind::Composite(columns) if columns.iter().any(has_domain)))
+        .flat_map(|other| if let TypeKind::Composite(columns) = &other.kind { &columns[..] } else { &[] });
+    if attributes.clone().any(has_domain)
+        || attributes.chain(schema.tables.values().flat_map(|table| &table.columns)).any(has_array)
     {
-        return Err(SqlError::unsupported("a new constraint for a domain that a composite type uses").into());
+        return Err(SqlError::unsupported(
+            "a new constraint for a domain that a composite type or an array uses",
+        )
+        .into());
     }
     for table in schema.tables.values().filter(|table| !table.is_view()) {
         for (position, column) in table.live_columns().filter(|(_, column)| has_domain(column)) {

@@ -33,9 +33,6 @@ pub(super) fn add_foreign_key(
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
     check_reference(oid, parent)?;
-    if change.table(parent)?.partitioning.is_some() {
-        return Err(SqlError::unsupported("a foreign key that refers to a partitioned table").into());
-    }
     let columns = if clause.is_interleave {
         interleaved_columns(&table, &*change.table(parent)?)?
     } else {
@@ -195,12 +192,19 @@ pub(super) fn check_parents_exist(
     if key.is_not_valid {
         return Ok(());
     }
-    let parent = change.table(key.parent)?;
     let mut is_first = true;
     for_each_row(change, table, |row| {
         if std::mem::take(&mut is_first) {
-            change.executor.protect_rows(&parent)?;
+            protect_parents(change, key)?;
         }
-        change.executor.check_parent(table, key, &parent, &row)
+        change.executor.check_parent(&change.schema, table, key, &row)
     })
+}
+
+/// Keeps other transactions from changing the rows that a foreign key can refer to.
+pub(super) fn protect_parents(change: &Change<'_, '_>, key: &ForeignKey) -> RunResult<()> {
+    for table in change.schema.with_descendants(change.schema.table(key.parent)?) {
+        change.executor.protect_rows(table)?;
+    }
+    Ok(())
 }

@@ -5,13 +5,14 @@ use std::{collections::BTreeSet, sync::Arc};
 use sql_syntax::{
     ast::{
         CreateFunction, FunctionName, FunctionOptions, FunctionParameter, FunctionStatement, ObjectKind,
-        ParameterMode, SettingChange, TypeSource,
+        ParameterMode, RoutineWord, SettingChange, TypeSource,
     },
     plpgsql::{Program, Source, Step},
 };
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
+    aggregates::aggregate_steps,
     change::Change,
     columns::is_assignable,
     dependencies::Object,
@@ -75,8 +76,13 @@ pub(super) fn find_function<'a>(
     change: &'a Change<'_, '_>,
     wanted: &FunctionName,
 ) -> SqlResult<&'a Arc<Function>> {
-    let (name, noun) =
-        (&wanted.name.name, if wanted.is_procedure == Some(true) { "procedure" } else { "function" });
+    let name = &wanted.name.name;
+    let (noun, is_of_kind): (_, fn(&Function) -> bool) = match wanted.word {
+        RoutineWord::Function => ("function", |own| !own.is_procedure),
+        RoutineWord::Procedure => ("procedure", |own| own.is_procedure),
+        RoutineWord::Aggregate => ("aggregate", |own| own.aggregate.is_some()),
+        RoutineWord::Routine => ("function", |_| true),
+    };
     let mut found = change.schema.functions_named(&wanted.name, change.state.search_path());
     let mut spelled = format!("\"{name}\"");
     if let Some(parameters) = &wanted.parameters {
@@ -98,9 +104,7 @@ pub(super) fn find_function<'a>(
         );
     }
     if wanted.parameters.is_none() {
-        found.retain(|function| {
-            wanted.is_procedure.is_none_or(|is_procedure| is_procedure == function.is_procedure)
-        });
+        found.retain(|function| is_of_kind(function));
     }
     match found[..] {
         [] => {
@@ -108,10 +112,14 @@ pub(super) fn find_function<'a>(
                 SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{noun} {spelled} does not exist"));
             Err(change.missing_namespace(&wanted.name).unwrap_or(missing))
         }
-        [only] if wanted.is_procedure.is_none_or(|is_procedure| is_procedure == only.is_procedure) => {
-            Ok(only)
-        }
-        [_] => Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("{spelled} is not a {noun}"))),
+        [only] if is_of_kind(only) => Ok(only),
+        [_] => Err(SqlError::new(
+            SqlState::WRONG_OBJECT_TYPE,
+            format!(
+                "{spelled} is not {} {noun}",
+                if wanted.word == RoutineWord::Aggregate { "an" } else { "a" }
+            ),
+        )),
         _ => Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("{noun} name {spelled} is not unique"))
             .with_hint(format!("Specify the argument list to select the {noun} unambiguously."))),
     }
@@ -130,15 +138,12 @@ fn require_author<'a>(change: &Change<'_, '_>, function: &'a Function) -> SqlRes
     Ok(function)
 }
 
-fn parameter_type(state: &SessionState, source: &TypeSource) -> SqlResult<ParameterType> {
+pub(super) fn parameter_type(state: &SessionState, source: &TypeSource) -> SqlResult<ParameterType> {
     let declared = match source {
         TypeSource::Named(name)
             if let Some(pseudo) = PSEUDO_TYPES.iter().find(|own| own.0 == name.name && !name.is_array) =>
         {
             return Ok(ParameterType::Pseudo(pseudo.1));
-        }
-        TypeSource::Named(name) if name.name == "refcursor" => {
-            return Err(SqlError::unsupported("a cursor as a parameter or a result"));
         }
         TypeSource::Named(name) => resolve_type(state, name)?,
         TypeSource::Like(path) => resolve_column_type(state, path)?,
@@ -224,12 +229,20 @@ fn result_type(
 fn create_function(change: &mut Change<'_, '_>, create: &CreateFunction) -> RunResult<Function> {
     let (namespace, parameters) =
         (change.creation_namespace(&create.name)?, parameters(change.state, &create.parameters)?);
+    let aggregate =
+        create.aggregate.as_ref().map(|clause| aggregate_steps(change, clause, &parameters)).transpose()?;
+    let (aggregate, result) = aggregate.map_or_else(
+        || result_type(change.state, create, &parameters).map(|own| (None, own)),
+        |(steps, own)| Ok((Some(steps), own)),
+    )?;
     let mut function = Function {
         oid: 0,
+        aggregate,
+        body_path: create.is_inline.then(|| change.state.fixed_search_path()),
         namespace,
         name: create.name.name.clone(),
         is_procedure: create.is_procedure,
-        result: result_type(change.state, create, &parameters)?,
+        result,
         parameters,
         returns_set: create.returns_set,
         is_plpgsql: create.is_plpgsql,
@@ -257,9 +270,19 @@ fn create_function(change: &mut Change<'_, '_>, create: &CreateFunction) -> RunR
         (function.oid, function.access) =
             (change.new_oid(namespace)?, new_access(change, ObjectKind::Function, namespace)?);
     }
+    if function.aggregate.is_some() {
+        return Ok(function);
+    }
     check_defaults(change, &function)?;
     if change.state.variables.show("check_function_bodies")?.1 == "on" {
-        check_body(change, &function)?;
+        // As in PL/pgSQL, a missing feature matters only if the function is called.
+        check_body(change, &function).or_else(|error| {
+            if error.code == SqlState::FEATURE_NOT_SUPPORTED && !function.is_plpgsql {
+                Ok(())
+            } else {
+                Err(error)
+            }
+        })?;
     }
     Ok(function)
 }
@@ -309,7 +332,9 @@ fn check_replacement(change: &Change<'_, '_>, old: &Function, new: &Function) ->
     let outputs =
         |function: &Function| function.returns_outputs().then(|| function.output_fields(SqlType::TEXT));
     let inputs = || old.inputs().zip(new.inputs());
-    let problem = if old.is_procedure != new.is_procedure {
+    let problem = if (old.is_procedure, old.aggregate.is_some())
+        != (new.is_procedure, new.aggregate.is_some())
+    {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot change routine kind"));
     } else if (old.result, old.returns_set, outputs(old)) != (new.result, new.returns_set, outputs(new)) {
         "cannot change return type of existing function".to_owned()
@@ -328,6 +353,12 @@ fn check_replacement(change: &Change<'_, '_>, old: &Function, new: &Function) ->
 }
 
 fn apply_options(state: &SessionState, function: &mut Function, options: &FunctionOptions) -> SqlResult<()> {
+    if options.is_leakproof == Some(true) && !state.rights.is_superuser() {
+        return Err(SqlError::new(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            "only superuser can define a leakproof function",
+        ));
+    }
     function.volatility = options.volatility.unwrap_or(function.volatility);
     function.is_strict = options.is_strict.unwrap_or(function.is_strict);
     function.is_security_definer = options.is_security_definer.unwrap_or(function.is_security_definer);

@@ -57,8 +57,8 @@ fn check_parent(table: &Table) -> SqlResult<()> {
     } else if table.indexes.iter().any(|index| index.kind.is_unique() && !has_key(index)) {
         let message = "unique constraint on partitioned table must include all partitioning columns";
         Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
-    } else if table.triggers.iter().any(Trigger::has_transitions) {
-        Err(SqlError::unsupported("a transition table of a partitioned table"))
+    } else if table.triggers.iter().any(|trigger| trigger.has_transitions() && trigger.is_for_each_row) {
+        Err(SqlError::unsupported("a transition table for each row of a partitioned table"))
     } else {
         Ok(())
     }

@@ -13,7 +13,7 @@ use super::{
     user_types,
 };
 use crate::{
-    access::{Access, DATABASE_OWNER, Holder, Privilege},
+    access::{Access, DATABASE_OWNER, Holder, PREDEFINED_ROLES, Privilege},
     interruption::RunResult,
     role_changes::undefined_role,
     system::SessionState,
@@ -30,6 +30,9 @@ pub(super) fn holder(state: &SessionState, role: &RoleName) -> SqlResult<Holder>
     match state.role_changes.find(&state.rights.roles(), name) {
         Some(id) => Ok(Holder::Role(id)),
         None if name == DATABASE_OWNER => Ok(Holder::DatabaseOwner),
+        None if let Some((oid, _)) = PREDEFINED_ROLES.iter().find(|own| own.1 == name) => {
+            Ok(Holder::Predefined(*oid))
+        }
         None if name == state.user && state.rights.is_superuser() => Ok(Holder::Unnamed),
         None => Err(undefined_role(name)),
     }

@@ -9,6 +9,7 @@ use super::{
     change::Change,
     create_table::add_table,
     dependencies::expressions_with,
+    foreign_keys::check_parents_exist,
     partition_bounds::{column_of_partition, new_bound, set_partition_key},
     table_rows::{for_each_row, rewrite_with},
 };
@@ -86,7 +87,7 @@ fn link(change: &mut Change<'_, '_>, parent: &Table, oid: u32, bound: &BoundClau
 /// Fails unless all rows of a partition are within its bounds. A concurrent writer with the earlier bounds conflicts.
 fn check_rows(change: &mut Change<'_, '_>, oid: u32) -> RunResult<()> {
     let top = change.table(oid)?;
-    for table in Vec::from_iter(change.schema.descendants(&top).into_iter().chain([&top]).cloned()) {
+    for table in Vec::from_iter(change.schema.with_descendants(&top).into_iter().cloned()) {
         if change.schema.ancestors(&table).count() > MAX_PARTITION_DEPTH {
             let message = format!("partitions can be nested at most {MAX_PARTITION_DEPTH} levels deep");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).into());
@@ -187,7 +188,7 @@ fn move_columns(change: &mut Change<'_, '_>, old: &Table, parent: &Table, moved:
 }
 
 /// Makes a partition a table of its own. It keeps its indexes and constraints, and loses the parent's triggers.
-pub(super) fn detach(change: &mut Change<'_, '_>, parent: u32, name: &QualifiedName) -> SqlResult<()> {
+pub(super) fn detach(change: &mut Change<'_, '_>, parent: u32, name: &QualifiedName) -> RunResult<()> {
     let table = change.require_table(name)?;
     if table.partition_of.as_ref().is_none_or(|own| own.parent != parent) {
         let message = format!(
@@ -195,16 +196,25 @@ pub(super) fn detach(change: &mut Change<'_, '_>, parent: u32, name: &QualifiedN
             table.name,
             change.table(parent)?.name
         );
-        return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message));
+        return Err(SqlError::new(SqlState::UNDEFINED_TABLE, message).into());
     }
     let copies = table.triggers.iter().filter(|trigger| table.original_of(trigger.oid).is_some());
     let names = Vec::from_iter(copies.map(|trigger| &trigger.name));
-    for oid in
-        Vec::from_iter(change.schema.descendants(&table).into_iter().chain([&table]).map(|table| table.oid))
-    {
+    for oid in Vec::from_iter(change.schema.with_descendants(&table).into_iter().map(|table| table.oid)) {
         change.table_mut(oid)?.triggers.retain(|trigger| !names.contains(&&trigger.name));
     }
     change.table_mut(table.oid)?.partition_of = None;
     change.table_mut(parent)?.remove_partition(table.oid);
+    let references = Vec::from_iter(
+        change
+            .schema
+            .references_to_rows(&*change.table(parent)?)
+            .map(|(child, key)| (child.oid, key.clone())),
+    );
+    for (child, key) in references {
+        // The child counts as changed, so that its writers no longer find their parents in the partition.
+        change.table_mut(child)?;
+        check_parents_exist(change, &*change.table(child)?, &key)?;
+    }
     Ok(())
 }

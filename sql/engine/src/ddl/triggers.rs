@@ -1,8 +1,8 @@
 //! Creates, renames, switches and drops triggers.
 
 use sql_syntax::ast::{
-    CreateTrigger, FunctionName, QualifiedName, RelationKind, TriggerAction, TriggerChoice, TriggerEvent,
-    TriggerStatement, TriggerTiming,
+    CreateTrigger, FunctionName, QualifiedName, RelationKind, RoutineWord, TriggerAction, TriggerChoice,
+    TriggerEvent, TriggerStatement, TriggerTiming,
 };
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -16,15 +16,11 @@ use crate::{
     access::Privilege,
     binder::store_trigger_condition,
     interruption::RunResult,
-    schema::{ParameterType, Table, Trigger},
+    schema::{BUILT_IN_TRIGGERS, ParameterType, Table, Trigger},
 };
 
 /// Maximum number of triggers of one table.
 const MAX_TRIGGERS: usize = 1000;
-/// The trigger functions that PostgreSQL has built in.
-const MISSING_FUNCTIONS: [&str; 3] =
-    ["suppress_redundant_updates_trigger", "tsvector_update_trigger", "tsvector_update_trigger_column"];
-
 pub(super) fn run(
     change: &mut Change<'_, '_>,
     TriggerStatement { name, table, action }: &TriggerStatement,
@@ -33,6 +29,11 @@ pub(super) fn run(
         TriggerAction::Create(create) => {
             let oid = table_oid(change.require_with(table, Privilege::Trigger)?, table)?;
             change.require_privilege(oid, Privilege::Trigger)?;
+            for partition in
+                change.schema.descendants(&*change.table(oid)?).into_iter().filter(|_| create.is_for_each_row)
+            {
+                change.require_privilege(partition.oid, Privilege::Trigger)?;
+            }
             let mut trigger = define_trigger(change, &*change.table(oid)?, name, create)?;
             if let Some(place) = position(&*change.table(oid)?, name).ok().filter(|_| create.may_replace) {
                 change.require_owner(oid)?;
@@ -116,27 +117,7 @@ fn define_trigger(
     create: &CreateTrigger,
 ) -> SqlResult<Trigger> {
     check_form(table, create)?;
-    if MISSING_FUNCTIONS.contains(&&*create.function.name)
-        && change.schema.functions_named(&create.function, change.state.search_path()).is_empty()
-    {
-        return Err(SqlError::unsupported(format_args!("the trigger function {}", create.function.name)));
-    }
-    let function = find_function(
-        change,
-        &FunctionName {
-            is_procedure: Some(false),
-            name: create.function.clone(),
-            parameters: Some(Vec::new()),
-        },
-    )?;
-    change.require_privilege(function.namespace, Privilege::Usage)?;
-    change.require_privilege(function.oid, Privilege::Execute)?;
-    if function.result != ParameterType::TRIGGER {
-        return Err(SqlError::new(
-            SqlState::INVALID_OBJECT_DEFINITION,
-            format!("function {} must return type trigger", function.name),
-        ));
-    }
+    let function = trigger_function(change, create)?;
     let (condition, [reads_old, reads_new]) = match &create.condition {
         Some(expr) => {
             store_trigger_condition(change.state, table, expr).map(|(stored, reads)| (Some(stored), reads))?
@@ -166,7 +147,7 @@ fn define_trigger(
         columns: create.columns.iter().map(|column| table.column(column)).collect::<SqlResult<_>>()?,
         is_for_each_row: create.is_for_each_row,
         condition,
-        function: function.oid,
+        function,
         arguments: create.arguments.clone(),
         transition_tables: create.transition_tables.clone(),
         is_constraint: create.is_constraint,
@@ -174,6 +155,39 @@ fn define_trigger(
         firing: 'O',
         comment: None,
     })
+}
+
+/// Returns the OID of the function that a new trigger calls.
+fn trigger_function(change: &Change<'_, '_>, create: &CreateTrigger) -> SqlResult<u32> {
+    let invalid = |message| Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+    let is_system = create.function.schema.as_ref().is_none_or(|schema| schema == "pg_catalog");
+    if let Some((oid, name)) =
+        BUILT_IN_TRIGGERS.into_iter().find(|own| is_system && own.1 == create.function.name)
+    {
+        let fits = create.is_for_each_row
+            && create.timing == TriggerTiming::Before
+            && !create.events.contains(&TriggerEvent::Delete);
+        return if fits {
+            Ok(oid)
+        } else {
+            invalid(format!("{name} must be fired before each row is inserted or updated"))
+        };
+    }
+    let function = find_function(
+        change,
+        &FunctionName {
+            word: RoutineWord::Function,
+            name: create.function.clone(),
+            parameters: Some(Vec::new()),
+        },
+    )?;
+    change.require_privilege(function.namespace, Privilege::Usage)?;
+    change.require_privilege(function.oid, Privilege::Execute)?;
+    if function.result == ParameterType::TRIGGER {
+        Ok(function.oid)
+    } else {
+        invalid(format!("function {} must return type trigger", function.name))
+    }
 }
 
 /// Fails if the clauses of a trigger do not fit each other or its table.

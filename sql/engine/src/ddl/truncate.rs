@@ -33,12 +33,12 @@ pub(super) fn truncate(
             )
             .into());
         }
-        let whole = change.schema.descendants(&table).into_iter().chain([&table]);
+        let whole = change.schema.with_descendants(&table).into_iter();
         pending.extend(whole.filter(|table| tables.insert(table.oid)).cloned());
     }
     while !pending.is_empty() {
         for parent in std::mem::take(&mut pending) {
-            for (child, _) in change.schema.references_to(parent.oid) {
+            for (child, _) in change.schema.references_to_rows(&parent) {
                 if !tables.insert(child.oid) {
                     continue;
                 }

@@ -1,10 +1,10 @@
 //! Runs `CREATE VIEW`.
 
-use sql_syntax::ast::{CreateView, QualifiedName, RelationKind, TEMPORARY_NAMESPACE};
+use sql_syntax::ast::{CreateView, QualifiedName, RelationKind, TEMPORARY_NAMESPACE, ViewOptions};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    change::{Change, wrong_kind},
+    change::{Change, RelationId, wrong_kind},
     columns::push_result_columns,
     create_table::add_table,
 };
@@ -49,6 +49,22 @@ pub(super) fn create_view(change: &mut Change<'_, '_>, create: &CreateView) -> R
     // The stored form is longer than the statement, and may exceed a limit. It also shows a view that reads itself.
     change.table_mut(oid)?.updatable_columns = updatable_columns(change.state, &change.table(oid)?)?;
     Ok(super::googlesql::check_readers(change, oid)?)
+}
+
+/// Runs `ALTER VIEW` with `SET` or `RESET`.
+pub(super) fn set_options(
+    change: &mut Change<'_, '_>,
+    name: &QualifiedName,
+    if_exists: bool,
+    options: ViewOptions,
+) -> SqlResult<()> {
+    let view = match change.find_altered(name, if_exists)? {
+        Some(RelationId::View(oid)) => change.table_mut(oid)?,
+        other => return other.map_or(Ok(()), |_| Err(wrong_kind(name, RelationKind::View))),
+    };
+    (view.is_invoker, view.is_barrier) =
+        (options.is_invoker.unwrap_or(view.is_invoker), options.is_barrier.unwrap_or(view.is_barrier));
+    Ok(())
 }
 
 /// Returns the name of a new view. A view that reads temporary relations goes into the temporary namespace.

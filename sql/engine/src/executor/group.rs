@@ -3,11 +3,11 @@
 //! Once the groups fill their share of the memory, further rows are sorted by key. Each group takes its rows from that sort
 //! just before it is produced. So the groups, and the inputs of each aggregate, come in the same order as in memory.
 
-use sql_functions::{Accumulator, FunctionBody};
-use sql_types::{Datum, SqlError, SqlResult, sort_in_steps};
+use sql_types::{Datum, SqlResult, sort_in_steps};
 
 use super::{
     Executor,
+    aggregates::Aggregation,
     frame::{Consumer, Flow, Frame},
     key_set::KeySet,
     sort::{compare_keys, order_of},
@@ -15,7 +15,7 @@ use super::{
 use crate::{
     interruption::RunResult,
     limits::Reservation,
-    plan::{Aggregate, Call, Group},
+    plan::{Aggregate, Group},
     spill::{KeySorter, RowOrder, SortedRows, Sorter, key_of},
 };
 
@@ -36,24 +36,9 @@ struct GroupState {
 }
 
 struct AggregateState {
-    accumulator: Box<dyn Accumulator>,
+    accumulator: Aggregation,
     /// The sort keys and arguments of each row, if they must be sorted or made distinct before they are added.
     waiting: Vec<Vec<Datum>>,
-}
-
-impl GroupState {
-    fn new(group: &Group, first_row: Vec<Datum>) -> SqlResult<GroupState> {
-        let begin = |aggregate: &Aggregate| match aggregate.call.function.body {
-            FunctionBody::Aggregate(create) => {
-                Ok(AggregateState { accumulator: create(), waiting: Vec::new() })
-            }
-            _ => Err(SqlError::internal(format!("{} is not an aggregate", aggregate.call.function.name))),
-        };
-        Ok(GroupState {
-            first_row,
-            aggregates: group.aggregates.iter().map(begin).collect::<SqlResult<_>>()?,
-        })
-    }
 }
 
 /// Returns whether the inputs of an aggregate must wait until all of them are there.
@@ -114,7 +99,7 @@ impl Executor<'_> {
             Ok(Flow::Continue)
         })?;
         if groups.states.is_empty() && group.keys.is_empty() {
-            groups.states.push((0, GroupState::new(group, Vec::new())?));
+            groups.states.push((0, self.begin_group(group, Vec::new())?));
         }
         if flow == Flow::Stop { Ok(flow) } else { self.produce_groups(group, groups, frame, consume) }
     }
@@ -138,14 +123,14 @@ impl Executor<'_> {
             let first_row: Vec<Datum> = frame.save(&group.kept).collect();
             memory.add_row(&first_row)?;
             memory.add(128 * group.aggregates.len())?;
-            states.push((number, GroupState::new(group, first_row)?));
+            states.push((number, self.begin_group(group, first_row)?));
         }
         for (aggregate, state) in group.aggregates.iter().zip(&mut states[number].1.aggregates) {
             self.with_inputs(aggregate, frame, |inputs| {
                 if !sorts_inputs(aggregate) {
-                    return self.accumulate(&aggregate.call, &mut *state.accumulator, inputs, memory);
+                    return self.accumulate(&aggregate.call, &mut state.accumulator, inputs, memory);
                 }
-                memory.add_row(inputs).map(|()| state.waiting.push(inputs.to_vec()))
+                Ok(memory.add_row(inputs).map(|()| state.waiting.push(inputs.to_vec()))?)
             })?;
         }
         Ok(())
@@ -171,7 +156,7 @@ impl Executor<'_> {
         &self,
         aggregate: &Aggregate,
         frame: &mut Frame<'_>,
-        take: impl FnOnce(&[Datum]) -> SqlResult<()>,
+        take: impl FnOnce(&[Datum]) -> RunResult<()>,
     ) -> RunResult<()> {
         if !self.holds(aggregate.filter.as_slice(), frame)? {
             return Ok(());
@@ -191,12 +176,12 @@ impl Executor<'_> {
             return Ok(());
         }
         if aggregate.order.is_empty() {
-            return Ok(take(arguments)?);
+            return take(arguments);
         }
         let mut row: Vec<_> =
             aggregate.order.iter().map(|key| self.value(&key.value, frame)).collect::<RunResult<_>>()?;
         row.extend_from_slice(arguments);
-        Ok(take(&row)?)
+        take(&row)
     }
 
     fn produce_groups<'p>(
@@ -220,7 +205,7 @@ impl Executor<'_> {
                 (Some((number, state)), _) => (known_key(number), state),
                 (None, Some(row)) => {
                     late_key = key_of(row).to_vec();
-                    (&late_key[..], GroupState::new(group, row[1..][..group.kept.len()].to_vec())?)
+                    (&late_key[..], self.begin_group(group, row[1..][..group.kept.len()].to_vec())?)
                 }
                 (None, None) => return Ok(Flow::Continue),
             };
@@ -241,7 +226,7 @@ impl Executor<'_> {
         (key, late): (&[u8], &mut SortedRows<impl RowOrder>),
         memory: &mut Reservation,
         frame: &mut Frame<'_>,
-    ) -> SqlResult<()> {
+    ) -> RunResult<()> {
         // Has one sorter for each aggregate that sorts its inputs.
         let mut sorters = Vec::new();
         for (aggregate, state) in
@@ -262,32 +247,28 @@ impl Executor<'_> {
                 (inputs, rest) = rest.split_at(aggregate.order.len() + aggregate.call.arguments.len());
                 match sorter {
                     Some(sorter) => sorter.push(inputs.to_vec())?,
-                    None => self.accumulate(&aggregate.call, &mut *state.accumulator, inputs, memory)?,
+                    None => self.accumulate(&aggregate.call, &mut state.accumulator, inputs, memory)?,
                 }
             }
         }
         let mut sorters = sorters.into_iter();
         for (aggregate, mut state) in group.aggregates.iter().zip(states) {
             if let Some(sorter) = sorts_inputs(aggregate).then(|| sorters.next()).flatten() {
-                self.accumulate_sorted(aggregate, sorter.finish()?, &mut *state.accumulator, memory)?;
+                self.accumulate_sorted(aggregate, sorter.finish()?, &mut state.accumulator, memory)?;
             }
-            frame.slots[aggregate.slot] =
-                state.accumulator.finish(&self.function_call(&aggregate.call.function, &[]))?;
+            frame.slots[aggregate.slot] = self.aggregate_result(&aggregate.call, &mut state.accumulator)?;
         }
         Ok(())
     }
 
-    pub(super) fn accumulate(
-        &self,
-        call: &Call,
-        accumulator: &mut dyn Accumulator,
-        arguments: &[Datum],
-        memory: &mut Reservation,
-    ) -> SqlResult<()> {
-        self.count_call(&call.function, arguments)?;
-        let before = accumulator.memory_bytes();
-        accumulator.add(&self.function_call(&call.function, arguments))?;
-        memory.add(accumulator.memory_bytes().saturating_sub(before))
+    fn begin_group(&self, group: &Group, first_row: Vec<Datum>) -> SqlResult<GroupState> {
+        let begin = |aggregate: &Aggregate| {
+            Ok(AggregateState { accumulator: self.begin_aggregation(&aggregate.call)?, waiting: Vec::new() })
+        };
+        Ok(GroupState {
+            first_row,
+            aggregates: group.aggregates.iter().map(begin).collect::<SqlResult<_>>()?,
+        })
     }
 
     /// Adds the inputs of an aggregate, which are in their [`first_order`].
@@ -295,9 +276,9 @@ impl Executor<'_> {
         &self,
         aggregate: &Aggregate,
         mut inputs: SortedRows<impl RowOrder>,
-        accumulator: &mut dyn Accumulator,
+        accumulator: &mut Aggregation,
         memory: &mut Reservation,
-    ) -> SqlResult<()> {
+    ) -> RunResult<()> {
         let keys = aggregate.order.len();
         let mut add = |row: Vec<Datum>| self.accumulate(&aggregate.call, accumulator, &row[keys..], memory);
         if !aggregate.is_distinct {

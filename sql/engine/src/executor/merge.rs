@@ -47,7 +47,7 @@ impl Executor<'_> {
             if let Some(homes) = self.prepare_change(layout, rules, old.as_ref(), new.as_mut(), &assigned)? {
                 new.iter_mut()
                     .try_for_each(|new| self.check_policies(&checks.of_new_row, target, new, frame))?;
-                self.write_change(homes, old, new, &assigned, queue)?;
+                self.write_change(rules, homes, old, new, &assigned, queue)?;
                 count += 1;
             }
             Ok(())

@@ -64,7 +64,7 @@ impl Executor<'_> {
         update.map(|_| self.begin_change(rules, TriggerEvent::Update, &assigned)).transpose()?;
         let mut count = 0;
         let mut write = |mut row: Vec<Datum>, frame: &mut Frame<'p>| -> RunResult<()> {
-            let rules = self.route(frame.layout, rules, &mut row)?;
+            let (named, rules) = (rules, self.route(frame.layout, rules, &mut row)?);
             note_partition(&plan.target, rules, frame);
             if !self.prepare_row(rules, None, &mut row, &[])? {
                 return Ok(());
@@ -94,6 +94,7 @@ impl Executor<'_> {
             frame.slots[plan.target.key_slot()] = Datum::Int(old.is_some().into());
             let mut shown = plan.returning.as_ref().map_or(Vec::new(), |_| row.clone());
             if !rules.table.is_view() {
+                self.add_partition_transition(named, old.as_ref(), Some(&row))?;
                 let key = self.write_row(rules, old, row, &assigned, queue)?;
                 written.extend(update.map(|_| key));
             }
@@ -272,7 +273,7 @@ impl Executor<'_> {
                 .try_for_each(|new| self.check_policies(&plan.checks.of_new_row, target, new, frame))?;
             let mut shown =
                 plan.returning.as_ref().map_or(Vec::new(), |_| new.as_ref().unwrap_or(&old.values).clone());
-            self.write_change(homes, Some(old), new, &assigned, queue)?;
+            self.write_change(rules, homes, Some(old), new, &assigned, queue)?;
             count += 1;
             self.add_returned(plan.returning.as_deref(), target, &mut shown, frame, returned)
         };
@@ -343,6 +344,7 @@ impl Executor<'_> {
     /// In a view, the triggers have done that.
     pub(super) fn write_change<'p>(
         &self,
+        named: &TableRules,
         [from, to]: [&'p TableRules; 2],
         mut old: Option<StoredRow>,
         new: Option<Vec<Datum>>,
@@ -352,10 +354,28 @@ impl Executor<'_> {
         if to.table.is_view() {
             return Ok(());
         }
+        self.add_partition_transition(named, old.as_ref(), new.as_deref())?;
         if let Some(old) = old.take_if(|_| new.is_none() || from.table.oid != to.table.oid) {
-            self.delete_row(from, old, queue)?;
+            match &new {
+                Some(new) => self.move_out(from, old, (&to.table, new), queue)?,
+                None => self.delete_row(from, old, queue)?,
+            }
         }
         new.map_or(Ok(()), |new| self.write_row(to, old, new, assigned, queue).map(drop))
+    }
+
+    /// Adds a change to the transition tables of the table that a statement names, if a partition has the row.
+    fn add_partition_transition(
+        &self,
+        named: &TableRules,
+        old: Option<&StoredRow>,
+        new: Option<&[Datum]>,
+    ) -> RunResult<()> {
+        named
+            .table
+            .partitioning
+            .as_ref()
+            .map_or(Ok(()), |_| self.add_transition(named, [old.map(|old| &old.values[..]), new]))
     }
 
     /// Computes the generated columns of a row, and checks the constraints that concern only this row.

@@ -21,6 +21,7 @@ use super::{
     scan::RowVisitor,
 };
 use crate::{
+    access::Holder,
     binder::Locals,
     interruption::{Interruption, RunResult},
     limits::{Reservation, StackLimit},
@@ -125,8 +126,25 @@ impl Executor<'_> {
 
     /// Runs `body` in a session of the owner of `table`. Variables that its functions set do not reach the client's session.
     pub(crate) fn in_session_of_owner<T>(&self, table: &Table, body: impl FnOnce(&Executor<'_>) -> T) -> T {
-        let rights = Arc::new(self.state.rights.of_owner(&self.state.schema.database, table.access.owner));
-        self.nested(&SessionState { rights, ..self.state.copy() }, self.nesting, |executor| body(executor))
+        self.in_session_of(table.access.owner, body)
+    }
+
+    /// Runs a built-in function that needs privileges. Within [`Executor::as_owner`], it runs in a session of that owner.
+    pub(super) fn with_acting_rights<T>(&self, body: impl FnOnce(&Executor<'_>) -> T) -> T {
+        match self.acting_owner.get() {
+            Some(owner) => self.in_session_of(owner, body),
+            None => body(self),
+        }
+    }
+
+    fn in_session_of<T>(&self, owner: Holder, body: impl FnOnce(&Executor<'_>) -> T) -> T {
+        let state = SessionState {
+            rights: Arc::new(self.state.rights.of_owner(&self.state.schema.database, owner)),
+            ..self.state.copy()
+        };
+        // `current_setting` must still show what the statement has set.
+        state.deferred_settings.lock().clone_from(&self.state.deferred_settings.lock());
+        self.nested(&state, self.nesting, |executor| body(executor))
     }
 
     /// Lets a function that sleeps see newer commits, for which it may be waiting. That needs a new run, so the intervals double.

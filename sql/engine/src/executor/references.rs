@@ -8,16 +8,16 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use kv::LockMode;
 use sql_syntax::{Dialect, ast::TriggerEvent};
-use sql_types::{Datum, SqlError, SqlResult, SqlState};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
 
-use super::{Executor, ReadCheck, deferred::DeferredCause, frame::Flow, modify::rules_of};
+use super::{Executor, ROW_STEPS, ReadCheck, deferred::DeferredCause, frame::Flow, modify::rules_of};
 use crate::{
     index_entries::index_prefix,
     interruption::RunResult,
     keys::{prefix_range, reference_key, storage_prefix},
     plan::{Layout, TableRules},
     rows::StoredRow,
-    schema::{ForeignKey, ForeignKeyAction, Index, Table},
+    schema::{DatabaseSchema, ForeignKey, ForeignKeyAction, Index, Table},
 };
 
 pub(super) type ReferenceQueue<'p> = VecDeque<ReferenceTask<'p>>;
@@ -44,7 +44,7 @@ fn differ(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
 }
 
 /// Returns whether a NULL among the `columns` keeps a row from having a parent or children. In an interleaved table, NULL matches NULL.
-fn has_null(key: &ForeignKey, columns: &[usize], row: &[Datum]) -> bool {
+pub(crate) fn has_null(key: &ForeignKey, columns: &[usize], row: &[Datum]) -> bool {
     !key.is_interleave && columns.iter().any(|position| row[*position].is_null())
 }
 
@@ -56,7 +56,7 @@ fn key_for(table: &Table, index: &Index, own: &[usize], other: &[usize], row: &[
     (values.len() == own.len() && index.is_plain()).then(|| index_prefix(table, index, values))
 }
 
-/// Returns the parent's unique key that has the values of `columns` in `row`.
+/// Returns the parent's unique key that has the values of `columns` in `row`. A partitioned table stores nothing there.
 fn parent_key(parent: &Table, key: &ForeignKey, columns: &[usize], row: &[Datum]) -> SqlResult<Vec<u8>> {
     let found = parent
         .index(key.parent_index)
@@ -64,9 +64,21 @@ fn parent_key(parent: &Table, key: &ForeignKey, columns: &[usize], row: &[Datum]
     found.ok_or_else(|| SqlError::internal(format!("foreign key \"{}\" lacks its index", key.name)))
 }
 
-/// Returns the parent's unique key that a row of the child refers to. A row with a NULL refers to none.
-pub(crate) fn referenced_key(parent: &Table, key: &ForeignKey, row: &[Datum]) -> SqlResult<Option<Vec<u8>>> {
-    (!has_null(key, &key.columns, row)).then(|| parent_key(parent, key, &key.columns, row)).transpose()
+/// Finds the parent of a child's row. Returns its table or partition, its unique key, and the value at that key.
+pub(crate) fn find_parent<'s>(
+    schema: &'s DatabaseSchema,
+    key: &ForeignKey,
+    (columns, row): (&[usize], &[Datum]),
+    read: impl Fn(&[u8]) -> RunResult<Option<Bytes>>,
+) -> RunResult<Option<(&'s Table, Vec<u8>, Bytes)>> {
+    for (table, index) in schema.stored_indexes(schema.table(key.parent)?, key.parent_index) {
+        count_steps(ROW_STEPS)?;
+        let Some(unique_key) = key_for(table, index, &key.parent_columns, columns, row) else { continue };
+        if let Some(entry) = read(&unique_key)? {
+            return Ok(Some((table, unique_key, entry)));
+        }
+    }
+    Ok(None)
 }
 
 impl Executor<'_> {
@@ -127,6 +139,26 @@ impl Executor<'_> {
             let key = &child.foreign_keys[*position];
             self.enqueue(ReferenceTask { child, key, row: row.clone(), event: Event::ParentDeleted }, queue)?;
         }
+        Ok(())
+    }
+
+    /// Deletes a row that moves to another partition. For a foreign key to a table above both, the row only changes.
+    pub(super) fn move_out<'p>(
+        &self,
+        rules: &'p TableRules,
+        row: StoredRow,
+        (to, new): (&Table, &[Datum]),
+        queue: &mut ReferenceQueue<'p>,
+    ) -> RunResult<()> {
+        let earlier = queue.len();
+        self.delete_row(rules, row, queue)?;
+        let stays = |task: &&mut ReferenceTask<'p>| {
+            self.state.schema.ancestors(to).any(|above| above.oid == task.key.parent)
+        };
+        queue
+            .range_mut(earlier..)
+            .filter(stays)
+            .for_each(|task| task.event = Event::ParentUpdated(new.to_vec()));
         Ok(())
     }
 
@@ -221,24 +253,29 @@ impl Executor<'_> {
         parent: &Table,
         row: &StoredRow,
     ) -> RunResult<()> {
-        let referenced = parent_key(parent, key, &key.columns, &row.values)?;
-        let Some(entry) = self.read_key(&referenced)? else {
+        let found = find_parent(&self.state.schema, key, (&key.columns, &row.values), |unique_key| {
+            self.read_key(unique_key)
+        })?;
+        let Some((home, referenced, entry)) = found else {
             return if self.still_refers(child, key, parent, row)? {
                 Err(self.missing_parent(child, key, parent, row).into())
             } else {
                 Ok(())
             };
         };
-        let marker = reference_key(&referenced, &self.writer().id.to_be_bytes());
-        if self.writer().created.contains(&parent.storage) {
+        let marker = reference_key(
+            &parent_key(parent, key, &key.columns, &row.values)?,
+            &self.writer().id.to_be_bytes(),
+        );
+        if self.writer().created.contains(&home.storage) {
             return Ok(());
         }
         // `FOR UPDATE` locks the key of the row, so that key is locked too. All writers lock it before the entry.
-        let row_prefix = storage_prefix(parent.storage);
+        let row_prefix = storage_prefix(home.storage);
         if !referenced.starts_with(&row_prefix) {
-            self.lock_in(parent, &[&row_prefix, &entry[..]].concat(), LockMode::KeyShare)?;
+            self.lock_in(home, &[&row_prefix, &entry[..]].concat(), LockMode::KeyShare)?;
         }
-        self.lock_in(parent, &referenced, LockMode::KeyShare)?;
+        self.lock_in(home, &referenced, LockMode::KeyShare)?;
         self.check(ReadCheck::NotDeleted(referenced))?;
         self.write(marker, None)
     }
@@ -269,14 +306,16 @@ impl Executor<'_> {
     /// Checks a row for a schema change that adds a foreign key. That change must protect the rows of both tables.
     pub(crate) fn check_parent(
         &self,
+        schema: &DatabaseSchema,
         table: &Table,
         key: &ForeignKey,
-        parent: &Table,
         row: &StoredRow,
     ) -> RunResult<()> {
-        let Some(referenced) = referenced_key(parent, key, &row.values)? else { return Ok(()) };
-        if self.transaction().get(&referenced, self.tier)?.is_none() {
-            return Err(self.missing_parent(table, key, parent, row).into());
+        let read = |unique_key: &[u8]| Ok(self.transaction().get(unique_key, self.tier)?);
+        if !has_null(key, &key.columns, &row.values)
+            && find_parent(schema, key, (&key.columns, &row.values), read)?.is_none()
+        {
+            return Err(self.missing_parent(table, key, schema.table(key.parent)?, row).into());
         }
         Ok(())
     }
@@ -304,7 +343,10 @@ impl Executor<'_> {
         let removed = parent_key(parent, key, &key.parent_columns, old)?;
         let (from, to) = prefix_range(reference_key(&removed, &[]));
         self.check(ReadCheck::Range(from, to))?;
-        Ok(self.read_key(&removed)?.is_some())
+        Ok(find_parent(&self.state.schema, key, (&key.parent_columns, old), |unique_key| {
+            self.read_key(unique_key)
+        })?
+        .is_some())
     }
 
     /// Fails if a row refers to a parent's old row. With `may_replace`, another parent with the same key is enough.

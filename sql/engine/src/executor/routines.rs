@@ -1,10 +1,12 @@
 //! Calls the functions and procedures that users have defined, and runs `DO` (ADR 61).
 
 mod assignments;
+mod commands;
 mod compiled;
 mod cursors;
 mod errors;
 mod interpreter;
+mod loops;
 mod session;
 mod statements;
 
@@ -13,7 +15,6 @@ use std::sync::Arc;
 use sql_functions::ResolvedFunction;
 use sql_types::{Datum, Dimension, SqlArray, SqlError, SqlResult, SqlState, SqlType};
 
-pub(super) use self::cursors::RowCursor;
 use self::{
     compiled::{Routine, TRANSITION_VARIABLES},
     interpreter::{Interpreter, RoutineFrame},
@@ -28,12 +29,12 @@ use crate::{
     interruption::RunResult,
     privileges::Protected,
     schema::{DeclaredType, Function, event_name, row_type_of},
-    spill::RowBuffer,
+    spill::{RowBuffer, RowCursor},
 };
 
 impl Executor<'_> {
     /// Returns a function as it is now. An earlier call within the same statement may have replaced it.
-    fn find_function(&self, oid: u32) -> SqlResult<Arc<Function>> {
+    pub(super) fn find_function(&self, oid: u32) -> SqlResult<Arc<Function>> {
         let effects = self.effects.borrow();
         let found = effects.schema.as_ref().unwrap_or(&self.state.schema).functions.get(&oid).cloned();
         found.ok_or_else(|| {

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
 use sql_types::{
-    Datum, SqlArray, SqlError, SqlRecord, SqlResult, SqlState, apply_modifier, cast, check_value_size,
-    count_bytes, count_long_work, count_steps, sort_in_steps, write_key,
+    Datum, SqlArray, SqlError, SqlRecord, SqlResult, SqlState, SqlType, apply_modifier, cast,
+    check_value_size, count_bytes, count_long_work, count_steps, sort_in_steps, write_key,
 };
 
 use super::{
@@ -88,7 +88,11 @@ impl Executor<'_> {
                     count_long_work()?;
                 }
                 let is_null = function.0.is_strict && values.iter().any(Datum::is_null);
-                Ok(if is_null { Datum::Null } else { (function.0.body)(self.state, &values)? })
+                Ok(if is_null {
+                    Datum::Null
+                } else {
+                    self.with_acting_rights(|executor| (function.0.body)(executor.state, &values))?
+                })
             }
             Scalar::Special(SpecialFunction::Safe, list) if let [Scalar::Call(call)] = &list[..] => {
                 match self.call(&call.function, &self.values(&call.arguments, frame)?) {
@@ -206,11 +210,24 @@ impl Executor<'_> {
         FunctionCall { values, types: &function.arguments, result: function.result, environment: self.state }
     }
 
-    fn call(&self, function: &ResolvedFunction, values: &[Datum]) -> RunResult<Datum> {
+    pub(super) fn call(&self, function: &ResolvedFunction, values: &[Datum]) -> RunResult<Datum> {
         if function.is_strict && values.iter().any(Datum::is_null) {
             return Ok(Datum::Null);
         }
         let value = match function.body {
+            FunctionBody::Scalar(body)
+                if let (true, [first @ .., array]) = (function.spreads_last, values) =>
+            {
+                // Only `format` takes NULL for an empty list.
+                let Some(elements) = array.as_array().or((function.name == "format").then_some(&[])) else {
+                    return Ok(Datum::Null);
+                };
+                let (values, mut types) = ([first, elements].concat(), function.arguments.clone());
+                let element = types.pop().and_then(SqlType::element).unwrap_or(SqlType::TEXT);
+                types.resize(values.len(), element);
+                self.count_call(function, &values)?;
+                body(&FunctionCall { types: &types, ..self.function_call(function, &values) })?
+            }
             FunctionBody::Scalar(body) => {
                 self.count_call(function, values)?;
                 body(&self.function_call(function, values))?
@@ -371,7 +388,12 @@ impl Executor<'_> {
             {
                 Datum::Null
             }
-            SpecialFunction::Stored(function) => self.call_stored(function, &values[0])?,
+            SpecialFunction::Stored(function) => {
+                self.with_acting_rights(|executor| executor.call_stored(function, &values[0]))?
+            }
+            SpecialFunction::TransactionNumber { is_optional } => {
+                self.transaction_number(is_optional)?.into()
+            }
             SpecialFunction::ExportSnapshot => self.export_snapshot().into(),
             SpecialFunction::Sleep => {
                 let seconds = if let Datum::Float(seconds) = values[0] { seconds.min(1e8) } else { 0.0 };
@@ -384,7 +406,9 @@ impl Executor<'_> {
                 Datum::from("")
             }
             SpecialFunction::Advisory(call) => self.call_advisory(call, &values)?,
-            sequence_function => Datum::Int(self.call_sequence(sequence_function, &values)?),
+            sequence_function => Datum::Int(
+                self.with_acting_rights(|executor| executor.call_sequence(sequence_function, &values))?,
+            ),
         })
     }
 }

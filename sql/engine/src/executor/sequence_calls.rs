@@ -15,6 +15,9 @@ use crate::{
     sequences::generation_of,
 };
 
+/// Number of the numbers of transactions that a node reserves at a time.
+const TRANSACTION_NUMBERS: usize = 1000;
+
 impl Executor<'_> {
     pub(super) fn next_value(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
         let number = loop {
@@ -28,6 +31,22 @@ impl Executor<'_> {
             values.last_oid = Some(sequence.oid);
         });
         Ok(number)
+    }
+
+    /// Returns the number of the transaction, which the first call takes from a hidden sequence of the database.
+    pub(super) fn transaction_number(&self, is_optional: bool) -> RunResult<Option<i64>> {
+        let (known, has_changes) = (self.writer().number, self.transaction().has_changes());
+        if known.is_some() || (is_optional && !has_changes) {
+            return Ok(known);
+        }
+        let sequence = Arc::new(Sequence::of_transactions(self.state.schema.database.oid));
+        self.writer_mut().number = Some(
+            self.services
+                .sequences
+                .take(&sequence)
+                .ok_or(Interruption::NeedsNumbers(sequence, TRANSACTION_NUMBERS))?,
+        );
+        Ok(self.writer().number)
     }
 
     fn next_counter(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {

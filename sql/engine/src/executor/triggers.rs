@@ -189,6 +189,17 @@ impl Executor<'_> {
             let rows = [old, new.as_deref()];
             if !self.condition_holds(rules, position, rows)? {
                 continue;
+            } else if trigger.is_built_in() {
+                if !self.fire_built_in(
+                    table,
+                    trigger,
+                    old,
+                    new.as_deref_mut().unwrap_or_default(),
+                    assigned,
+                )? {
+                    return Ok(false);
+                }
+                continue;
             }
             let call = TriggerCall {
                 table,
@@ -208,6 +219,25 @@ impl Executor<'_> {
         Ok(true)
     }
 
+    /// Adds the change of a row to the transition tables of a table's triggers, if they have any.
+    pub(super) fn add_transition(&self, rules: &TableRules, rows: ChangedRow<'_>) -> RunResult<()> {
+        let (table, event) = (&*rules.table, event_of(rows));
+        let has_transitions =
+            table.triggers.iter().any(|trigger| trigger.has_transitions() && trigger.events.contains(&event));
+        let Some(change) = has_transitions.then(|| self.change_position(table.oid, event)).flatten() else {
+            return Ok(());
+        };
+        let (rows, mut after) = (records(rules, rows)?, self.after_triggers.borrow_mut());
+        self.row_memory.borrow_mut().add_row(&rows)?;
+        after.tables[change]
+            .rows
+            .iter_mut()
+            .zip(rows)
+            .filter(|(_, row)| !row.is_null())
+            .for_each(|(all, row)| all.push(row));
+        Ok(())
+    }
+
     /// Remembers the change of a row for the triggers with `AFTER`.
     pub(super) fn queue_after_row(
         &self,
@@ -217,26 +247,17 @@ impl Executor<'_> {
     ) -> RunResult<()> {
         let (table, event) = (&*rules.table, event_of(rows));
         let Some(change) = self.change_position(table.oid, event) else { return Ok(()) };
-        let has_transitions =
-            table.triggers.iter().any(|trigger| trigger.has_transitions() && trigger.events.contains(&event));
+        self.add_transition(rules, rows)?;
         let mut triggers = Vec::new();
         for (position, _) in self.triggers_for(table, (TriggerTiming::After, true), event, assigned) {
             triggers.extend(self.condition_holds(rules, position, rows)?.then_some(position));
         }
-        if triggers.is_empty() && !has_transitions {
+        if triggers.is_empty() {
             return Ok(());
         }
         let (rows, mut after) = (records(rules, rows)?, self.after_triggers.borrow_mut());
         self.row_memory.borrow_mut().add_row(&rows)?;
         self.row_memory.borrow_mut().add(2 * size_of::<RowEvent>() * triggers.len())?;
-        for (all, row) in after.tables[change]
-            .rows
-            .iter_mut()
-            .zip(&rows)
-            .filter(|(_, row)| has_transitions && !row.is_null())
-        {
-            all.push(row.clone());
-        }
         after.rows.extend(triggers.into_iter().map(|trigger| RowEvent {
             change,
             trigger,

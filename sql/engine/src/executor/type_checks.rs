@@ -38,6 +38,15 @@ impl Executor<'_> {
                 }
             }
         }
+        if let Some(domain) = schema.element_domain(declared.domain) {
+            let element =
+                DeclaredType { sql_type: declared.sql_type.base.into(), domain: Some(domain), ..declared };
+            return value
+                .as_array()
+                .unwrap_or_default()
+                .iter()
+                .try_for_each(|value| self.count_row().and_then(|()| self.check_type(value, element)));
+        }
         if !schema.has_domains_in(declared.sql_type) {
             return Ok(());
         }

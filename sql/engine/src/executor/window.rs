@@ -5,11 +5,11 @@
 
 use std::ops::Range;
 
-use sql_functions::{Accumulator, FunctionBody};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, count_bytes};
 
 use super::{
     Executor,
+    aggregates::Aggregation,
     frame::{Consumer, Flow, Frame, for_each},
     sort::order_of,
     window_frames::{FrameRows, WindowRows},
@@ -25,7 +25,7 @@ use crate::{
 struct CallState {
     /// The positions of the call's inputs in each row.
     inputs: Range<usize>,
-    accumulator: Option<Box<dyn Accumulator>>,
+    accumulator: Option<Aggregation>,
     /// The rows that the accumulator has got.
     rows: FrameRows,
     /// The aggregate of these rows.
@@ -117,9 +117,6 @@ impl Executor<'_> {
     }
 
     fn aggregate_of_frame(&self, call: &Call, state: &mut CallState, place: &Place<'_>) -> RunResult<Datum> {
-        let FunctionBody::Aggregate(create) = call.function.body else {
-            return Err(SqlError::internal(format!("{} is not an aggregate", call.function.name)).into());
-        };
         if state.accumulator.is_some() && state.rows == place.frame {
             return Ok(state.aggregate.clone());
         }
@@ -134,17 +131,20 @@ impl Executor<'_> {
             state.accumulator = None;
             state.memory[0].clear();
         }
-        let accumulator = state.accumulator.get_or_insert_with(create);
+        let accumulator = match &mut state.accumulator {
+            Some(begun) => begun,
+            none => none.insert(self.begin_aggregation(call)?),
+        };
         for row in added.into_iter().flatten() {
             self.count_row()?;
             let (arguments, filter) =
                 place.partition[row][state.inputs.clone()].split_at(call.arguments.len());
             let is_skipped = call.function.is_strict && arguments.iter().any(Datum::is_null);
             if !is_skipped && filter.iter().all(|holds| holds.as_bool() == Some(true)) {
-                self.accumulate(call, &mut **accumulator, arguments, &mut state.memory[0])?;
+                self.accumulate(call, accumulator, arguments, &mut state.memory[0])?;
             }
         }
-        state.aggregate = accumulator.finish(&self.function_call(&call.function, &[]))?;
+        state.aggregate = self.aggregate_result(call, accumulator)?;
         let bytes = state.aggregate.memory_bytes();
         state.memory[1].clear();
         count_bytes(bytes).and_then(|()| state.memory[1].add(bytes))?;

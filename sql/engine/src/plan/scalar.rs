@@ -162,6 +162,10 @@ pub(crate) enum SpecialFunction {
     /// Takes a row, and gives it the fields of a second one.
     Reshape,
     TriggerDepth,
+    /// `txid_current`. An optional call gives NULL for a transaction that has no number and no changes.
+    TransactionNumber {
+        is_optional: bool,
+    },
     Notify,
     /// Runs the text of `DO`.
     RunBlock,
@@ -460,7 +464,7 @@ impl Scalar {
     pub(crate) fn is_volatile(&self) -> bool {
         use SpecialFunction::{
             Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LastValue, NextValue, Notify, RunBlock,
-            SetValue, Sleep, Stored, TriggerDepth,
+            SetValue, Sleep, Stored, TransactionNumber, TriggerDepth,
         };
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
@@ -482,6 +486,7 @@ impl Scalar {
                         | TriggerDepth
                         | Notify
                         | ExportSnapshot
+                        | TransactionNumber { .. }
                         | Advisory(_)
                         | Stored(_)
                 )

@@ -37,6 +37,12 @@ pub(crate) struct Function {
     /// `false` for the language SQL.
     pub(crate) is_plpgsql: bool,
     pub(crate) body: String,
+    /// The search path at the creation, if the body follows `RETURN` or `BEGIN ATOMIC`. The caller's path does not apply to its names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) body_path: Option<String>,
+    /// Replaces the body of an aggregate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) aggregate: Option<AggregateSteps>,
     /// Immutable (`i`), stable (`s`) or volatile (`v`).
     pub(crate) volatility: char,
     pub(crate) is_strict: bool,
@@ -50,6 +56,25 @@ pub(crate) struct Function {
     pub(crate) rows: f32,
     pub(crate) comment: Option<String>,
     pub(crate) access: Access,
+}
+
+/// Says how an aggregate computes its result.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct AggregateSteps {
+    /// Gets the state and the arguments of a row, and returns the next state.
+    pub(crate) transition: Callee,
+    pub(crate) state: ParameterType,
+    /// The text of the first state.
+    pub(crate) initial: Option<String>,
+    /// Turns the last state into the result.
+    pub(crate) finisher: Option<Callee>,
+}
+
+/// Names a function of a user by its OID, or a built-in one by its name.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Callee {
+    Defined(u32),
+    BuiltIn(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -162,15 +187,27 @@ impl Function {
         self.objects().any(|oid| schema.functions.contains_key(&oid))
     }
 
-    /// Lists the OIDs of the definitions that the parameters and the result name.
+    /// Lists the OIDs of the definitions that the parameters, the result and the steps of an aggregate name.
     pub(crate) fn objects(&self) -> impl Iterator<Item = u32> {
-        let types = self.parameters.iter().map(|parameter| parameter.declared).chain([self.result]);
+        let types = self
+            .parameters
+            .iter()
+            .map(|parameter| parameter.declared)
+            .chain([self.result])
+            .chain(self.aggregate.iter().map(|steps| steps.state));
+        let callees =
+            self.aggregate.iter().flat_map(|steps| steps.finisher.iter().chain([&steps.transition]));
+        let callees =
+            callees.filter_map(|callee| if let Callee::Defined(oid) = callee { Some(*oid) } else { None });
         let defaults = self
             .parameters
             .iter()
             .flat_map(|parameter| &parameter.default)
             .flat_map(StoredExpression::objects);
-        types.filter_map(|declared| declared.in_call(SqlType::TEXT).definition()).chain(defaults)
+        types
+            .filter_map(|declared| declared.in_call(SqlType::TEXT).definition())
+            .chain(defaults)
+            .chain(callees)
     }
 }
 

@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use serde::{Deserialize, Serialize};
 use sql_syntax::ast::PartitionStrategy;
 
-use super::{DatabaseSchema, Index, IndexedColumn, Table};
+use super::{DatabaseSchema, ForeignKey, Index, IndexedColumn, Table};
 
 /// Maximum number of partitioned tables above a partition.
 pub(crate) const MAX_PARTITION_DEPTH: usize = 16;
@@ -98,9 +98,39 @@ impl DatabaseSchema {
         all
     }
 
+    /// Lists a table and its descendants.
+    pub(crate) fn with_descendants<'a>(&'a self, table: &'a Arc<Table>) -> Vec<&'a Arc<Table>> {
+        [vec![table], self.descendants(table)].concat()
+    }
+
     /// Lists the descendants that have rows.
     pub(crate) fn leaves(&self, table: &Table) -> Vec<&Arc<Table>> {
         self.descendants(table).into_iter().filter(|partition| partition.partitioning.is_none()).collect()
+    }
+
+    /// Lists the indexes that have the entries of an index, each with its table. Those of newer partitions come first.
+    pub(crate) fn stored_indexes<'a>(&'a self, table: &'a Table, index: u32) -> Vec<(&'a Table, &'a Index)> {
+        let (mut pending, mut found) = (vec![(table, index)], Vec::new());
+        while let Some((table, index)) = pending.pop() {
+            found.extend(
+                table.index(index).filter(|_| table.partitioning.is_none()).map(|index| (table, index)),
+            );
+            let partitions = table.partitions().filter_map(|oid| self.tables.get(&oid));
+            pending
+                .extend(partitions.filter_map(|partition| Some((&**partition, partition.copy_of(index)?))));
+        }
+        found
+    }
+
+    /// Lists the foreign keys that may refer to rows of a table: its own, and those of its ancestors.
+    pub(crate) fn references_to_rows<'a>(
+        &'a self,
+        table: &'a Table,
+    ) -> impl Iterator<Item = (&'a Arc<Table>, &'a ForeignKey)> {
+        [table.oid]
+            .into_iter()
+            .chain(self.ancestors(table).map(|ancestor| ancestor.oid))
+            .flat_map(|oid| self.references_to(oid))
     }
 
     pub(crate) fn parent_of(&self, table: &Table) -> Option<&Arc<Table>> {

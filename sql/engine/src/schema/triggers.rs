@@ -6,6 +6,15 @@ use sql_syntax::ast::{TriggerEvent, TriggerTiming};
 use super::Deferral;
 use crate::stored_expression::StoredExpression;
 
+/// The OIDs of the built-in trigger functions.
+pub(crate) const SKIP_REDUNDANT_UPDATES: u32 = 1291;
+pub(crate) const UPDATE_VECTOR: u32 = 3752;
+pub(crate) const BUILT_IN_TRIGGERS: [(u32, &str); 3] = [
+    (SKIP_REDUNDANT_UPDATES, "suppress_redundant_updates_trigger"),
+    (UPDATE_VECTOR, "tsvector_update_trigger"),
+    (3753, "tsvector_update_trigger_column"),
+];
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Trigger {
     pub(crate) oid: u32,
@@ -32,7 +41,14 @@ pub(crate) struct Trigger {
 impl Trigger {
     /// Lists the OIDs of the definitions that the trigger names.
     pub(crate) fn objects(&self) -> impl Iterator<Item = u32> {
-        self.condition.iter().flat_map(StoredExpression::objects).chain([self.function])
+        self.condition
+            .iter()
+            .flat_map(StoredExpression::objects)
+            .chain((!self.is_built_in()).then_some(self.function))
+    }
+
+    pub(crate) fn is_built_in(&self) -> bool {
+        BUILT_IN_TRIGGERS.iter().any(|own| own.0 == self.function)
     }
 
     /// Returns whether the trigger names a column of its table.

@@ -53,7 +53,7 @@ pub(crate) struct Domain {
 pub(crate) struct DeclaredType {
     pub(crate) sql_type: SqlType,
     pub(crate) modifier: i32,
-    /// The OID of the domain whose checks each value must pass.
+    /// The OID of the domain whose checks each value must pass. It is odd for an array, and is then that of the array type.
     pub(crate) domain: Option<u32>,
 }
 
@@ -71,12 +71,14 @@ impl DeclaredType {
 
     /// Returns the type and the modifier that the catalog shows. A domain has the form of an enum type there.
     pub(crate) fn shown(self) -> (SqlType, i32) {
-        self.domain.map_or(self.target(), |oid| (BaseType::Enum(oid).into(), -1))
+        self.domain.map_or(self.target(), |oid| {
+            (SqlType { base: BaseType::Enum(oid & !1), is_array: oid & 1 == 1 }, -1)
+        })
     }
 
     /// Returns the OID of the definition of this type, unless it is built in.
     pub(crate) fn definition(self) -> Option<u32> {
-        self.domain.or(definition_of(self.sql_type))
+        definition_of(self.shown().0)
     }
 }
 
@@ -182,6 +184,12 @@ impl DatabaseSchema {
         self.types.values().filter_map(|found| Some((&**found, found.domain()?)))
     }
 
+    /// Returns the domain of the elements, if a domain is an array of another one, or is based on such an array.
+    pub(crate) fn element_domain(&self, oid: Option<u32>) -> Option<u32> {
+        let lowest = self.domains_from(oid).last().map_or(oid, |(_, domain)| domain.value.domain);
+        lowest.map(|array| array & !1)
+    }
+
     /// Lists a domain, its base type if that is a domain too, and so on.
     pub(crate) fn domains_from(&self, oid: Option<u32>) -> impl Iterator<Item = (&UserType, &Domain)> {
         let find =
@@ -189,11 +197,18 @@ impl DatabaseSchema {
         std::iter::successors(find(oid), move |(_, domain)| find(domain.value.domain))
     }
 
-    /// Reverses [`DeclaredType::shown`]. An array of a domain has no such form.
+    /// Reverses [`DeclaredType::shown`].
     pub(crate) fn declared(&self, shown: SqlType) -> SqlResult<DeclaredType> {
         match shown.enum_oid().and_then(|oid| Some((oid, self.domain(oid)?))) {
             None => Ok(shown.into()),
-            Some(_) if shown.is_array => Err(SqlError::unsupported("an array of a domain")),
+            Some((_, domain)) if shown.is_array && domain.value.sql_type.is_array => {
+                Err(SqlError::unsupported("an array of a domain of arrays"))
+            }
+            Some((_, domain)) if shown.is_array => Ok(DeclaredType {
+                domain: Some(shown.oid()),
+                sql_type: domain.value.sql_type.array(),
+                modifier: domain.value.modifier,
+            }),
             Some((oid, domain)) => Ok(DeclaredType { domain: Some(oid), ..domain.value.declared() }),
         }
     }

@@ -8,8 +8,8 @@ use sql_syntax::ast::{
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    CopyTarget, Cursor, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
-    cursor_locks::CursorLocks, run::JobOutput,
+    CopyTarget, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
+    check_argument_count,
 };
 use crate::{
     activity::shown_text,
@@ -17,19 +17,12 @@ use crate::{
     command_names::must_run_alone,
     executor::{Attempts, Executor},
     interruption::{Interruption, read_only_error},
+    kept_cursors::undefined_cursor,
     results::{CommandTag, LaterRows, ResultColumn, ResultRows},
     schema::{Relation, undefined_relation},
-    variables::Isolation,
 };
 
-/// Maximum number of open cursors of a session.
-const MAX_CURSORS: usize = 1000;
-
-fn undefined_cursor(name: &str) -> SqlError {
-    SqlError::new(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{name}\" does not exist"))
-}
-
-fn into_rows(outcome: StatementOutcome) -> SqlResult<ResultRows> {
+pub(super) fn into_rows(outcome: StatementOutcome) -> SqlResult<ResultRows> {
     match outcome {
         StatementOutcome::Rows(rows) => Ok(rows),
         _ => Err(SqlError::internal("the query has returned no rows")),
@@ -80,21 +73,12 @@ impl SqlSession {
                     self.services.memory.keep(parameters.iter().map(Datum::memory_bytes).sum(), 0)?;
                 self.run_statement(&named, Attempts::with(parameters, Vec::new()), is_last).await
             }
-            Statement::Declare { name, with_hold, .. } => {
-                self.declare(name, *with_hold, prepared, attempts).await
+            Statement::Declare { name, with_hold, can_scroll, .. } => {
+                self.declare(name, *with_hold, *can_scroll, prepared, attempts).await
             }
-            Statement::Fetch { cursor, count, is_move } => {
+            Statement::Fetch { cursor, direction, count, is_move } => {
                 prepared.check_columns(self.command_columns(statement)?.as_deref())?;
-                let (name, mut open) =
-                    self.cursors.remove_entry(cursor).ok_or_else(|| undefined_cursor(cursor))?;
-                open.failure.get().inspect(|error| open.rows.fail(error));
-                let mut outcome =
-                    self.fetch(&mut open, *count, *is_move).await.inspect_err(|error| open.rows.fail(error));
-                if let Ok(StatementOutcome::Rows(rows)) = &mut outcome {
-                    rows.cursor_failure = Some(open.failure.clone());
-                }
-                self.cursors.insert(name, open);
-                outcome
+                self.fetch(cursor, (*direction, *count), *is_move).await
             }
             Statement::CopyTo { options, .. } => {
                 let mut rows = into_rows(self.run_statement(prepared, attempts, is_last).await?)?;
@@ -118,7 +102,7 @@ impl SqlSession {
                     "EXPLAIN",
                 )
             }
-            Statement::Role { name, action } => self.begin_role_change(name.as_deref(), action),
+            Statement::Role { name, action } => self.change_role(name.as_deref(), action).await,
             Statement::SetConstraints { names, are_deferred } => {
                 self.set_constraints(names, *are_deferred).await
             }
@@ -244,13 +228,11 @@ impl SqlSession {
                 Ok(StatementOutcome::done("DEALLOCATE ALL"))
             }
             Statement::Close(Some(name)) => self
-                .cursors
-                .remove(name)
-                .map(drop)
-                .ok_or_else(|| undefined_cursor(name))
-                .map(done("CLOSE CURSOR")),
+                .close_cursor(name)
+                .then(|| StatementOutcome::done("CLOSE CURSOR"))
+                .ok_or_else(|| undefined_cursor(name)),
             Statement::Close(None) => {
-                self.cursors.clear();
+                self.close_all_cursors();
                 Ok(StatementOutcome::done("CLOSE CURSOR ALL"))
             }
             Statement::Unlisten(channel) => {
@@ -314,7 +296,7 @@ impl SqlSession {
         if target == DiscardTarget::All {
             self.require_alone("DISCARD ALL")?;
             self.services.advisory_locks.lock().unlock_all();
-            self.cursors.clear();
+            self.close_all_cursors();
             self.unlisten(None);
             self.remove_all_prepared();
             self.state.variables.set("session_authorization", None, false)?;
@@ -346,7 +328,9 @@ impl SqlSession {
             .map(|name| Ok(Some(resolve_type(&self.state, name)?.sql_type)))
             .collect::<SqlResult<_>>()?;
         let prepared = self.prepare(statement, &types).await?;
-        self.add_prepared(name, prepared).map(|()| StatementOutcome::done("PREPARE"))
+        self.add_prepared(name, prepared.clone())?;
+        self.services.named_statements.lock().insert(name.to_owned(), prepared);
+        Ok(StatementOutcome::done("PREPARE"))
     }
 
     async fn evaluate_arguments(
@@ -355,10 +339,7 @@ impl SqlSession {
         prepared: &PreparedSql,
         arguments: &[Expr],
     ) -> SqlResult<Vec<Datum>> {
-        if arguments.len() != prepared.parameter_types().len() {
-            let message = format!("wrong number of parameters for prepared statement \"{name}\"");
-            return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
-        }
+        check_argument_count(name, arguments.len(), prepared.parameter_types().len())?;
         self.take_snapshot().await?;
         self.evaluate_constants(arguments, prepared.parameter_types(), "EXECUTE").await
     }
@@ -383,66 +364,5 @@ impl SqlSession {
                 .collect()
         };
         self.with_executor(&mut Attempts::default(), evaluate).await
-    }
-
-    async fn fetch(
-        &mut self,
-        cursor: &mut Cursor,
-        count: Option<u64>,
-        is_move: bool,
-    ) -> SqlResult<StatementOutcome> {
-        let mut locked = self.lock_next_rows(cursor, count).await?;
-        let (supervisor, rows) = (self.supervisor(), locked.as_mut().unwrap_or(&mut cursor.rows));
-        if is_move {
-            return Ok(StatementOutcome::Done {
-                tag: format!("MOVE {}", supervisor.skip_rows(rows, count).await?),
-            });
-        }
-        supervisor.fetch(rows, count).await.map(StatementOutcome::Rows)
-    }
-
-    async fn declare(
-        &mut self,
-        name: &str,
-        is_held: bool,
-        query: &PreparedSql,
-        mut attempts: Attempts,
-    ) -> SqlResult<StatementOutcome> {
-        if !is_held {
-            self.require_explicit("DECLARE CURSOR")?;
-        }
-        if self.cursors.contains_key(name) {
-            return Err(SqlError::new(
-                SqlState::DUPLICATE_CURSOR,
-                format!("cursor \"{name}\" already exists"),
-            ));
-        }
-        if self.cursors.len() >= MAX_CURSORS {
-            let message = format!("a session can have at most {MAX_CURSORS} open cursors");
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
-        }
-        // At the other levels, a row that has changed would fail the transaction.
-        let leaves_locks = !is_held && self.state.variables.isolation() == Isolation::ReadCommitted;
-        attempts.leaves_locks = leaves_locks;
-        let output = self.run_job(query, attempts, false).await?;
-        let transaction = self.transaction()?;
-        let locks = match &output {
-            JobOutput::Plan(plan, _) if leaves_locks => {
-                plan.skipping_locks().map(|(.., locks)| CursorLocks::new(locks, transaction))
-            }
-            _ => None,
-        };
-        let rows = into_rows(self.outcome_of(output)?)?;
-        if let Some(stream) = self.running_stream() {
-            stream.is_held = is_held;
-        }
-        let bytes = rows.unreserved_bytes() + locks.as_ref().map_or(0, |locks| locks.declared.memory_bytes());
-        let memory = self.services.memory.keep(bytes, self.cursors.len())?;
-        let (number, failure) = (self.next_cursor_number(), Arc::default());
-        self.cursors.insert(
-            name.to_owned(),
-            Cursor { number, rows, failure, locks, is_committed: false, is_held, _memory: memory },
-        );
-        Ok(StatementOutcome::done("DECLARE CURSOR"))
     }
 }

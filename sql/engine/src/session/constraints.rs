@@ -1,15 +1,13 @@
 //! Keeps the deferred checks of a transaction, and runs them for `SET CONSTRAINTS` and before the commit.
 
-use std::collections::BTreeSet;
-
 use sql_syntax::ast::QualifiedName;
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::SqlResult;
 
 use super::{SqlSession, StatementOutcome, run::Job};
 use crate::{
+    constraint_modes::ConstraintModes,
     executor::DeferredCheck,
     limits::{QueryMemory, Reservation},
-    system::SessionState,
 };
 
 /// The checks that wait for the commit, in the order of their causes.
@@ -54,16 +52,10 @@ impl SqlSession {
         are_deferred: bool,
     ) -> SqlResult<StatementOutcome> {
         self.warn_if_implicit("SET CONSTRAINTS");
-        if names.is_empty() {
-            self.state.constraint_modes.set_all(are_deferred);
-        } else {
+        if !names.is_empty() {
             self.take_snapshot().await?;
         }
-        for name in names {
-            for constraint in deferrable_constraints(&self.state, name, are_deferred)? {
-                self.state.constraint_modes.set(constraint, are_deferred);
-            }
-        }
+        self.state.constraint_modes = ConstraintModes::after(&self.state, names, are_deferred)?;
         if let Some(block) = self.block.as_mut().filter(|_| !are_deferred) {
             // The checks before the last savepoint stay, because a rollback may undo what lets them pass now.
             let (kept, is_due) =
@@ -96,42 +88,4 @@ impl SqlSession {
         }
         self.run_without_statement(Job::DeferredChecks(due_checks.into())).await
     }
-}
-
-/// Returns the OIDs of the deferrable constraints with this name, from the first namespace that has the name.
-fn deferrable_constraints(
-    state: &SessionState,
-    name: &QualifiedName,
-    are_deferred: bool,
-) -> SqlResult<Vec<u32>> {
-    for namespace in state.schema.namespaces_for(name, state.search_path()) {
-        let tables = state.schema.tables.values().filter(|table| table.namespace == namespace);
-        let all = tables.flat_map(|table| {
-            let keys = table
-                .indexes
-                .iter()
-                .filter(|index| index.is_constraint())
-                .map(|index| (&index.name, index.oid, index.deferral));
-            let foreign_keys = table.foreign_keys.iter().map(|key| (&key.name, key.oid, key.deferral));
-            let triggers = table.triggers.iter().filter(|trigger| trigger.is_constraint);
-            keys.chain(foreign_keys)
-                .chain(triggers.map(|trigger| (&trigger.name, trigger.oid, trigger.deferral)))
-                .chain(table.checks.iter().map(|check| (&check.name, check.oid, None)))
-        });
-        let found: Vec<_> = all.filter(|(own, ..)| **own == name.name).collect();
-        if are_deferred && found.iter().any(|(.., deferral)| deferral.is_none()) {
-            let message = format!("constraint \"{}\" is not deferrable", name.name);
-            return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
-        }
-        if !found.is_empty() {
-            let mut oids =
-                BTreeSet::from_iter(found.into_iter().filter_map(|(_, oid, deferral)| deferral.map(|_| oid)));
-            let roots = state.schema.tables.values().filter(|table| table.partition_of.is_none());
-            for partition in roots.flat_map(|root| state.schema.descendants(root)) {
-                oids.extend(Vec::from_iter(oids.iter().filter_map(|oid| partition.copy_of(*oid))));
-            }
-            return Ok(oids.into_iter().collect());
-        }
-    }
-    Err(SqlError::new(SqlState::UNDEFINED_OBJECT, format!("constraint \"{}\" does not exist", name.name)))
 }

@@ -19,6 +19,7 @@ use crate::{
     constraint_modes::ConstraintModes,
     executor::WriterState,
     interruption::sql_error,
+    kept_cursors::KeptCursors,
     schema_store::has_changed_schema,
     variables::{Isolation, Variables},
 };
@@ -42,6 +43,8 @@ pub(super) struct Block {
     pub(super) open: Option<OpenTransaction>,
     variables_at_start: Variables,
     channels_at_start: Channels,
+    /// The number of kept cursors that the session had opened.
+    cursors_at_start: u64,
     pub(super) notifications: SentNotifications,
     pub(super) deferred_checks: DeferredChecks,
     savepoints: Vec<Savepoint>,
@@ -81,6 +84,7 @@ struct Savepoint {
     constraint_modes: ConstraintModes,
     /// The number of cursors that the session had declared.
     declared_cursors: u64,
+    kept_cursors: u64,
     variables: Variables,
     _memory: MemoryReservation,
 }
@@ -98,6 +102,7 @@ impl SqlSession {
                 open: None,
                 variables_at_start: self.state.variables.clone(),
                 channels_at_start: self.channels.clone(),
+                cursors_at_start: self.state.cursors.opened,
                 notifications: SentNotifications::new(&self.services.memory),
                 deferred_checks: DeferredChecks::new(&self.services.memory),
                 savepoints: Vec::new(),
@@ -254,6 +259,9 @@ impl SqlSession {
             cursor.is_committed |= has_committed;
             cursor.is_committed && cursor.is_held
         });
+        KeptCursors::retain(&mut self.state.cursors, |cursor| {
+            cursor.is_held && (has_committed || cursor.number < block.cursors_at_start)
+        });
         self.count_transaction(has_committed);
         self.transaction_number += 1;
     }
@@ -341,7 +349,7 @@ impl SqlSession {
             (self.services.advisory_locks.lock().position(), self.declared_cursors);
         let (constraint_modes, role_changes) =
             (self.state.constraint_modes.clone(), self.state.role_changes.0.len());
-        let channels = self.channels.clone();
+        let (channels, kept_cursors) = (self.channels.clone(), self.state.cursors.opened);
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
@@ -367,6 +375,7 @@ impl SqlSession {
             channels,
             constraint_modes,
             declared_cursors,
+            kept_cursors,
             variables,
             _memory: memory,
         });
@@ -418,6 +427,7 @@ impl SqlSession {
         }
         self.services.advisory_locks.lock().roll_back_to(savepoint.advisory_position);
         self.cursors.retain(|_, cursor| cursor.number < savepoint.declared_cursors);
+        KeptCursors::retain(&mut self.state.cursors, |cursor| cursor.number < savepoint.kept_cursors);
         self.first_closed_portal =
             self.first_closed_portal.into_iter().chain([savepoint.declared_cursors]).min();
         block.deferred_checks.roll_back_to(savepoint.deferred_checks);

@@ -95,7 +95,9 @@ impl ParsedStatement {
     /// only the protocol knows.
     pub fn moved_cursor(&self) -> Option<(&str, Option<u64>)> {
         match &self.0.as_ref()?.statement {
-            Statement::Fetch { cursor, count, is_move: true } => Some((cursor, *count)),
+            Statement::Fetch { cursor, direction, count, is_move: true } => {
+                Some((cursor, direction.next_rows(*count)?))
+            }
             _ => None,
         }
     }
@@ -156,7 +158,7 @@ impl PreparedSql {
             && parsed.plan.lock().as_ref().is_some_and(|(known, _)| known.plan.is_plain_query())
     }
 
-    pub(super) fn statement(&self) -> Option<&Statement> {
+    pub(crate) fn statement(&self) -> Option<&Statement> {
         self.parsed.0.as_ref().map(|parsed| &parsed.statement)
     }
 
@@ -183,6 +185,19 @@ impl PreparedSql {
 /// Returns the error after which drivers prepare a statement again.
 fn result_type_changed() -> SqlError {
     SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type")
+}
+
+pub(crate) fn undefined_statement(name: &str) -> SqlError {
+    SqlError::new(
+        SqlState::INVALID_SQL_STATEMENT_NAME,
+        format!("prepared statement \"{name}\" does not exist"),
+    )
+}
+
+/// Fails unless `EXECUTE` has an argument for each parameter.
+pub(crate) fn check_argument_count(name: &str, given: usize, needed: usize) -> SqlResult<()> {
+    let message = || format!("wrong number of parameters for prepared statement \"{name}\"");
+    if given == needed { Ok(()) } else { Err(SqlError::new(SqlState::SYNTAX_ERROR, message())) }
 }
 
 /// The statements that a session remembers.
@@ -413,20 +428,18 @@ impl SqlSession {
 
     /// Returns the statement with this name, or the error 26000.
     pub fn prepared(&self, name: &str) -> SqlResult<Arc<PreparedSql>> {
-        self.statements.named.get(name).map(|named| named.0.clone()).ok_or_else(|| {
-            SqlError::new(
-                SqlState::INVALID_SQL_STATEMENT_NAME,
-                format!("prepared statement \"{name}\" does not exist"),
-            )
-        })
+        self.statements.named.get(name).map(|named| named.0.clone()).ok_or_else(|| undefined_statement(name))
     }
 
     /// Forgets the statement with this name, if there is one.
     pub fn remove_prepared(&mut self, name: &str) {
-        self.statements.named.remove(name);
+        if self.statements.named.remove(name).is_some() && !name.is_empty() {
+            self.services.named_statements.lock().remove(name);
+        }
     }
 
     pub(super) fn remove_all_prepared(&mut self) {
         self.statements = StatementCache::new(&self.services.memory);
+        self.services.named_statements.lock().clear();
     }
 }

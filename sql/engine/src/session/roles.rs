@@ -4,48 +4,56 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use api::AccessChange;
 use sql_syntax::ast::RoleAction;
-use sql_types::SqlResult;
+use sql_types::{SqlError, SqlResult};
 
 use super::{SqlSession, StatementOutcome, run::Job};
 use crate::{
     executor::CommitStep,
     results::Notice,
-    role_changes::placeholder,
-    role_statements::{access_change, check_role_change, role_error},
+    role_changes::{PLAIN_PASSWORD, placeholder},
+    role_statements::{role_error, run_role_statement},
 };
 
 impl SqlSession {
-    /// Checks a statement for a role. Only a client with the permission may make the server hash a password, which takes long.
-    pub(super) fn begin_role_change(
+    pub(super) async fn change_role(
         &mut self,
         name: Option<&str>,
         action: &RoleAction,
     ) -> SqlResult<StatementOutcome> {
-        let name = name.unwrap_or(self.state.current_user()).to_owned();
-        let Some(error) = check_role_change(&self.state, &name, action)? else {
-            return Ok(StatementOutcome::ChangeRole { name, action: action.clone() });
-        };
-        self.notices.push(Notice { severity: "NOTICE", error });
+        let (changes, notices) =
+            self.supervisor().run(|| run_role_statement(&self.state, name, action)).await?;
+        self.state.role_changes = changes;
+        self.notices.extend(notices.into_iter().map(|error| Notice { severity: "NOTICE", error }));
         Ok(StatementOutcome::done(action.command_name()))
     }
 
-    /// Completes a [`StatementOutcome::ChangeRole`] with the hashes of its password. The commit applies the change.
-    ///
-    /// # Errors
-    /// 54000 if the transaction has too many changes of roles.
-    pub fn change_role(
-        &mut self,
-        name: &str,
-        action: &RoleAction,
-        verifiers: BTreeMap<String, String>,
-    ) -> SqlResult<()> {
-        self.state.role_changes.add(access_change(name, action, verifiers))
+    /// Replaces the password in a change with its hashes.
+    async fn hash_password(&self, change: &mut AccessChange) -> SqlResult<()> {
+        if let AccessChange::CreateRole { name, verifiers, .. }
+        | AccessChange::AlterRole { name, verifiers, .. } = change
+            && let Some(password) = verifiers.remove(PLAIN_PASSWORD)
+        {
+            let hash = self
+                .password_hasher
+                .as_ref()
+                .ok_or_else(|| SqlError::unsupported("setting a password in this session"))?;
+            *verifiers = self
+                .supervisor()
+                .wait_for(hash(name.clone(), password), None)
+                .await?
+                .map_err(|error| role_error(&error))?;
+        }
+        Ok(())
     }
 
     /// Changes the roles of the store, just before the commit. They stay changed if the commit then fails.
     pub(super) async fn apply_role_changes(&mut self) -> SqlResult<()> {
         let (rights, mut ids) = (self.state.rights.clone(), BTreeMap::new());
-        for (position, change) in std::mem::take(&mut self.state.role_changes.0).into_iter().enumerate() {
+        let mut changes = std::mem::take(&mut self.state.role_changes.0);
+        for change in &mut changes {
+            self.hash_password(change).await?;
+        }
+        for (position, change) in changes.into_iter().enumerate() {
             let created =
                 if let AccessChange::CreateRole { name, .. } = &change { Some(name.clone()) } else { None };
             rights

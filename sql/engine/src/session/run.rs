@@ -29,6 +29,7 @@ use crate::{
         IndexBuild, PlanOutput, Services,
     },
     interruption::{Interruption, RunResult, Wait, read_only_error, sql_error},
+    kept_cursors::duplicate_cursor,
     key_operations::{KeyRead, Mutations},
     keys::schema_key,
     plan::{Action, Plan},
@@ -266,6 +267,7 @@ impl SqlSession {
                 || self.block().open.as_ref().is_some_and(|open| open.writer.locks_reads);
             if is_long
                 && !attempts.is_measured
+                && !attempts.keeps_rows
                 && !locks_reads
                 && let Some(source) = RowSource::of(&job)
             {
@@ -570,6 +572,22 @@ impl SqlSession {
         }
         if let Some(role_changes) = effects.role_changes {
             self.state.role_changes = role_changes;
+        }
+        if let Some(cursors) = effects.cursors {
+            self.cursors
+                .keys()
+                .find(|name| cursors.columns(name).is_some())
+                .map_or(Ok(()), |name| Err(duplicate_cursor(name)))?;
+            self.state.cursors = cursors;
+        }
+        if let Some(modes) = effects.constraint_modes {
+            self.state.constraint_modes = modes;
+        }
+        for subscription in effects.subscriptions {
+            match subscription {
+                (true, Some(channel)) => Box::pin(self.listen(&channel)).await?,
+                (_, channel) => self.unlisten(channel.as_deref()),
+            }
         }
         if let Some(values) = effects.sequence_values {
             self.sequence_values = Arc::new(values);

@@ -55,6 +55,11 @@ impl<'s> RowWriter<'s> {
         self.block.is_empty() && self.written.is_empty()
     }
 
+    /// Returns whether the next row is the first of its block.
+    pub(super) fn begins_block(&self) -> bool {
+        self.block.is_empty()
+    }
+
     pub(crate) fn push(&mut self, row: &[Datum]) -> SqlResult<()> {
         write_row(row, &mut self.block)?;
         if self.block.len() >= BLOCK_BYTES { self.flush() } else { Ok(()) }

@@ -20,19 +20,23 @@ pub(crate) struct KeptRows {
     /// Accounts for `first`.
     pub(crate) memory: Reservation,
     pub(crate) spilled: Vec<Extent>,
+    /// The position of the first row of each block in `spilled`.
+    pub(crate) block_starts: Vec<usize>,
     pub(crate) count: usize,
 }
 
 impl<'s> RowBuffer<'s> {
     pub(crate) fn new(space: &'s SpillSpace) -> RowBuffer<'s> {
         let memory = space.memory.reservation();
-        let kept = KeptRows { first: Vec::new(), memory, spilled: Vec::new(), count: 0 };
+        let kept =
+            KeptRows { first: Vec::new(), memory, spilled: Vec::new(), block_starts: Vec::new(), count: 0 };
         RowBuffer { space, kept, writer: RowWriter::new(space) }
     }
 
     pub(crate) fn push(&mut self, row: Vec<Datum>) -> SqlResult<()> {
         self.kept.count += 1;
         if !self.writer.is_empty() || self.space.is_full(self.kept.memory.used_bytes()) {
+            self.kept.block_starts.extend(self.writer.begins_block().then_some(self.kept.count - 1));
             return self.writer.push(&row);
         }
         self.kept.memory.add_row(&row)?;

@@ -62,7 +62,7 @@ impl Rule<'_> {
     pub(super) fn positions(self) -> Vec<usize> {
         match self {
             Rule::PrimaryKey(index) | Rule::Unique(index) | Rule::Exclusion(index) => {
-                index.positions().collect()
+                index.declared_columns().filter_map(|column| column.position()).collect()
             }
             Rule::Check(check) => check.expression.columns(),
             Rule::ForeignKey(key) => key.columns.clone(),
@@ -221,7 +221,7 @@ pub(super) fn index_text_on(
     is_pretty: bool,
     target: &str,
 ) -> String {
-    let columns = index.columns.iter().map(|column| key_text(state, table, column, is_pretty));
+    let columns = index.declared_columns().map(|column| key_text(state, table, column, is_pretty));
     let mut text = format!(
         "CREATE {}INDEX {} ON {target} ({})",
         if index.kind.is_unique() { "UNIQUE " } else { "" },

@@ -3,7 +3,8 @@
 use sql_functions::Collation;
 use sql_syntax::ast::ObjectKind::{Database, Function, Schema, Sequence, Table, Type};
 use sql_types::{
-    BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, cast_context, quote_identifier,
+    BaseType, CastContext, Datum, Environment, Inet, SqlError, SqlResult, SqlState, SqlType, cast_context,
+    quote_identifier,
 };
 
 use super::{
@@ -11,7 +12,7 @@ use super::{
     definitions::{Constraint, Rule, constraint_text, constraints, domain_checks, index_text},
     layouts::{LAYOUTS, PG_CLASS, find_layout},
     partitions,
-    privilege_functions::has_privilege,
+    privilege_functions::{has_column_privilege, has_privilege, has_role},
     roles::{initial_grants, role_name},
     routines::{arguments_text, definition_text, result_text},
     session_state::SessionState,
@@ -75,6 +76,10 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     session_user() -> NAME = |state, _| Ok(state.variables.session_user().into());
     row_security_active(REGCLASS) -> BOOL = row_security_active;
     pg_backend_pid() -> INT4 = |state, _| Ok(state.process_id.into());
+    pg_postmaster_start_time() -> TIMESTAMPTZ = |state, _| Ok(Datum::Timestamp(state.activity.started_at));
+    inet_client_addr() -> INET = |state, _| Ok(client_address(state).and_then(|own| Inet::new(own.ip(), None)).map(Inet::to_datum).into());
+    inet_client_port() -> INT4 = |state, _| Ok(client_address(state).map(|own| i32::from(own.port())).into());
+    current_query() -> TEXT = |state, _| Ok(state.session.as_ref().and_then(|own| own.status.lock().statement.clone()).map(|own| Datum::Text(own.0)).into());
     pg_is_in_recovery() -> BOOL = |_, _| Ok(false.into());
     pg_my_temp_schema() -> OID = |state, _| Ok(state.schema.namespace_oid(PG_TEMP_NAME).unwrap_or(0).into());
     pg_is_other_temp_schema(OID) -> BOOL = |_, _| Ok(false.into());
@@ -91,6 +96,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     to_regclass(TEXT) -> REGCLASS = |state, values| find_object(state, BaseType::RegClass, values);
     to_regnamespace(TEXT) -> REGNAMESPACE =
         |state, values| find_object(state, BaseType::RegNamespace, values);
+    to_regrole(TEXT) -> REGROLE = |state, values| find_object(state, BaseType::RegRole, values);
     to_regtype(TEXT) -> REGTYPE = |state, values| find_object(state, BaseType::RegType, values);
     to_regproc(TEXT) -> REGPROC = |state, values| find_object(state, BaseType::RegProc, values);
     to_regprocedure(TEXT) -> REGPROCEDURE = |state, values| find_object(state, BaseType::RegProcedure, values);
@@ -119,26 +125,62 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     has_table_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
     has_table_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
     has_table_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_table_privilege(OID, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_table_privilege(OID, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
     has_sequence_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
     has_sequence_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
     has_sequence_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
     has_sequence_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
+    has_sequence_privilege(OID, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
+    has_sequence_privilege(OID, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Sequence, values);
     has_schema_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
     has_schema_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
     has_schema_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
     has_schema_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
+    has_schema_privilege(OID, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
+    has_schema_privilege(OID, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Schema, values);
     has_database_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
     has_database_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
     has_database_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
     has_database_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
+    has_database_privilege(OID, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
+    has_database_privilege(OID, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Database, values);
     has_type_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
     has_type_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
     has_type_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
     has_type_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
+    has_type_privilege(OID, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
+    has_type_privilege(OID, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Type, values);
     has_function_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
     has_function_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
     has_function_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
     has_function_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
+    has_function_privilege(OID, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
+    has_function_privilege(OID, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Function, values);
+    has_any_column_privilege(TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_any_column_privilege(OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_any_column_privilege(NAME, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_any_column_privilege(NAME, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_any_column_privilege(OID, TEXT, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_any_column_privilege(OID, OID, TEXT) -> BOOL = |state, values| has_privilege(state, Table, values);
+    has_column_privilege(TEXT, TEXT, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(TEXT, INT4, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(OID, TEXT, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(OID, INT4, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(NAME, TEXT, TEXT, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(NAME, TEXT, INT4, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(NAME, OID, TEXT, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(NAME, OID, INT4, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(OID, TEXT, TEXT, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(OID, TEXT, INT4, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(OID, OID, TEXT, TEXT) -> BOOL = has_column_privilege;
+    has_column_privilege(OID, OID, INT4, TEXT) -> BOOL = has_column_privilege;
+    pg_has_role(NAME, TEXT) -> BOOL = has_role;
+    pg_has_role(OID, TEXT) -> BOOL = has_role;
+    pg_has_role(NAME, NAME, TEXT) -> BOOL = has_role;
+    pg_has_role(NAME, OID, TEXT) -> BOOL = has_role;
+    pg_has_role(OID, NAME, TEXT) -> BOOL = has_role;
+    pg_has_role(OID, OID, TEXT) -> BOOL = has_role;
     acldefault(CHAR, OID) -> TEXTS = |state, values| initial_grants(state, text(values, 0), oid(&values[1..]));
     pg_blocking_pids(INT4) -> INTEGERS = |state, values| blocking_process_ids(state, integer(values, 0));
     pg_cancel_backend(INT4) -> BOOL = |state, values| signal(state, integer(values, 0), false);
@@ -206,6 +248,10 @@ fn path_names(state: &SessionState, includes_implicit: bool) -> Vec<Datum> {
     path.into_iter().map(|namespace| state.schema.namespace_name(namespace).into()).collect()
 }
 
+fn client_address(state: &SessionState) -> Option<std::net::SocketAddr> {
+    state.session.as_ref()?.address
+}
+
 fn version(state: &SessionState, _: &[Datum]) -> SqlResult<Datum> {
     let (_, version) = state.variables.show("server_version")?;
     Ok(format!("PostgreSQL {version} (Holdfast {})", env!("CARGO_PKG_VERSION")).into())
@@ -242,7 +288,7 @@ fn find_object(state: &SessionState, kind: BaseType, values: &[Datum]) -> SqlRes
         SqlState::UNDEFINED_OBJECT,
         SqlState::INVALID_SCHEMA_NAME,
     ];
-    match state.names().object_oid(kind, text(values, 0)) {
+    match state.object_oid(kind, text(values, 0)) {
         Err(error) if MISSING.contains(&error.code) => Ok(Datum::Null),
         found => found.map(Datum::from),
     }
@@ -346,8 +392,9 @@ fn index_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> 
     let text = found.map(|(table, index)| match integer(values, 1) {
         0 => index_text(state, table, index, is_true(values, 2)),
         number => {
-            let keys =
-                index.columns.iter().map(|column| state.index_column_text(table, column, is_true(values, 2)));
+            let keys = index
+                .declared_columns()
+                .map(|column| state.index_column_text(table, column, is_true(values, 2)));
             let mut all = keys.chain(
                 index.included.iter().map(|position| quote_identifier(&table.columns[*position].name)),
             );

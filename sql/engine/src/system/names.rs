@@ -5,6 +5,7 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, quote_identifi
 
 use super::{
     layouts::{LAYOUTS, find_layout},
+    routines::built_in_name,
     type_facts::procedures,
 };
 use crate::{
@@ -117,9 +118,11 @@ impl<'a> Names<'a> {
         self.schema.functions_named(&name, self.search_path).iter().any(|found| found.oid == function.oid)
     }
 
-    /// Spells the name of a user's function, with its namespace only if that is needed.
+    /// Spells the name of a function that a definition names, with its namespace only if that is needed.
     pub(super) fn function_name(self, oid: u32) -> Option<String> {
-        let function = self.schema.functions.get(&oid)?;
+        let Some(function) = self.schema.functions.get(&oid) else {
+            return built_in_name(oid).map(str::to_owned);
+        };
         Some(if self.is_function_visible(function) {
             quote_identifier(&function.name)
         } else {
@@ -139,7 +142,7 @@ impl<'a> Names<'a> {
             BaseType::RegType if let Some((name, ..)) = PSEUDO_TYPES.iter().find(|own| own.1 == oid) => {
                 Some((*name).to_owned())
             }
-            BaseType::RegProc if self.schema.functions.contains_key(&oid) => self.function_name(oid),
+            BaseType::RegProc if let Some(name) = self.function_name(oid) => Some(name),
             BaseType::RegProcedure if let Some(function) = self.schema.functions.get(&oid) => {
                 Some(format!("{}({})", self.function_name(oid)?, self.type_list(function.input_types())))
             }
@@ -165,11 +168,13 @@ impl<'a> Names<'a> {
                 })?;
                 self.procedure_oid(text, name, Some(arguments))
             }
-            _ => match self.split_name(text)? {
-                (None, name) => self.namespace_oid(&name),
-                _ => Err(invalid_name()),
-            },
+            _ => self.namespace_oid(&self.single_name(text)?),
         }
+    }
+
+    /// Reads a name that has no namespace.
+    pub(super) fn single_name(self, text: &str) -> SqlResult<String> {
+        if let (None, name) = self.split_name(text)? { Ok(name) } else { Err(invalid_name()) }
     }
 
     fn procedure_oid(self, text: &str, name: &str, arguments: Option<&str>) -> SqlResult<u32> {

@@ -84,6 +84,7 @@ fn stored_source(name: &str) -> Option<StoredSource> {
     Some(match name {
         "pg_class" => schema_rows::pg_class,
         "pg_database" => stored_rows::pg_database,
+        "pg_db_role_setting" => roles::pg_db_role_setting,
         "pg_sequences" => stored_rows::pg_sequences,
         "pg_stat_all_tables" | "pg_stat_user_tables" => stored_rows::pg_stat_tables,
         "pg_shdescription" => stored_rows::pg_shdescription,
@@ -96,6 +97,7 @@ fn stored_source(name: &str) -> Option<StoredSource> {
 fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
     Some(match name {
         "pg_am" => server_rows::pg_am,
+        "pg_aggregate" => routines::pg_aggregate,
         "pg_attrdef" => schema_rows::pg_attrdef,
         "pg_attribute" => schema_rows::pg_attribute,
         "pg_auth_members" => roles::pg_auth_members,

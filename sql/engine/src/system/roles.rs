@@ -5,7 +5,7 @@ use std::{
     sync::Arc,
 };
 
-use api::Role;
+use api::{AccessRules, NO_INHERIT, Permission, ResourceName, Role};
 use core_types::RoleId;
 use sql_syntax::ast::ObjectKind;
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
@@ -13,8 +13,14 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use super::{
     layouts::{OWNER, Rows},
     session_state::SessionState,
+    stored_rows::StoredFacts,
 };
-use crate::access::{Access, DATABASE_OWNER, Grants, Holder, Privilege};
+use crate::{
+    access::{Access, DATABASE_OWNER, Grants, Holder, PREDEFINED_ROLES, Privilege},
+    interruption::RunResult,
+    role_changes::undefined_role,
+    role_options::{BYPASSES_POLICIES, CREATES_DATABASES, defaults_of},
+};
 
 /// OID of the role `pg_database_owner`, as in PostgreSQL.
 const DATABASE_OWNER_OID: u32 = 6171;
@@ -26,6 +32,8 @@ const ROLE_OID_OFFSET: u32 = 1 << 30;
 pub(super) struct VisibleRoles<'a> {
     state: &'a SessionState,
     by_id: BTreeMap<RoleId, Arc<Role>>,
+    /// All roles, with the changes of the transaction.
+    pub(super) all: Arc<AccessRules>,
 }
 
 impl<'a> VisibleRoles<'a> {
@@ -42,21 +50,23 @@ impl<'a> VisibleRoles<'a> {
         {
             named.extend(entry.grants.0.iter().map(|(holder, _)| *holder).chain([entry.creator]));
         }
-        let all = state.rights.roles();
-        let named = all.roles.values().filter(|role| named.contains(&Holder::Role(role.id))).cloned();
-        let by_id = named.chain(state.rights.visible_roles()).map(|role| (role.id, role)).collect();
-        VisibleRoles { state, by_id }
+        named.extend(state.rights.visible_roles().iter().map(|role| Holder::Role(role.id)));
+        let (committed, all) = (state.rights.roles(), state.role_changes.apply_to(state.rights.roles()));
+        let is_new = |role: &Role| committed.roles.get(&role.name).is_none_or(|own| own.id != role.id);
+        let visible =
+            all.roles.values().filter(|role| named.contains(&Holder::Role(role.id)) || is_new(role));
+        VisibleRoles { state, by_id: visible.map(|role| (role.id, role.clone())).collect(), all }
     }
 
     fn oid(&self, role: &Role) -> u32 {
-        let id = u32::try_from(role.id.0).unwrap_or(u32::MAX);
-        if role.name == self.state.user { OWNER } else { id.saturating_add(ROLE_OID_OFFSET) }
+        // The placeholders of new roles have the highest ids, and get the OIDs just below the others.
+        if role.name == self.state.user { OWNER } else { (role.id.0 as u32).wrapping_add(ROLE_OID_OFFSET) }
     }
 
     /// Lists the OID, the name, `is_superuser` and `can_login` of each role. The session's user is
     /// always the first, even if clients need not log in and the store does not know it.
     pub(super) fn summaries(&self) -> impl Iterator<Item = (u32, &str, bool, bool)> {
-        let (state, all) = (self.state, self.state.rights.roles());
+        let (state, all) = (self.state, &self.all);
         let others = self.by_id.values().filter(|role| role.name != state.user);
         let others = others
             .map(move |role| (self.oid(role), &*role.name, all.is_superuser(&role.name), role.can_login));
@@ -68,6 +78,7 @@ impl<'a> VisibleRoles<'a> {
         ))
         .chain(others)
         .chain([(DATABASE_OWNER_OID, DATABASE_OWNER, false, false)])
+        .chain(PREDEFINED_ROLES.map(|(oid, name)| (oid, name, false, false)))
     }
 
     /// Returns the OID and the name of a holder, unless its role is dropped or not visible.
@@ -76,6 +87,7 @@ impl<'a> VisibleRoles<'a> {
             Holder::Unnamed => Some((OWNER, &self.state.user)),
             Holder::Public => Some((0, "")),
             Holder::DatabaseOwner => Some((DATABASE_OWNER_OID, DATABASE_OWNER)),
+            Holder::Predefined(oid) => PREDEFINED_ROLES.into_iter().find(|own| own.0 == oid),
             Holder::Role(id) => self.by_id.get(&id).map(|role| (self.oid(role), &*role.name)),
         }
     }
@@ -158,26 +170,93 @@ fn quoted(name: &str) -> String {
     if is_plain { name.to_owned() } else { format!("\"{}\"", name.replace('"', "\"\"")) }
 }
 
+/// Returns the OID of a role that the client may see.
+pub(super) fn role_oid(state: &SessionState, name: &str) -> SqlResult<u32> {
+    VisibleRoles::new(state)
+        .summaries()
+        .find(|role| role.1 == name)
+        .map(|role| role.0)
+        .ok_or_else(|| undefined_role(name))
+}
+
+/// Returns the array of `name=value` for some defaults of variables, or NULL if there are none.
+fn defaults_array<'a>(defaults: impl Iterator<Item = (&'a str, &'a str)>) -> Datum {
+    let items = Vec::from_iter(defaults.map(|(name, value)| Datum::from(format!("{name}={value}"))));
+    (!items.is_empty()).then(|| Datum::array(items)).into()
+}
+
+impl VisibleRoles<'_> {
+    fn has_option(&self, name: &str, option: &str) -> bool {
+        self.all.roles.get(name).is_some_and(|role| role.options.contains_key(option))
+    }
+
+    fn defaults(&self, name: &str, database: Option<&str>) -> Datum {
+        defaults_array(self.all.roles.get(name).into_iter().flat_map(|role| defaults_of(role, database)))
+    }
+}
+
 pub(super) fn pg_roles(state: &SessionState, rows: &mut Rows) {
-    for (oid, name, is_superuser, can_login) in VisibleRoles::new(state).summaries() {
+    let roles = VisibleRoles::new(state);
+    for (oid, name, is_superuser, can_login) in roles.summaries() {
         let mut row = rows.add();
-        row.set("oid", oid).set("rolname", name).set("rolcanlogin", can_login);
-        row.set("rolsuper", is_superuser).set("rolcreatedb", is_superuser).set("rolcreaterole", is_superuser);
+        row.set("oid", oid).set("rolname", name).set("rolcanlogin", can_login).set("rolsuper", is_superuser);
+        row.set("rolcreatedb", is_superuser || roles.has_option(name, CREATES_DATABASES))
+            .set(
+                "rolcreaterole",
+                is_superuser
+                    || roles.all.permissions(name, &ResourceName::Roles).contains(Permission::Create),
+            )
+            .set("rolinherit", !roles.has_option(name, NO_INHERIT))
+            .set("rolbypassrls", roles.has_option(name, BYPASSES_POLICIES))
+            .set("rolconfig", roles.defaults(name, None));
     }
 }
 
 pub(super) fn pg_user(state: &SessionState, rows: &mut Rows) {
-    for (oid, name, is_superuser, _) in VisibleRoles::new(state).summaries().filter(|role| role.3) {
+    let roles = VisibleRoles::new(state);
+    for (oid, name, is_superuser, _) in roles.summaries().filter(|role| role.3) {
         let mut row = rows.add();
-        row.set("usesysid", oid).set("usename", name);
-        row.set("usesuper", is_superuser).set("usecreatedb", is_superuser);
+        row.set("usesysid", oid).set("usename", name).set("usesuper", is_superuser);
+        row.set("usecreatedb", is_superuser || roles.has_option(name, CREATES_DATABASES))
+            .set("usebypassrls", roles.has_option(name, BYPASSES_POLICIES))
+            .set("useconfig", roles.defaults(name, None));
     }
 }
 
+pub(super) fn pg_db_role_setting(
+    state: &SessionState,
+    facts: &dyn StoredFacts,
+    rows: &mut Rows,
+) -> RunResult<()> {
+    let (roles, databases) = (VisibleRoles::new(state), facts.databases()?);
+    let mut add = |database: u32, role: u32, defaults: Datum| {
+        if !defaults.is_null() {
+            rows.add().set("setdatabase", database).set("setrole", role).set("setconfig", defaults);
+        }
+    };
+    for database in databases.iter().map(Some).chain([None]) {
+        sql_types::count_steps(roles.by_id.len())?;
+        let oid = database.map_or(0, |own| own.oid);
+        add(
+            oid,
+            0,
+            defaults_array(
+                database.iter().flat_map(|own| &own.defaults).map(|(name, value)| (&**name, &**value)),
+            ),
+        );
+        roles.summaries().for_each(|(role, name, ..)| {
+            add(oid, role, roles.defaults(name, database.map(|own| &*own.name)))
+        });
+    }
+    Ok(())
+}
+
 pub(super) fn pg_auth_members(state: &SessionState, rows: &mut Rows) {
-    let (visible, all) = (VisibleRoles::new(state), state.rights.roles());
+    let visible = VisibleRoles::new(state);
     for member in visible.by_id.values() {
-        for role in member.member_of.iter().filter_map(|name| visible.by_id.get(&all.roles.get(name)?.id)) {
+        for role in
+            member.member_of.iter().filter_map(|name| visible.by_id.get(&visible.all.roles.get(name)?.id))
+        {
             rows.add().set("roleid", visible.oid(role)).set("member", visible.oid(member));
         }
     }

@@ -1,5 +1,6 @@
 //! Shows the functions and the procedures of users in the catalog, and spells their definitions.
 
+use sql_functions::function_names;
 use sql_syntax::ast::ParameterMode;
 use sql_types::{Datum, SqlType, quote_identifier, quote_literal};
 
@@ -10,7 +11,7 @@ use super::{
     session_state::SessionState,
 };
 use crate::{
-    schema::{Function, Parameter, ParameterType, Table},
+    schema::{BUILT_IN_TRIGGERS, Callee, Function, Parameter, ParameterType, Table},
     variables::split_identifiers,
 };
 
@@ -47,7 +48,7 @@ pub(super) fn add_to_pg_proc(state: &SessionState, rows: &mut Rows) {
         let variadic = all.iter().find(|parameter| parameter.mode == ParameterMode::Variadic);
         let defaults = Vec::from_iter(all.iter().filter_map(|parameter| default_text(state, parameter)));
         let settings = Vec::from_iter(
-            function.settings.iter().map(|(name, value)| Datum::from(format!("{name}={value}"))),
+            shown_settings(function).map(|(name, value)| Datum::from(format!("{name}={value}"))),
         );
         rows.add()
             .set("oid", function.oid)
@@ -63,7 +64,16 @@ pub(super) fn add_to_pg_proc(state: &SessionState, rows: &mut Rows) {
                 variadic
                     .map_or(0, |own| SqlType::from(own.declared.in_call(SqlType::TEXT).sql_type.base).oid()),
             )
-            .set("prokind", if function.is_procedure { "p" } else { "f" })
+            .set(
+                "prokind",
+                if function.is_procedure {
+                    "p"
+                } else if function.aggregate.is_some() {
+                    "a"
+                } else {
+                    "f"
+                },
+            )
             .set("prosecdef", function.is_security_definer)
             .set("proleakproof", function.is_leakproof)
             .set("proisstrict", function.is_strict)
@@ -85,6 +95,41 @@ pub(super) fn add_to_pg_proc(state: &SessionState, rows: &mut Rows) {
             .set("proargdefaults", (!defaults.is_empty()).then(|| defaults.join(", ")))
             .set("prosrc", function.body.as_str())
             .set("proconfig", (!settings.is_empty()).then(|| Datum::array(settings)));
+    }
+}
+
+/// Lists the variables that a function sets. The catalog shows a body after `RETURN` as text, so a dump needs its search path too.
+fn shown_settings(function: &Function) -> impl Iterator<Item = (&str, &str)> {
+    let own = function.settings.iter().map(|(name, value)| (&**name, &**value));
+    let path = function.body_path.as_deref().map(|path| ("search_path", path));
+    own.filter(move |(name, _)| path.is_none() || *name != "search_path").chain(path)
+}
+
+/// The OID of the first of all names of built-in functions. Only the steps of aggregates show these OIDs.
+const FIRST_NAME_OID: u32 = 9000;
+
+/// Returns the name of a built-in function that a trigger or an aggregate can call.
+pub(super) fn built_in_name(oid: u32) -> Option<&'static str> {
+    let of_trigger = BUILT_IN_TRIGGERS.into_iter().find(|own| own.0 == oid).map(|own| own.1);
+    of_trigger.or_else(|| function_names().nth(oid.checked_sub(FIRST_NAME_OID)? as usize))
+}
+
+pub(super) fn pg_aggregate(state: &SessionState, rows: &mut Rows) {
+    let oid_of = |callee: &Callee| match callee {
+        Callee::Defined(oid) => *oid,
+        Callee::BuiltIn(name) => function_names()
+            .position(|own| own == name)
+            .map_or(0, |position| FIRST_NAME_OID + position as u32),
+    };
+    for (oid, steps) in
+        state.schema.functions.iter().filter_map(|(oid, function)| Some((*oid, function.aggregate.as_ref()?)))
+    {
+        rows.add()
+            .set("aggfnoid", oid)
+            .set("aggtransfn", oid_of(&steps.transition))
+            .set("aggfinalfn", steps.finisher.as_ref().map_or(0, oid_of))
+            .set("aggtranstype", steps.state.oid())
+            .set("agginitval", steps.initial.as_deref());
     }
 }
 
@@ -148,10 +193,10 @@ pub(super) fn definition_text(state: &SessionState, function: &Function) -> Stri
     ];
     let options: String = options.into_iter().filter(|option| option.0).map(|option| option.1).collect();
     text.extend((!options.is_empty()).then(|| options + "\n"));
-    for (name, value) in &function.settings {
+    for (name, value) in shown_settings(function) {
         let values = split_identifiers(value, ',')
             .filter(|_| name == "search_path")
-            .unwrap_or_else(|| vec![value.clone()]);
+            .unwrap_or_else(|| vec![value.to_owned()]);
         text += &format!(
             " SET {} TO {}\n",
             quote_identifier(name),

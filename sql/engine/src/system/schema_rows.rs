@@ -215,7 +215,7 @@ pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
             };
         }
         for index in &table.indexes {
-            let keys = index.columns.iter().map(|key| (key.position(), key.sql_type(table)));
+            let keys = index.declared_columns().map(|key| (key.position(), key.sql_type(table)));
             let included =
                 index.included.iter().map(|position| (Some(*position), table.columns[*position].sql_type));
             for (place, (position, sql_type)) in keys.chain(included).enumerate() {
@@ -259,13 +259,13 @@ pub(super) fn pg_attrdef(state: &SessionState, rows: &mut Rows) {
 pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
     for (table, index) in state.names().indexes() {
         let by_key = |fact: &dyn Fn(&IndexedColumn) -> u32| {
-            Datum::vector(index.columns.iter().map(|key| fact(key).into()).collect())
+            Datum::vector(index.declared_columns().map(|key| fact(key).into()).collect())
         };
         let collation_of = |key: &IndexedColumn| {
             let of_column = key.position().map(|position| collation_of_column(&table.columns[position]));
             named_collation(key.collation.as_deref()).or(of_column).unwrap_or(collation(key.sql_type(table)))
         };
-        let keys = index.columns.iter().map(|key| key.position().map_or(Datum::Int(0), column_number));
+        let keys = index.declared_columns().map(|key| key.position().map_or(Datum::Int(0), column_number));
         let text = |stored| state.expression_text(table, stored, false);
         let expressions: Vec<String> =
             index.expressions().take(index.columns.len() - index.positions().count()).map(text).collect();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use sql_functions::Collation;
 use sql_syntax::ast::ObjectKind;
-use sql_types::{BaseType, CastContext, Datum, SqlType, cast_context, search::SearchConfig};
+use sql_types::{BaseType, CastContext, Datum, RANGE_TYPES, SqlType, cast_context, search::SearchConfig};
 
 use super::{
     definitions::default_text,
@@ -21,6 +21,9 @@ use crate::{
     schema::{EXTENSIONS, PG_CATALOG, PSEUDO_TYPES, definition_of, find_extension},
     variables::Domain,
 };
+
+/// The OID of the extension `plpgsql`, which every database has.
+const PLPGSQL_EXTENSION: u32 = 13_563;
 
 pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
     let (schema, roles) = (&state.schema, VisibleRoles::new(state));
@@ -39,6 +42,7 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
             _ if shown.is_array => "b",
             _ if domain.is_some() => "d",
             base if base.range_subtype().is_some() => "r",
+            base if base.range_of_multirange().is_some() => "m",
             BaseType::Enum(_) => "e",
             BaseType::Composite(_) => "c",
             _ => "b",
@@ -144,6 +148,12 @@ pub(super) fn pg_cast(_: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_extension(state: &SessionState, rows: &mut Rows) {
+    rows.add()
+        .set("oid", PLPGSQL_EXTENSION)
+        .set("extname", "plpgsql")
+        .set("extnamespace", PG_CATALOG)
+        .set("extversion", "1.0")
+        .set("extrelocatable", false);
     for namespace in state.schema.namespaces.values() {
         for extension in &namespace.extensions {
             let version = find_extension(&extension.name).map(|(_, version, _)| version);
@@ -204,12 +214,11 @@ pub(super) fn pg_opclass(state: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_range(_: &SessionState, rows: &mut Rows) {
-    for range in SqlType::all().filter(|sql_type| !sql_type.is_array) {
-        let Some(subtype) = range.base.range_subtype() else { continue };
+    for [subtype, range, multirange] in RANGE_TYPES {
         rows.add()
             .set("rngtypid", range.oid())
             .set("rngsubtype", subtype.oid())
-            .set("rngmultitypid", 0)
+            .set("rngmultitypid", multirange.oid())
             .set("rngcollation", 0)
             .set("rngsubopc", find_class("btree", None, subtype).map(|class| class.oid))
             .set("rngcanonical", 0)
@@ -218,7 +227,7 @@ pub(super) fn pg_range(_: &SessionState, rows: &mut Rows) {
 }
 
 pub(super) fn pg_ts_config(_: &SessionState, rows: &mut Rows) {
-    for config in SearchConfig::ALL {
+    for config in SearchConfig::all() {
         rows.add()
             .set("oid", config.oid())
             .set("cfgname", config.name())

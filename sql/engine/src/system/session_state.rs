@@ -6,17 +6,21 @@ use runtime::{Clock, Entropy, sync::ConnectionMutex};
 use sql_syntax::Dialect;
 use sql_types::{
     BaseType, Datum, Environment, IntervalStyle, RecordField, SessionZone, SqlError, SqlResult, SqlState,
-    SqlType,
+    SqlType, quote_identifier,
 };
 
-use super::names::Names;
+use super::{
+    names::Names,
+    roles::{role_name, role_oid},
+};
 use crate::{
-    activity::Activity,
+    activity::{Activity, SessionActivity},
     constraint_modes::ConstraintModes,
+    kept_cursors::KeptCursors,
     key_operations::Partition,
     privileges::Rights,
     role_changes::RoleChanges,
-    schema::{DatabaseSchema, fields_of},
+    schema::{DatabaseSchema, PG_TEMP, fields_of},
     variables::Variables,
 };
 
@@ -24,7 +28,7 @@ use crate::{
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
 /// Converts microseconds since 1970 to those since 2000.
-pub(super) fn sql_time(wall_micros: u64) -> i64 {
+pub(crate) fn sql_time(wall_micros: u64) -> i64 {
     i64::try_from(wall_micros).unwrap_or(i64::MAX) - EPOCH_MICROS
 }
 
@@ -45,6 +49,9 @@ pub(crate) struct SessionState {
     pub(crate) role_changes: RoleChanges,
     pub(crate) process_id: i32,
     pub(crate) activity: Arc<Activity>,
+    /// `None` for work of the node itself.
+    pub(crate) session: Option<Arc<SessionActivity>>,
+    pub(crate) cursors: Arc<KeptCursors>,
     pub(crate) transaction_time: i64,
     pub(crate) statement_time: i64,
     pub(crate) clock: Clock,
@@ -70,10 +77,28 @@ impl SessionState {
             constraint_modes: self.constraint_modes.clone(),
             role_changes: self.role_changes.clone(),
             activity: self.activity.clone(),
+            session: self.session.clone(),
+            cursors: self.cursors.clone(),
             deferred_settings: Default::default(),
             function_settings: self.function_settings.clone(),
             ..*self
         }
+    }
+
+    pub(crate) fn with_search_path(&self, path: &str) -> SqlResult<SessionState> {
+        let mut state = self.copy();
+        state.variables.set_text("search_path", Some(path), true).map(|()| state)
+    }
+
+    /// Returns a search path that finds what this session finds now, and in which no temporary object can hide that.
+    pub(crate) fn fixed_search_path(&self) -> String {
+        let names = self
+            .names()
+            .path(false)
+            .into_iter()
+            .filter(|oid| *oid != PG_TEMP)
+            .map(|oid| quote_identifier(self.schema.namespace_name(oid)));
+        Vec::from_iter(names.chain(["pg_temp".to_owned()])).join(", ")
     }
 
     pub(crate) fn search_path(&self) -> &[String] {
@@ -167,6 +192,10 @@ impl Environment for SessionState {
         self.variables.escapes_bytes()
     }
 
+    fn has_c_locale(&self) -> bool {
+        self.schema.database.has_c_locale
+    }
+
     fn is_googlesql(&self) -> bool {
         self.schema.database.is_googlesql
     }
@@ -210,10 +239,18 @@ impl Environment for SessionState {
     }
 
     fn object_name(&self, kind: BaseType, oid: u32) -> Option<String> {
-        self.names().object_name(kind, oid)
+        if kind == BaseType::RegRole {
+            role_name(self, oid).map(|name| quote_identifier(&name))
+        } else {
+            self.names().object_name(kind, oid)
+        }
     }
 
     fn object_oid(&self, kind: BaseType, name: &str) -> SqlResult<u32> {
-        self.names().object_oid(kind, name)
+        if kind == BaseType::RegRole {
+            role_oid(self, &self.names().single_name(name)?)
+        } else {
+            self.names().object_oid(kind, name)
+        }
     }
 }

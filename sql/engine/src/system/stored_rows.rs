@@ -27,9 +27,10 @@ pub(crate) trait StoredFacts {
 
 pub(super) fn pg_database(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
     let roles = VisibleRoles::new(state);
-    for Database { oid, name, access, .. } in facts.databases()? {
+    for Database { oid, name, access, has_c_locale, .. } in facts.databases()? {
         rows.add()
             .set("oid", oid)
+            .set("datctype", if has_c_locale { "C" } else { "C.UTF-8" })
             .set("datname", name)
             .set("datdba", roles.owner(&access).0)
             .set("datacl", roles.access_list(&access));

@@ -38,7 +38,15 @@ pub(super) fn collation(sql_type: SqlType) -> u32 {
 
 /// Returns `typbyval`, `typalign` and `typstorage`, which describe how PostgreSQL stores the type.
 pub(super) fn storage(sql_type: SqlType) -> (bool, &'static str, &'static str) {
-    let is_wide = sql_type.base.range_subtype().unwrap_or(sql_type.base.into()).length() == 8
+    let is_wide = sql_type
+        .base
+        .range_of_multirange()
+        .unwrap_or(sql_type)
+        .base
+        .range_subtype()
+        .unwrap_or(sql_type.base.into())
+        .length()
+        == 8
         || matches!(
             sql_type.base,
             BaseType::Interval | BaseType::TimeTz | BaseType::Record | BaseType::Composite(_)
@@ -76,7 +84,7 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
         BaseType::Float4 => ("float4", [200, 201, 2424, 2425]),
         BaseType::Float8 => ("float8", [214, 215, 2426, 2427]),
         BaseType::Numeric => ("numeric_", [1701, 1702, 2460, 2461]),
-        BaseType::Text | BaseType::Citext => ("text", [46, 47, 2414, 2415]),
+        BaseType::Text | BaseType::Citext | BaseType::Refcursor => ("text", [46, 47, 2414, 2415]),
         BaseType::Varchar => ("varchar", [1046, 1047, 2432, 2433]),
         BaseType::Bpchar => ("bpchar", [1044, 1045, 2430, 2431]),
         BaseType::Name => ("name", [34, 35, 2422, 2423]),
@@ -103,6 +111,15 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
         | BaseType::DateRange
         | BaseType::TsRange
         | BaseType::TsTzRange => ("range_", [3834, 3835, 3836, 3837]),
+        BaseType::Int4Multirange
+        | BaseType::Int8Multirange
+        | BaseType::NumMultirange
+        | BaseType::DateMultirange
+        | BaseType::TsMultirange
+        | BaseType::TsTzMultirange => ("multirange_", [4231, 4232, 4233, 4234]),
+        BaseType::JsonPath => ("jsonpath_", [4001, 4003, 4002, 4004]),
+        BaseType::Xid8 => ("xid8", [5070, 5081, 5082, 5083]),
+        BaseType::RegRole => ("regrole", [4098, 4092, 4094, 4095]),
         BaseType::Json => ("json_", [321, 322, 323, 324]),
         BaseType::Jsonb => ("jsonb_", [3806, 3804, 3805, 3803]),
         BaseType::RegClass => ("regclass", [2218, 2219, 2452, 2453]),
@@ -126,10 +143,13 @@ pub(super) struct Procedure {
 /// Lists the I/O functions, and `lower`, which Rails looks for. No other function has an OID.
 pub(super) fn procedures() -> impl Iterator<Item = Procedure> {
     let has_own = |sql_type: &SqlType| {
-        !sql_type.is_array && sql_type.base.range_subtype().is_none() && *sql_type != SqlType::CITEXT
+        sql_type.category() != b'R'
+            && !sql_type.is_array
+            && ![SqlType::CITEXT, SqlType::REFCURSOR].contains(sql_type)
     };
     let types = SqlType::all().filter(has_own).chain([
         SqlType::INT4RANGE,
+        SqlType::INT4MULTIRANGE,
         SqlType::TEXT.array(),
         BaseType::Enum(0).into(),
     ]);

@@ -50,3 +50,23 @@ async fn a_query_skips_the_partitions_that_cannot_have_its_rows() {
     let read_rows = |table| plan.split(',').find(|line| line.contains(table))?.rsplit("rows=").next();
     assert_eq!(["on low", "on rest"].map(read_rows), [Some("1 loops=1)"), Some("0 loops=1)")], "{plan}");
 }
+
+#[tokio::test]
+async fn a_new_reference_and_the_removal_of_its_partition_or_row_see_each_other() {
+    let (_engine, mut a, mut b) = with_partitions().await;
+    run(&mut a, "ALTER TABLE p ADD PRIMARY KEY (k); CREATE TABLE child (k int REFERENCES p)").await;
+    for removal in ["DELETE FROM low", "UPDATE p SET k = 50", "ALTER TABLE p DETACH PARTITION low"] {
+        run(&mut a, "BEGIN; INSERT INTO child VALUES (1)").await;
+        assert_eq!(after_waiting(&mut b, removal, &mut a, "COMMIT").await, "23503", "{removal}");
+        run(&mut a, "DELETE FROM child").await;
+    }
+    for removal in ["DELETE FROM low", "ALTER TABLE p DETACH PARTITION low"] {
+        run(&mut a, "INSERT INTO p VALUES (1) ON CONFLICT DO NOTHING").await;
+        run(&mut a, &format!("BEGIN; {removal}")).await;
+        assert_eq!(
+            after_waiting(&mut b, "INSERT INTO child VALUES (1)", &mut a, "COMMIT").await,
+            "23503",
+            "{removal}"
+        );
+    }
+}

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::{AccessRules, Authorizer, Catalog, Login, Permission, Principal, Role};
 use core_types::{ErrorKind, GroupId, MemoryPool, MemoryShares, RoleId};
 use replicated_state::testing::RoleCatalog;
+use sql_syntax::Dialect;
 
 use super::{TestEngine, ask, execute, run};
 use crate::{Settings, SqlSession};
@@ -14,7 +15,16 @@ pub(super) const DENIED: &str = "42501";
 pub(super) fn role(id: u64, name: &str) -> Role {
     let (verifiers, member_of, grants) = Default::default();
     let (is_superuser, can_login) = (name == "admin", name != "staff");
-    Role { id: RoleId(id), name: name.to_owned(), is_superuser, can_login, verifiers, member_of, grants }
+    Role {
+        id: RoleId(id),
+        name: name.to_owned(),
+        is_superuser,
+        can_login,
+        verifiers,
+        member_of,
+        grants,
+        options: Default::default(),
+    }
 }
 
 pub(super) struct Setup {
@@ -45,6 +55,10 @@ impl Setup {
     fn principal(&self, name: &str) -> Principal {
         let (role, address) = (self.roles.schema().access.roles[name].id, [127, 0, 0, 1].into());
         Principal::User(Arc::new(Login { role, name: name.to_owned(), protocol: "postgresql", address }))
+    }
+
+    pub(super) async fn log_in_to_spanner(&self, name: &str) -> SqlSession {
+        self.test.open(Dialect::SpannerPostgresql, self.principal(name), name, "postgres").await
     }
 
     pub(super) async fn log_in(&self, name: &str) -> SqlSession {
@@ -417,4 +431,51 @@ async fn the_code_of_a_user_does_not_get_the_privileges_of_a_superuser_who_cause
     ] {
         assert_eq!(ask(&mut admin, statement).await, DENIED, "{statement}");
     }
+}
+
+#[tokio::test]
+async fn the_temporary_table_of_a_security_definer_belongs_to_its_owner() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    let body = "BEGIN CREATE TEMP TABLE IF NOT EXISTS scratch (a int); INSERT INTO scratch VALUES (1); END";
+    run(&mut admin, &format!("CREATE PROCEDURE fill() SECURITY DEFINER LANGUAGE plpgsql AS '{body}'")).await;
+    run(
+        &mut ann,
+        "CREATE FUNCTION pg_temp.trap() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'",
+    )
+    .await;
+    run(&mut ann, "CALL fill()").await;
+    for statement in [
+        "TABLE scratch",
+        "ALTER TABLE scratch ADD CHECK (a > 0)",
+        "CREATE TRIGGER trap BEFORE INSERT ON scratch FOR EACH ROW EXECUTE FUNCTION pg_temp.trap()",
+    ] {
+        assert_eq!(ask(&mut ann, statement).await, DENIED, "{statement}");
+    }
+}
+
+#[tokio::test]
+async fn an_action_of_a_foreign_key_runs_as_the_owner_of_its_table() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    run(
+        &mut admin,
+        "GRANT CREATE ON SCHEMA public TO ann; GRANT REFERENCES ON t TO ann; INSERT INTO t VALUES (1)",
+    )
+    .await;
+    let column = "id int REFERENCES t ON DELETE SET NULL CHECK (id IS NOT NULL OR setval('s', 9) > 0)";
+    run(&mut ann, &format!("CREATE TABLE child ({column}); INSERT INTO child VALUES (1)")).await;
+    assert_eq!(ask(&mut admin, "DELETE FROM t").await, DENIED);
+}
+
+#[tokio::test]
+async fn a_trigger_needs_the_privilege_on_each_partition_and_leakproof_needs_a_superuser() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    run(&mut admin, "CREATE TABLE p (a int) PARTITION BY LIST (a); CREATE TABLE q PARTITION OF p DEFAULT")
+        .await;
+    run(&mut admin, "GRANT CREATE ON SCHEMA public TO ann; GRANT TRIGGER ON p TO ann").await;
+    run(&mut ann, "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'").await;
+    assert_eq!(
+        ask(&mut ann, "CREATE TRIGGER g AFTER INSERT ON p FOR EACH ROW EXECUTE FUNCTION f()").await,
+        DENIED
+    );
+    assert_eq!(ask(&mut ann, "ALTER FUNCTION f LEAKPROOF").await, DENIED);
 }

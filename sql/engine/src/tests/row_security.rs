@@ -7,7 +7,7 @@ use super::{
     privileges::{DENIED, Setup, role},
     run,
 };
-use crate::SqlSession;
+use crate::{SqlSession, role_options::BYPASSES_POLICIES};
 
 /// Returns sessions of `admin` and `ann`, and a table in which each user sees only its own row.
 async fn with_notes() -> (Setup, SqlSession, SqlSession) {
@@ -31,6 +31,7 @@ async fn no_statement_sees_or_writes_a_row_outside_its_policies() {
         ("SELECT max(id) FROM notes", "1"),
         ("UPDATE notes SET id = id", "UPDATE 1"),
         ("UPDATE notes SET owner = 'bob'", DENIED),
+        ("UPDATE notes SET id = 1 RETURNING tableoid::regclass", "notes"),
         ("INSERT INTO notes VALUES (4, 'bob')", DENIED),
         ("INSERT INTO notes VALUES (2, 'ann') ON CONFLICT (id) DO UPDATE SET owner = 'ann'", DENIED),
         (&merge(2, "MATCHED THEN DELETE"), "MERGE 0"),
@@ -69,7 +70,7 @@ async fn a_view_of_its_invoker_gives_no_privileges_inside_another_view() {
         run(&mut admin, &format!("GRANT ALL ON inner_{table}, outer_{table} TO ann")).await;
     }
     assert_eq!(ask(&mut ann, "SELECT id FROM outer_notes").await, "1");
-    assert_eq!(ask(&mut ann, "DELETE FROM outer_notes").await, "0A000");
+    assert_eq!(ask(&mut ann, "DELETE FROM outer_notes").await, "DELETE 1");
     assert_eq!(ask(&mut ann, "TABLE outer_t").await, DENIED);
     run(&mut admin, "GRANT SELECT ON t TO ann").await;
     assert_eq!(ask(&mut ann, "DELETE FROM outer_t").await, DENIED);
@@ -98,4 +99,69 @@ async fn a_refresh_and_an_index_run_as_the_owner_and_leave_the_session_unchanged
 async fn a_user_cannot_make_itself_a_member_of_a_role() {
     let (_setup, _admin, mut ann) = with_notes().await;
     assert_eq!(ask(&mut ann, "GRANT admin TO ann").await, DENIED);
+}
+
+#[tokio::test]
+async fn a_change_through_a_view_has_the_policies_of_the_owner_of_the_view() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    run(&mut admin, "CREATE VIEW of_bob AS TABLE notes; ALTER VIEW of_bob OWNER TO bob").await;
+    run(&mut admin, "CREATE POLICY second ON notes TO bob USING (id = 2); DROP POLICY own ON notes").await;
+    run(&mut admin, "CREATE VIEW first WITH (security_barrier) AS SELECT * FROM notes WHERE id = 1").await;
+    run(&mut admin, "GRANT ALL ON of_bob, first TO ann").await;
+    for (statement, expected) in [
+        ("UPDATE of_bob SET owner = 'x' WHERE 1 / (id - 3) <> 0 RETURNING id", "2"),
+        ("UPDATE of_bob SET id = 4", DENIED),
+        ("INSERT INTO of_bob VALUES (5)", DENIED),
+        ("INSERT INTO of_bob VALUES (2) ON CONFLICT (id) DO UPDATE SET id = 6", DENIED),
+        ("DELETE FROM first WHERE 1 / (id - 3) = 0 RETURNING id", "1"),
+        ("DELETE FROM of_bob", "DELETE 1"),
+    ] {
+        assert_eq!(ask(&mut ann, statement).await, expected, "{statement}");
+    }
+    assert_eq!(ask(&mut admin, "SELECT id FROM notes").await, "3");
+}
+
+#[tokio::test]
+async fn returning_needs_the_policies_for_select() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    run(&mut admin, "CREATE POLICY changes ON notes FOR UPDATE USING (true)").await;
+    assert_eq!(ask(&mut ann, "UPDATE notes SET owner = 'ann' RETURNING tableoid > 0").await, "t");
+}
+
+#[tokio::test]
+async fn only_the_role_with_the_option_bypasses_policies() {
+    let (setup, _admin, mut ann) = with_notes().await;
+    let options = || [(BYPASSES_POLICIES.to_owned(), String::new())].into();
+    run(&mut ann, "PREPARE ids AS SELECT id FROM notes").await;
+    setup.put(Role { options: options(), ..role(4, "staff") });
+    setup.put(Role { member_of: ["staff".to_owned()].into(), ..role(2, "ann") });
+    assert_eq!(ask(&mut ann, "EXECUTE ids").await, "1");
+    assert_eq!(ask(&mut ann, "ALTER ROLE ann BYPASSRLS").await, DENIED);
+    run(&mut ann, "SET ROLE staff").await;
+    assert_eq!(ask(&mut ann, "EXECUTE ids").await, "1,2,3");
+    setup.put(role(4, "staff"));
+    assert_eq!(ask(&mut ann, "EXECUTE ids").await, "");
+}
+
+#[tokio::test]
+async fn a_temporary_table_cannot_replace_one_that_a_policy_reads() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    run(&mut admin, "CREATE TABLE shown (id int); GRANT SELECT ON shown TO ann").await;
+    run(&mut admin, "CREATE FUNCTION is_shown(n int) RETURNS bool RETURN n IN (TABLE shown)").await;
+    run(&mut admin, "CREATE POLICY shown ON notes USING (is_shown(id))").await;
+    run(&mut ann, "CREATE TEMP TABLE shown AS SELECT 2 AS id").await;
+    assert_eq!(ask(&mut ann, "SELECT id FROM notes").await, "1");
+}
+
+#[tokio::test]
+async fn a_change_stream_does_not_show_rows_that_policies_hide() {
+    let (setup, mut admin, mut ann) = with_notes().await;
+    run(&mut setup.log_in_to_spanner("admin").await, "CREATE CHANGE STREAM changes FOR notes").await;
+    run(&mut admin, "GRANT SELECT ON changes TO ann").await;
+
+    run(&mut ann, "SELECT 1").await;
+    assert!(
+        ann.change_stream_start("changes")
+            .is_err_and(|error| error.to_string().contains("change stream of a table"))
+    );
 }

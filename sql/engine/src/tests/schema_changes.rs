@@ -91,6 +91,7 @@ async fn concurrent_changes_of_one_schema_take_turns() {
 async fn connect(test: &TestEngine, database: &str) -> SqlResult<SqlSession> {
     let (user, database) = ("postgres".to_owned(), database.to_owned());
     let start = SessionStart {
+        password_hasher: None,
         dialect: Default::default(),
         principal: Principal::Anonymous,
         user,

@@ -26,6 +26,7 @@ pub fn cast_function(from: SqlType, to: SqlType) -> Option<ResolvedFunction> {
         // The session's zone is the same for all sessions of a database.
         is_immutable: true,
         is_cheap: true,
+        spreads_last: false,
         columns: Vec::new(),
         body: FunctionBody::Scalar(body(from, to)?),
     })

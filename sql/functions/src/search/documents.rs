@@ -1,23 +1,13 @@
 //! Turns the words of texts and JSON documents into lexemes.
 
-use std::collections::BTreeSet;
-use std::sync::LazyLock;
-
-use rust_stemmers::{Algorithm, Stemmer};
 use sql_types::search::{Lexeme, MAX_LEXEME_BYTES, Occurrence, SearchConfig, SearchVector};
 use sql_types::{Datum, JsonText, Jsonb, SqlResult, SqlType, check_value_size, count_steps};
 
+use super::languages::stem;
 use super::tokens::{Class, Token, tokenize};
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
 use crate::strings::lower;
-
-/// Longer words are not reduced to a stem.
-const MAX_STEMMED_BYTES: usize = 1000;
-
-/// The words of English that are too common to be searched, as the Snowball project lists them.
-static STOP_WORDS: LazyLock<BTreeSet<&str>> =
-    LazyLock::new(|| include_str!("stop_words.txt").split_whitespace().collect());
 
 /// Returns the configuration of a call, and the index of the first other argument.
 pub(super) fn config_of(call: &FunctionCall<'_>) -> SqlResult<(SearchConfig, usize)> {
@@ -25,7 +15,7 @@ pub(super) fn config_of(call: &FunctionCall<'_>) -> SqlResult<(SearchConfig, usi
         return Ok((SearchConfig::from_name(call.text(0)?)?, 1));
     }
     let name = call.environment.variable("default_text_search_config");
-    Ok((name.map_or(Ok(SearchConfig::English), |name| SearchConfig::from_name(&name))?, 0))
+    Ok((SearchConfig::from_name(name.as_deref().unwrap_or("english"))?, 0))
 }
 
 /// Returns the lexeme of a token that has a position. It is empty for a stop word.
@@ -37,13 +27,7 @@ pub(super) fn lexeme_of(config: SearchConfig, token: Token<'_>) -> SqlResult<Opt
     }
     count_steps(20 * token.text.len())?;
     let word = lower(token.text)?;
-    Ok(Some(match (config, token.class) {
-        (SearchConfig::English, Class::Word) if STOP_WORDS.contains(word.as_str()) => String::new(),
-        (SearchConfig::English, Class::Word) if word.len() <= MAX_STEMMED_BYTES => {
-            Stemmer::create(Algorithm::English).stem(&word).into_owned()
-        }
-        _ => word,
-    }))
+    Ok(Some(if token.class == Class::Word { stem(config, word) } else { word }))
 }
 
 /// Lists the lexemes of a text by their positions. Those of stop words are empty.

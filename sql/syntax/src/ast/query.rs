@@ -526,6 +526,8 @@ pub enum AssignedValue {
     Whole(Expr),
     /// The subscripts of an element of an array or of `jsonb`, and its new value.
     Element(Vec<Expr>, Expr),
+    /// The value of one field of a composite column.
+    Field(ColumnName, Expr),
     /// The output at `place` of a query, which must have `width` outputs.
     Output {
         query: std::sync::Arc<Query>,

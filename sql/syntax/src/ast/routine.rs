@@ -17,11 +17,21 @@ pub enum FunctionStatement {
     Drop { names: Vec<FunctionName>, if_exists: bool, cascade: bool },
 }
 
+/// Is the word by which a statement says what kind of routine it means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RoutineWord {
+    /// Also stands for an aggregate.
+    Function,
+    Procedure,
+    Aggregate,
+    /// Stands for all kinds.
+    Routine,
+}
+
 /// Names a function or a procedure that exists.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FunctionName {
-    /// `None` after the word `ROUTINE`, which stands for both kinds.
-    pub is_procedure: Option<bool>,
+    pub word: RoutineWord,
     pub name: QualifiedName,
     /// `None` if the name has no parentheses, and so must be unique.
     pub parameters: Option<Vec<FunctionParameter>>,
@@ -40,6 +50,22 @@ pub struct CreateFunction {
     pub is_plpgsql: bool,
     pub body: String,
     pub options: FunctionOptions,
+    /// `true` if the body follows `RETURN` or `BEGIN ATOMIC`, and is no string.
+    pub is_inline: bool,
+    /// Replaces the result and the body in `CREATE AGGREGATE`.
+    pub aggregate: Option<AggregateClause>,
+}
+
+/// Says how an aggregate computes its result.
+#[derive(Clone, Debug, PartialEq)]
+pub struct AggregateClause {
+    /// `SFUNC`, which returns the next state.
+    pub transition: QualifiedName,
+    pub state: TypeSource,
+    /// The text of the first state.
+    pub initial: Option<String>,
+    /// `FINALFUNC`, which turns the last state into the result.
+    pub finisher: Option<QualifiedName>,
 }
 
 #[derive(Clone, Debug, PartialEq)]

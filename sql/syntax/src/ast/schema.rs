@@ -10,6 +10,8 @@ use super::{
 #[derive(Clone, Debug, PartialEq)]
 pub enum SchemaStatement {
     CreateDatabase {
+        /// `true` if only the letters of ASCII have a case.
+        has_c_locale: bool,
         name: String,
         /// `true` if only clients of Spanner can use the database, with GoogleSQL.
         is_googlesql: bool,
@@ -66,6 +68,17 @@ pub enum SchemaStatement {
     AttachIndex {
         name: QualifiedName,
         partition: QualifiedName,
+    },
+    /// `ALTER DATABASE` with `SET` or `RESET`.
+    SetDatabaseDefault {
+        name: String,
+        change: super::routine::SettingChange,
+    },
+    /// `ALTER VIEW` with `SET` or `RESET`.
+    SetViewOptions {
+        name: QualifiedName,
+        if_exists: bool,
+        options: ViewOptions,
     },
     CreateView(CreateView),
     /// `REFRESH MATERIALIZED VIEW`.
@@ -348,11 +361,19 @@ pub struct CreateTableAs {
     pub name: QualifiedName,
     pub if_not_exists: bool,
     pub columns: Vec<String>,
-    pub query: Box<Query>,
+    pub source: TableSource,
     pub with_data: bool,
     pub on_commit: Option<OnCommit>,
     /// `true` after `CREATE MATERIALIZED VIEW`.
     pub is_materialized_view: bool,
+}
+
+/// Gives `CREATE TABLE AS` its rows.
+#[derive(Clone, Debug, PartialEq)]
+pub enum TableSource {
+    Query(Box<Query>),
+    /// The name after `EXECUTE`.
+    Prepared(String),
 }
 
 /// Defines a column. Its keys, checks and references become table constraints.
@@ -688,4 +709,11 @@ pub enum Watched {
     All,
     /// Tables, each with its watched columns unless all are.
     Tables(Vec<(QualifiedName, Option<Vec<String>>)>),
+}
+
+/// The options of a view. `None` means that the statement does not mention one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ViewOptions {
+    pub is_invoker: Option<bool>,
+    pub is_barrier: Option<bool>,
 }

@@ -1,7 +1,8 @@
 //! Statements, and the parts of those that control the session.
 
 use super::query::{CallExpr, Delete, Expr, Insert, MergeStatement, QualifiedName, Query, TypeName, Update};
-use super::schema::SchemaStatement;
+use super::routine::SettingChange;
+use super::schema::{RoleName, SchemaStatement};
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Statement {
@@ -64,16 +65,18 @@ pub enum Statement {
     },
     /// `DEALLOCATE name`, or `DEALLOCATE ALL` with `None`.
     Deallocate(Option<String>),
-    /// `DECLARE` of a cursor that only moves forward.
+    /// `DECLARE` of a cursor.
     Declare {
         name: String,
         query: Box<Query>,
         with_hold: bool,
+        can_scroll: bool,
     },
-    /// `FETCH` or `MOVE` forward. The count is at least 1, and `None` means `ALL`.
+    /// `FETCH` or `MOVE`.
     Fetch {
         cursor: String,
-        count: Option<u64>,
+        direction: FetchDirection,
+        count: i64,
         is_move: bool,
     },
     /// `CLOSE name`, or `CLOSE ALL` with `None`.
@@ -131,16 +134,42 @@ pub enum Statement {
     },
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// Says what the count of `FETCH` means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FetchDirection {
+    /// All rows up to this distance. `i64::MAX` stands for `ALL`.
+    Forward,
+    Backward,
+    /// The row with this number. A negative number counts from the end.
+    Absolute,
+    /// The row at this distance.
+    Relative,
+}
+
+impl FetchDirection {
+    /// Returns the number of the next rows that a `FETCH` takes, or `None` for all. Returns `None` instead if it needs `SCROLL`.
+    pub fn next_rows(self, count: i64) -> Option<Option<u64>> {
+        (self == FetchDirection::Forward && count > 0)
+            .then_some((count < i64::MAX).then_some(count.unsigned_abs()))
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
 pub enum RoleAction {
     Create(RoleOptions),
     Alter(RoleOptions),
+    /// `ALTER ROLE` with `SET` or `RESET`, for one database or for all.
+    SetDefault {
+        database: Option<String>,
+        change: SettingChange,
+    },
     Drop {
         if_exists: bool,
     },
-    /// `GRANT` or `REVOKE` of the role.
-    SetMember {
-        member: String,
+    /// `GRANT` or `REVOKE` of roles. The statement has no other name.
+    SetMembers {
+        roles: Vec<String>,
+        members: Vec<RoleName>,
         is_member: bool,
     },
 }
@@ -150,10 +179,10 @@ impl RoleAction {
     pub fn command_name(&self) -> &'static str {
         match self {
             RoleAction::Create(_) => "CREATE ROLE",
-            RoleAction::Alter(_) => "ALTER ROLE",
+            RoleAction::Alter(_) | RoleAction::SetDefault { .. } => "ALTER ROLE",
             RoleAction::Drop { .. } => "DROP ROLE",
-            RoleAction::SetMember { is_member: true, .. } => "GRANT ROLE",
-            RoleAction::SetMember { is_member: false, .. } => "REVOKE ROLE",
+            RoleAction::SetMembers { is_member: true, .. } => "GRANT ROLE",
+            RoleAction::SetMembers { is_member: false, .. } => "REVOKE ROLE",
         }
     }
 }
@@ -163,6 +192,12 @@ impl RoleAction {
 pub struct RoleOptions {
     pub is_superuser: Option<bool>,
     pub can_login: Option<bool>,
+    pub inherits: Option<bool>,
+    pub bypasses_policies: Option<bool>,
+    pub creates_databases: Option<bool>,
+    pub creates_roles: Option<bool>,
+    /// The roles after `IN ROLE`.
+    pub member_of: Vec<String>,
     /// An empty text removes the password.
     pub password: Option<String>,
 }

@@ -41,10 +41,17 @@ impl Parser<'_> {
         } else if self.eat_phrase("default privileges") {
             return self.parse_default_privileges();
         } else if self.eat("database") {
-            let object = NamedDefinition::Database(self.parse_name()?);
+            let name = self.parse_name()?;
+            if matches!(self.peek(), "set" | "reset") && !self.is_at("set tablespace") {
+                return Ok(SchemaStatement::SetDatabaseDefault {
+                    name,
+                    change: self.parse_setting_change()?,
+                });
+            }
+            let object = NamedDefinition::Database(name);
             return self
                 .parse_move(&object, false)?
-                .ok_or_else(|| self.unsupported("ALTER DATABASE without OWNER TO"));
+                .ok_or_else(|| self.unsupported("this form of ALTER DATABASE"));
         } else if self.eat("schema") {
             let name = self.parse_name()?;
             if self.eat_phrase("rename to") {
@@ -72,6 +79,14 @@ impl Parser<'_> {
                     self.parse_list(|parser| parser.parse_table_action(&name.name))?
                 };
                 Ok(SchemaStatement::AlterTable { kind, name, if_exists, actions })
+            }
+            RelationKind::View if self.is_at("set (") || self.is_at("reset (") => {
+                let default = self.advance() == "set";
+                Ok(SchemaStatement::SetViewOptions {
+                    name,
+                    if_exists,
+                    options: self.parse_view_options(default)?,
+                })
             }
             RelationKind::View | RelationKind::MaterializedView => {
                 self.refuse_any("ALTER VIEW with ", MISSING_ACTIONS)?;

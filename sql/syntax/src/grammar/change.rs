@@ -116,7 +116,7 @@ impl Parser<'_> {
         match self.peek() {
             "[" => Err(self.unsupported("a part of an array in a list of columns")),
             "." => {
-                Err(self.unsupported("assigning to a field").with_hint("Name the column without its table."))
+                Err(self.unsupported("a field in this place").with_hint("Name the column without its table."))
             }
             _ => Ok(()),
         }
@@ -156,6 +156,18 @@ impl Parser<'_> {
             }
             let (position, name) = (parser.position(), parser.parse_name()?);
             let subscripts = if parser.peek() == "[" { parser.parse_subscripts()? } else { Vec::new() };
+            if subscripts.is_empty() && parser.eat(".") {
+                let field = ColumnName { position: parser.position(), name: parser.parse_label()? };
+                let value = parser
+                    .refuse_part()
+                    .and_then(|()| parser.expect("="))
+                    .and_then(|()| parser.parse_expr())?;
+                assignments.push(Assignment {
+                    column: ColumnName { name, position },
+                    value: AssignedValue::Field(field, value),
+                });
+                return Ok(());
+            }
             parser.refuse_part()?;
             let index = |subscript| match subscript {
                 Subscript::Index(index) => Ok(index),

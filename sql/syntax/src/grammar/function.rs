@@ -1,39 +1,55 @@
 //! Parses the statements that define and call functions and procedures.
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState, WordClass};
 
 use super::type_name::build_named_type;
 use crate::{
     ast::{
         CreateFunction, ExprKind, FunctionName, FunctionOptions, FunctionParameter, FunctionStatement,
-        NamedDefinition, ParameterMode, SchemaStatement, SettingChange, Statement, TypeSource,
+        NamedDefinition, ParameterMode, QualifiedName, RoutineWord, SchemaStatement, SettingChange,
+        Statement, TypeSource,
     },
     lexer::TokenKind,
     parser::{Parser, set_once},
 };
 
-fn invalid_definition(message: &str) -> SqlError {
+pub(super) fn invalid_definition(message: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message)
 }
 
 impl Parser<'_> {
     pub(super) fn is_at_routine_word(&self) -> bool {
-        matches!(self.peek(), "function" | "procedure" | "routine")
+        matches!(self.peek(), "function" | "procedure" | "routine" | "aggregate")
     }
 
-    /// Consumes `FUNCTION`, `PROCEDURE` or `ROUTINE`, and returns [`FunctionName::is_procedure`].
-    pub(super) fn parse_routine_word(&mut self) -> Option<bool> {
-        Some(self.advance()).filter(|word| *word != "routine").map(|word| word == "procedure")
+    pub(super) fn parse_routine_word(&mut self) -> RoutineWord {
+        match self.advance() {
+            "function" => RoutineWord::Function,
+            "procedure" => RoutineWord::Procedure,
+            "aggregate" => RoutineWord::Aggregate,
+            _ => RoutineWord::Routine,
+        }
     }
 
-    pub(super) fn parse_function_name(&mut self, is_procedure: Option<bool>) -> SqlResult<FunctionName> {
-        let name = self.parse_object_name()?;
+    /// Parses the name of a function, which may be a word such as `is` that cannot name a table.
+    pub(super) fn parse_routine_name(&mut self) -> SqlResult<QualifiedName> {
+        let position = self.position();
+        let first = if self.kind() == TokenKind::Word(WordClass::FunctionName) {
+            self.parse_label()
+        } else {
+            self.parse_name()
+        }?;
+        self.parse_object_name_after(first, position)
+    }
+
+    pub(super) fn parse_function_name(&mut self, word: RoutineWord) -> SqlResult<FunctionName> {
+        let name = self.parse_routine_name()?;
         let parameters = (self.peek() == "(").then(|| self.parse_parameters()).transpose()?;
-        Ok(FunctionName { is_procedure, name, parameters })
+        Ok(FunctionName { word, name, parameters })
     }
 
     pub(super) fn parse_create_function(&mut self, may_replace: bool) -> SqlResult<SchemaStatement> {
-        let (is_procedure, name) = (self.advance() == "procedure", self.parse_object_name()?);
+        let (is_procedure, name) = (self.advance() == "procedure", self.parse_routine_name()?);
         let (mut parameters, mut result, mut returns_set) = (self.parse_parameters()?, None, false);
         if !is_procedure && self.eat_phrase("returns table") {
             returns_set = true;
@@ -46,6 +62,7 @@ impl Parser<'_> {
             result = Some(self.parse_type_source()?);
         }
         let (mut is_plpgsql, mut body, mut options) = (None, None, FunctionOptions::default());
+        let mut is_inline = false;
         while !self.is_at_statement_end() {
             let position = self.position();
             if self.eat("language") {
@@ -55,7 +72,7 @@ impl Parser<'_> {
                 self.refuse(",", "a function in the language C")?;
             } else if matches!(self.peek(), "return" | "begin") && is_plpgsql != Some(true) {
                 set_once(&mut body, self.parse_inline_body()?, position)?;
-                is_plpgsql = Some(false);
+                (is_plpgsql, is_inline) = (Some(false), true);
             } else {
                 self.parse_function_option(&mut options)?;
             }
@@ -71,7 +88,9 @@ impl Parser<'_> {
             returns_set,
             is_plpgsql,
             body,
+            is_inline,
             options,
+            aggregate: None,
         };
         Ok(SchemaStatement::Function(FunctionStatement::Create(Box::new(create))))
     }
@@ -102,8 +121,8 @@ impl Parser<'_> {
         Ok(texts.join(";\n"))
     }
 
-    fn parse_parameters(&mut self) -> SqlResult<Vec<FunctionParameter>> {
-        if self.eat_phrase("( )") {
+    pub(super) fn parse_parameters(&mut self) -> SqlResult<Vec<FunctionParameter>> {
+        if self.eat_phrase("( )") || self.eat_phrase("( * )") {
             Ok(Vec::new())
         } else {
             self.parse_enclosed_list(Self::parse_function_parameter)
@@ -189,7 +208,7 @@ impl Parser<'_> {
         }
     }
 
-    fn parse_setting_change(&mut self) -> SqlResult<SettingChange> {
+    pub(super) fn parse_setting_change(&mut self) -> SqlResult<SettingChange> {
         if self.peek_at(2) == "from" && self.eat("set") {
             let name = self.parse_setting_name()?;
             return self.expect_phrase("from current").map(|()| SettingChange::Set(name, Vec::new()));
@@ -203,8 +222,8 @@ impl Parser<'_> {
     }
 
     pub(super) fn parse_alter_function(&mut self) -> SqlResult<SchemaStatement> {
-        let is_procedure = self.parse_routine_word();
-        let name = self.parse_function_name(is_procedure)?;
+        let word = self.parse_routine_word();
+        let name = self.parse_function_name(word)?;
         if let Some(statement) = self.parse_move(&NamedDefinition::Function(name.clone()), false)? {
             return Ok(statement);
         } else if self.eat_phrase("rename to") {
@@ -219,8 +238,8 @@ impl Parser<'_> {
     }
 
     pub(super) fn parse_drop_function(&mut self) -> SqlResult<SchemaStatement> {
-        let (is_procedure, if_exists) = (self.parse_routine_word(), self.eat_phrase("if exists"));
-        let names = self.parse_list(|parser| parser.parse_function_name(is_procedure))?;
+        let (word, if_exists) = (self.parse_routine_word(), self.eat_phrase("if exists"));
+        let names = self.parse_list(|parser| parser.parse_function_name(word))?;
         Ok(SchemaStatement::Function(FunctionStatement::Drop {
             names,
             if_exists,

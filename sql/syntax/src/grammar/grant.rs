@@ -72,9 +72,7 @@ impl Parser<'_> {
             self.refuse("(", "a privilege on single columns")?;
             Vec::new()
         } else {
-            let privileges = self.parse_list(Self::parse_privilege)?;
-            self.refuse(preposition, &format!("{command} of several roles"))?;
-            privileges
+            self.parse_list(Self::parse_privilege)?
         };
         self.expect("on")?;
         let (kind, target) = target(self)?;
@@ -126,10 +124,9 @@ impl Parser<'_> {
         if !["to", "from", ",", "."].contains(&self.peek_at(1)) {
             self.refuse_any("a privilege ON ", MISSING_TARGETS)?;
             if self.is_at_routine_word() {
-                let is_procedure = self.parse_routine_word();
-                let names = self.parse_list(|parser| {
-                    parser.parse_function_name(is_procedure).map(NamedDefinition::Function)
-                })?;
+                let word = self.parse_routine_word();
+                let names = self
+                    .parse_list(|parser| parser.parse_function_name(word).map(NamedDefinition::Function))?;
                 return Ok((ObjectKind::Function, GrantTarget::Named(names)));
             }
             kind = self.parse_kind(&SINGULARS).unwrap_or(kind);

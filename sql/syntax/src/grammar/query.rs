@@ -7,7 +7,7 @@ use crate::Dialect;
 use crate::ast::{
     CommonTable, CreateTableAs, Distinct, Expr, ExprKind, GroupingKind, Literal, LockStrength, LockWait,
     LockingClause, OrderItem, QualifiedName, Query, QueryBody, SchemaStatement, Select, SelectItem,
-    SetOperation, SetOperator, Statement, WithClause,
+    SetOperation, SetOperator, Statement, TableSource, WithClause,
 };
 use crate::lexer::TokenKind;
 use crate::parser::{Parser, QUERY_LEVELS, SET_OPERATION_LEVELS, invalid};
@@ -31,7 +31,7 @@ pub(super) fn create_selected_table(statement: Statement) -> Statement {
         name,
         if_not_exists: false,
         columns: Vec::new(),
-        query,
+        source: TableSource::Query(query),
         with_data: true,
         on_commit: None,
         is_materialized_view: false,

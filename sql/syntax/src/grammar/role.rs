@@ -8,8 +8,7 @@ use crate::parser::{Parser, set_once};
 /// Lists the options that roles lack here.
 #[rustfmt::skip]
 const MISSING_OPTIONS: &[&str] = &[
-    "admin", "bypassrls", "connection limit", "createdb", "createrole", "in database", "in group", "in role",
-    "noinherit", "rename to", "replication", "reset", "role", "set", "sysid", "user", "valid until",
+    "admin", "connection limit", "in group", "rename to", "replication", "role", "sysid", "user", "valid until",
 ];
 
 impl Parser<'_> {
@@ -29,6 +28,10 @@ impl Parser<'_> {
                 let options = self.parse_role_options("CREATE ROLE .. ")?;
                 RoleAction::Create(RoleOptions { can_login: options.can_login.or(Some(is_user)), ..options })
             }
+            "alter" if matches!(self.peek(), "set" | "reset") || self.is_at("in database") => {
+                let database = self.eat_phrase("in database").then(|| self.parse_name()).transpose()?;
+                RoleAction::SetDefault { database, change: self.parse_setting_change()? }
+            }
             "alter" => RoleAction::Alter(self.parse_role_options("ALTER ROLE .. ")?),
             _ => {
                 self.refuse(",", "DROP ROLE of several roles")?;
@@ -38,15 +41,18 @@ impl Parser<'_> {
         Ok(Statement::Role { name, action })
     }
 
-    /// Parses `GRANT` or `REVOKE` of one role for one member.
+    /// Returns whether the next statement is `GRANT` or `REVOKE` of roles, and not of privileges.
+    pub(super) fn is_membership(&self) -> bool {
+        let commas = (1..).take_while(|name| self.peek_at(2 * name) == ",").count();
+        matches!(self.peek_at(2 * commas + 2), "to" | "from")
+    }
+
     pub(super) fn parse_membership(&mut self) -> SqlResult<Statement> {
-        let (is_member, name) = (self.advance() == "grant", self.parse_name()?);
+        let (is_member, roles) = (self.advance() == "grant", self.parse_list(Self::parse_name)?);
         self.expect(if is_member { "to" } else { "from" })?;
-        self.refuse_any("a membership of ", &["current_user", "current_role", "session_user"])?;
-        let member = self.parse_name()?;
-        self.refuse(",", "a membership of several roles at once")?;
+        let members = self.parse_list(Self::parse_role_name)?;
         self.refuse_any("a membership ", &["with admin option", "granted by"])?;
-        Ok(Statement::Role { name: Some(name), action: RoleAction::SetMember { member, is_member } })
+        Ok(Statement::Role { name: None, action: RoleAction::SetMembers { roles, members, is_member } })
     }
 
     pub(super) fn eat_current_user(&mut self) -> bool {
@@ -57,23 +63,28 @@ impl Parser<'_> {
         let mut options = RoleOptions::default();
         self.eat("with");
         loop {
-            self.refuse_any(prefix, MISSING_OPTIONS)?;
-            let position = self.position();
-            match self.peek() {
-                "superuser" | "nosuperuser" => {
-                    set_once(&mut options.is_superuser, self.advance() == "superuser", position)?;
-                }
-                "login" | "nologin" => set_once(&mut options.can_login, self.advance() == "login", position)?,
-                "encrypted" | "password" => {
-                    self.eat("encrypted");
-                    self.expect("password")?;
+            let (position, word) = (self.position(), self.peek());
+            let switch = match word.strip_prefix("no").unwrap_or(word) {
+                "superuser" => &mut options.is_superuser,
+                "login" => &mut options.can_login,
+                "inherit" => &mut options.inherits,
+                "bypassrls" => &mut options.bypasses_policies,
+                "createdb" => &mut options.creates_databases,
+                "createrole" => &mut options.creates_roles,
+                _ if self.eat("password") || self.eat_clause("encrypted", "password")? => {
                     let password = if self.eat("null") { String::new() } else { self.parse_string()? };
                     set_once(&mut options.password, password, position)?;
+                    continue;
+                }
+                _ if prefix.starts_with("CREATE") && self.eat_phrase("in role") => {
+                    options.member_of = self.parse_list(Self::parse_name)?;
+                    continue;
                 }
                 // These options hold for every role, so they are ignored.
-                "inherit" | "nobypassrls" | "nocreatedb" | "nocreaterole" | "noreplication" => self.skip(1),
-                _ => return Ok(options),
-            }
+                _ if self.eat("noreplication") || self.eat_phrase("connection limit - 1") => continue,
+                _ => return self.refuse_any(prefix, MISSING_OPTIONS).map(|()| options),
+            };
+            set_once(switch, !self.advance().starts_with("no"), position)?;
         }
     }
 }

@@ -4,14 +4,14 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::ast::{
     CommentTarget, CreateIndex, CreateView, ExclusionClause, Expr, ExprKind, IndexedColumn, NamedDefinition,
-    QualifiedName, RelationKind, SchemaStatement, TEMPORARY_NAMESPACE,
+    QualifiedName, RelationKind, SchemaStatement, TEMPORARY_NAMESPACE, ViewOptions,
 };
 use crate::parser::Parser;
 
 /// Lists the kinds of objects that are not supported.
 #[rustfmt::skip]
 const MISSING_OBJECTS: &[&str] = &[
-    "access method", "aggregate", "cast", "collation", "conversion",
+    "access method", "cast", "collation", "conversion",
     "default conversion", "event trigger", "extension",
     "foreign data wrapper", "foreign table", "group", "language", "large object",
     "operator", "owned", "procedural language", "publication",
@@ -91,6 +91,7 @@ impl Parser<'_> {
             "function" | "procedure" if !is_unlogged && !is_temporary => {
                 self.parse_create_function(is_replacing)
             }
+            "aggregate" if !is_unlogged && !is_temporary => self.parse_create_aggregate(is_replacing),
             "trigger" | "constraint" if !is_unlogged && !is_temporary => {
                 self.parse_create_trigger(is_replacing)
             }
@@ -135,21 +136,10 @@ impl Parser<'_> {
     fn parse_create_view(&mut self, may_replace: bool, is_temporary: bool) -> SqlResult<SchemaStatement> {
         self.expect("view")?;
         let (name, columns) = (self.parse_new_name(is_temporary)?, self.parse_optional_names()?);
-        let (mut is_invoker, mut is_barrier) = (false, false);
-        if self.eat("with") {
-            self.parse_enclosed_list(|parser| {
-                let option = match parser.peek() {
-                    "security_invoker" => &mut is_invoker,
-                    "security_barrier" => &mut is_barrier,
-                    _ => return Err(parser.unsupported("this option of a view")),
-                };
-                parser.skip(1);
-                let value = if parser.eat("=") { parser.parse_option_value()? } else { "on".to_owned() };
-                *option = boolean_option(&value).ok_or_else(|| parser.syntax_error())?;
-                Ok(())
-            })?;
-        }
-        is_invoker |= self.parse_is_invoker()?;
+        let options =
+            self.eat("with").then(|| self.parse_view_options(true)).transpose()?.unwrap_or_default();
+        let (is_invoker, is_barrier) =
+            (self.parse_is_invoker()? || options.is_invoker == Some(true), options.is_barrier == Some(true));
         self.expect("as")?;
         let query = self.parse_query()?;
         self.refuse("with", "WITH CHECK OPTION")?;
@@ -162,6 +152,27 @@ impl Parser<'_> {
             is_barrier,
             text: None,
         }))
+    }
+
+    /// Parses the options of a view in parentheses. One without a value gets `default`.
+    pub(super) fn parse_view_options(&mut self, default: bool) -> SqlResult<ViewOptions> {
+        let mut options = ViewOptions::default();
+        self.parse_enclosed_list(|parser| {
+            let option = match parser.peek() {
+                "security_invoker" => &mut options.is_invoker,
+                "security_barrier" => &mut options.is_barrier,
+                _ => return Err(parser.unsupported("this option of a view")),
+            };
+            parser.skip(1);
+            let value = parser.eat("=").then(|| parser.parse_option_value()).transpose()?;
+            *option = Some(
+                value
+                    .map_or(Some(default), |text| boolean_option(&text))
+                    .ok_or_else(|| parser.syntax_error())?,
+            );
+            Ok(())
+        })?;
+        Ok(options)
     }
 
     fn parse_refresh(&mut self) -> SqlResult<SchemaStatement> {
@@ -194,7 +205,7 @@ impl Parser<'_> {
         self.expect("database")?;
         let name = self.parse_name()?;
         self.eat("with");
-        let mut owner = None;
+        let (mut owner, mut has_c_locale) = (None, false);
         while !self.is_at_statement_end() {
             let position = self.position();
             self.refuse_any("CREATE DATABASE with ", &["connection limit"])?;
@@ -208,6 +219,7 @@ impl Parser<'_> {
             }
             match (option.as_str(), self.parse_option_value()?.as_str()) {
                 ("encoding", encoding) => Self::check_encoding(encoding, position)?,
+                ("locale" | "lc_ctype", "C" | "POSIX") => has_c_locale = true,
                 ("template", "template0" | "template1")
                 | ("locale_provider", "libc")
                 | ("locale" | "lc_collate" | "lc_ctype", "C" | "POSIX" | "C.UTF-8" | "C.utf8") => {}
@@ -217,7 +229,7 @@ impl Parser<'_> {
                 }
             }
         }
-        Ok(SchemaStatement::CreateDatabase { name, is_googlesql: false, owner })
+        Ok(SchemaStatement::CreateDatabase { name, is_googlesql: false, owner, has_c_locale })
     }
 
     /// Refuses every encoding but UTF-8.
@@ -277,7 +289,9 @@ impl Parser<'_> {
         let included = self.parse_included()?;
         let nulls_are_equal = self.parse_nulls_are_equal()?;
         self.parse_storage_parameters()?;
-        self.eat_phrase("tablespace pg_default");
+        if !self.eat_phrase("tablespace pg_default") {
+            self.eat_phrase("tablespace \"pg_default\"");
+        }
         self.refuse("tablespace", "TABLESPACE")?;
         let parent = (self.is_spanner() && self.eat_clause("interleave", "in")?)
             .then(|| self.parse_object_name())
@@ -397,8 +411,8 @@ impl Parser<'_> {
         } else if self.eat("database") {
             CommentTarget::Object(NamedDefinition::Database(self.parse_name()?))
         } else if self.is_at_routine_word() {
-            let is_procedure = self.parse_routine_word();
-            CommentTarget::Object(NamedDefinition::Function(self.parse_function_name(is_procedure)?))
+            let word = self.parse_routine_word();
+            CommentTarget::Object(NamedDefinition::Function(self.parse_function_name(word)?))
         } else if self.eat("trigger") {
             let trigger = self.parse_name()?;
             self.expect("on")?;

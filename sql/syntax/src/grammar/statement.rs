@@ -2,7 +2,7 @@
 
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use crate::ast::{ExplainOptions, QualifiedName, Statement, TableLockMode};
+use crate::ast::{ExplainOptions, FetchDirection, QualifiedName, Statement, TableLockMode};
 use crate::lexer::TokenKind;
 use crate::parser::Parser;
 
@@ -71,7 +71,7 @@ impl Parser<'_> {
             "create" | "alter" | "drop" | "truncate" | "refresh" | "comment" => {
                 self.parse_schema_statement().map(|statement| Statement::Schema(Box::new(statement)))
             }
-            "grant" | "revoke" if matches!(self.peek_at(2), "to" | "from") => self.parse_membership(),
+            "grant" | "revoke" if self.is_membership() => self.parse_membership(),
             "grant" | "revoke" => self.parse_grant().map(|statement| Statement::Schema(Box::new(statement))),
             "do" => self.parse_do(),
             "call" => self.parse_procedure_call(),
@@ -127,44 +127,49 @@ impl Parser<'_> {
     fn parse_declare(&mut self) -> SqlResult<Statement> {
         self.expect("declare")?;
         let name = self.parse_name()?;
-        while self.eat_clause("no", "scroll")? || self.eat("insensitive") || self.eat("asensitive") {}
-        self.refuse_any("a cursor with ", &["binary", "scroll"])?;
+        let mut can_scroll = false;
+        while self.eat_clause("no", "scroll")?
+            || self.eat("insensitive")
+            || self.eat("asensitive")
+            || self.peek() == "scroll"
+        {
+            can_scroll |= self.eat("scroll");
+        }
+        self.refuse("binary", "a cursor with BINARY")?;
         self.expect("cursor")?;
         let with_hold = !self.eat_clause("without", "hold")? && self.eat_clause("with", "hold")?;
         self.expect("for")?;
-        Ok(Statement::Declare { name, query: self.parse_query()?, with_hold })
+        Ok(Statement::Declare { name, query: self.parse_query()?, with_hold, can_scroll })
     }
 
     fn parse_fetch(&mut self) -> SqlResult<Statement> {
         let is_move = self.advance() == "move";
-        let mut count = Some(1);
-        // A single word is the cursor's name, even if it is also a direction.
-        if !(self.is_name_at(0) && matches!(self.peek_at(1), ";" | "")) {
-            let prefix = if is_move { "MOVE " } else { "FETCH " };
-            self.refuse_any(prefix, &["prior", "first", "last", "absolute", "relative", "backward"])?;
-            if !self.eat("next") {
-                self.eat("forward");
-                count = self.parse_fetch_count()?;
-            }
-            if !self.eat("from") {
-                self.eat("in");
-            }
+        let (direction, mut count) = self.parse_fetch_direction();
+        if count.is_none() && (matches!(self.peek(), "+" | "-") || self.kind() == TokenKind::Integer) {
+            count = Some(self.parse_signed_number()?.parse().map_err(|_| self.syntax_error())?);
         }
-        Ok(Statement::Fetch { cursor: self.parse_name()?, count, is_move })
+        if !self.eat("from") {
+            self.eat("in");
+        }
+        Ok(Statement::Fetch { cursor: self.parse_name()?, direction, count: count.unwrap_or(1), is_move })
     }
 
-    fn parse_fetch_count(&mut self) -> SqlResult<Option<u64>> {
-        if self.eat("all") {
-            return Ok(None);
+    /// Parses the words after `FETCH` or `MOVE`. Also returns the count that they stand for, unless a number may follow.
+    pub(crate) fn parse_fetch_direction(&mut self) -> (FetchDirection, Option<i64>) {
+        use FetchDirection::{Absolute, Backward, Forward, Relative};
+        // A single word is the cursor's name, even if it is also a direction.
+        if matches!(self.peek_at(1), ";" | "" | "into") {
+            return (Forward, Some(1));
         }
-        if !matches!(self.peek(), "+" | "-") && self.kind() != TokenKind::Integer {
-            return Ok(Some(1));
-        }
-        let is_negative = !self.eat("+") && self.eat("-");
-        match self.parse_small_integer()? {
-            count @ 1.. if !is_negative => Ok(Some(count.unsigned_abs())),
-            _ => Err(self.unsupported("fetching the current row or earlier rows")),
-        }
+        let all = Some(i64::MAX);
+        #[rustfmt::skip]
+        let directions = [
+            ("next", Forward, Some(1)), ("prior", Backward, Some(1)), ("first", Absolute, Some(1)), ("last", Absolute, Some(-1)),
+            ("all", Forward, all), ("forward all", Forward, all), ("backward all", Backward, all), ("forward", Forward, None),
+            ("backward", Backward, None), ("absolute", Absolute, None), ("relative", Relative, None),
+        ];
+        let found = directions.into_iter().find(|(words, ..)| self.eat_phrase(words));
+        found.map_or((Forward, None), |(_, direction, count)| (direction, count))
     }
 
     fn parse_explain(&mut self) -> SqlResult<Statement> {

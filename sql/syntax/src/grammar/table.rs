@@ -7,7 +7,7 @@ use crate::{
     ast::{
         ColumnDefinition, CopiedPart, CreateTable, CreateTableAs, DefaultClause, Deferral, Expr,
         ForeignKeyClause, LikeClause, OnCommit, QualifiedName, ReferentialAction, SchemaStatement,
-        SequenceOptions, TableConstraint, TableConstraintKind, TypeName,
+        SequenceOptions, TableConstraint, TableConstraintKind, TableSource, TypeName,
     },
     parser::set_once,
 };
@@ -120,14 +120,17 @@ impl Parser<'_> {
         let columns = self.parse_optional_names()?;
         let on_commit = self.parse_table_storage()?;
         self.expect("as")?;
-        self.refuse("execute", "CREATE TABLE AS EXECUTE")?;
-        let query = self.parse_query()?;
+        let source = match !is_materialized_view && self.eat("execute") {
+            true => TableSource::Prepared(self.parse_name()?),
+            false => TableSource::Query(self.parse_query()?),
+        };
+        self.refuse("(", "CREATE TABLE AS EXECUTE with arguments")?;
         let with_data = self.parse_with_data()?;
         Ok(SchemaStatement::CreateTableAs(CreateTableAs {
             name,
             if_not_exists,
             columns,
-            query,
+            source,
             with_data,
             on_commit,
             is_materialized_view,

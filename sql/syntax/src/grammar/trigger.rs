@@ -60,7 +60,11 @@ impl Parser<'_> {
             TokenKind::Word(_) => parser.parse_label(),
             _ => parser.parse_option_value(),
         };
-        let arguments = if self.eat_phrase("( )") { Vec::new() } else { self.parse_enclosed_list(argument)? };
+        self.expect("(")?;
+        // PostgreSQL's grammar also accepts a comma before the first argument.
+        let arguments =
+            if self.eat(",") || self.peek() != ")" { self.parse_list(argument)? } else { Vec::new() };
+        self.expect(")")?;
         let create = CreateTrigger {
             may_replace,
             is_constraint,

@@ -1,6 +1,6 @@
 //! Parses the names of types, and strings that follow such a name.
 
-use sql_types::{SqlError, SqlResult, SqlState, WordClass};
+use sql_types::{INTERVAL_FIELDS, NO_PRECISION, SqlError, SqlResult, SqlState, WordClass};
 
 use super::build::{build_cast, build_literal};
 use crate::ast::{Expr, Literal, QualifiedName, TypeName};
@@ -16,39 +16,27 @@ fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
         | "anyrange"
         | "box"
         | "circle"
-        | "datemultirange"
         | "event_trigger"
         | "unknown"
-        | "int4multirange"
-        | "int8multirange"
-        | "jsonpath"
         | "line"
         | "lseg"
         | "macaddr8"
         | "money"
-        | "nummultirange"
         | "path"
         | "pg_lsn"
         | "point"
         | "polygon"
-        | "tsmultirange"
-        | "tstzmultirange"
         | "xml"
         | "aclitem"
         | "cid"
         | "pg_snapshot"
-        | "refcursor"
         | "regcollation"
         | "regdictionary"
         | "regoper"
         | "regoperator"
-        | "regrole"
         | "tid"
         | "txid_snapshot"
-        | "xid"
-        | "xid8" => {
-            Err(SqlError::unsupported(format_args!("type {}", type_name.name)).at(type_name.position))
-        }
+        | "xid" => Err(SqlError::unsupported(format_args!("type {}", type_name.name)).at(type_name.position)),
         _ => Ok(type_name),
     }
 }
@@ -139,7 +127,10 @@ impl Parser<'_> {
             "bit" if has_default_length && self.peek() != "(" => ("bit", vec![1]),
             "bit" => ("bit", self.parse_modifiers()?),
             "interval" if is_interval_field(self.peek()) => {
-                return Err(self.unsupported("an interval type with fields"));
+                let found = INTERVAL_FIELDS.into_iter().find(|(words, _)| self.eat_phrase(words));
+                let (_, fields) =
+                    found.ok_or_else(|| self.unsupported("an interval type with these fields"))?;
+                ("interval", vec![fields, self.parse_precision()?.pop().unwrap_or(NO_PRECISION)])
             }
             "interval" => ("interval", self.parse_precision()?),
             word @ ("time" | "timestamp") => {

@@ -5,14 +5,14 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use super::{
     compiler::{BoundCursor, Compiler},
     condition_codes, parse_code,
-    program::{AssignedPlace, Raise, RowSource, Source, Step},
+    program::{AssignedPlace, Raise, Source, Step},
 };
-use crate::parser::invalid;
+use crate::{ast::FetchDirection, parser::invalid};
 
 const SEVERITIES: [&str; 5] = ["DEBUG", "LOG", "INFO", "NOTICE", "WARNING"];
 
-const RAISE_OPTIONS: [&str; 8] =
-    ["message", "detail", "hint", "errcode", "column", "constraint", "table", "schema"];
+const RAISE_OPTIONS: [&str; 9] =
+    ["message", "detail", "hint", "errcode", "column", "constraint", "datatype", "table", "schema"];
 
 const CURRENT_ITEMS: [&str; 2] = ["row_count", "pg_context"];
 
@@ -164,7 +164,6 @@ impl Compiler<'_, '_> {
             (raise.format, raise.code) = (name, codes.first().copied());
         }
         while self.parser.eat(if raise.options.is_empty() { "using" } else { "," }) {
-            self.parser.refuse("datatype", "RAISE with DATATYPE")?;
             let name = RAISE_OPTIONS
                 .into_iter()
                 .find(|name| self.parser.eat(name))
@@ -214,24 +213,33 @@ impl Compiler<'_, '_> {
     fn parse_open(&mut self) -> SqlResult<Step> {
         self.parser.skip(1);
         let (cursor, source) = self.compile_cursor_query()?;
-        Ok(Step::Open { cursor, rows: RowSource::Query(source), is_loop: false })
+        Ok(Step::Open(cursor, source))
     }
 
     /// Parses a cursor with its arguments or with `FOR`, and returns it with its query.
     pub(super) fn compile_cursor_query(&mut self) -> SqlResult<(usize, Source)> {
         let (cursor, _) = self.parse_variable()?;
         let Some(BoundCursor { parameters, query }) = self.cursors.get(&cursor).cloned() else {
-            self.parser.refuse("scroll", "a cursor with SCROLL")?;
-            self.parser.eat_phrase("no scroll");
+            if !self.parser.eat("scroll") {
+                self.parser.eat_phrase("no scroll");
+            }
             self.parser.expect("for")?;
             return Ok((cursor, self.query()?));
         };
-        let count = parameters.len();
-        for (place, (variable, source)) in parameters.into_iter().enumerate() {
+        let (count, mut missing) = (parameters.len(), Vec::from_iter(parameters.into_iter().map(Some)));
+        for place in 0..count {
             self.parser.expect(if place == 0 { "(" } else { "," })?;
-            if self.parser.peek_at(1) == ":=" {
-                return Err(self.parser.unsupported("a named argument of a cursor"));
-            }
+            let position = self.parser.position();
+            let name = (self.parser.peek_at(1) == ":=").then(|| self.parser.parse_label()).transpose()?;
+            self.parser.skip(name.iter().count());
+            let is_named = |own: &&mut Option<(usize, _)>| {
+                own.as_ref().map(|own| &self.program.variables[own.0].name) == name.as_ref()
+            };
+            let found =
+                if name.is_some() { missing.iter_mut().find(is_named) } else { missing.get_mut(place) };
+            let (variable, source) = found
+                .and_then(Option::take)
+                .ok_or_else(|| invalid("the cursor has no further parameter for this argument", position))?;
             let value = Some(self.expression(&[",", ")"])?);
             self.add(Step::Declare { variable, source: Some(source), value });
         }
@@ -243,30 +251,44 @@ impl Compiler<'_, '_> {
 
     fn parse_fetch(&mut self) -> SqlResult<Step> {
         let is_move = self.parser.advance() == "move";
-        self.parser.refuse_any(
-            "FETCH or MOVE with ",
-            &["prior", "first", "last", "absolute", "relative", "backward", "all"],
-        )?;
-        for word in ["next", "forward", "from", "in"] {
-            self.parser.eat(word);
+        let (direction, implied) = self.parser.parse_fetch_direction();
+        let known = implied.or(matches!(self.parser.peek(), "from" | "in").then_some(1));
+        if !is_move
+            && known != Some(1)
+            && matches!(direction, FetchDirection::Forward | FetchDirection::Backward)
+        {
+            return Err(SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "FETCH statement cannot return multiple rows",
+            ));
+        }
+        let count = match known {
+            Some(count) => self.sql(&format!("SELECT {count}"), None)?,
+            None => self.expression(&["from", "in"])?,
+        };
+        if !self.parser.eat("from") {
+            self.parser.eat("in");
         }
         let (cursor, _) = self.parse_variable()?;
         Ok(Step::Fetch {
             cursor,
+            direction,
+            count,
             targets: if is_move { Vec::new() } else { self.parse_into()?.0 },
-            end: None,
         })
     }
 
     fn parse_close(&mut self) -> SqlResult<Step> {
         self.parser.skip(1);
-        Ok(Step::Close { cursor: self.parse_variable()?.0, is_loop: false })
+        Ok(Step::Close(self.parse_variable()?.0))
     }
 
     fn parse_transaction_end(&mut self) -> SqlResult<Step> {
         let is_commit = self.parser.advance() == "commit";
-        self.parser.refuse("and chain", "AND CHAIN")?;
-        self.parser.eat_phrase("and no chain");
+        // All transactions of a procedure have the same modes anyway.
+        if !self.parser.eat_phrase("and chain") {
+            self.parser.eat_phrase("and no chain");
+        }
         Ok(Step::EndTransaction(is_commit))
     }
 }

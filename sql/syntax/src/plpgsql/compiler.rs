@@ -6,13 +6,19 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
     BodyHeader, limit_rows,
-    program::{AssignedPlace, Instruction, NameConflict, Program, Scope, Source, Sql, Step, Variable},
+    program::{
+        AssignedPlace, Instruction, NameConflict, PlacePart, Program, Scope, Source, Sql, Step, Variable,
+    },
 };
 use crate::{
-    ast::{Statement, TypeSource},
+    ast::{Statement, TypeName, TypeSource},
     lexer::TokenKind,
     parser::{Parser, invalid},
 };
+
+pub(super) fn built_in_type(name: &str) -> TypeSource {
+    TypeSource::Named(TypeName { name: name.to_owned(), modifiers: Vec::new(), is_array: false, position: 0 })
+}
 
 /// A block or a loop around the current place.
 #[derive(Default)]
@@ -77,6 +83,10 @@ impl<'p, 'a> Compiler<'p, 'a> {
             };
             self.parser.skip(1);
         }
+        // That option only adds the parameters to the detail of an error.
+        if self.parser.eat_phrase("# print_strict_params") {
+            self.parser.skip(1);
+        }
         self.declare("found".to_owned(), Some(self.header.label.into()));
         let label = self.parse_label()?;
         self.compile_block(label)?;
@@ -104,7 +114,7 @@ impl<'p, 'a> Compiler<'p, 'a> {
     pub(super) fn land(&mut self, jumps: impl IntoIterator<Item = usize>) {
         let next = self.next_position();
         for jump in jumps {
-            if let Step::Jump(end) | Step::JumpUnless(_, end) | Step::Fetch { end: Some(end), .. } =
+            if let Step::Jump(end) | Step::JumpUnless(_, end) | Step::NextRow { end, .. } =
                 &mut self.program.instructions[jump].step
             {
                 *end = next;
@@ -206,12 +216,21 @@ impl<'p, 'a> Compiler<'p, 'a> {
             )
             .at(position));
         }
-        let subscript = self.expression_after("[", &["]"])?;
-        if subscript.is_some() {
+        let mut path = Vec::from_iter(fields.into_iter().map(PlacePart::Field));
+        while matches!(self.parser.peek(), "[" | ".") && path.len() < crate::MAX_DEPTH {
+            let Some(subscript) = self.expression_after("[", &["]", ":"])? else {
+                self.parser.skip(1);
+                path.push(PlacePart::Field(self.parser.parse_label()?));
+                continue;
+            };
+            self.parser.refuse(":", "assigning to a slice of an array")?;
             self.parser.expect("]")?;
-            self.parser.refuse_any("assigning to a part of an element, after ", &["[", "."])?;
+            match path.last_mut() {
+                Some(PlacePart::Subscripts(earlier)) => earlier.push(subscript),
+                _ => path.push(PlacePart::Subscripts(vec![subscript])),
+            }
         }
-        Ok(AssignedPlace { variable, fields, subscript })
+        Ok(AssignedPlace { variable, path })
     }
 
     pub(super) fn parse_targets(&mut self) -> SqlResult<Vec<AssignedPlace>> {

@@ -5,14 +5,10 @@ use std::sync::Arc;
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    compiler::{Compiler, Enclosing},
+    compiler::{Compiler, Enclosing, built_in_type},
     program::{AssignedPlace, Handler, Raise, RowSource, Step},
 };
-use crate::{
-    MAX_DEPTH,
-    ast::{TypeName, TypeSource},
-    parser::invalid,
-};
+use crate::{MAX_DEPTH, parser::invalid};
 
 impl Compiler<'_, '_> {
     pub(super) fn compile_block(&mut self, label: Option<Arc<str>>) -> SqlResult<()> {
@@ -158,16 +154,14 @@ impl Compiler<'_, '_> {
     }
 
     fn compile_loop(&mut self, label: Option<Arc<str>>) -> SqlResult<()> {
-        let (outer, mut start, mut exits, mut own_cursor) =
-            (self.scope, self.next_position(), Vec::new(), None);
+        let (outer, mut start, mut exits, mut first) = (self.scope, self.next_position(), Vec::new(), None);
         if let Some(condition) = self.expression_after("while", &["loop"])? {
             exits.push(self.add(Step::JumpUnless(condition, 0)));
         } else if self.parser.peek() != "loop" {
             let (targets, rows) =
                 if self.parser.advance() == "for" { self.parse_for(&label)? } else { self.parse_foreach()? };
-            let cursor = *own_cursor.insert(self.declare(String::new(), None));
-            self.add(Step::Open { cursor, rows, is_loop: true });
-            start = self.add(Step::Fetch { cursor, targets, end: Some(0) });
+            first = Some(self.add(Step::BeginLoop(rows)));
+            start = self.add(Step::NextRow { targets, end: 0 });
             exits.push(start);
         }
         self.parser.expect("loop")?;
@@ -176,8 +170,8 @@ impl Compiler<'_, '_> {
         self.add(Step::Jump(start));
         self.parser.expect_phrase("end loop")?;
         self.end_enclosing()?;
-        if let Some(cursor) = own_cursor {
-            self.add(Step::Close { cursor, is_loop: true });
+        if let Some(first) = first {
+            self.add(Step::EndLoop(first));
         }
         self.scope = outer;
         Ok(())
@@ -208,19 +202,17 @@ impl Compiler<'_, '_> {
         } else {
             RowSource::Query(self.compile_cursor_query()?.1)
         };
-        let (variable, name) =
-            (self.declare(name, label.clone()), if is_counting { "int4" } else { "record" }.to_owned());
-        let source =
-            TypeSource::Named(TypeName { name, modifiers: Vec::new(), is_array: false, position: 0 });
+        let (variable, source) =
+            (self.declare(name, label.clone()), built_in_type(if is_counting { "int4" } else { "record" }));
         self.add(Step::Declare { variable, source: Some(source), value: None });
         Ok((vec![AssignedPlace { variable, ..AssignedPlace::default() }], rows))
     }
 
     fn parse_foreach(&mut self) -> SqlResult<(Vec<AssignedPlace>, RowSource)> {
         let targets = self.parse_targets()?;
-        self.parser.refuse("slice", "FOREACH with SLICE")?;
+        let dimensions = if self.parser.eat("slice") { self.parser.parse_small_integer()? } else { 0 };
         self.parser.expect_phrase("in array")?;
-        Ok((targets, RowSource::Elements(self.expression(&["loop"])?)))
+        Ok((targets, RowSource::Elements(self.expression(&["loop"])?, dimensions as usize)))
     }
 
     /// Compiles `EXIT` or `CONTINUE`.

@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use sql_types::SqlResult;
+use sql_types::{SqlResult, quote_literal};
 
 use super::{
-    compiler::{BoundCursor, Compiler},
+    compiler::{BoundCursor, Compiler, built_in_type},
     program::Step,
 };
 use crate::parser::invalid;
@@ -35,16 +35,16 @@ impl Compiler<'_, '_> {
             self.program.variables[alias].alias_of = Some(original);
             return Ok(());
         }
-        self.parser.refuse("scroll", "a cursor with SCROLL")?;
-        if self.parser.eat_phrase("no scroll cursor") || self.parser.eat("cursor") {
+        if ["no scroll cursor", "scroll cursor", "cursor"].iter().any(|words| self.parser.eat_phrase(words)) {
             let cursor = self.parse_bound_cursor()?;
+            let value = Some(self.sql(&format!("SELECT {}", quote_literal(&name)), None)?);
             let variable = self.declare(name, label);
             self.cursors.insert(variable, cursor);
-            self.add(Step::Declare { variable, source: None, value: None });
+            self.add(Step::Declare { variable, source: Some(built_in_type("refcursor")), value });
             return Ok(());
         }
         let is_constant = self.parser.eat("constant");
-        let source = (!self.parser.eat("refcursor")).then(|| self.parser.parse_type_source()).transpose()?;
+        let source = Some(self.parser.parse_type_source()?);
         self.parser.refuse("collate", "a variable with COLLATE")?;
         let is_not_null = self.parser.eat_clause("not", "null")?;
         let has_value = [":=", "=", "default"].iter().any(|word| self.parser.eat(word));

@@ -5,7 +5,7 @@ use std::{ops::Range, sync::Arc};
 use sql_types::{SqlResult, SqlState, count_steps};
 
 use super::BodyHeader;
-use crate::ast::{Statement, TypeSource};
+use crate::ast::{FetchDirection, Statement, TypeSource};
 
 #[derive(Debug, Default)]
 pub struct Program {
@@ -81,16 +81,28 @@ pub enum Source {
 #[derive(Debug, Default)]
 pub struct AssignedPlace {
     pub variable: usize,
-    pub fields: Vec<String>,
-    pub subscript: Option<Sql>,
+    pub path: Vec<PlacePart>,
 }
 
-/// Gives a cursor its rows. A loop has a cursor of its own.
+/// Selects a part of a value.
+#[derive(Debug)]
+pub enum PlacePart {
+    Field(String),
+    Subscripts(Vec<Sql>),
+}
+
+/// Gives a loop its rows.
 #[derive(Debug)]
 pub enum RowSource {
     Query(Source),
-    Numbers { first: Sql, last: Sql, step: Option<Sql>, is_reverse: bool },
-    Elements(Sql),
+    Numbers {
+        first: Sql,
+        last: Sql,
+        step: Option<Sql>,
+        is_reverse: bool,
+    },
+    /// The elements of an array, or its slices with this number of dimensions.
+    Elements(Sql, usize),
 }
 
 #[derive(Debug)]
@@ -112,23 +124,25 @@ pub enum Step {
     },
     Jump(usize),
     JumpUnless(Sql, usize),
-    /// Opens the cursor of a variable. With `is_loop`, it may be open already.
-    Open {
-        cursor: usize,
-        rows: RowSource,
-        is_loop: bool,
+    /// Computes the rows of a loop, which is identified by its position.
+    BeginLoop(RowSource),
+    /// Gives the targets the next row of the loop that begins just before. Without one, jumps to `end`.
+    NextRow {
+        targets: Vec<AssignedPlace>,
+        end: usize,
     },
-    /// Gives the targets the next row. Without one, a loop jumps to its `end`.
+    /// Ends the loop that begins at this position, and sets `FOUND` to whether it has run.
+    EndLoop(usize),
+    /// Opens the cursor whose name a variable has. If it has none, it gets one.
+    Open(usize, Source),
+    /// `FETCH`, or without targets `MOVE`.
     Fetch {
         cursor: usize,
+        direction: FetchDirection,
+        count: Sql,
         targets: Vec<AssignedPlace>,
-        end: Option<usize>,
     },
-    /// Closes a cursor. At the end of a loop, it also sets `FOUND` to whether the loop has run.
-    Close {
-        cursor: usize,
-        is_loop: bool,
-    },
+    Close(usize),
     /// Marks the point to which this handler rolls back.
     Protect(usize),
     Raise(Box<Raise>),
@@ -173,6 +187,11 @@ impl Program {
             variables: header.variables.iter().enumerate().map(variable).collect(),
             ..Program::default()
         }
+    }
+
+    /// Returns a program whose only variables are `$1` to `$count`.
+    pub fn with_parameters(count: usize) -> Program {
+        Program::new(&BodyHeader { label: "", variables: &vec![""; count], database: "" })
     }
 
     /// Finds the variable with which a dotted name begins. Also returns the parts of the name that follow.

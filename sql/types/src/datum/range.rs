@@ -5,6 +5,7 @@ use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 use crate::sql_type::SqlType;
+use crate::supervision::{check_value_size, sort_in_steps};
 
 /// The flags of a range in the binary format and on disk. The arrays have the lower bound's flag first.
 const EMPTY: u8 = 0x01;
@@ -25,6 +26,13 @@ pub enum BoundPlace<'a> {
     /// The number is -1 just before the value, 0 at the value, and 1 just after it.
     Near(&'a Datum, i8),
     AfterAll,
+}
+
+impl BoundPlace<'_> {
+    /// Returns whether no value lies between this upper bound and a lower bound after it.
+    pub fn touches(self, lower: Self) -> bool {
+        matches!((self, lower), (Self::Near(end, before), Self::Near(start, after)) if end == start && after - before == 1)
+    }
 }
 
 /// Holds the lower and the upper bound of a range, unless the range is empty.
@@ -53,6 +61,26 @@ impl SqlRange {
         bounds.iter_mut().for_each(|bound| bound.is_inclusive &= !bound.value.is_null());
         let range = Self(Some(bounds));
         if range.places().is_some_and(|[lower, upper]| lower <= upper) { range } else { Self::EMPTY }
+    }
+
+    /// Builds the multirange that has the values of all these ranges. It is an array of sorted ranges with gaps between them.
+    pub fn multirange(mut ranges: Vec<Self>) -> SqlResult<Datum> {
+        check_value_size(ranges.len() * size_of::<Self>())?;
+        sort_in_steps(&mut ranges, |one, other| one.places().cmp(&other.places()))?;
+        let mut merged: Vec<Self> = Vec::new();
+        for range in ranges {
+            let Some([start, end]) = range.places() else { continue };
+            match merged.last().and_then(|last| Some((last, last.places()?[1]))) {
+                Some((_, last_end)) if end <= last_end => {}
+                Some((last, last_end)) if start <= last_end || last_end.touches(start) => {
+                    let joined = Self::between([last.bounds()[0].clone(), range.bounds()[1].clone()]);
+                    merged.pop();
+                    merged.push(joined);
+                }
+                _ => merged.push(range),
+            }
+        }
+        Ok(Datum::array(merged.into_iter().map(Datum::from).collect()))
     }
 
     /// Returns the lower and the upper bound. An empty range has none.

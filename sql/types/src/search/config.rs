@@ -4,28 +4,32 @@ use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 
 /// The configurations that PostgreSQL has, and that are missing here.
-const MISSING: &str = "arabic armenian basque catalan danish dutch finnish french german greek hindi hungarian indonesian \
-                       irish italian lithuanian nepali norwegian portuguese romanian russian serbian spanish swedish tamil \
-                       turkish yiddish";
+const MISSING: &str = "arabic armenian basque catalan greek hindi indonesian irish lithuanian nepali romanian serbian tamil turkish yiddish";
 
-/// Says how words become lexemes.
+/// The name and the OID of each configuration.
+#[rustfmt::skip]
+const CONFIGS: [(&str, u32); 14] = [
+    ("simple", 3748), ("danish", 13_160), ("dutch", 13_162), ("english", 13_164), ("finnish", 13_166), ("french", 13_168),
+    ("german", 13_170), ("hungarian", 13_176), ("italian", 13_182), ("norwegian", 13_188), ("portuguese", 13_190),
+    ("russian", 13_194), ("spanish", 13_198), ("swedish", 13_200),
+];
+
+/// Says how words become lexemes. `simple` changes them to lower case. A language also leaves out its stop words, and
+/// reduces the other words to their stems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SearchConfig {
-    /// Changes words to lower case.
-    Simple,
-    /// Also leaves out the stop words of English, and reduces the other words to their stems.
-    English,
-}
+pub struct SearchConfig(usize);
 
 impl SearchConfig {
-    pub const ALL: [Self; 2] = [Self::Simple, Self::English];
+    pub fn all() -> impl Iterator<Item = Self> {
+        (0..CONFIGS.len()).map(Self)
+    }
 
     pub fn name(self) -> &'static str {
-        if self == Self::Simple { "simple" } else { "english" }
+        CONFIGS[self.0].0
     }
 
     pub fn oid(self) -> u32 {
-        if self == Self::Simple { 3748 } else { 13_164 }
+        CONFIGS[self.0].1
     }
 
     pub fn from_name(text: &str) -> SqlResult<Self> {
@@ -34,11 +38,11 @@ impl SearchConfig {
         if MISSING.split(' ').any(|missing| missing == name) {
             return Err(SqlError::unsupported(format_args!("text search configuration \"{name}\"")));
         }
-        Self::ALL.into_iter().find(|config| config.name() == name).ok_or_else(|| undefined(text))
+        Self::all().find(|config| config.name() == name).ok_or_else(|| undefined(text))
     }
 
     pub(crate) fn from_oid(oid: u32) -> SqlResult<Self> {
-        Self::ALL.into_iter().find(|config| config.oid() == oid).ok_or_else(|| undefined(&oid.to_string()))
+        Self::all().find(|config| config.oid() == oid).ok_or_else(|| undefined(&oid.to_string()))
     }
 }
 

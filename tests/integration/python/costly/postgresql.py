@@ -55,6 +55,7 @@ def long_calls(target):
         f"SELECT {listed('x', 1000)} FROM (SELECT 1e131000 + 1 x) z",
         "SELECT 1 WHERE 0 IN (" + "1," * 300_000 + "1)",
         "SELECT 1;" * 50_000,
+        "SELECT (repeat('[', 40) || '1' || repeat(']', 40))::jsonb @? ('$' || repeat('.**', 20) || '.missing')::jsonpath",
     ])
 
 
@@ -75,6 +76,8 @@ def code_of_users(target):
         db.execute("CREATE FUNCTION pg_temp.deep() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN pg_temp.deep(); END'")
         assert attempt(db, "SELECT pg_temp.deep()") == "54001"
         assert attempt(db, "DO $$ DECLARE t text := 'x'; BEGIN LOOP t := t || t; END LOOP; END $$") in ["53200", "54000"]
+        opening = "DO $$ DECLARE c refcursor; BEGIN LOOP c := NULL; OPEN c FOR SELECT repeat('x', 100000); END LOOP; END $$"
+        assert attempt(db, opening) in ["53200", "53400"]
         assert attempt(db, "SELECT pg_notify('c', n || repeat('x', 7000)) FROM generate_series(1, 3000) n") in ["53200", "54000"]
 
 

@@ -1,11 +1,29 @@
 """Stores items as rows of SQL, with psycopg. It reads them through a view, sorted by a query that streams.
 
-The first few items are in the first range, and the others in a second one."""
+The first few items are in the first range, and the others in a second one. The view shows an item only if a trigger has added its number
+to a partitioned table. So the tests of the promises also notice the loss of a function, a trigger, a domain or a partition."""
 
 import threading
 
 import psycopg
 from probes import MARKER, TIMEOUT_S, split
+
+
+SCHEMA = f"""
+    CREATE DOMAIN {MARKER}_text AS text CHECK (VALUE <> '');
+    CREATE TABLE {MARKER} (number bigint PRIMARY KEY, value {MARKER}_text);
+    CREATE TABLE {MARKER}_numbers (number bigint PRIMARY KEY REFERENCES {MARKER}) PARTITION BY RANGE (number);
+    CREATE TABLE {MARKER}_low PARTITION OF {MARKER}_numbers FOR VALUES FROM (0) TO (5);
+    CREATE TABLE {MARKER}_high PARTITION OF {MARKER}_numbers DEFAULT;
+    ALTER TABLE {MARKER}_numbers ENABLE ROW LEVEL SECURITY;
+    CREATE POLICY {MARKER} ON {MARKER}_numbers USING (true);
+    CREATE FUNCTION {MARKER}_add() RETURNS trigger SECURITY DEFINER LANGUAGE plpgsql
+        AS 'BEGIN INSERT INTO {MARKER}_numbers VALUES (NEW.number); RETURN NULL; END';
+    CREATE TRIGGER {MARKER} AFTER INSERT ON {MARKER} FOR EACH ROW EXECUTE FUNCTION {MARKER}_add();
+    CREATE MATERIALIZED VIEW {MARKER}_least AS SELECT 0 AS number;
+    CREATE VIEW {MARKER}_view AS SELECT * FROM {MARKER} WHERE number IN (TABLE {MARKER}_numbers) AND number >= (TABLE {MARKER}_least);
+    CREATE TABLE probe_lock (id int PRIMARY KEY);
+    INSERT INTO probe_lock VALUES (1)"""
 
 
 class Probe:
@@ -25,11 +43,9 @@ class Probe:
         return self.db.execute(*query)
 
     def create(self):
-        self.execute(f"CREATE TABLE IF NOT EXISTS {MARKER} (number bigint PRIMARY KEY, value text)")
+        if self.execute(f"SELECT to_regclass('{MARKER}')").fetchone() == (None,):
+            self.execute(SCHEMA)
         self.execute(f"ALTER TABLE {MARKER} SPLIT AT VALUES (3)")
-        self.execute(f"CREATE OR REPLACE VIEW {MARKER}_view AS TABLE {MARKER}")
-        self.execute("CREATE TABLE IF NOT EXISTS probe_lock (id int PRIMARY KEY)")
-        self.execute("INSERT INTO probe_lock VALUES (1) ON CONFLICT DO NOTHING")
 
     def write(self, number, value):
         with self.turn:

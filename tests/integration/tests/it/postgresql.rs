@@ -194,6 +194,9 @@ fn listeners_get_each_notification_once_and_in_order_while_the_leader_is_killed(
         &addresses.each_ref().map(String::as_str),
     );
     program.expect("kill", 3 * LIMIT);
+    let metric = |name| http::metric(cluster.nodes[(leader + 1) % 3].http(), &format!("holdfast_sql_{name}"));
+    assert!(metric("listeners") >= 1.0 && metric("notifications_delivered_total") >= 50.0);
+    assert_eq!(metric("listeners_disconnected_total"), 1.0);
     cluster.nodes[leader].kill();
     program.tell("done");
     assert_eq!(program.finish().last().unwrap(), "done");

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use sql_functions::resolve_function;
 use sql_syntax::{
     ast::TypeSource,
-    plpgsql::{AssignedPlace, Sql},
+    plpgsql::{AssignedPlace, PlacePart, Sql},
 };
 use sql_types::{
     BaseType, Datum, Environment, RecordField, SqlArray, SqlError, SqlRecord, SqlResult, SqlState, SqlType,
@@ -17,6 +18,12 @@ use crate::{
     interruption::RunResult,
     schema::DeclaredType,
 };
+
+/// A [`PlacePart`] whose subscripts are known, each with its type.
+enum Part<'a> {
+    Field(&'a str),
+    Subscripts(Vec<(Datum, SqlType)>),
+}
 
 pub(super) fn mismatch(message: &str) -> SqlError {
     SqlError::new(SqlState::DATATYPE_MISMATCH, message)
@@ -70,22 +77,18 @@ impl Interpreter<'_, '_> {
     }
 
     pub(super) fn assign(&mut self, target: &AssignedPlace, value: Datum, from: SqlType) -> RunResult<()> {
-        let subscript = match &target.subscript {
-            Some(_) if self.frame.types[target.variable].sql_type == SqlType::JSONB => {
-                return Err(SqlError::unsupported("assigning to a subscript of type jsonb").into());
-            }
-            Some(sql) => Some(self.value_as(sql, SqlType::INT4)?.as_int().ok_or_else(|| {
-                SqlError::new(
-                    SqlState::NULL_VALUE_NOT_ALLOWED,
-                    "array subscript in assignment must not be null",
-                )
-            })?),
-            None => None,
-        };
+        let mut path = Vec::new();
+        for part in &target.path {
+            path.push(match part {
+                PlacePart::Field(name) => Part::Field(name),
+                PlacePart::Subscripts(list) => {
+                    Part::Subscripts(list.iter().map(|sql| self.value(sql)).collect::<RunResult<_>>()?)
+                }
+            });
+        }
         let (old, declared) = (self.frame.values[target.variable].clone(), self.frame.types[target.variable]);
         let variable = &self.routine.program.variables[target.variable];
-        let new =
-            self.with_part((old, declared), (&variable.name, &target.fields, subscript), (value, from))?;
+        let new = self.with_part((old, declared), (&variable.name, &path), (value, from))?;
         if new.is_null() && variable.is_not_null {
             let message =
                 format!("null value cannot be assigned to variable \"{}\" declared NOT NULL", variable.name);
@@ -95,26 +98,61 @@ impl Interpreter<'_, '_> {
         Ok(())
     }
 
-    /// Returns what a value becomes if the part at a path gets a new value. The path has a name, fields and a subscript.
+    /// Returns what an array or a `jsonb` becomes if the item at some subscripts is replaced. `change` gets the old item.
+    fn with_item(
+        &self,
+        (whole, declared): (Datum, DeclaredType),
+        subscripts: &[(Datum, SqlType)],
+        change: impl FnOnce((Datum, DeclaredType)) -> RunResult<Datum>,
+    ) -> RunResult<Datum> {
+        let convert_all = |to: SqlType| {
+            subscripts
+                .iter()
+                .map(|(value, from)| self.convert(value.clone(), *from, to.into()))
+                .collect::<RunResult<Vec<_>>>()
+        };
+        let changed = if declared.sql_type.is_array {
+            let numbers = convert_all(SqlType::INT4)?.iter().map(Datum::as_int).collect::<Option<Vec<_>>>();
+            let numbers = numbers.ok_or_else(|| {
+                SqlError::new(
+                    SqlState::NULL_VALUE_NOT_ALLOWED,
+                    "array subscript in assignment must not be null",
+                )
+            })?;
+            let old = if let Datum::Array(array) = &whole { array.element(&numbers).cloned() } else { None };
+            let element = DeclaredType { sql_type: declared.sql_type.base.into(), domain: None, ..declared };
+            SqlArray::with_element(&whole, &numbers, change((old.into(), element))?)?.into()
+        } else if declared.sql_type == SqlType::JSONB {
+            let types = [vec![SqlType::JSONB; 2], vec![SqlType::TEXT; subscripts.len()]].concat();
+            let arguments =
+                [vec![whole, change((Datum::Null, SqlType::JSONB.into()))?], convert_all(SqlType::TEXT)?]
+                    .concat();
+            self.executor.call(&resolve_function("jsonb_set_element", &types)?, &arguments)?
+        } else {
+            return Err(mismatch(&format!(
+                "cannot subscript type {} because it does not support subscripting",
+                declared.sql_type
+            ))
+            .into());
+        };
+        self.convert(changed, declared.sql_type, DeclaredType { modifier: -1, ..declared })
+    }
+
+    /// Returns what a value with a name becomes if the part at a path gets a new value.
     fn with_part(
         &self,
         (whole, declared): (Datum, DeclaredType),
-        (name, path, subscript): (&str, &[String], Option<i64>),
+        (name, path): (&str, &[Part<'_>]),
         (value, from): (Datum, SqlType),
     ) -> RunResult<Datum> {
-        let Some((first, rest)) = path.split_first() else {
-            let Some(subscript) = subscript else { return self.convert(value, from, declared) };
-            if !declared.sql_type.is_array {
-                return Err(SqlError::unsupported(format_args!(
-                    "assigning to a subscript of type {}",
-                    declared.sql_type
-                ))
-                .into());
+        let (first, rest) = match path {
+            [] => return self.convert(value, from, declared),
+            [Part::Subscripts(list), rest @ ..] => {
+                return self.with_item((whole, declared), list, |old| {
+                    self.with_part(old, (name, rest), (value, from))
+                });
             }
-            let element = DeclaredType { sql_type: declared.sql_type.base.into(), domain: None, ..declared };
-            let array =
-                SqlArray::with_element(&whole, &[subscript], self.convert(value, from, element)?)?.into();
-            return self.convert(array, declared.sql_type, DeclaredType { modifier: -1, ..declared });
+            [Part::Field(first), rest @ ..] => (*first, rest),
         };
         let (fields, mut values) = match (&whole, declared.sql_type.base) {
             (Datum::Record(row), _) => (row.fields().clone(), row.values().to_vec()),
@@ -129,16 +167,16 @@ impl Interpreter<'_, '_> {
                 .into());
             }
         };
-        let position = fields.iter().position(|field| field.name == *first);
+        let position = fields.iter().position(|field| field.name == first);
         let position = position.ok_or_else(|| {
             SqlError::new(SqlState::UNDEFINED_COLUMN, format!("record \"{name}\" has no field \"{first}\""))
         })?;
         values.resize(fields.len(), Datum::Null);
         let RecordField { sql_type, modifier, .. } = fields[position];
         let attributes = self.state().schema.attributes(declared.sql_type).unwrap_or_default();
-        let domain = attributes.iter().find(|column| column.name == *first).and_then(|column| column.domain);
+        let domain = attributes.iter().find(|column| column.name == first).and_then(|column| column.domain);
         let part = (std::mem::take(&mut values[position]), DeclaredType { sql_type, modifier, domain });
-        values[position] = self.with_part(part, (first, rest, subscript), (value, from))?;
+        values[position] = self.with_part(part, (first, rest), (value, from))?;
         Ok(SqlRecord::new(fields, values)?.into())
     }
 
@@ -150,8 +188,8 @@ impl Interpreter<'_, '_> {
         row: Option<Vec<Datum>>,
     ) -> RunResult<()> {
         let row = row.unwrap_or_else(|| vec![Datum::Null; fields.len()]);
-        if let [only @ AssignedPlace { variable, subscript: None, .. }] = targets
-            && only.fields.is_empty()
+        if let [only @ AssignedPlace { variable, path }] = targets
+            && path.is_empty()
             && self.frame.types[*variable].sql_type.is_row()
         {
             return self.assign(only, SqlRecord::new(fields, row)?.into(), SqlType::RECORD);

@@ -3,11 +3,14 @@
 use std::sync::Arc;
 
 use kv::KvSavepoint;
-use sql_syntax::plpgsql::{Raise, Step, condition_codes, parse_code};
+use sql_syntax::plpgsql::{Raise, Source, Step, condition_codes, parse_code};
 use sql_types::{Datum, SqlError, SqlState, SqlType, check_value_size, count_steps, to_text};
 
 use super::interpreter::Interpreter;
-use crate::{interruption::RunResult, role_changes::RoleChanges, schema::DatabaseSchema, system::Setting};
+use crate::{
+    constraint_modes::ConstraintModes, interruption::RunResult, kept_cursors::KeptCursors,
+    role_changes::RoleChanges, schema::DatabaseSchema, system::Setting,
+};
 
 /// Length beyond which the context of an error names no further functions.
 const MAX_CONTEXT_BYTES: usize = 4 << 10;
@@ -19,6 +22,10 @@ pub(super) struct BlockStart {
     transaction: Option<KvSavepoint>,
     deferred_checks: usize,
     notifications: usize,
+    subscriptions: usize,
+    /// The number of kept cursors that the session had opened.
+    cursors: u64,
+    constraint_modes: Option<ConstraintModes>,
     schema: Option<Arc<DatabaseSchema>>,
     role_changes: Option<RoleChanges>,
     settings: Vec<Setting>,
@@ -37,12 +44,14 @@ fn step_name(step: &Step) -> &'static str {
     match step {
         Step::Declare { .. } => "DECLARE",
         Step::Assign(..) => "assignment",
+        Step::Perform(Source::Dynamic { .. }) | Step::Run { source: Source::Dynamic { .. }, .. } => "EXECUTE",
+        Step::Raise(raise) if raise.code == Some(SqlState::ASSERT_FAILURE) => "ASSERT",
         Step::Perform(_) | Step::Run { .. } => "SQL statement",
         Step::Jump(_) | Step::JumpUnless(..) | Step::Protect(_) => "IF",
-        Step::Open { is_loop: true, .. } | Step::Fetch { end: Some(_), .. } => "FOR",
-        Step::Open { .. } => "OPEN",
+        Step::BeginLoop(_) | Step::NextRow { .. } | Step::EndLoop(_) => "FOR",
+        Step::Open(..) => "OPEN",
         Step::Fetch { .. } => "FETCH",
-        Step::Close { .. } => "CLOSE",
+        Step::Close(_) => "CLOSE",
         Step::Raise(_) | Step::RaiseAgain(_) => "RAISE",
         Step::Diagnostics { .. } => "GET DIAGNOSTICS",
         Step::Return(_) => "RETURN",
@@ -62,6 +71,9 @@ impl Interpreter<'_, '_> {
             transaction: transaction.map(|mut transaction| transaction.savepoint()),
             deferred_checks: effects.deferred_checks.len(),
             notifications: effects.notifications.len(),
+            subscriptions: effects.subscriptions.len(),
+            cursors: effects.cursors.as_ref().unwrap_or(&executor.state.cursors).opened,
+            constraint_modes: effects.constraint_modes.clone(),
             schema: effects.schema.clone(),
             role_changes: effects.role_changes.clone(),
             settings: executor.state.deferred_settings.lock().clone(),
@@ -108,6 +120,12 @@ impl Interpreter<'_, '_> {
         let mut effects = self.executor.effects.borrow_mut();
         effects.deferred_checks.truncate(start.deferred_checks);
         effects.notifications.truncate(start.notifications);
+        effects.subscriptions.truncate(start.subscriptions);
+        effects
+            .cursors
+            .iter_mut()
+            .for_each(|cursors| KeptCursors::retain(cursors, |cursor| cursor.number < start.cursors));
+        effects.constraint_modes = start.constraint_modes;
         (effects.schema, effects.role_changes) = (start.schema, start.role_changes);
         *self.executor.state.deferred_settings.lock() = start.settings;
         self.frame.values[handler.code_variable] = error.code.to_string().into();
@@ -177,6 +195,7 @@ impl Interpreter<'_, '_> {
                 "hint" => error.hint = Some(text),
                 "column" => error.column = Some(text),
                 "constraint" => error.constraint = Some(text),
+                "datatype" => error.data_type = Some(text),
                 "table" => error.table = Some(text),
                 "schema" => error.schema = Some(text),
                 _ => {
@@ -230,6 +249,7 @@ impl Interpreter<'_, '_> {
             "pg_exception_context" => error.context.as_deref(),
             "column_name" => error.column.as_deref(),
             "constraint_name" => error.constraint.as_deref(),
+            "pg_datatype_name" => error.data_type.as_deref(),
             "table_name" => error.table.as_deref(),
             "schema_name" => error.schema.as_deref(),
             _ => None,

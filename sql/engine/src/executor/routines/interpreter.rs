@@ -4,16 +4,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use sql_syntax::{
     ast::Statement,
-    plpgsql::{AssignedPlace, Source, Sql, Step},
+    plpgsql::{AssignedPlace, PlacePart, Source, Sql, Step},
 };
 use sql_types::{Datum, RecordField, SqlError, SqlState, SqlType, count_steps};
 
 use super::{
-    assignments::mismatch,
-    compiled::Routine,
-    cursors::{Cursor, closed_cursor},
-    errors::BlockStart,
-    statements::StatementResult,
+    assignments::mismatch, compiled::Routine, errors::BlockStart, loops::Loop, statements::StatementResult,
 };
 use crate::{
     executor::{Executor, ROW_STEPS},
@@ -37,8 +33,8 @@ pub(super) struct RoutineFrame {
     pub(super) result: DeclaredType,
     /// The fields of the result, if it is a row of the output parameters.
     pub(super) outputs: Option<Arc<[RecordField]>>,
-    /// The open cursors, by their variables.
-    pub(super) cursors: BTreeMap<usize, Cursor>,
+    /// The running loops over rows, by the positions of their first instructions.
+    pub(super) loops: BTreeMap<usize, Loop>,
     /// The last start of each handler's block, and the last error that it has caught.
     pub(super) block_starts: BTreeMap<usize, BlockStart>,
     pub(super) caught: BTreeMap<usize, SqlError>,
@@ -56,7 +52,7 @@ impl RoutineFrame {
         let others = std::iter::repeat((SqlType::TEXT.into(), Datum::Null));
         let all = given.into_iter().chain([(SqlType::BOOL.into(), false.into())]).chain(others);
         let (types, values) = all.take(routine.program.variables.len().max(found + 1)).unzip();
-        let (cursors, block_starts, caught) = Default::default();
+        let (loops, block_starts, caught) = Default::default();
         RoutineFrame {
             routine,
             next: 0,
@@ -66,7 +62,7 @@ impl RoutineFrame {
             row_count: 0,
             result,
             outputs,
-            cursors,
+            loops,
             block_starts,
             caught,
         }
@@ -158,34 +154,32 @@ impl<'r, 'e> Interpreter<'r, 'e> {
                     self.frame.next = *next;
                 }
             }
-            Step::Open { cursor, rows, is_loop } => {
-                if !is_loop && self.frame.cursors.contains_key(cursor) {
-                    let name = &self.routine.program.variables[*cursor].name;
-                    return Err(SqlError::new(
-                        SqlState::DUPLICATE_CURSOR,
-                        format!("cursor \"{name}\" already in use"),
+            Step::BeginLoop(rows) => {
+                let begun = self.begin_loop(rows)?;
+                self.frame.loops.insert(self.frame.next - 1, begun);
+            }
+            Step::NextRow { targets, end } => {
+                if !self.next_row(self.frame.next - 2, targets)? {
+                    self.frame.next = *end;
+                }
+            }
+            Step::EndLoop(first) => {
+                self.frame.values[self.frame.found] =
+                    self.frame.loops.remove(first).is_some_and(|ended| ended.has_found).into()
+            }
+            Step::Open(cursor, source) => self.open(*cursor, source)?,
+            Step::Fetch { cursor, direction, count, targets } => {
+                let missing = || {
+                    SqlError::new(
+                        SqlState::NULL_VALUE_NOT_ALLOWED,
+                        "relative or absolute cursor position is null",
                     )
-                    .into());
-                }
-                let opened = self.open(rows)?;
-                self.frame.cursors.insert(*cursor, opened);
+                };
+                let count = self.value_as(count, SqlType::INT8)?.as_int().ok_or_else(missing)?;
+                let found = self.fetch(*cursor, (*direction, count), targets)?;
+                self.count(found, true);
             }
-            Step::Fetch { cursor, targets, end } => match (self.fetch(*cursor, targets, end.is_some())?, end)
-            {
-                (is_found, None) => self.count(is_found.into(), true),
-                (false, Some(end)) => self.frame.next = *end,
-                (true, Some(_)) => {}
-            },
-            Step::Close { cursor, is_loop } => {
-                let closed = self
-                    .frame
-                    .cursors
-                    .remove(cursor)
-                    .ok_or_else(|| closed_cursor(&self.routine.program.variables[*cursor].name))?;
-                if *is_loop {
-                    self.frame.values[self.frame.found] = closed.has_found.into();
-                }
-            }
+            Step::Close(cursor) => self.close(*cursor)?,
             Step::Protect(handler) => _ = self.frame.block_starts.insert(*handler, self.block_start()),
             Step::Raise(raise) => self.raise(raise)?,
             Step::RaiseAgain(handler) => return Err(self.caught(*handler)?.clone().into()),
@@ -234,7 +228,9 @@ impl<'r, 'e> Interpreter<'r, 'e> {
             };
         };
         let (count, row) = (result.rows.count, result.rows.drain().next().transpose()?);
-        let is_change = statement.is_some_and(|(statement, _)| !matches!(statement, Statement::Query(_)));
+        let is_change = statement.is_some_and(|(statement, _)| {
+            statement.is_query_or_change() && !matches!(statement, Statement::Query(_))
+        });
         match statement {
             Some((Statement::Call(_), scope)) if targets.is_empty() => {
                 // Each column has the dotted name of the variable that was its argument.
@@ -242,7 +238,10 @@ impl<'r, 'e> Interpreter<'r, 'e> {
                     let path = Vec::from_iter(field.name.split('.').map(str::to_owned));
                     let Some((variable, rest)) = self.routine.program.find(scope, &path)? else { continue };
                     self.assign(
-                        &AssignedPlace { variable, fields: rest.to_vec(), subscript: None },
+                        &AssignedPlace {
+                            variable,
+                            path: rest.iter().cloned().map(PlacePart::Field).collect(),
+                        },
                         value,
                         field.sql_type,
                     )?;

@@ -43,7 +43,10 @@ impl Interpreter<'_, '_> {
             effects.schema.as_ref().unwrap_or(&caller.schema),
             effects.role_changes.as_ref().unwrap_or(&caller.role_changes),
         );
-        let settings = caller.deferred_settings.lock().clone();
+        let (settings, modes) = (
+            caller.deferred_settings.lock().clone(),
+            effects.constraint_modes.as_ref().unwrap_or(&caller.constraint_modes),
+        );
         let has_settings = match &self.changed_state {
             Some((_, applied)) => *applied == settings,
             None => {
@@ -58,6 +61,7 @@ impl Interpreter<'_, '_> {
         };
         if has_settings
             && Arc::ptr_eq(schema, &current.schema)
+            && *modes == current.constraint_modes
             && role_changes.0.is_empty()
             && current.role_changes.0.is_empty()
         {
@@ -66,6 +70,7 @@ impl Interpreter<'_, '_> {
         let mut state = SessionState {
             schema: schema.clone(),
             role_changes: role_changes.clone(),
+            constraint_modes: modes.clone(),
             dialect: Dialect::Postgresql,
             partition: None,
             deferred_settings: caller.deferred_settings.clone(),

@@ -1,46 +1,48 @@
 //! Runs the statements and the expressions of SQL within a function.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
-use core_types::ReadTier;
 use sql_syntax::{
     STEPS_PER_TEXT_BYTE,
-    ast::{RoleAction, SchemaStatement, Statement},
-    plpgsql::{BodyHeader, Program, Scope, Source, Sql},
+    ast::{Expr, Statement},
+    plpgsql::{Program, Scope, Source, Sql},
 };
 use sql_types::{Datum, RecordField, SqlError, SqlResult, SqlState, SqlType, count_long_work, count_steps};
 
 use super::{compiled::StatementPlan, interpreter::Interpreter};
 use crate::{
-    binder::{Locals, bind_in_function},
-    command_names::{command_name, must_run_alone},
+    binder::{Locals, bind_arguments, bind_in_function},
     executor::{CachedPlan, Executor, PlanOutput, estimated_memory, nesting::Nesting},
-    interruption::{Interruption, RunResult, read_only_error},
-    plan::{Action, Plan},
+    interruption::RunResult,
+    plan::{Action, Plan, explain},
+    privileges::Protected,
     results::ResultColumn,
-    role_statements::{access_change, check_role_change},
     schema::{DeclaredType, is_temporary},
+    session::{PreparedSql, check_argument_count, undefined_statement},
     spill::{KeptRows, RowBuffer},
-    variables::setting_text,
 };
 
 /// The result of a statement in a function.
 pub(super) struct StatementResult {
     /// `None` if the statement returns no rows.
-    columns: Option<Arc<[ResultColumn]>>,
+    pub(super) columns: Option<Arc<[ResultColumn]>>,
     pub(super) rows: KeptRows,
     /// Number of the rows that it has returned or changed. `None` for a statement of another kind.
     pub(super) count: Option<u64>,
 }
 
+pub(super) fn fields_of_result(columns: &[ResultColumn]) -> Arc<[RecordField]> {
+    let field = |column: &ResultColumn| RecordField {
+        name: column.name.clone(),
+        sql_type: column.sql_type,
+        modifier: column.modifier,
+    };
+    columns.iter().map(field).collect()
+}
+
 impl StatementResult {
     pub(super) fn fields(&self) -> Option<Arc<[RecordField]>> {
-        let field = |column: &ResultColumn| RecordField {
-            name: column.name.clone(),
-            sql_type: column.sql_type,
-            modifier: column.modifier,
-        };
-        self.columns.as_ref().map(|columns| columns.iter().map(field).collect())
+        self.columns.as_deref().map(fields_of_result)
     }
 }
 
@@ -51,6 +53,8 @@ struct NestedStatement<'s> {
     /// The plan of an earlier run. Afterwards, that of this run.
     plan: Option<Arc<StatementPlan>>,
     is_volatile: bool,
+    /// The search path in which its names are looked up instead of the session's.
+    search_path: Option<&'s str>,
 }
 
 impl Interpreter<'_, '_> {
@@ -102,6 +106,7 @@ impl Interpreter<'_, '_> {
             text_bytes: sql.text_bytes,
             plan: known.clone(),
             is_volatile: self.is_volatile(),
+            search_path: self.routine.function.as_ref().and_then(|function| function.body_path.as_deref()),
         };
         let result = self.with_executor(&self.locals(sql.scope), |executor| executor.run_nested(&mut nested));
         if let Some(plan) = nested.plan.filter(|plan| known.is_none_or(|known| !Arc::ptr_eq(plan, &known))) {
@@ -125,8 +130,7 @@ impl Interpreter<'_, '_> {
             values.push(self.frame.values[*variable].clone());
             types.push(self.frame.types[*variable]);
         }
-        let program =
-            Program::new(&BodyHeader { label: "", variables: &vec![""; values.len()], database: "" });
+        let program = Program::with_parameters(values.len());
         let locals = Locals { program: &program, scope, types: &types, values: &values, tables: &tables };
         let _memory = self.executor.services.memory.keep(estimated_memory(text.len()), 0)?;
         count_steps(STEPS_PER_TEXT_BYTE * text.len())?;
@@ -138,6 +142,7 @@ impl Interpreter<'_, '_> {
                 text_bytes: text.len(),
                 plan: None,
                 is_volatile: self.is_volatile(),
+                search_path: None,
             };
             result = self.with_executor(&locals, |executor| executor.run_nested(&mut nested))?;
         }
@@ -205,35 +210,79 @@ impl Executor<'_> {
                 let PlanOutput { rows, changed, .. } = self.run_plan(&plan)?;
                 let count =
                     if matches!(plan.action, Action::Select(_)) { rows.count as u64 } else { changed };
-                return Ok(StatementResult {
+                Ok(StatementResult {
                     columns: plan.columns.clone(),
                     rows,
                     count: plan.layout.routine_command.is_none().then_some(count),
-                });
+                })
             }
-            Statement::Schema(change) => {
-                return Ok(StatementResult {
-                    count: self.change_schema(change, nested.is_volatile)?,
-                    ..self.no_result()?
-                });
+            Statement::Explain(_, options) if !options.analyzes => {
+                let plan = self.nested_plan(nested)?;
+                plan.layout.accesses.iter().try_for_each(|(table, privilege)| {
+                    self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)
+                })?;
+                count_long_work()?;
+                let column = ResultColumn {
+                    sql_type: if options.is_json { SqlType::JSON } else { SqlType::TEXT },
+                    ..ResultColumn::text("QUERY PLAN")
+                };
+                Ok(self.text_result(column, explain(&plan, *options, None))?)
             }
-            Statement::Role { name, action } => {
-                self.change_role(name.as_deref(), action, nested.is_volatile)?
+            Statement::Show(Some(name)) => {
+                let (name, value) = self.state.variables.show(name)?;
+                Ok(self.text_result(ResultColumn::text(&name), vec![value])?)
             }
-            Statement::Lock { tables, mode, waits } => {
-                self.admit_change("LOCK TABLE", nested.is_volatile, false)?;
-                self.lock_tables(tables, *mode, *waits)?;
+            Statement::Execute { name, arguments } => {
+                self.with_prepared(name, arguments, |executor, statement| {
+                    executor.run_nested(&mut NestedStatement { statement, plan: None, ..*nested })
+                })
             }
-            Statement::Set { name, values, is_local } => {
-                let text = setting_text(name, Some(&values[..]).filter(|values| !values.is_empty()))?;
-                self.state.defer_setting(name, text.as_deref(), *is_local)?;
-            }
-            Statement::Reset(Some(name)) => self.state.defer_setting(name, None, false).map(drop)?,
-            // Statistics affect no result, and the node gathers them by itself after the commit.
-            Statement::Analyze(_) => {}
-            _ => return Err(SqlError::unsupported("this kind of statement in a function").into()),
+            command => Ok(StatementResult {
+                count: self.run_command(command, nested.is_volatile)?,
+                ..self.no_result()?
+            }),
         }
-        Ok(self.no_result()?)
+    }
+
+    pub(crate) fn named_statement(&self, name: &str) -> SqlResult<Arc<PreparedSql>> {
+        self.services.named_statements.lock().get(name).cloned().ok_or_else(|| undefined_statement(name))
+    }
+
+    /// Runs `body` with a statement of `PREPARE`, and with an executor whose variables are the arguments.
+    fn with_prepared<T>(
+        &self,
+        name: &str,
+        arguments: &[Expr],
+        body: impl FnOnce(&mut Executor<'_>, &Statement) -> RunResult<T>,
+    ) -> RunResult<T> {
+        let prepared = self.named_statement(name)?;
+        let (statement, types) =
+            (prepared.statement().ok_or_else(|| undefined_statement(name))?, prepared.parameter_types());
+        check_argument_count(name, arguments.len(), types.len())?;
+        let values = bind_arguments(self.state, arguments, types)?
+            .iter()
+            .map(|scalar| self.evaluate(scalar, &[]))
+            .collect::<RunResult<Vec<_>>>()?;
+        let (program, types) = (
+            Program::with_parameters(values.len()),
+            Vec::from_iter(types.iter().copied().map(DeclaredType::from)),
+        );
+        let locals = Locals {
+            program: &program,
+            scope: values.len().checked_sub(1),
+            types: &types,
+            values: &values,
+            tables: &[],
+        };
+        self.nested(self.state, Nesting { locals: Some(&locals), ..self.nesting }, |executor| {
+            body(executor, statement)
+        })
+    }
+
+    fn text_result(&self, column: ResultColumn, texts: Vec<String>) -> SqlResult<StatementResult> {
+        let (mut rows, count) = (RowBuffer::new(&self.services.spill), texts.len() as u64);
+        texts.into_iter().try_for_each(|text| rows.push(vec![text.into()]))?;
+        Ok(StatementResult { columns: Some([column].into()), rows: rows.finish()?, count: Some(count) })
     }
 
     fn nested_plan(&self, nested: &mut NestedStatement<'_>) -> RunResult<Arc<Plan>> {
@@ -247,64 +296,11 @@ impl Executor<'_> {
             return Ok(known.cached.plan.clone());
         }
         count_steps(STEPS_PER_TEXT_BYTE * nested.text_bytes)?;
-        let (plan, read) = bind_in_function(self.state, nested.statement, locals)?;
+        let own_state = nested.search_path.map(|path| self.state.with_search_path(path)).transpose()?;
+        let (plan, read) =
+            bind_in_function(own_state.as_ref().unwrap_or(self.state), nested.statement, locals)?;
         let variables = read.into_iter().map(|position| (position, locals.type_of(position))).collect();
         let cached = CachedPlan::new(plan, self, estimated_memory(nested.text_bytes) / 2)?;
         Ok(nested.plan.insert(Arc::new(StatementPlan { cached, variables })).cached.plan.clone())
-    }
-
-    /// Fails unless a function may run a command that changes or locks something. `is_shared` says whether others see that.
-    fn admit_change(&self, command: &str, is_volatile: bool, is_shared: bool) -> SqlResult<()> {
-        if !is_volatile {
-            Err(SqlError::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                format!("{command} is not allowed in a non-volatile function"),
-            ))
-        } else if is_shared && self.state.variables.is_read_only() {
-            Err(read_only_error(command))
-        } else if !self.allows_changes.get() {
-            Err(SqlError::unsupported(format_args!(
-                "{command} in a function that an index or a schema change calls"
-            )))
-        } else {
-            let shortest = &mut self.effects.borrow_mut().lock_timeout;
-            *shortest = shortest.iter().copied().chain(self.state.variables.lock_timeout()).min();
-            Ok(())
-        }
-    }
-
-    /// Returns the number of rows of `CREATE TABLE AS`.
-    fn change_schema(&mut self, change: &SchemaStatement, is_volatile: bool) -> RunResult<Option<u64>> {
-        if let Some(command) = must_run_alone(change) {
-            return Err(SqlError::new(
-                SqlState::ACTIVE_SQL_TRANSACTION,
-                format!("{command} cannot be executed from a function"),
-            )
-            .into());
-        }
-        self.admit_change(command_name(change), is_volatile, true)?;
-        count_long_work()?;
-        if self.tier == ReadTier::Memory {
-            return Err(Interruption::NeedsThread);
-        }
-        self.allows_changes.set(false);
-        Ok((self.services.change_schema)(self, change)?
-            .strip_prefix("SELECT ")
-            .and_then(|count| count.parse().ok()))
-    }
-
-    fn change_role(&self, name: Option<&str>, action: &RoleAction, is_volatile: bool) -> SqlResult<()> {
-        self.admit_change(action.command_name(), is_volatile, true)?;
-        let name = name.unwrap_or(self.state.current_user());
-        if let Some(notice) = check_role_change(self.state, name, action)? {
-            return self.raise_notice("NOTICE", notice);
-        } else if matches!(action, RoleAction::Create(options) | RoleAction::Alter(options) if options.password.is_some())
-        {
-            return Err(SqlError::unsupported("setting a password in a function"));
-        }
-        let mut changes = self.state.role_changes.clone();
-        changes.add(access_change(name, action, BTreeMap::new()))?;
-        self.effects.borrow_mut().role_changes = Some(changes);
-        Ok(())
     }
 }
