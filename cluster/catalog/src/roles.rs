@@ -154,7 +154,7 @@ fn changed_roles<'a>(old: &'a AccessRules, new: &'a AccessRules) -> impl Iterato
 fn check_size(role: &Role) -> Result<(), Error> {
     if crate::record::encode(role).len() > MAX_ROLE_BYTES {
         return Err(Error::invalid(format!(
-            "the role {} would have too many permissions, or its verifiers are too long",
+            "the role {} would have too many permissions or options, or its verifiers are too long",
             role.name
         )));
     }
@@ -164,7 +164,8 @@ fn check_size(role: &Role) -> Result<(), Error> {
 /// Returns roughly how much memory a role takes.
 pub(crate) fn memory_bytes_of(role: &Role) -> usize {
     let verifiers: usize = role.verifiers.values().map(String::len).sum();
-    1024 + verifiers + 256 * (role.member_of.len() + role.grants.len())
+    let options: usize = role.options.iter().map(|(name, value)| 128 + name.len() + value.len()).sum();
+    1024 + verifiers + options + 256 * (role.member_of.len() + role.grants.len())
 }
 
 #[cfg(test)]
