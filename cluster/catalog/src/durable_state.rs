@@ -749,6 +749,6 @@ mod tests {
         let mut tree = Tree::new();
         write(&mut tree, &mut changes);
         let all: Vec<u8> = tree.into_iter().flat_map(|(key, value)| [key, value]).flatten().collect();
-        assert_eq!((all.len(), core_types::token_of(&all)), (5214, -4_235_365_152_228_800_101));
+        assert_eq!((all.len(), core_types::token_of(&all)), (5223, -3_646_166_998_825_462_583));
     }
 }

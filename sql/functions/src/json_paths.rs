@@ -82,6 +82,7 @@ fn run(call: &FunctionCall<'_>, path: &JsonPath, uses_zone: bool, sink: Sink<'_>
     };
     let evaluation = Evaluation {
         root: call.jsonb(0)?,
+        objects: 0.into(),
         variables,
         is_strict: path.is_strict,
         uses_zone,

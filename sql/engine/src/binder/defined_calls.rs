@@ -62,7 +62,13 @@ impl Binder<'_> {
     pub(super) fn defined_candidates(&self, call: &CallExpr) -> Vec<Arc<Function>> {
         // The arguments of a built-in aggregate must be bound in its own way.
         let is_hidden = call.name.schema.is_none() && is_aggregate(&call.name.name);
-        self.defined_with_name(call).filter(|function| function.aggregate.is_none() && !is_hidden).collect()
+        let has_aggregate = !self.defined_aggregates(call).is_empty();
+        let may_be_meant = |function: &Arc<Function>| {
+            function.aggregate.is_none()
+                && !is_hidden
+                && (!has_aggregate || match_arguments(function, call).is_some())
+        };
+        self.defined_with_name(call).filter(may_be_meant).collect()
     }
 
     pub(super) fn defined_aggregates(&self, call: &CallExpr) -> Vec<Arc<Function>> {

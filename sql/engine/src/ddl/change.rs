@@ -357,6 +357,7 @@ fn is_shared<T>(old: &BTreeMap<u32, Arc<T>>, new: &BTreeMap<u32, Arc<T>>) -> boo
 }
 
 /// Returns both tables of each foreign key that was added or dropped, or one of whose tables has new storage.
+/// A foreign key to a partitioned table counts once for each partition.
 ///
 /// Their definitions are stored again. A concurrent writer of either table then conflicts, rather than miss
 /// the foreign key or look for the other table's rows in the old storage.
@@ -365,8 +366,11 @@ fn tables_with_changed_references(old: &DatabaseSchema, new: &DatabaseSchema) ->
         let mut references = BTreeSet::new();
         for table in schema.tables.values() {
             for key in &table.foreign_keys {
-                let parent_storage = schema.tables.get(&key.parent).map(|parent| parent.storage);
-                references.insert(([table.oid, key.parent], key.oid, table.storage, parent_storage));
+                let parents =
+                    schema.tables.get(&key.parent).into_iter().flat_map(|own| schema.with_descendants(own));
+                references.extend(
+                    parents.map(|parent| ([table.oid, parent.oid], key.oid, table.storage, parent.storage)),
+                );
             }
         }
         references

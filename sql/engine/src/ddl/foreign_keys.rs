@@ -14,7 +14,7 @@ use super::{
 use crate::{
     access::Privilege,
     interruption::RunResult,
-    schema::{ColumnDefault, ForeignKey, ForeignKeyAction, Index, Table},
+    schema::{ColumnDefault, DatabaseSchema, ForeignKey, ForeignKeyAction, Index, Table},
 };
 
 pub(super) fn add_foreign_key(
@@ -196,6 +196,22 @@ pub(super) fn check_parents_exist(
     for_each_row(change, table, |row| {
         if std::mem::take(&mut is_first) {
             protect_parents(change, key)?;
+        }
+        change.executor.check_parent(&change.schema, table, key, &row)
+    })
+}
+
+/// Fails if a row has lost the parent that it had in the schema `before`, even if the foreign key is `NOT VALID`.
+pub(super) fn check_parents_remain(
+    change: &mut Change<'_, '_>,
+    before: &DatabaseSchema,
+    table: &Table,
+    key: &ForeignKey,
+) -> RunResult<()> {
+    protect_parents(change, key)?;
+    for_each_row(change, table, |row| {
+        if change.executor.lacks_parent(before, key, &row)? {
+            return Ok(());
         }
         change.executor.check_parent(&change.schema, table, key, &row)
     })

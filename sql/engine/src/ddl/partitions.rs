@@ -9,7 +9,7 @@ use super::{
     change::Change,
     create_table::add_table,
     dependencies::expressions_with,
-    foreign_keys::check_parents_exist,
+    foreign_keys::check_parents_remain,
     partition_bounds::{column_of_partition, new_bound, set_partition_key},
     table_rows::{for_each_row, rewrite_with},
 };
@@ -203,6 +203,7 @@ pub(super) fn detach(change: &mut Change<'_, '_>, parent: u32, name: &QualifiedN
     for oid in Vec::from_iter(change.schema.with_descendants(&table).into_iter().map(|table| table.oid)) {
         change.table_mut(oid)?.triggers.retain(|trigger| !names.contains(&&trigger.name));
     }
+    let before = change.schema.clone();
     change.table_mut(table.oid)?.partition_of = None;
     change.table_mut(parent)?.remove_partition(table.oid);
     let references = Vec::from_iter(
@@ -212,9 +213,7 @@ pub(super) fn detach(change: &mut Change<'_, '_>, parent: u32, name: &QualifiedN
             .map(|(child, key)| (child.oid, key.clone())),
     );
     for (child, key) in references {
-        // The child counts as changed, so that its writers no longer find their parents in the partition.
-        change.table_mut(child)?;
-        check_parents_exist(change, &*change.table(child)?, &key)?;
+        check_parents_remain(change, &before, &*change.table(child)?, &key)?;
     }
     Ok(())
 }

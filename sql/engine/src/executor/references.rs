@@ -311,13 +311,21 @@ impl Executor<'_> {
         key: &ForeignKey,
         row: &StoredRow,
     ) -> RunResult<()> {
-        let read = |unique_key: &[u8]| Ok(self.transaction().get(unique_key, self.tier)?);
-        if !has_null(key, &key.columns, &row.values)
-            && find_parent(schema, key, (&key.columns, &row.values), read)?.is_none()
-        {
+        if self.lacks_parent(schema, key, row)? {
             return Err(self.missing_parent(table, key, schema.table(key.parent)?, row).into());
         }
         Ok(())
+    }
+
+    pub(crate) fn lacks_parent(
+        &self,
+        schema: &DatabaseSchema,
+        key: &ForeignKey,
+        row: &StoredRow,
+    ) -> RunResult<bool> {
+        let read = |unique_key: &[u8]| Ok(self.transaction().get(unique_key, self.tier)?);
+        Ok(!has_null(key, &key.columns, &row.values)
+            && find_parent(schema, key, (&key.columns, &row.values), read)?.is_none())
     }
 
     fn missing_parent(&self, child: &Table, key: &ForeignKey, parent: &Table, row: &StoredRow) -> SqlError {

@@ -70,3 +70,14 @@ async fn a_new_reference_and_the_removal_of_its_partition_or_row_see_each_other(
         );
     }
 }
+
+#[tokio::test]
+async fn a_new_foreign_key_and_a_writer_of_a_partition_see_each_other() {
+    for removal in ["DELETE FROM low", "TRUNCATE low"] {
+        let (_engine, mut a, mut b) = with_partitions().await;
+        run(&mut a, "ALTER TABLE p ADD PRIMARY KEY (k); CREATE TABLE child AS TABLE p").await;
+        run(&mut b, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM p").await;
+        run(&mut a, "ALTER TABLE child ADD FOREIGN KEY (k) REFERENCES p").await;
+        assert_eq!(ask(&mut b, &format!("{removal}; COMMIT")).await, "40001", "{removal}");
+    }
+}

@@ -1,6 +1,6 @@
 //! Tests policies, and the privileges with which views and refreshes read.
 
-use api::Role;
+use api::{Permission, Role};
 
 use super::{
     ask,
@@ -155,9 +155,11 @@ async fn a_temporary_table_cannot_replace_one_that_a_policy_reads() {
 
 #[tokio::test]
 async fn a_change_stream_does_not_show_rows_that_policies_hide() {
-    let (setup, mut admin, mut ann) = with_notes().await;
+    let (setup, _admin, mut ann) = with_notes().await;
     run(&mut setup.log_in_to_spanner("admin").await, "CREATE CHANGE STREAM changes FOR notes").await;
-    run(&mut admin, "GRANT SELECT ON changes TO ann").await;
+    let everything =
+        ("data:postgresql:postgres/*".parse().unwrap(), [Permission::Read].into_iter().collect());
+    setup.put(Role { grants: [everything].into(), ..role(2, "ann") });
 
     run(&mut ann, "SELECT 1").await;
     assert!(

@@ -362,7 +362,7 @@ SELECT pg_get_triggerdef(oid, true) FROM pg_trigger WHERE tgrelid = 'film'::regc
 > CREATE TRIGGER z BEFORE UPDATE ON film FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()
 SELECT to_tsvector('french', 'Les chevaux mangeaient'), to_tsvector('spanish', 'Los niños corrían'), to_tsvector('russian', 'и ёжики бегали the running');
 > [to_tsvector tsvector, to_tsvector tsvector, to_tsvector tsvector]
-> 'cheval':2 'le':1 'mang':3|'corr':3 'niñ':2|'бега':3 'ежик':2
+> 'cheval':2 'le':1 'mang':3|'corr':3 'niñ':2|'run':5 'бега':3 'ежик':2
 -- A stored expression keeps all parts of a call.
 CREATE VIEW calls AS SELECT counted(*), listed(DISTINCT c), concat(VARIADIC ARRAY[1, 2]), make_date(day => 3, year => 2001, month => 2), jsonb_path_query_array('[1, 2]', vars => '{"a": 1}', path => '$[*] ? (@ > $a)'), max(m.r::text) FROM t, (SELECT '{[1,2)}'::int4multirange AS r) m;
 > CREATE VIEW
@@ -379,3 +379,8 @@ DROP AGGREGATE joined(text, text);
 > ERROR 42809
 DROP AGGREGATE counted(*) CASCADE;
 > DROP AGGREGATE
+CREATE AGGREGATE joined(text) (SFUNC = joined, STYPE = text);
+> CREATE AGGREGATE
+SELECT joined(id::text ORDER BY id), joined('a', 'b') FROM t;
+> [joined text, joined text]
+> 1, 2, 3, 4, 5, 6|a, b

@@ -124,5 +124,16 @@ SELECT tstzmultirange(tstzrange('2020-01-01 00:00Z', NULL))::text::tstzmultirang
 > {["2020-01-01 00:00:00+00",)}
 
 CREATE TABLE stays (m int4multirange, EXCLUDE USING gist (m WITH &&));
+> CREATE TABLE
 INSERT INTO stays VALUES ('{[1,2),[8,9)}'), ('{[3,4)}'), ('{[5,6)}'), ('{}'), ('{}');
+> INSERT 0 5
 INSERT INTO stays VALUES ('{[7,10)}');
+> ERROR 23P01
+SELECT jsonb_path_query_array('["01-02-03", "2020-01-01 24:00:00"]', '$[*].datetime()', silent => true);
+> [jsonb_path_query_array jsonb]
+> ["0001-02-03"]
+SELECT jsonb_path_query('"12:00:60"', '$.datetime()');
+> ERROR 22031
+SELECT count(DISTINCT pair -> 'id') FROM jsonb_path_query('[{"a": 1, "b": 2}, {"c": 3}]', '$.keyvalue()') pair;
+> [count int8]
+> 2

@@ -128,3 +128,20 @@ ALTER VIEW v RESET (security_barrier);
 SELECT reloptions::text ~ 'invoker', reloptions::text ~ 'barrier' FROM pg_class WHERE relname = 'v';
 > [?column? bool, ?column? bool]
 > t|f
+-- A key that is not valid still keeps the parents that its rows have.
+CREATE TABLE kp (id int PRIMARY KEY) PARTITION BY LIST (id);
+> CREATE TABLE
+CREATE TABLE kp1 PARTITION OF kp FOR VALUES IN (1);
+> CREATE TABLE
+CREATE TABLE kp2 PARTITION OF kp FOR VALUES IN (2);
+> CREATE TABLE
+INSERT INTO kp VALUES (1), (2);
+> INSERT 0 2
+CREATE TABLE kc AS SELECT unnest(ARRAY[2, 3]) AS id;
+> SELECT 2
+ALTER TABLE kc ADD FOREIGN KEY (id) REFERENCES kp NOT VALID;
+> ALTER TABLE
+ALTER TABLE kp DETACH PARTITION kp1;
+> ALTER TABLE
+ALTER TABLE kp DETACH PARTITION kp2;
+> ERROR 23503

@@ -1,5 +1,6 @@
 //! Finds the items of a `jsonpath`, and passes each to a callback.
 
+use std::cell::Cell;
 use std::cmp::Ordering;
 use std::ops::ControlFlow::{self, Break, Continue};
 
@@ -24,6 +25,8 @@ pub(super) struct Evaluation<'a> {
     pub(super) variables: Option<&'a JsonbObject>,
     pub(super) is_strict: bool,
     pub(super) uses_zone: bool,
+    /// Counts the objects that `keyvalue` has taken apart.
+    pub(super) objects: Cell<i64>,
     pub(super) environment: &'a dyn Environment,
 }
 
@@ -241,9 +244,10 @@ impl Evaluation<'_> {
             }
             (Accessor::Descendants(..) | Accessor::Filter(_), ..) => Ok(Continue(())),
             (Accessor::Method("keyvalue"), Item::Json(Jsonb::Object(members)), _) => {
+                let id = self.objects.replace(self.objects.get() + 1);
                 let pair = |(key, value): &(_, Jsonb)| {
                     Jsonb::object(vec![
-                        ("id".into(), Jsonb::Number(Numeric::ZERO)),
+                        ("id".into(), Jsonb::Number(id.into())),
                         ("key".into(), Jsonb::String(Clone::clone(key))),
                         ("value".into(), value.clone()),
                     ])

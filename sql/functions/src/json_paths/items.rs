@@ -77,7 +77,12 @@ fn datetime(text: &str, environment: &dyn Environment) -> Option<Item> {
         (false, Some("::+" | "::-" | "::+:" | "::-:")) => SqlType::TIMETZ,
         _ => return None,
     };
-    let value = parse_text(sql_type, text, environment).ok()?;
+    // The input of dates would guess the order of the fields, and that of times allows 24:00 and leap seconds.
+    let is_beyond_range =
+        text.starts_with("24:") || [" 24:", "T24:", ":60"].iter().any(|part| text.contains(part));
+    let year_digits = if has_date { text.find('-')? } else { 4 };
+    let text = &format!("{}{text}", "0".repeat(4usize.saturating_sub(year_digits)));
+    let value = parse_text(sql_type, text, environment).ok().filter(|_| !is_beyond_range)?;
     let shown = if sql_type == SqlType::TIMESTAMPTZ || sql_type == SqlType::TIMETZ {
         // The text keeps the offset that it was given with.
         let (local, offset) = text.split_at(text.rfind(['+', '-'])?);

@@ -39,9 +39,6 @@ fn a_missing_feature_is_refused_by_name() {
     for (text, feature) in [
         ("create or replace rule r", "CREATE RULE"),
         ("create temp recursive view v (a) as select 1", "CREATE TEMPORARY RECURSIVE VIEW"),
-        ("create user u createdb", "CREATE ROLE .. CREATEDB"),
-        ("alter role u set a = 1", "ALTER ROLE .. SET"),
-        ("grant staff, sales to u", "GRANT of several roles"),
         ("grant select (a) on t to u", "a privilege on single columns"),
         ("grant all on t to u with grant option", "GRANT .. WITH GRANT OPTION"),
         ("revoke grant option for all on t from u", "REVOKE GRANT OPTION FOR"),
@@ -49,7 +46,6 @@ fn a_missing_feature_is_refused_by_name() {
         ("create table t (a money)", "type money"),
         ("select interval '1.5' day", "an interval type with fields"),
         ("explain (format xml) select 1", "EXPLAIN in XML or YAML"),
-        ("fetch prior from c", "FETCH PRIOR"),
         ("copy t from '/file'", "COPY with a file or a program on the server"),
     ] {
         let error = parse_error(text);
