@@ -6,6 +6,6 @@ use std::process::ExitCode;
 static ALLOCATOR: runtime::Allocator = runtime::Allocator;
 
 fn main() -> ExitCode {
-    runtime::return_unused_memory_at_once();
+    runtime::configure_allocator();
     server::main(server::CLIENT_PROTOCOLS)
 }

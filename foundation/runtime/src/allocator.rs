@@ -4,7 +4,7 @@
 
 use std::{
     alloc::{GlobalAlloc, Layout},
-    ffi::c_int,
+    ffi::{c_int, c_long},
 };
 
 use mimalloc::MiMalloc;
@@ -46,12 +46,22 @@ unsafe impl GlobalAlloc for Allocator {
 /// milliseconds.
 const PURGE_DELAY: c_int = 15;
 
-/// Lets the allocator return unused memory at once. By default, it waits for a second, and a server under load uses a
-/// third more memory. Must be called before the process starts other threads.
+/// Time for which the allocator keeps unused memory, in milliseconds. Without a delay, each large buffer costs a page
+/// fault for each 4 KiB. With the default of a second, a server under load uses a third more memory.
+const KEEP_UNUSED_MS: c_long = 20;
+
+/// Lets the allocator return unused memory soon. Must be called before the process starts other threads.
 #[allow(unsafe_code, reason = "options of mimalloc have no safe interface")]
-pub fn return_unused_memory_at_once() {
+pub fn configure_allocator() {
     // SAFETY: The option exists. The process has only one thread, so nobody reads the options meanwhile.
-    unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY, 0) };
+    unsafe { libmimalloc_sys::mi_option_set(PURGE_DELAY, KEEP_UNUSED_MS) };
+}
+
+/// Returns unused memory to the operating system. The allocator does so by itself only while it is in use.
+#[allow(unsafe_code, reason = "mimalloc has no safe interface for this")]
+pub fn return_unused_memory() {
+    // SAFETY: Any thread may call this function at any time.
+    unsafe { libmimalloc_sys::mi_collect(true) };
 }
 
 #[cfg(test)]

@@ -31,6 +31,8 @@ pub use fault::{DiskFault, DiskOperation, FaultEffect, FaultOccurrence, FaultPar
 pub use key_ring::MasterKey;
 pub use simulated::{CrashPoint, SimDisk};
 
+use crate::ALIGNMENT;
+
 /// Name of the file that [`Disk::lock`] locks.
 pub const LOCK_FILE: &str = "LOCK";
 /// Folder with hard links to files that a backup still needs. They keep their data key when keys are rotated.
@@ -450,6 +452,22 @@ impl File {
         }
         self.write_at(bytes, offset)?;
         self.write_back(offset, bytes.len() as u64)
+    }
+
+    /// Works like [`File::write_at`], for many bytes that are synced at once and probably never read.
+    ///
+    /// The whole pages among them bypass the page cache, under the conditions of [`File::write_through`]. But the address
+    /// of `bytes` and the offset need only have the same remainder after a division by [`ALIGNMENT`].
+    pub fn write_uncached(&self, bytes: &[u8], offset: u64) -> Result<(), DiskError> {
+        let (head, rest) = bytes.split_at(bytes.len().min((offset as usize).wrapping_neg() % ALIGNMENT));
+        let (pages, tail) = rest.split_at(rest.len() - rest.len() % ALIGNMENT);
+        if let FileKind::Real(file) = &self.kind
+            && file.write_direct(pages, offset + head.len() as u64)?
+        {
+            file.write_at(head, offset)?;
+            return file.write_at(tail, offset + (bytes.len() - tail.len()) as u64);
+        }
+        self.write_at(bytes, offset)
     }
 
     /// Overwrites `len` bytes at `offset` with zeros, so that later writes to this range sync faster. The range must be

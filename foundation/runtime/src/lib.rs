@@ -39,8 +39,8 @@ pub mod watch {
     pub use tokio::sync::watch::{Receiver, Sender, channel};
 }
 
-pub use allocator::{Allocator, return_unused_memory_at_once};
-pub use buffer_pool::{BufferPool, PooledBuffer};
+pub use allocator::{Allocator, configure_allocator, return_unused_memory};
+pub use buffer_pool::{ALIGNMENT, BufferPool, PooledBuffer};
 pub use clock::Clock;
 pub use disk::{
     BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, DiskSpace,

@@ -112,6 +112,7 @@ fn start_services(
         tasks.shutdown(),
     ));
     tasks.spawn(metrics_recorder::run_upkeep(metrics.clone(), tasks.shutdown()));
+    tasks.spawn(until(tasks.shutdown(), return_unused_memory()));
     let backups = Arc::new(BackupApi::new(node.clone(), parts.env.clone()));
     let (running_backups, running_node) = (backups.clone(), node.clone());
     tasks.spawn(until(tasks.shutdown(), async move { running_backups.service.run().await }));
@@ -231,5 +232,13 @@ async fn removed(node: &Node, peer_network: Option<&PeerNetwork>) -> ExitError {
     match peer_network {
         Some(peer_network) => peer_network.wait_for_removal(node).await,
         None => std::future::pending().await,
+    }
+}
+
+/// Keeps an idle node from holding the memory of its last requests.
+async fn return_unused_memory() {
+    loop {
+        runtime::time::sleep(Duration::from_secs(1)).await;
+        runtime::return_unused_memory();
     }
 }

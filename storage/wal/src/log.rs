@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use core_types::{Decoder, Lsn, StreamId};
 use metrics::{Counter, Gauge, Histogram};
-use runtime::{Clock, Disk, DiskError, File};
+use runtime::{ALIGNMENT, Clock, Disk, DiskError, File};
 
 use crate::{
     LogError, LogSettings,
@@ -33,6 +33,8 @@ pub const FOLDER: &str = "log";
 pub(crate) const RESERVE: &str = "log/reserve";
 
 const HEADER: u64 = BATCH_HEADER as u64;
+/// Size from which on a batch bypasses the page cache. It also gets no zeros in advance, which would double its bytes.
+const LARGE_BATCH_BYTES: usize = 48 << 10;
 /// Maximum length of a varint, in bytes.
 const MAX_VARINT: u64 = 10;
 
@@ -357,20 +359,28 @@ impl Log {
             records,
             previous: self.chain,
         };
+        let (bytes, offset) = (BATCH_HEADER + body.len(), self.active.end);
+        debug_assert!(offset + bytes as u64 <= self.active.bytes, "the caller has checked the space");
+        let is_large = bytes >= LARGE_BATCH_BYTES;
         self.scratch.clear();
+        if is_large {
+            // The batch gets the same place in a page of memory as in a page of the file.
+            self.scratch.reserve(ALIGNMENT + bytes);
+            self.scratch.resize((offset as usize).wrapping_sub(self.scratch.as_ptr().addr()) % ALIGNMENT, 0);
+        }
+        let start = self.scratch.len();
         let checksum = header.encode(body, &mut self.scratch);
-        debug_assert!(
-            self.active.end + self.scratch.len() as u64 <= self.active.bytes,
-            "the caller has checked the space"
-        );
-        let written =
-            self.prewrite().and_then(|()| self.active.file.write_at(&self.scratch, self.active.end));
+        let written = if is_large {
+            self.active.file.write_uncached(&self.scratch[start..], offset)
+        } else {
+            self.prewrite().and_then(|()| self.active.file.write_at(&self.scratch, offset))
+        };
         match written {
             Ok(()) => {}
             Err(DiskError::Full { .. }) => return Err(LogError::DiskFull),
             Err(error) => return Err(self.fatal(&error)),
         }
-        let written = self.scratch.len() as u64;
+        let written = bytes as u64;
         // Releases most of the memory after a very large batch.
         self.scratch.shrink_to(4 << 20);
         self.dirty = true;

@@ -14,7 +14,7 @@ pub struct LogSettings {
     /// MiB, and at least 84 bytes more than `max_record_bytes`. The effective limit is never more than fits into one
     /// segment, because space on the disk is guaranteed for every accepted record.
     pub queue_bytes: u64,
-    /// Number of bytes after the current batch that the log fills with zeros in advance, so that later syncs are
+    /// Number of bytes after a small batch that the log fills with zeros in advance, so that later syncs are
     /// faster. Default 1 MiB, range 0 (never) to 32 MiB. Without these zeros, every batch would be the first write to
     /// its preallocated space, and each sync would also have to write metadata of the file system. Larger values cause
     /// fewer but longer pauses (1 MiB: 0.6 ms).
