@@ -3,6 +3,7 @@
 //! Users and roles are the same: a role that may log in is a user. A role also has the permissions of the roles of
 //! which it is a member. All protocols use the same roles. The catalog stores them, and every node knows them.
 
+mod acl;
 mod change;
 
 use std::{
@@ -15,6 +16,7 @@ use std::{
 use core_types::{Error, RoleId};
 use serde::{Deserialize, Serialize};
 
+pub use self::acl::AclKey;
 use crate::KeyInterval;
 
 /// Keyspaces with the system tables of CQL. The schema does not contain them, because the protocol computes their rows.
@@ -371,6 +373,15 @@ pub enum AccessChange {
         /// The permissions.
         permissions: Permissions,
     },
+    /// Adds permissions to an entry of the access control list, or removes them.
+    ChangeAcl {
+        /// The entry.
+        key: AclKey,
+        /// The permissions.
+        permissions: Permissions,
+        /// `false` removes the permissions.
+        is_added: bool,
+    },
     /// Decides whether clients of a protocol must log in: see [`AccessRules::protocols_with_login`].
     RequireLogin {
         /// Name of the protocol, such as `etcd`.
@@ -417,6 +428,9 @@ impl fmt::Debug for AccessChange {
             AccessChange::Revoke { role, resource, permissions } => {
                 write!(f, "Revoke({permissions:?} on {resource} from {role:?})")
             }
+            AccessChange::ChangeAcl { key, permissions, is_added } => {
+                write!(f, "ChangeAcl({key:?}: {permissions:?}, {is_added})")
+            }
             AccessChange::RequireLogin { protocol, is_required } => {
                 write!(f, "RequireLogin({protocol:?}: {is_required})")
             }
@@ -432,6 +446,8 @@ pub struct AccessRules {
     /// Names of the protocols whose clients must log in on every node, even if the settings of the node do not require
     /// a login.
     pub protocols_with_login: BTreeSet<String>,
+    /// The permissions of each entry of the access control list.
+    pub acl: BTreeMap<AclKey, Permissions>,
 }
 
 impl AccessRules {

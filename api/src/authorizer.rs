@@ -415,6 +415,9 @@ impl Authorizer {
             {
                 refuse("Only superusers can grant or revoke a role with superuser status")
             }
+            AccessChange::ChangeAcl { .. } if !is_superuser => {
+                refuse("Only superusers can change this kind of ACL")
+            }
             AccessChange::RequireLogin { .. } if !is_superuser => {
                 refuse("Only superusers can decide whether clients must log in")
             }
@@ -448,13 +451,18 @@ impl Rules {
     fn has(&self, schema: &Schema, login: &Login, permission: Permission, resource: &ResourceName) -> bool {
         let access = &schema.access;
         self.is_valid(schema, login)
-            && (access.permissions(&login.name, resource).contains(permission)
+            && (access.permissions_at(&login.name, login.address, resource).contains(permission)
                 || access.is_superuser(&login.name))
     }
 
     /// Returns whether a client may perform an action. Remembers the decision until the schema changes.
     fn allows(&self, login: &Login, action: Action, target: Resource) -> bool {
         let schema = (self.schema)();
+        if target == Resource::Cluster && !schema.access.acl.is_empty() {
+            // The decision may depend on the client's address.
+            return needed(&schema, action, target)
+                .is_some_and(|(permission, resource)| self.has(&schema, login, permission, &resource));
+        }
         let key = (login.role, action, target);
         let known = self.decisions.read();
         if known.epoch == schema.epoch
@@ -577,7 +585,9 @@ fn needed_for(schema: &Schema, change: &SchemaChange) -> (Permission, ResourceNa
             AccessChange::Grant { resource, .. } | AccessChange::Revoke { resource, .. } => {
                 (Authorize, resource.clone())
             }
-            AccessChange::RequireLogin { .. } => (Alter, ResourceName::Cluster),
+            AccessChange::ChangeAcl { .. } | AccessChange::RequireLogin { .. } => {
+                (Alter, ResourceName::Cluster)
+            }
         },
     }
 }

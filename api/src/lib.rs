@@ -34,8 +34,8 @@ mod state_machines;
 mod tables;
 
 pub use access::{
-    AccessChange, AccessRules, NO_INHERIT, Permission, Permissions, ResourceName, Role, SESSION_DEFAULT,
-    SYSTEM_KEYSPACES,
+    AccessChange, AccessRules, AclKey, NO_INHERIT, Permission, Permissions, ResourceName, Role,
+    SESSION_DEFAULT, SYSTEM_KEYSPACES,
 };
 pub use authorizer::{AccessObserver, Action, Authorizer, Login, Permit, Principal, Resource};
 pub use catalog::{
@@ -56,8 +56,8 @@ pub use index_entries::{EntryOrigin, IndexEntryBuilder};
 pub use key_interval::KeyInterval;
 pub use logs::{
     AppendOutcome, BatchSelection, CompactionPolicy, Delivery, FoundBatches, LOGS_LISTENER, Logs, NewBatch,
-    NewPartitions, PartitionBounds, PartitionLeader, Retention, Topic, TopicChange, Topics, TransactionEnd,
-    TransactionStep,
+    NewPartitions, PartitionBounds, PartitionLeader, ProducerState, Retention, Topic, TopicChange, Topics,
+    TransactionEnd, TransactionStep,
 };
 pub use objects::{
     BucketChange, BucketInfo, BucketLock, ContentReader, ContentWriter, DeletedObject, ExpiryRule,

@@ -153,6 +153,13 @@ pub enum TopicChange {
         /// New values. `None` removes a setting.
         settings: BTreeMap<String, Option<String>>,
     },
+    /// Begins to move partitions to the nodes that a user has chosen. Their number may differ from the present one.
+    Reassign {
+        /// Id of the topic.
+        id: u128,
+        /// The number of each partition, with its new [replicas](ReplicaSet::replicas). `None` cancels its move.
+        targets: Vec<(usize, Option<Vec<NodeId>>)>,
+    },
     /// Deletes a topic and all its records.
     Delete {
         /// Id of the topic.
@@ -262,7 +269,7 @@ pub enum Retention {
     FromOffset(i64),
     /// Batches beyond one of these limits. Up to 1 MiB of batches are removed together, when all of them are beyond it.
     Limits {
-        /// Time for which a batch is kept after it was appended, in milliseconds.
+        /// Time for which a batch is kept after its highest timestamp, in milliseconds. Without one, its append counts.
         age_ms: Option<u64>,
         /// Size of the newest batches that are kept.
         bytes: Option<u64>,
@@ -297,6 +304,21 @@ pub struct PartitionBounds {
     pub stable_end: i64,
     /// See [`PartitionLeader::epoch`].
     pub leader_epoch: i32,
+}
+
+/// What a partition knows of an idempotent producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProducerState {
+    /// Id of the producer.
+    pub id: i64,
+    /// Its highest epoch.
+    pub epoch: i16,
+    /// Sequence number of its last record, or -1 if this epoch has none.
+    pub last_sequence: i32,
+    /// Time of its last batch, in milliseconds since 1970.
+    pub appended_ms: u64,
+    /// First offset of its open transaction, if it has one.
+    pub transaction_start: Option<i64>,
 }
 
 /// Gives access to topics and their partitions.
@@ -371,7 +393,22 @@ pub trait Logs: Send + Sync {
         completion: Completion<FoundBatches>,
     );
 
-    /// Notifies `waiter` once, when the partition gets its next batch, or this node stops leading it.
+    /// Works like [`Logs::read`] on any complete replica. A follower has only committed batches, but may lack the latest.
+    fn read_replica(
+        &self,
+        permit: Permit,
+        partition: GroupId,
+        selection: BatchSelection,
+        completion: Completion<FoundBatches>,
+    );
+
+    /// Returns the size of the batches in this node's replica, if it has one.
+    fn replica_bytes(&self, partition: GroupId) -> Option<u64>;
+
+    /// Returns the idempotent producers of a partition. Needs a `Read` permit.
+    fn producers(&self, permit: Permit, partition: GroupId) -> Result<Vec<ProducerState>, Error>;
+
+    /// Notifies `waiter` once, when this node's replica gets its next batch, or this node stops leading it.
     fn notify_on_append(&self, partition: GroupId, waiter: Weak<Notify>);
 
     /// Removes old records durably. The answer is the offset of the first record that remains. Needs a `Write` permit.

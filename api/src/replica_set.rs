@@ -51,6 +51,9 @@ impl ReplicaSet {
     pub const GROUPS: GroupId = GroupId(1 << 32);
     /// The range with the number `n` has the Raft group with this id plus `n`. The first range is a state machine on all nodes.
     pub const RANGE_GROUPS: GroupId = GroupId(1 << 16);
+    /// Maximum number of replicas of a set.
+    pub const MAX_REPLICAS: usize = 9;
+
     /// Maximum number of ranges besides the first one.
     pub const MAX_RANGES: usize = 4_095;
 

@@ -62,6 +62,8 @@ pub(crate) struct HttpContext {
     pub(crate) metrics: PrometheusHandle,
     /// Updates the gauges that are computed only when the metrics are requested.
     pub(crate) observe: Box<dyn Fn() + Send + Sync>,
+    /// See [`protocol_common::ProtocolServer::render_metrics`].
+    pub(crate) render_protocol_metrics: Box<dyn Fn() -> String + Send + Sync>,
     /// The node's view of the cluster.
     pub(crate) cluster_status: Arc<ClusterStatus>,
     pub(crate) health: ClusterHealth,
@@ -253,7 +255,9 @@ impl HttpContext {
             // ready.
             "/ready" => text(StatusCode::OK, "ready\n"),
             "/metrics" => {
-                let metrics = self.health.render_metric().await + &self.render_metrics();
+                let metrics = self.health.render_metric().await
+                    + &self.render_metrics()
+                    + &(self.render_protocol_metrics)();
                 respond(StatusCode::OK, "text/plain; version=0.0.4", metrics)
             }
             STATUS_PATH => json(format!("{}\n", serde_json::json!(self.health.judge().await))),

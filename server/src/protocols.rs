@@ -60,6 +60,8 @@ pub(crate) fn state_machines_of(
 pub(crate) enum Protocol {
     /// A client protocol, by its position in [`client_protocols`].
     Client(usize),
+    /// A further listener of a client protocol, with its whole name: `PROTOCOL.NAME`.
+    Named(usize, &'static str),
     Http,
     /// The protocol between nodes.
     Node,
@@ -79,19 +81,44 @@ impl Protocol {
         Protocol::all().find(|protocol| protocol.name() == name)
     }
 
+    /// Returns a further listener of this protocol.
+    pub(crate) fn with_name(self, name: &str) -> Result<Protocol, String> {
+        let is_valid = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
+        match self {
+            _ if !(1..=32).contains(&name.len()) || !name.bytes().all(is_valid) => Err(format!(
+                "the name of a listener has up to 32 small letters, digits and '_', unlike {name:?}"
+            )),
+            // Only options and settings create names, so they are few.
+            Protocol::Client(index) if client_protocols()[index].has_named_listeners => {
+                Ok(Protocol::Named(index, format!("{}.{name}", self.name()).leak()))
+            }
+            _ => Err(format!("the protocol {} can have only one listener", self.name())),
+        }
+    }
+
+    /// Returns the position in [`client_protocols`], if this is a listener of a client protocol.
+    pub(crate) fn client_index(self) -> Option<usize> {
+        match self {
+            Protocol::Client(index) | Protocol::Named(index, _) => Some(index),
+            Protocol::Http | Protocol::Node => None,
+        }
+    }
+
     /// Parses `PROTOCOL=ADDRESS`. Returns the address as text.
     pub(crate) fn parse_with_address(text: &str) -> Result<(Protocol, &str), String> {
         let (name, address) = text.split_once('=').ok_or("expected PROTOCOL=IP:PORT")?;
+        let (name, listener) = name.split_once('.').map_or((name, None), |(name, own)| (name, Some(own)));
         let protocol = Protocol::named(name).ok_or_else(|| {
             let known: Vec<&str> = Protocol::all().map(Protocol::name).collect();
             format!("unknown protocol {name:?}; known protocols: {}", known.join(", "))
         })?;
-        Ok((protocol, address))
+        Ok((listener.map_or(Ok(protocol), |own| protocol.with_name(own))?, address))
     }
 
     pub(crate) fn name(self) -> &'static str {
         match self {
             Protocol::Client(index) => client_protocols()[index].name,
+            Protocol::Named(_, name) => name,
             Protocol::Http => "http",
             Protocol::Node => "node",
         }
@@ -99,7 +126,7 @@ impl Protocol {
 
     pub(crate) fn standard_port(self) -> u16 {
         match self {
-            Protocol::Client(index) => client_protocols()[index].port,
+            Protocol::Client(index) | Protocol::Named(index, _) => client_protocols()[index].port,
             Protocol::Http => 7070,
             Protocol::Node => 7071,
         }
@@ -107,13 +134,13 @@ impl Protocol {
 
     /// See [`ProtocolSpec::has_tls`].
     pub(crate) fn has_tls(self) -> bool {
-        !matches!(self, Protocol::Client(index) if !client_protocols()[index].has_tls)
+        self.client_index().is_none_or(|index| client_protocols()[index].has_tls)
     }
 
     /// See [`ProtocolSpec::sends_urls`].
     pub(crate) fn sends_urls(self) -> bool {
         match self {
-            Protocol::Client(index) => client_protocols()[index].sends_urls,
+            Protocol::Client(index) | Protocol::Named(index, _) => client_protocols()[index].sends_urls,
             Protocol::Http => true,
             Protocol::Node => false,
         }

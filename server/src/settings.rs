@@ -130,16 +130,38 @@ fn read_engine(section: &mut SettingsSection, tree: &mut node::TreeSettings) -> 
     section.read_choice("compression", &mut tree.compression, &methods)
 }
 
+/// Removes the sections `PROTOCOL.NAME` of further listeners. Returns their only setting, which is `tls`.
+fn take_named_listeners(
+    all: &mut toml::Table,
+    protocol: Protocol,
+) -> Result<Vec<(Protocol, TlsSetting)>, Error> {
+    let (Some(toml::Value::Table(own)), mut found) = (all.get_mut(protocol.name()), Vec::new()) else {
+        return Ok(Vec::new());
+    };
+    for name in Vec::from_iter(own.iter().filter(|(_, value)| value.is_table()).map(|(name, _)| name.clone()))
+    {
+        let Ok(listener) = protocol.with_name(&name) else { continue };
+        let mut table =
+            toml::Table::from_iter(own.remove(&name).map(|value| (listener.name().to_owned(), value)));
+        found.extend(
+            read_section(&mut table, listener.name(), |section| section.get("tls", any_value))?
+                .map(|tls| (listener, tls)),
+        );
+    }
+    Ok(found)
+}
+
 impl Settings {
     fn from_table(mut all: toml::Table) -> Result<Settings, Error> {
         let (mut protocols, mut listener_tls) = (Vec::new(), BTreeMap::new());
         // The protocol between nodes always uses TLS, with certificates of its own.
         for protocol in Protocol::all().filter(|protocol| *protocol != Protocol::Node) {
+            listener_tls.extend(take_named_listeners(&mut all, protocol)?);
             let mut section = SettingsSection::take(&mut all, protocol.name())?;
             listener_tls.extend(section.get("tls", any_value)?.map(|tls: TlsSetting| (protocol, tls)));
             match protocol {
                 Protocol::Client(_) => protocols.push(section),
-                Protocol::Http | Protocol::Node => section.finish()?,
+                Protocol::Named(..) | Protocol::Http | Protocol::Node => section.finish()?,
             }
         }
         let is_size = |bytes: &u64| *bytes == 0 || within(64 << 10, 1 << 40)(bytes);
@@ -245,15 +267,16 @@ fn read_text(path: &Path) -> std::io::Result<String> {
 fn apply_option(table: &mut toml::Table, flag: &str) -> Result<(), ExitError> {
     let (name, value) =
         flag.split_once('=').ok_or_else(|| invalid_setting(format!("--set {flag}: expected NAME=VALUE")))?;
-    let (section, key) = name
-        .split_once('.')
+    let (sections, key) = name
+        .rsplit_once('.')
         .ok_or_else(|| invalid_setting(format!("--set {flag}: a name has the form section.name")))?;
     let parsed = format!("v = {value}").parse::<toml::Table>().ok().and_then(|mut table| table.remove("v"));
     let value = parsed.unwrap_or_else(|| toml::Value::String(value.to_owned()));
-    let section = table.entry(section).or_insert_with(|| toml::Value::Table(toml::Table::new()));
-    let section = section
-        .as_table_mut()
-        .ok_or_else(|| invalid_setting(format!("--set {flag}: {name} is not in a section")))?;
+    let section = sections.split('.').try_fold(table, |outer, section| {
+        outer.entry(section).or_insert_with(|| toml::Value::Table(toml::Table::new())).as_table_mut()
+    });
+    let section =
+        section.ok_or_else(|| invalid_setting(format!("--set {flag}: {name} is not in a section")))?;
     section.insert(key.to_owned(), value);
     Ok(())
 }

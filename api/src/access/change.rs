@@ -58,6 +58,8 @@ impl AccessRules {
                     Arc::make_mut(member).member_of.remove(name);
                 }
                 rules.remove_grants(&ResourceName::Role(name.clone()));
+                // A later role with this name gets no permissions of this one.
+                rules.acl.retain(|key, _| key.is_denied || key.role.as_ref() != Some(name));
             }
             AccessChange::GrantRole { role, member } => rules.add_member(role, member)?,
             AccessChange::RevokeRole { role, member } => {
@@ -85,6 +87,11 @@ impl AccessRules {
                     *granted = granted.without(*permissions);
                 }
                 grants.retain(|_, granted| !granted.is_empty());
+            }
+            AccessChange::ChangeAcl { key, permissions, is_added } => {
+                let listed = rules.acl.entry(key.clone()).or_default();
+                *listed = if *is_added { listed.union(*permissions) } else { listed.without(*permissions) };
+                rules.acl.retain(|_, listed| !listed.is_empty());
             }
             AccessChange::RequireLogin { protocol, is_required: true } => {
                 rules.protocols_with_login.insert(protocol.clone());

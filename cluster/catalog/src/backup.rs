@@ -42,6 +42,7 @@ pub fn write(schema: &Schema, cluster: &Cluster) -> Vec<u8> {
     durable_state::put_counters(&counters, &mut changes);
     cluster.settings.iter().for_each(|(name, value)| durable_state::put_setting(name, value, &mut changes));
     schema.access.roles.values().for_each(|role| durable_state::put_role(role, &mut changes));
+    durable_state::put_acl(&schema.access, &mut changes);
     let protocols = schema.access.protocols_with_login.iter();
     protocols.for_each(|protocol| durable_state::put_login_requirement(protocol, &mut changes));
     for keyspace in schema.keyspaces.values() {

@@ -189,6 +189,7 @@ fn change_uses_memory(change: &SchemaChange) -> bool {
             | AccessChange::DropRole { .. }
             | AccessChange::RevokeRole { .. }
             | AccessChange::Revoke { .. }
+            | AccessChange::ChangeAcl { .. }
             | AccessChange::RequireLogin { .. },
         ) => false,
     }

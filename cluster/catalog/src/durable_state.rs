@@ -5,6 +5,7 @@
 //! key                           value
 //! a  node id u64                announced node
 //! c  setting                    text
+//! e                             all entries of the access control list
 //! g  group id u64               descriptor of the group
 //! l  protocol                   nothing; clients of this protocol must log in
 //! m                             counters, and the id, name and version of the cluster
@@ -38,6 +39,7 @@ use crate::{
 
 const ANNOUNCED_NODE: u8 = b'a';
 const SETTING: u8 = b'c';
+const ACL: u8 = b'e';
 const GROUP: u8 = b'g';
 const LOGIN_REQUIREMENT: u8 = b'l';
 const COUNTERS: u8 = b'm';
@@ -84,6 +86,15 @@ pub(crate) fn put_login_requirement(protocol: &str, changes: &mut StateChanges) 
 /// Removes the record that clients of a protocol must log in.
 pub(crate) fn delete_login_requirement(protocol: &str, changes: &mut StateChanges) {
     changes.delete(login_requirement(protocol));
+}
+
+/// Stores the whole access control list.
+pub(crate) fn put_acl(access: &api::AccessRules, changes: &mut StateChanges) {
+    if access.acl.is_empty() {
+        changes.delete(vec![ACL]);
+    } else {
+        changes.put(vec![ACL], encode(&access.acl));
+    }
 }
 
 fn login_requirement(protocol: &str) -> Vec<u8> {
@@ -263,7 +274,7 @@ pub(crate) fn restore_backup(
                 restored_state.last_role = old.last_role;
                 restored_state.cluster_name = old.cluster_name;
             }
-            Some(&(SETTING | LOGIN_REQUIREMENT | ROLE | KEYSPACE | TABLE | USER_TYPE)) => {
+            Some(&(SETTING | ACL | LOGIN_REQUIREMENT | ROLE | KEYSPACE | TABLE | USER_TYPE)) => {
                 take(&mut restored_state, &mut names, key, value)?;
                 restored.push((key, value));
             }
@@ -320,6 +331,7 @@ fn take(
         }
         ANNOUNCED_NODE => state.announced_nodes.push(decode(value, "announced node")?),
         SETTING => _ = state.settings.insert(take_name(&mut key, "setting")?, decode(value, "setting")?),
+        ACL => Arc::make_mut(&mut state.access).acl = decode(value, "access control list")?,
         LOGIN_REQUIREMENT => {
             let protocol = take_name(&mut key, "protocol")?;
             Arc::make_mut(&mut state.access).protocols_with_login.insert(protocol);

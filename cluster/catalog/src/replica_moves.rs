@@ -122,7 +122,12 @@ impl CatalogState {
     pub(crate) fn check_replicas_without(&self, id: NodeId) -> Result<(), Error> {
         let others = self.nodes.iter().filter(|node| node.id != id && node.takes_partitions()).count();
         let is_usable = self.find_node(id)?.takes_partitions() || self.topics.nodes().any(|node| node == id);
-        let needs_it = |topic: &&Arc<Topic>| is_usable && others < topic.replication_factor.unwrap_or(1);
+        let needs_it = |topic: &&Arc<Topic>| {
+            let mut assigned = topic.partitions.iter().filter(|_| topic.is_assigned);
+            is_usable
+                && (others < topic.replication_factor.unwrap_or(1)
+                    || assigned.any(|set| others < set.wanted().len()))
+        };
         match self.topics.iter().find(needs_it) {
             Some(topic) => Err(Error::invalid(format!(
                 "without node {id}, there would be too few nodes for the replicas of the topic {}; add another node \

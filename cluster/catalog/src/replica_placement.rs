@@ -260,7 +260,10 @@ impl<'a> Planner<'a> {
     /// Returns new nodes for a partition that has too few replicas, or replicas on nodes that leave.
     fn repair(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
         let wanted = partition.wanted();
-        let count = family.replication_factor.unwrap_or(DEFAULT_REPLICAS).min(self.candidates.len());
+        // A user may have given some partitions more replicas than the others.
+        let assigned = if family.is_assigned { wanted.len() } else { 0 };
+        let count =
+            family.replication_factor.unwrap_or(DEFAULT_REPLICAS).max(assigned).min(self.candidates.len());
         let kept: Vec<NodeId> =
             wanted.iter().copied().filter(|node| self.candidate(*node).is_some()).collect();
         if kept.len() == wanted.len() && (partition.is_moving() || kept.len() >= count) {

@@ -15,6 +15,8 @@ use crate::{
 
 /// Maximum size of a role in the durable state, in bytes. This is enough for permissions on about 20,000 tables.
 const MAX_ROLE_BYTES: usize = 1 << 20;
+/// Maximum number of entries in the access control list. Each check of a permission reads all of them.
+const MAX_ACL_ENTRIES: usize = 1000;
 
 impl CatalogState {
     /// Applies a change of the schema for a client that has logged in as `author`. This role gets all permissions on
@@ -81,11 +83,20 @@ impl CatalogState {
             AccessChange::Grant { resource, .. } | AccessChange::Revoke { resource, .. } => {
                 self.check_resource(resource)?;
             }
+            AccessChange::ChangeAcl { key, .. } => {
+                self.check_resource(&key.resource)?;
+                key.role.iter().try_for_each(|name| check_name_length(name))?;
+            }
             _ => {}
         }
         let new_id = RoleId(self.last_role + 1);
         let access = self.access.after(change, new_id)?;
         changed_roles(&self.access, &access).try_for_each(|role| check_size(role))?;
+        if access.acl.len() > MAX_ACL_ENTRIES {
+            return Err(Error::invalid(format!(
+                "the access control list may have {MAX_ACL_ENTRIES} entries"
+            )));
+        }
         if matches!(change, AccessChange::CreateRole { .. }) {
             self.last_role = new_id.0;
         }
@@ -109,6 +120,9 @@ impl CatalogState {
             durable_state::delete_role(dropped.id, changes);
         }
         changed_roles(&self.access, &access).for_each(|role| durable_state::put_role(role, changes));
+        if access.acl != self.access.acl {
+            durable_state::put_acl(&access, changes);
+        }
         let (old, new) = (&self.access.protocols_with_login, &access.protocols_with_login);
         old.difference(new).for_each(|protocol| durable_state::delete_login_requirement(protocol, changes));
         new.difference(old).for_each(|protocol| durable_state::put_login_requirement(protocol, changes));

@@ -6,13 +6,12 @@ use api::{NewPartitions, NodeState, ReplicaMoves, ReplicaSet, StateChanges, Topi
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 
 use crate::{
-    durable_state,
+    durable_state, replica_moves,
     ring_change::is_in,
     state::{CatalogState, check_name_length},
 };
 
-/// Maximum number of replicas of a partition.
-pub(crate) const MAX_REPLICAS: usize = 9;
+pub(crate) const MAX_REPLICAS: usize = ReplicaSet::MAX_REPLICAS;
 /// Maximum number of partitions of all topics together.
 const MAX_PARTITIONS: usize = 100_000;
 /// Maximum size of the settings of a topic, in bytes.
@@ -55,6 +54,7 @@ impl CatalogState {
                 topic.settings.extend(settings.into_iter().filter_map(|(name, value)| Some((name, value?))));
                 (topic, NewPartitions { replicas: Vec::new(), is_assigned: false })
             }
+            TopicChange::Reassign { id, targets } => return self.reassign(id, targets, changes),
             TopicChange::Delete { id } => {
                 durable_state::delete_topic(&self.topic(id)?, changes);
                 Arc::make_mut(&mut self.topics).remove(id);
@@ -64,6 +64,33 @@ impl CatalogState {
         self.check_topic(&topic, &new.replicas)?;
         topic.is_assigned |= new.is_assigned;
         topic.partitions.extend(new.replicas.into_iter().map(|replicas| self.new_partition(replicas)));
+        self.put_topic(topic, changes);
+        Ok(())
+    }
+
+    fn reassign(
+        &mut self,
+        id: u128,
+        targets: Vec<(usize, Option<Vec<NodeId>>)>,
+        changes: &mut StateChanges,
+    ) -> Result<(), Error> {
+        let mut topic = self.topic(id)?;
+        for (index, target) in targets {
+            let partition = topic
+                .partitions
+                .get_mut(index)
+                .ok_or_else(|| Error::not_found("the partition does not exist"))?;
+            topic.is_assigned |= target.is_some();
+            let target = target.unwrap_or_else(|| partition.replicas.clone());
+            self.check_replicas(&target)?;
+            if target != partition.wanted() {
+                replica_moves::begin(partition, target);
+            }
+        }
+        if topic.is_assigned {
+            topic.replication_factor =
+                topic.partitions.iter().map(|partition| partition.wanted().len()).min();
+        }
         self.put_topic(topic, changes);
         Ok(())
     }

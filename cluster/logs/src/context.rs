@@ -156,6 +156,8 @@ pub struct LogsContext {
     pub(crate) host: Box<dyn LogsHost>,
     pub(crate) catalog: Arc<dyn CommandProposer>,
     led: RwLock<BTreeMap<GroupId, LedPartition>>,
+    /// The replicas on this node, including those that it leads.
+    replicas: RwLock<BTreeMap<GroupId, SharedLog>>,
     /// The leaders on all nodes.
     leaders: RwLock<BTreeMap<GroupId, PartitionLeader>>,
     /// Numbers of the batch files: see [`LogsContext::batch_files`].
@@ -178,6 +180,7 @@ impl LogsContext {
             host,
             catalog,
             led: RwLock::default(),
+            replicas: RwLock::default(),
             leaders: RwLock::default(),
             files: RwLock::default(),
         })
@@ -204,6 +207,14 @@ impl LogsContext {
 
     pub(crate) fn led_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, LedPartition>> {
         self.led.write()
+    }
+
+    pub(crate) fn replica(&self, group: GroupId) -> Option<SharedLog> {
+        self.replicas.read().get(&group).cloned()
+    }
+
+    pub(crate) fn replicas_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, SharedLog>> {
+        self.replicas.write()
     }
 
     pub(crate) fn leader(&self, group: GroupId) -> Option<PartitionLeader> {

@@ -4,8 +4,8 @@ use std::sync::{Arc, Weak, atomic::Ordering};
 
 use api::{
     Action, AppendOutcome, BatchSelection, CompactionPolicy, Completion, Delivery, FoundBatches, Logs,
-    NewBatch, NewPartitions, PartitionBounds, PartitionLeader, Permit, ReplicaSet, Resource, Retention,
-    TopicChange, Topics, TransactionStep, on_completion,
+    NewBatch, NewPartitions, PartitionBounds, PartitionLeader, Permit, ProducerState, ReplicaSet, Resource,
+    Retention, TopicChange, Topics, TransactionStep, on_completion,
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, replica_placement};
@@ -14,8 +14,9 @@ use runtime::DiskError;
 use tokio::sync::Notify;
 
 use crate::{
-    context::{Event, LedPartition, LogsContext, PendingEntry},
+    context::{Event, LedPartition, LogsContext, PendingEntry, not_leader},
     entry,
+    partition_log::SharedLog,
     reader::ReadPlan,
 };
 
@@ -40,6 +41,28 @@ impl LogsHandle {
             return Err(Error::invalid(format!("a batch may have at most {limit} bytes")));
         }
         entry::header_of(batch).map(drop).map_err(|_| Error::invalid("the bytes are not exactly one batch"))
+    }
+
+    fn read_log(
+        &self,
+        log: SharedLog,
+        partition: GroupId,
+        selection: BatchSelection,
+        completion: Completion<FoundBatches>,
+    ) {
+        let plan = ReadPlan::new(&log, selection);
+        if !plan.needs_disk() {
+            return completion.complete(plan.execute(&self.context, partition).map_err(Error::from));
+        }
+        let context = self.context.clone();
+        self.context.read_pool.submit(Box::new(move |ready| {
+            let read = || ReadPlan::new(&log, selection).execute(&context, partition);
+            completion.complete(ready.and_then(|()| match read() {
+                // A run has just moved to another file.
+                Err(DiskError::NotFound { .. }) => Ok(read()?),
+                found => Ok(found?),
+            }));
+        }));
     }
 
     /// Passes an entry to the leader, on any node. `encode` gets the wall time in milliseconds, and the leader's epoch.
@@ -174,28 +197,39 @@ impl Logs for LogsHandle {
         selection: BatchSelection,
         completion: Completion<FoundBatches>,
     ) {
-        let log = match self.open(permit, Action::Read, partition) {
-            Ok(led) => led.log,
-            Err(cause) => return completion.complete(Err(cause)),
-        };
-        let plan = ReadPlan::new(&log, selection);
-        if !plan.needs_disk() {
-            return completion.complete(plan.execute(&self.context, partition).map_err(Error::from));
+        match self.open(permit, Action::Read, partition) {
+            Ok(led) => self.read_log(led.log, partition, selection, completion),
+            Err(cause) => completion.complete(Err(cause)),
         }
-        let context = self.context.clone();
-        self.context.read_pool.submit(Box::new(move |ready| {
-            let read = || ReadPlan::new(&log, selection).execute(&context, partition);
-            completion.complete(ready.and_then(|()| match read() {
-                // A run has just moved to another file.
-                Err(DiskError::NotFound { .. }) => Ok(read()?),
-                found => Ok(found?),
-            }));
-        }));
+    }
+
+    fn read_replica(
+        &self,
+        permit: Permit,
+        partition: GroupId,
+        selection: BatchSelection,
+        completion: Completion<FoundBatches>,
+    ) {
+        let log = self.context.replica(partition).filter(|log| log.lock().is_complete());
+        match permit.check(Action::Read, Resource::StateMachine(partition)).and(log.ok_or_else(not_leader)) {
+            Ok(log) => self.read_log(log, partition, selection, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn replica_bytes(&self, partition: GroupId) -> Option<u64> {
+        Some(self.context.replica(partition)?.lock().bytes())
+    }
+
+    fn producers(&self, permit: Permit, partition: GroupId) -> Result<Vec<ProducerState>, Error> {
+        let log = self.open(permit, Action::Read, partition)?.log;
+        let state = &log.lock().state;
+        Ok(state.producers.describe().map(|producer| state.transactions.complete(producer)).collect())
     }
 
     fn notify_on_append(&self, partition: GroupId, waiter: Weak<Notify>) {
-        if let Ok(led) = self.context.led(partition) {
-            led.log.lock().add_waiter(waiter);
+        if let Some(log) = self.context.replica(partition) {
+            log.lock().add_waiter(waiter);
         }
     }
 

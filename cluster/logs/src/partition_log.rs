@@ -66,6 +66,10 @@ impl PartitionLog {
         self.runs.front().map_or(self.stored_end, |run| run.first_offset)
     }
 
+    pub(crate) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     pub(crate) fn stored_end(&self) -> i64 {
         self.stored_end
     }
@@ -195,7 +199,9 @@ impl PartitionLog {
         let mut newer_bytes = self.bytes;
         let obsolete = self.runs.iter().take_while(|run| {
             newer_bytes -= run.bytes as u64;
-            age_ms.is_some_and(|age_ms| now_ms.saturating_sub(run.appended_ms) > age_ms)
+            let newest_ms =
+                u64::try_from(run.max_timestamp).ok().filter(|ms| *ms > 0).unwrap_or(run.appended_ms);
+            age_ms.is_some_and(|age_ms| now_ms.saturating_sub(newest_ms) > age_ms)
                 || max_bytes.is_some_and(|max_bytes| newer_bytes >= max_bytes)
         });
         obsolete.last().map_or(self.state.offsets.start, |run| run.end_offset)

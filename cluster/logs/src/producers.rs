@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::AppendOutcome;
+use api::{AppendOutcome, ProducerState};
 use core_types::{DecodeError, Decoder, Encoder};
 use record_batch::RecordBatchHeader;
 
@@ -85,6 +85,20 @@ impl Producers {
         let (first_sequence, next_sequence) = (header.base_sequence, next_sequence(header));
         producer.batches.push(StoredBatch { first_sequence, next_sequence, offset });
         (producer.epoch, producer.appended_ms) = (header.producer_epoch, time_ms);
+    }
+
+    /// Lists the producers, without their transactions.
+    pub(crate) fn describe(&self) -> impl Iterator<Item = ProducerState> {
+        self.by_id.iter().map(|(id, producer)| ProducerState {
+            id: *id,
+            epoch: producer.epoch,
+            last_sequence: producer
+                .batches
+                .last()
+                .map_or(-1, |last| last.next_sequence.wrapping_sub(1) & i32::MAX),
+            appended_ms: producer.appended_ms,
+            transaction_start: None,
+        })
     }
 
     fn forget_idle(&mut self, now_ms: u64) {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{AppendOutcome, TransactionStep};
+use api::{AppendOutcome, ProducerState, TransactionStep};
 use core_types::{DecodeError, Decoder, Encoder};
 use record_batch::RecordBatchHeader;
 
@@ -113,6 +113,17 @@ impl Transactions {
             self.latest.iter().filter(|(_, known)| !known.is_open && self.latest.len() >= MAX_PRODUCERS);
         if let Some((&idlest, _)) = ended.min_by_key(|(_, known)| known.stepped_ms) {
             self.latest.remove(&idlest);
+        }
+    }
+
+    /// Adds what is known of a producer's last transaction.
+    pub(crate) fn complete(&self, producer: ProducerState) -> ProducerState {
+        let Some(latest) = self.latest.get(&producer.id) else { return producer };
+        ProducerState {
+            epoch: producer.epoch.max(latest.producer_epoch),
+            last_sequence: if latest.producer_epoch > producer.epoch { -1 } else { producer.last_sequence },
+            transaction_start: latest.first_offset,
+            ..producer
         }
     }
 

@@ -78,7 +78,8 @@ pub use memory_wait::wait_for_memory;
 pub use object_server::ObjectServer;
 pub use outbox::{Outbox, Sealer};
 pub use protocol::{
-    DataFolders, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
+    DataFolders, NamedListener, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
+    ProtocolSpec,
 };
 pub use request_task::{Inbox, RequestGuard, RequestSplitter, spawn_request_task};
 pub use revocation::wait_for_revoked;

@@ -29,6 +29,8 @@ pub struct ProtocolSpec {
     /// `true` if nodes tell their clients which other nodes serve the protocol. The listener then waits for the other
     /// nodes, and clients get time to leave before a node stops.
     pub is_announced: bool,
+    /// `true` if the protocol implements [`ProtocolServer::serve_named`].
+    pub has_named_listeners: bool,
     /// `true` if the protocol checks permissions on [`api::ResourceName::Data`]. Otherwise, they cannot be granted.
     pub has_data_permissions: bool,
     /// `false` if the clients of the protocol cannot use TLS. Beyond loopback, the setting `tls` must then be `off`.
@@ -114,6 +116,31 @@ pub trait ProtocolServer: Any + Send + Sync {
 
     /// Serves clients until `shutdown`, and returns when all their connections have ended.
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()>;
+
+    /// Works like [`ProtocolServer::serve`] for a further listener. Called only with [`ProtocolSpec::has_named_listeners`].
+    fn serve_named(
+        self: Arc<Self>,
+        listener: NamedListener,
+        _host: ProtocolHost,
+        _shutdown: Shutdown,
+    ) -> BoxFuture<()> {
+        unreachable!("the protocol of {} has no named listeners", listener.name)
+    }
+
+    /// Returns the metrics whose labels name data that may be deleted, in the text format of Prometheus.
+    fn render_metrics(&self, _store: &Store) -> String {
+        String::new()
+    }
+}
+
+/// A further listener of a protocol, with its own advertised address.
+pub struct NamedListener {
+    /// Name in the addresses of nodes: `PROTOCOL.NAME`.
+    pub name: &'static str,
+    /// The socket.
+    pub listener: Listener,
+    /// Says whether its clients may or must use TLS.
+    pub tls: TlsPolicy,
 }
 
 /// Gives a protocol access to the services of the running node.

@@ -21,6 +21,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[],
     sends_urls: false,
     is_announced: true,
+    has_named_listeners: false,
     has_data_permissions: false,
     has_tls: true,
     example: |address| format!("cqlsh {} {}", address.ip(), address.port()),

@@ -50,6 +50,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[(GROUP, NAME)],
     sends_urls: true,
     is_announced: false,
+    has_named_listeners: false,
     has_data_permissions: false,
     has_tls: true,
     example: |address| format!("etcdctl --endpoints={address} put greeting hello"),

@@ -14,6 +14,7 @@ pub const fn protocol<Xml: XmlApi>() -> ProtocolSpec {
         groups: &[],
         sends_urls: true,
         is_announced: false,
+        has_named_listeners: false,
         has_data_permissions: false,
         has_tls: true,
         example: |address| format!("curl http://{address}/storage/v1/b"),

@@ -26,6 +26,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[],
     sends_urls: true,
     is_announced: false,
+    has_named_listeners: false,
     has_data_permissions: false,
     has_tls: false,
     example: |address| format!("hadoop fs -ls hdfs://{address}/"),

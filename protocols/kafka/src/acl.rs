@@ -1,8 +1,10 @@
-//! Translates between Kafka's ACLs and the grants of roles. An ACL is one permission of one grant.
+//! Translates between Kafka's ACLs and the permissions of the store. An ACL is one permission of one grant.
+//!
+//! What a grant cannot express is an entry of the store's access control list: `DENY`, a host, `User:*`, or an unknown user.
 
-use api::{AccessRules, KeyInterval, Permission, Permissions, ResourceName};
+use api::{AccessChange, AccessRules, AclKey, KeyInterval, Permission, Permissions, ResourceName};
 
-use crate::{NAME, errors::KafkaError, messages::AclFilter};
+use crate::{NAME, client::Target, errors::KafkaError, messages::AclFilter};
 
 /// The value that matches everything in a filter, for each of the numbers below.
 const ANY: i8 = 1;
@@ -25,11 +27,15 @@ const OPERATIONS: [(i8, Permission); 8] = [
     (10, Permission::Describe),
     (11, Permission::Alter),
 ];
+/// The operations that exist for groups.
+const GROUP_OPERATIONS: [i8; 5] = [3, 6, 8, 10, 11];
 const ALL: i8 = 2;
 const IDEMPOTENT_WRITE: i8 = 12;
-pub(crate) const ALLOW: i8 = 3;
+const CLUSTER_ACTION: i8 = 9;
+const DENY: i8 = 2;
+const ALLOW: i8 = 3;
 /// Stands for all hosts, and for all resources of a type.
-pub(crate) const WILDCARD: &str = "*";
+const WILDCARD: &str = "*";
 const USER: &str = "User:";
 
 /// The resources to which an ACL applies.
@@ -40,12 +46,13 @@ pub(crate) struct Pattern {
     pub(crate) pattern_type: i8,
 }
 
-/// Permissions of a role.
+/// Permissions that a grant gives, or that an entry of the access control list gives or denies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Grant {
     pub(crate) pattern: Pattern,
-    pub(crate) role: String,
-    pub(crate) resource: ResourceName,
+    key: AclKey,
+    /// `true` for an entry of the access control list.
+    is_listed: bool,
     pub(crate) permissions: Permissions,
 }
 
@@ -112,20 +119,32 @@ fn permissions_of(operation: i8, resource: &ResourceName) -> Permissions {
     resource.applicable().iter().filter(is_meant).collect()
 }
 
+/// Returns a bit for each operation that these permissions allow on a target, or else on the cluster.
+pub(crate) fn operation_bits(target: Option<Target<'_>>, permissions: Permissions) -> i32 {
+    let applies =
+        |operation: &i8| !matches!(target, Some(Target::Group(_))) || GROUP_OPERATIONS.contains(operation);
+    let allowed = OPERATIONS.iter().filter(|(_, permission)| permissions.contains(*permission));
+    let operations = allowed.map(|(operation, _)| *operation).filter(applies);
+    let of_cluster = [(true, IDEMPOTENT_WRITE), (permissions.contains(Permission::Alter), CLUSTER_ACTION)];
+    let of_cluster = of_cluster.into_iter().filter(|(is_allowed, _)| *is_allowed && target.is_none());
+    operations
+        .chain(of_cluster.map(|(_, operation)| operation))
+        .fold(0, |bits, operation| bits | 1 << operation)
+}
+
 impl Grant {
     /// Returns the grant for a new ACL. It has no permissions if everybody may do the operation anyway.
-    pub(crate) fn new(acl: AclFilter) -> Result<Grant, KafkaError> {
-        if acl.permission_type != ALLOW || acl.host.as_deref() != Some(WILDCARD) {
-            return Err(KafkaError::invalid("an ACL can only allow something, and only for all hosts"));
+    pub(crate) fn new(access: &AccessRules, acl: AclFilter) -> Result<Grant, KafkaError> {
+        if ![ALLOW, DENY].contains(&acl.permission_type) {
+            return Err(KafkaError::invalid("an ACL must allow or deny"));
         }
-        let role = acl
-            .principal
-            .as_deref()
-            .and_then(|principal| principal.strip_prefix(USER))
-            .filter(|role| *role != WILDCARD);
-        let role = role.ok_or_else(|| {
-            KafkaError::invalid("the principal must be User:NAME, for an existing user or role")
-        })?;
+        let host = acl.host.as_deref().filter(|host| *host != WILDCARD).map(str::parse).transpose();
+        let host = host.map_err(|_| KafkaError::invalid("the host must be an IP address, or *"))?;
+        let name = acl.principal.as_deref().and_then(|principal| principal.strip_prefix(USER));
+        let name = name
+            .filter(|name| !name.is_empty())
+            .ok_or_else(|| KafkaError::invalid("the principal must be User:NAME or User:*"))?;
+        let (role, is_denied) = ((name != WILDCARD).then(|| name.to_owned()), acl.permission_type == DENY);
         let pattern = Pattern {
             resource_type: acl.resource_type,
             name: acl.resource_name.unwrap_or_default(),
@@ -134,47 +153,73 @@ impl Grant {
         let why = "an ACL needs the cluster, or the name or a prefix of topics, groups or transactional ids";
         let resource = pattern.resource().ok_or_else(|| KafkaError::invalid(why))?;
         let permissions = permissions_of(acl.operation, &resource);
-        if permissions.is_empty() && (acl.operation, acl.resource_type) != (IDEMPOTENT_WRITE, CLUSTER) {
-            let why = "this operation cannot be allowed on this resource; to allow creating all topics, name the topic *";
+        if permissions.is_empty()
+            && (acl.operation, acl.resource_type, is_denied) != (IDEMPOTENT_WRITE, CLUSTER, false)
+        {
+            let why =
+                "this operation has no meaning on this resource; for creating all topics, name the topic *";
             return Err(KafkaError::invalid(why));
         }
-        Ok(Grant { pattern, role: role.to_owned(), resource, permissions })
+        let is_known = role.as_ref().is_some_and(|role| access.roles.contains_key(role));
+        let key = AclKey { resource, role, host, is_denied };
+        let is_listed = is_denied || host.is_some() || !is_known || access.acl.contains_key(&key);
+        Ok(Grant { pattern, key, is_listed, permissions })
     }
 
     /// Returns the parts of all grants that match a filter, ordered by their patterns.
     pub(crate) fn find(access: &AccessRules, filter: &AclFilter) -> Vec<Grant> {
-        if ![ANY, ALLOW].contains(&filter.permission_type)
-            || filter.host.as_ref().is_some_and(|host| host != WILDCARD)
-        {
-            return Vec::new();
-        }
-        let roles = access.roles.values().filter(|role| {
-            filter.principal.as_ref().is_none_or(|principal| principal.strip_prefix(USER) == Some(&role.name))
+        let grants = access.roles.values().flat_map(|role| {
+            let key = |resource: &ResourceName| AclKey {
+                resource: resource.clone(),
+                role: Some(role.name.clone()),
+                host: None,
+                is_denied: false,
+            };
+            role.grants.iter().map(move |(resource, granted)| (key(resource), false, *granted))
         });
-        let grants = roles.flat_map(|role| role.grants.iter().map(move |grant| (role, grant)));
-        let mut found: Vec<_> = grants
-            .filter_map(|(role, (resource, granted))| {
-                let pattern = Pattern::of(resource).filter(|pattern| pattern.matches(filter))?;
-                let permissions = if filter.operation == ANY {
-                    *granted
-                } else {
-                    permissions_of(filter.operation, resource)
-                };
-                let is_granted = !permissions.is_empty() && permissions.without(*granted).is_empty();
-                is_granted.then(|| Grant {
-                    pattern,
-                    role: role.name.clone(),
-                    resource: resource.clone(),
-                    permissions,
+        let listed = access.acl.iter().map(|(key, listed)| (key.clone(), true, *listed));
+        let matching = grants.chain(listed).filter_map(|(key, is_listed, granted)| {
+            let pattern = Pattern::of(&key.resource).filter(|pattern| pattern.matches(filter))?;
+            let permissions = if filter.operation == ANY {
+                granted
+            } else {
+                permissions_of(filter.operation, &key.resource)
+            };
+            let grant = Grant { pattern, key, is_listed, permissions };
+            let matches = !permissions.is_empty()
+                && permissions.without(granted).is_empty()
+                && [ANY, grant.permission_type()].contains(&filter.permission_type)
+                && filter.host.as_ref().is_none_or(|host| {
+                    *host == grant.host() || host.parse().is_ok_and(|host| Some(host) == grant.key.host)
                 })
-            })
-            .collect();
+                && filter.principal.as_ref().is_none_or(|principal| *principal == grant.principal());
+            matches.then_some(grant)
+        });
+        let mut found = Vec::from_iter(matching);
         found.sort();
         found
     }
 
+    /// Returns the change that adds or removes the grant.
+    pub(crate) fn change(&self, is_added: bool) -> AccessChange {
+        let (AclKey { resource, role, .. }, permissions) = (self.key.clone(), self.permissions);
+        match role.filter(|_| !self.is_listed) {
+            Some(role) if is_added => AccessChange::Grant { role, resource, permissions },
+            Some(role) => AccessChange::Revoke { role, resource, permissions },
+            None => AccessChange::ChangeAcl { key: self.key.clone(), permissions, is_added },
+        }
+    }
+
     pub(crate) fn principal(&self) -> String {
-        format!("{USER}{}", self.role)
+        format!("{USER}{}", self.key.role.as_deref().unwrap_or(WILDCARD))
+    }
+
+    pub(crate) fn host(&self) -> String {
+        self.key.host.map_or(WILDCARD.to_owned(), |host| host.to_string())
+    }
+
+    pub(crate) fn permission_type(&self) -> i8 {
+        if self.key.is_denied { DENY } else { ALLOW }
     }
 
     /// Returns the operation of each of the grant's ACLs.

@@ -4,6 +4,7 @@
 //! lets a client see one.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     fmt,
     net::IpAddr,
     sync::{
@@ -13,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use api::{Action, KeyInterval, Permission, Permit, Principal, ResourceName, Topic};
+use api::{Action, KeyInterval, Permission, Permissions, Permit, Principal, ResourceName, Topic};
 use core_types::GroupId;
 use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, certificate_subject};
 use runtime::{
@@ -22,11 +23,14 @@ use runtime::{
 };
 
 use crate::{
-    NAME,
+    NAME, acl,
     added_partitions::AddedPartitions,
     errors::{ErrorCode, KafkaError},
+    fetch_session::Fetches,
     first_batches::FirstBatches,
     groups::PartitionKey,
+    messages::TopicPartitions,
+    offsets_topic,
     quotas::Direction,
     sasl::{SaslLogin, SaslStep},
     service::Service,
@@ -41,6 +45,7 @@ pub(crate) struct Client {
     /// Memory of all connections.
     pub(crate) budget: Arc<MemoryBudget>,
     pub(crate) first_batches: FirstBatches,
+    pub(crate) fetches: ConnectionMutex<Fetches>,
     pub(crate) time_slice: TimeSlice,
     principal: ConnectionMutex<Principal>,
     sasl: ConnectionMutex<SaslLogin>,
@@ -92,6 +97,7 @@ impl Client {
             budget: context.budget.clone(),
             added_partitions: AddedPartitions::default(),
             first_batches: FirstBatches::default(),
+            fetches: ConnectionMutex::default(),
             time_slice: TimeSlice::default(),
             sasl: ConnectionMutex::default(),
             throttled_until: ConnectionMutex::default(),
@@ -187,6 +193,12 @@ impl Client {
     /// Fails unless the client has a permission.
     pub(crate) fn check(&self, permission: Permission, target: Target<'_>) -> Result<(), KafkaError> {
         let authorizer = &self.service.store.authorizer;
+        if let Target::Topic(offsets_topic::NAME) = target {
+            return offsets_topic::PERMISSIONS
+                .contains(&permission)
+                .then_some(())
+                .ok_or_else(offsets_topic::unchangeable);
+        }
         if !authorizer.requires_login() {
             return Ok(());
         }
@@ -205,27 +217,67 @@ impl Client {
         checked.map_err(|error| KafkaError::new(ErrorCode::ClusterAuthorizationFailed, error.message))
     }
 
-    /// Returns whether the client has a permission for which `is_wanted` is true. The audit log records nothing.
-    pub(crate) fn has(&self, target: Target<'_>, is_wanted: impl Fn(Permission) -> bool) -> bool {
-        let store = &self.service.store;
+    /// Returns the client's permissions on a target, or else on the cluster. The audit log records nothing.
+    ///
+    /// Each permission on a target includes `Describe`, unless that one is denied.
+    fn permissions(&self, target: Option<Target<'_>>) -> Permissions {
+        let (store, resource) = (&self.service.store, target.map_or(ResourceName::Cluster, Target::resource));
         match &*self.principal.lock() {
-            Principal::User(login) => store
-                .catalog
-                .schema()
-                .access
-                .permissions(&login.name, &target.resource())
-                .iter()
-                .any(is_wanted),
-            _ => !store.authorizer.requires_login(),
+            _ if matches!(target, Some(Target::Topic(offsets_topic::NAME))) => {
+                offsets_topic::PERMISSIONS.into_iter().collect()
+            }
+            _ if !store.authorizer.requires_login() => resource.applicable(),
+            Principal::User(login) => {
+                let access = &store.catalog.schema().access;
+                let granted = access.permissions_at(&login.name, login.address, &resource);
+                let implied = (target.is_some() && !granted.is_empty()).then_some(Permission::Describe);
+                granted.union(implied.into_iter().collect()).without(access.denied_at(
+                    &login.name,
+                    login.address,
+                    &resource,
+                ))
+            }
+            _ => Permissions::default(),
         }
     }
 
+    /// Returns a bit for each operation that the client may perform on a target, or else on the cluster.
+    pub(crate) fn operations_if(&self, is_requested: bool, target: Option<Target<'_>>) -> i32 {
+        if is_requested { acl::operation_bits(target, self.permissions(target)) } else { i32::MIN }
+    }
+
     pub(crate) fn may_see(&self, target: Target<'_>) -> bool {
-        self.has(target, |_| true)
+        self.permissions(Some(target)).contains(Permission::Describe)
     }
 
     pub(crate) fn check_visible(&self, target: Target<'_>) -> Result<(), KafkaError> {
-        if self.may_see(target) { Ok(()) } else { self.check(Permission::Read, target) }
+        if self.may_see(target) {
+            return Ok(());
+        }
+        // A client that may read lacks only the permission to describe.
+        self.check(Permission::Read, target).and_then(|()| self.check(Permission::Describe, target))
+    }
+
+    /// Returns the partitions that exist among the `wanted` ones, or all partitions. Checks no permission.
+    pub(crate) async fn known_partitions(
+        &self,
+        wanted: Option<Vec<TopicPartitions>>,
+    ) -> Vec<(Arc<Topic>, BTreeSet<usize>)> {
+        let (topics, mut found) = (self.service.store.logs.topics(), BTreeMap::new());
+        let Some(wanted) = wanted else {
+            return topics
+                .iter()
+                .map(|topic| (topic.clone(), (0..topic.partitions.len()).collect()))
+                .collect();
+        };
+        for TopicPartitions { name, partitions } in wanted {
+            self.pause().await;
+            let Some(topic) = topics.named(&name) else { continue };
+            let indexes = partitions.into_iter().filter_map(|index| usize::try_from(index).ok());
+            let (_, known) = found.entry(name).or_insert_with(|| (topic.clone(), BTreeSet::new()));
+            known.extend(indexes.filter(|index| *index < topic.partitions.len()));
+        }
+        found.into_values().collect()
     }
 
     /// Returns the topic that a request names, if the client has the permission. Without one, it must only be allowed
@@ -236,13 +288,14 @@ impl Client {
         id: u128,
         permission: Option<Permission>,
     ) -> Result<Arc<Topic>, KafkaError> {
-        let topics = self.service.store.logs.topics();
-        let name = if id == 0 { name } else { &topics.with_id(id).ok_or(ErrorCode::UnknownTopicId)?.name };
+        let found = if id == 0 { self.service.topic_named(name) } else { self.service.topic_with_id(id) };
+        let name = if id == 0 { name } else { &found.as_ref().ok_or(ErrorCode::UnknownTopicId)?.name };
         match permission {
             Some(permission) => self.check(permission, Target::Topic(name))?,
             None => self.check_visible(Target::Topic(name))?,
         }
-        Ok(topics.named(name).ok_or(ErrorCode::UnknownTopicOrPartition)?.clone())
+
+        Ok(found.ok_or(ErrorCode::UnknownTopicOrPartition)?)
     }
 
     /// Returns the permit for a partition of a topic that [`Client::topic`] has returned, and the partition's group.

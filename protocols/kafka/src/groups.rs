@@ -2,10 +2,11 @@
 //!
 //! - `store` is the replicated state: offsets, the last complete generation of each group, and the quotas.
 //!   `stored_group` is one of its groups, `records` defines what is stored, and `account` counts it for a user.
+//!   `offsets_log` orders the records for the readers of `__consumer_offsets`.
 //! - `group` is a group of either protocol, with the rules by which members join, get assignments and leave.
 //!   `classic` has those of the classic protocol, and `consumer` and `assignors` those of the consumer protocol.
 //! - `transaction` has the rules by which transactions begin and end. They are a part of the replicated state.
-//! - `coordinator` connects them, and runs the timers.
+//! - `coordinator` connects them, and runs the timers. `inspection` shows the state to operators.
 
 mod account;
 mod assignors;
@@ -14,6 +15,8 @@ mod consumer;
 mod consumer_record;
 mod coordinator;
 mod group;
+mod inspection;
+mod offsets_log;
 mod records;
 mod store;
 mod stored_group;
@@ -26,7 +29,8 @@ pub(crate) use self::{
     consumer_record::{Profile, Subscription},
     coordinator::{GroupCoordinator, Leadership},
     group::Group,
-    records::{Change, CommittedOffset, MemberRecord, PartitionKey},
+    offsets_log::{LogRecord, LogValue},
+    records::{Change, CommittedOffset, Generation, MemberRecord, PartitionKey},
     store::GroupStore,
-    transaction::{Producer, TransactionChange, TransactionStatus},
+    transaction::{Producer, TRANSACTION_STATES, TransactionChange, TransactionStatus},
 };

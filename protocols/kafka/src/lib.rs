@@ -17,8 +17,10 @@ mod client;
 mod codec_threads;
 mod connection;
 mod cut_off;
+mod dynamic_configs;
 mod epoch_end;
 mod errors;
+mod fetch_session;
 mod first_batches;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
@@ -27,6 +29,7 @@ mod groups;
 mod listed_nodes;
 mod markers;
 mod messages;
+mod offsets_topic;
 mod ops;
 mod producer_memory;
 mod quotas;
@@ -39,6 +42,7 @@ mod settings;
 #[cfg(any(test, feature = "simulator-access"))]
 pub mod simulator_access;
 mod time_slice;
+mod topic_metrics;
 mod topic_settings;
 
 pub use server::PROTOCOL;

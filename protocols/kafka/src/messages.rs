@@ -8,10 +8,12 @@ mod connection;
 mod consumers;
 mod groups;
 mod offsets;
+mod operators;
 mod records;
 mod topics;
 mod transactions;
 
 pub(crate) use self::{
-    access::*, connection::*, consumers::*, groups::*, offsets::*, records::*, topics::*, transactions::*,
+    access::*, connection::*, consumers::*, groups::*, offsets::*, operators::*, records::*, topics::*,
+    transactions::*,
 };

@@ -5,6 +5,7 @@
 mod acls;
 mod admin;
 mod call;
+mod cluster_admin;
 mod consumers;
 mod counted_read;
 mod fetch;
@@ -18,6 +19,8 @@ mod offsets;
 mod produce;
 mod produce_check;
 mod quotas;
+mod reassignments;
+mod transaction_admin;
 mod transactions;
 mod users;
 
@@ -116,24 +119,34 @@ apis! {
     24, "AddPartitionsToTxn", 0..=5, 3, transactions::add_partitions_to_txn;
     25, "AddOffsetsToTxn", 0..=4, 3, transactions::add_offsets_to_txn;
     26, "EndTxn", 0..=5, 3, transactions::end_txn;
+    27, "WriteTxnMarkers", 1..=2, 1, transaction_admin::write_txn_markers;
     28, "TxnOffsetCommit", 0..=5, 3, transactions::txn_offset_commit;
     29, "DescribeAcls", 1..=3, 2, acls::describe_acls;
     30, "CreateAcls", 1..=3, 2, acls::create_acls;
     31, "DeleteAcls", 1..=3, 2, acls::delete_acls;
     32, "DescribeConfigs", 1..=4, 4, admin::describe_configs;
     33, "AlterConfigs", 0..=2, 2, admin::alter_configs;
+    35, "DescribeLogDirs", 1..=5, 2, cluster_admin::describe_log_dirs;
     36, "SaslAuthenticate", 0..=2, 2, login::sasl_authenticate;
     37, "CreatePartitions", 0..=3, 2, admin::create_partitions;
     42, "DeleteGroups", 0..=2, 2, group_admin::delete_groups;
+    43, "ElectLeaders", 0..=2, 2, reassignments::elect_leaders;
     44, "IncrementalAlterConfigs", 0..=1, 1, admin::incremental_alter_configs;
+    45, "AlterPartitionReassignments", 0..=1, 0, reassignments::alter_partition_reassignments;
+    46, "ListPartitionReassignments", 0..=0, 0, reassignments::list_partition_reassignments;
     47, "OffsetDelete", 0..=0, NEVER, offsets::offset_delete;
     48, "DescribeClientQuotas", 0..=1, 1, quotas::describe_client_quotas;
     49, "AlterClientQuotas", 0..=1, 1, quotas::alter_client_quotas;
     50, "DescribeUserScramCredentials", 0..=0, 0, users::describe_user_scram_credentials;
     51, "AlterUserScramCredentials", 0..=0, 0, users::alter_user_scram_credentials;
+    55, "DescribeQuorum", 0..=2, 0, cluster_admin::describe_quorum;
     60, "DescribeCluster", 0..=2, 0, metadata::describe_cluster;
+    61, "DescribeProducers", 0..=0, 0, transaction_admin::describe_producers;
+    65, "DescribeTransactions", 0..=0, 0, transaction_admin::describe_transactions;
+    66, "ListTransactions", 0..=2, 0, transaction_admin::list_transactions;
     68, "ConsumerGroupHeartbeat", 0..=1, 0, consumers::consumer_group_heartbeat;
     69, "ConsumerGroupDescribe", 0..=1, 0, consumers::consumer_group_describe;
+    74, "ListConfigResources", 0..=1, 0, admin::list_config_resources;
 }
 
 /// Returns the key and the newest version of each API.

@@ -2,11 +2,11 @@
 
 use std::sync::{Arc, OnceLock};
 
-use api::StateMachine;
+use api::{StateMachine, Store};
 use core_types::GroupId;
 use protocol_common::{
-    BoxFuture, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec,
-    Shutdown,
+    BoxFuture, ListenerSetup, NamedListener, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
+    ProtocolSpec, Shutdown,
 };
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, compute::ComputeQueue, net::Listener, task::cores};
@@ -22,10 +22,11 @@ use crate::{
     retention::run_retention,
     service::Service,
     settings::Settings,
+    topic_metrics::{self, Traffic},
 };
 
 /// Raft group of the consumer groups and the transactions.
-const GROUP: GroupId = GroupId(3);
+pub(crate) const GROUP: GroupId = GroupId(3);
 
 /// The protocol, as the server sees it.
 pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
@@ -34,6 +35,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[(GROUP, NAME)],
     sends_urls: true,
     is_announced: false,
+    has_named_listeners: true,
     has_data_permissions: true,
     has_tls: true,
     example: |address| format!("echo hello | kcat -b {address} -P -t greetings"),
@@ -46,7 +48,7 @@ impl ProtocolSettings for Settings {
     }
 
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        (self.tls, self.connections.quota) = (setup.tls, setup.quota);
+        (self.tls, self.connections.quota, self.disk) = (setup.tls, setup.quota, Some(setup.disk));
         Arc::new(KafkaServer::new(GROUP, *self, setup.clock, setup.entropy))
     }
 }
@@ -58,6 +60,7 @@ pub(crate) struct KafkaServer {
     pub(crate) entropy: Entropy,
     groups: GroupStore,
     producers: Arc<ProducerMemory>,
+    traffic: Arc<Traffic>,
     /// Created when the node runs.
     coordinator: OnceLock<Arc<GroupCoordinator>>,
 }
@@ -71,7 +74,16 @@ impl KafkaServer {
     ) -> KafkaServer {
         let (groups, producers) =
             (GroupStore::new(settings.state_bytes), Arc::new(ProducerMemory::new(settings.producer_bytes)));
-        KafkaServer { raft_group, settings, clock, entropy, groups, producers, coordinator: OnceLock::new() }
+        KafkaServer {
+            raft_group,
+            settings,
+            clock,
+            entropy,
+            groups,
+            producers,
+            traffic: Arc::default(),
+            coordinator: OnceLock::new(),
+        }
     }
 
     pub(crate) fn service(
@@ -94,6 +106,8 @@ impl KafkaServer {
             clock,
             entropy,
             shutdown,
+            listener: NAME,
+            traffic: self.traffic.clone(),
             listed_nodes: Default::default(),
             producers: self.producers.clone(),
             codec_threads: Default::default(),
@@ -126,8 +140,23 @@ impl ProtocolServer for KafkaServer {
     }
 
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
-        let (limits, tls) = (self.settings.connections.clone(), self.settings.tls.clone());
-        let (service, counters) = (Arc::new(self.service(host, shutdown.clone())), Arc::new(Counters::new()));
+        let tls = self.settings.tls.clone();
+        self.serve_named(NamedListener { name: NAME, listener, tls }, host, shutdown)
+    }
+
+    fn render_metrics(&self, store: &Store) -> String {
+        topic_metrics::render(store, &self.traffic, self.coordinator.get().map(|own| &**own))
+    }
+
+    fn serve_named(
+        self: Arc<Self>,
+        named: NamedListener,
+        host: ProtocolHost,
+        shutdown: Shutdown,
+    ) -> BoxFuture<()> {
+        let (NamedListener { name, listener, tls }, limits) = (named, self.settings.connections.clone());
+        let service = Arc::new(Service { listener: name, ..self.service(host, shutdown.clone()) });
+        let counters = Arc::new(Counters::new());
         let mut stop = shutdown.clone();
         Box::pin(async move {
             runtime::select! {

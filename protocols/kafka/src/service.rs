@@ -3,23 +3,25 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::{
-    Action, NewPartitions, NodeDescriptor, Principal, ReplicaSet, Resource, Store, Topic, TopicChange,
-    completion,
+    Action, NewPartitions, NodeDescriptor, PartitionLeader, Principal, ReplicaSet, Resource, Store, Topic,
+    TopicChange, completion,
 };
 use base64ct::{Base64UrlUnpadded, Encoding};
-use core_types::{ErrorKind, NodeId};
+use core_types::{ErrorKind, GroupId, NodeId};
 use protocol_common::{Authenticator, Shutdown};
 use runtime::{Clock, Entropy, compute::ComputeQueue};
 
 use crate::{
-    NAME,
     codec_threads::CodecThreads,
+    dynamic_configs::{DynamicConfig, GROUP},
     errors::{ErrorCode, KafkaError},
     groups::GroupCoordinator,
     listed_nodes::ListedNodes,
+    offsets_topic,
     producer_memory::ProducerMemory,
     quotas::Quotas,
     settings::Settings,
+    topic_metrics::Traffic,
 };
 
 const MAX_NAME_BYTES: usize = 249;
@@ -37,6 +39,9 @@ pub(crate) struct Service {
     pub(crate) clock: Clock,
     pub(crate) entropy: Entropy,
     pub(crate) shutdown: Shutdown,
+    /// Name of the listener. Its clients learn the addresses of the listeners with the same name.
+    pub(crate) listener: &'static str,
+    pub(crate) traffic: Arc<Traffic>,
     pub(crate) listed_nodes: ListedNodes,
     pub(crate) producers: Arc<ProducerMemory>,
     pub(crate) codec_threads: CodecThreads,
@@ -57,8 +62,8 @@ pub(crate) struct Broker {
 }
 
 impl Broker {
-    fn of(node: &NodeDescriptor, is_live: bool) -> Option<Broker> {
-        let address = node.client_address(NAME)?;
+    fn of(node: &NodeDescriptor, listener: &str, is_live: bool) -> Option<Broker> {
+        let address = node.client_address(listener)?;
         let (host, port) = address.rsplit_once(':')?;
         let (host, rack) = (host.trim_matches(['[', ']']).to_owned(), node.locality.zone.clone());
         Some(Broker { node: node.id, host, port: port.parse().ok()?, rack, is_live })
@@ -102,20 +107,69 @@ impl Service {
     pub(crate) fn brokers(&self) -> Vec<Broker> {
         let cluster = self.store.catalog.cluster();
         let is_cut_off = self.is_cut_off();
-        let brokers =
-            cluster.members().filter_map(|node| Broker::of(node, is_cut_off || cluster.is_live(node.id)));
+        let brokers = cluster
+            .members()
+            .filter_map(|node| Broker::of(node, self.listener, is_cut_off || cluster.is_live(node.id)));
         let now = self.clock.time_since_boot();
         brokers.filter(|broker| self.listed_nodes.contains(broker.node, broker.is_live, now)).collect()
     }
 
     /// Returns a topic. If this node does not know it, first waits for the changes that other nodes have acknowledged.
     pub(crate) async fn current_topic(&self, name: &str) -> Result<Arc<Topic>, KafkaError> {
-        if self.store.logs.topics().named(name).is_none() {
+        if self.topic_named(name).is_none() {
             self.store.catalog_barrier().await.map_err(KafkaError::of_topic_change)?;
         }
         let unknown =
             || KafkaError::new(ErrorCode::UnknownTopicOrPartition, format!("there is no topic {name}"));
-        self.store.logs.topics().named(name).cloned().ok_or_else(unknown)
+        self.topic_named(name).ok_or_else(unknown)
+    }
+
+    /// Returns a topic as this node knows it. It may be the [topic of offsets](offsets_topic).
+    pub(crate) fn topic_named(&self, name: &str) -> Option<Arc<Topic>> {
+        match name {
+            offsets_topic::NAME => Some(offsets_topic::describe(self)),
+            _ => self.store.logs.topics().named(name).cloned(),
+        }
+    }
+
+    /// Works like [`Service::topic_named`].
+    pub(crate) fn topic_with_id(&self, id: u128) -> Option<Arc<Topic>> {
+        match id {
+            offsets_topic::ID => Some(offsets_topic::describe(self)),
+            _ => self.store.logs.topics().with_id(id).cloned(),
+        }
+    }
+
+    /// Returns the last known leader of a partition of any topic.
+    pub(crate) fn leader(&self, partition: GroupId) -> Option<PartitionLeader> {
+        match partition {
+            crate::server::GROUP => offsets_topic::leader(self),
+            _ => self.store.logs.leader(partition),
+        }
+    }
+
+    /// Returns the value that a config has for a group.
+    pub(crate) fn group_config(&self, group_id: &str, config: &DynamicConfig) -> i64 {
+        let given = self.coordinator.configs(GROUP, group_id).remove(config.name);
+        given.unwrap_or_else(|| (config.default)(&self.settings))
+    }
+
+    /// Returns the nodes that a client has chosen for a partition.
+    pub(crate) fn assigned_nodes(&self, brokers: &[i32]) -> Result<Vec<NodeId>, KafkaError> {
+        let invalid = |why| KafkaError::new(ErrorCode::InvalidReplicaAssignment, why);
+        if !(1..=ReplicaSet::MAX_REPLICAS).contains(&brokers.len()) {
+            return Err(invalid(format!("a partition needs 1 to {} brokers", ReplicaSet::MAX_REPLICAS)));
+        }
+        let cluster = self.store.catalog.cluster();
+        let node_of = |(place, id): (usize, &i32)| {
+            if brokers[..place].contains(id) {
+                return Err(invalid(format!("the broker {id} is named twice")));
+            }
+            let found =
+                cluster.nodes.iter().find(|node| broker_id(node.id) == *id && node.takes_partitions());
+            found.map(|node| node.id).ok_or_else(|| invalid(format!("there is no active broker {id}")))
+        };
+        brokers.iter().enumerate().map(node_of).collect()
     }
 
     /// Chooses the nodes of new partitions. `existing` are the other partitions of their topic.

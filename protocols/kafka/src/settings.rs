@@ -25,6 +25,8 @@ pub(crate) struct Settings {
     /// Session timeout of members with `group.protocol=consumer`, and the time between their heartbeats.
     pub(crate) consumer_session_timeout_ms: u64,
     pub(crate) consumer_heartbeat_interval_ms: i32,
+    /// Longest time that a producer may choose for its transactions.
+    pub(crate) max_transaction_timeout_ms: i32,
     pub(crate) max_request_bytes: usize,
     /// Memory for the consumer groups, their offsets, and the transactions of all users.
     pub(crate) state_bytes: usize,
@@ -32,6 +34,8 @@ pub(crate) struct Settings {
     pub(crate) producer_bytes: usize,
     pub(crate) connections: ConnectionLimits,
     pub(crate) tls: TlsPolicy,
+    /// The disk whose path and free space DescribeLogDirs shows.
+    pub(crate) disk: Option<runtime::Disk>,
     /// Bug to inject, for the simulator. Release builds ignore it.
     pub(crate) injected_bug: Option<InjectedKafkaBug>,
 }
@@ -59,11 +63,13 @@ impl Default for Settings {
             min_session_timeout_ms: 6_000,
             consumer_session_timeout_ms: 45_000,
             consumer_heartbeat_interval_ms: 5_000,
+            max_transaction_timeout_ms: 900_000,
             max_request_bytes: 32 << 20,
             state_bytes: 64 << 20,
             producer_bytes: 128 << 20,
             connections: ConnectionLimits { budget_bytes: 256 << 20, ..ConnectionLimits::default() },
             tls: TlsPolicy::Off,
+            disk: None,
             injected_bug: None,
         }
     }
@@ -100,6 +106,11 @@ impl Settings {
                 "kafka.consumer_heartbeat_interval_ms must be below kafka.consumer_session_timeout_ms",
             ));
         }
+        section.read(
+            "max_transaction_timeout_ms",
+            &mut settings.max_transaction_timeout_ms,
+            within(1000, i32::MAX),
+        )?;
         section.read("max_request_bytes", &mut settings.max_request_bytes, within(64 << 10, 100 << 20))?;
         section.read("state_bytes", &mut settings.state_bytes, within(64 << 10, usize::MAX))?;
         section.read("producer_bytes", &mut settings.producer_bytes, within(64 << 10, usize::MAX))?;

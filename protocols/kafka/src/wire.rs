@@ -151,7 +151,7 @@ macro_rules! numbers {
     )*};
 }
 
-numbers!(i8 i16 i32 i64 u128 f64);
+numbers!(i8 i16 u16 i32 i64 u128 f64);
 
 impl Decode for bool {
     fn decode(reader: &mut Reader) -> Result<bool, DecodeError> {

@@ -26,6 +26,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[(GROUP, "sql")],
     sends_urls: false,
     is_announced: false,
+    has_named_listeners: false,
     has_data_permissions: true,
     has_tls: true,
     example: |address| format!("psql -h {} -p {} postgres", address.ip(), address.port()),

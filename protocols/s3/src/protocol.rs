@@ -13,6 +13,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[],
     sends_urls: true,
     is_announced: false,
+    has_named_listeners: false,
     has_data_permissions: false,
     has_tls: true,
     example: |address| format!("aws --endpoint-url http://{address} --no-sign-request s3 ls"),

@@ -24,6 +24,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[],
     sends_urls: false,
     is_announced: false,
+    has_named_listeners: false,
     has_data_permissions: false,
     has_tls: true,
     example: |address| format!("SPANNER_EMULATOR_HOST={address} python examples/singers.py"),

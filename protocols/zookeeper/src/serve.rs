@@ -40,6 +40,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[(GROUP, NAME)],
     sends_urls: false,
     is_announced: false,
+    has_named_listeners: false,
     has_data_permissions: false,
     has_tls: true,
     example: |address| format!("zkCli.sh -server {address}"),

@@ -61,6 +61,18 @@ impl Logs for NoLogs {
         completion.complete(rejection());
     }
 
+    fn read_replica(&self, _: Permit, _: GroupId, _: BatchSelection, completion: Completion<FoundBatches>) {
+        completion.complete(rejection());
+    }
+
+    fn replica_bytes(&self, _: GroupId) -> Option<u64> {
+        None
+    }
+
+    fn producers(&self, _: Permit, _: GroupId) -> Result<Vec<api::ProducerState>, Error> {
+        rejection()
+    }
+
     fn notify_on_append(&self, _: GroupId, _: Weak<Notify>) {}
 
     fn trim(&self, _: Permit, _: GroupId, _: Retention, completion: Completion<i64>) {

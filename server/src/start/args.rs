@@ -21,7 +21,7 @@ pub(crate) struct StartArgs {
     /// Address on which a protocol listens. This option can be given several times.
     ///
     /// The banner names the protocols. `node` is that for communication between nodes.
-    /// Port 0 selects a free port. `PROTOCOL=off` disables a protocol.
+    /// Port 0 selects a free port. `PROTOCOL=off` disables a protocol. `kafka.NAME=IP:PORT` adds a further listener.
     #[arg(long, value_name = "PROTOCOL=IP:PORT")]
     pub(crate) listen: Vec<ListenAddress>,
     /// Address at which clients or other nodes reach a protocol, if it differs from the listen address.

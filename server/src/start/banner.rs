@@ -35,7 +35,9 @@ pub(super) fn banner(
         let try_it = match protocol {
             Protocol::Http if is_tls_required => format!("curl --insecure https://{address}/{path}"),
             _ if is_tls_required => format!("openssl s_client -connect {address}"),
-            Protocol::Client(index) => (client_protocols()[*index].example)(*address),
+            Protocol::Client(index) | Protocol::Named(index, _) => {
+                (client_protocols()[*index].example)(*address)
+            }
             Protocol::Http => format!("curl http://{address}/{path}"),
             Protocol::Node => "holdfast token".to_owned(),
         };

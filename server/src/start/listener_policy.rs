@@ -32,7 +32,7 @@ impl ListenerPolicy {
     /// If the settings allow access from other machines without a login or without TLS.
     pub(crate) fn new(options: &StartArgs, settings: &Settings) -> Result<ListenerPolicy, ExitError> {
         let (mut tls, mut exposed) = (BTreeMap::new(), BTreeMap::new());
-        for protocol in Protocol::all() {
+        for protocol in listeners::all(options) {
             let setting = settings.tls(protocol);
             let (name, needed) =
                 (protocol.name(), if protocol.has_tls() { TlsSetting::Required } else { TlsSetting::Off });

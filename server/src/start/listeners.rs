@@ -1,6 +1,9 @@
 //! Opens the listeners of a node, and decides which addresses the node advertises.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::{
+    collections::BTreeSet,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+};
 
 use api::NodeDescriptor;
 use node::AdvertisedAddresses;
@@ -40,10 +43,49 @@ pub(crate) fn can_have_peers(options: &StartArgs) -> bool {
     !options.in_memory && last_of(&options.listen, Protocol::Node) != Some(None)
 }
 
+/// Lists the protocols, and the further listeners that the options name.
+pub(crate) fn all(options: &StartArgs) -> BTreeSet<Protocol> {
+    Protocol::all().chain(options.listen.iter().map(|flag| flag.protocol)).collect()
+}
+
+/// Fails if the options give a listener two addresses, give two listeners one address, or name a listener only by halves.
+fn check_options(options: &StartArgs) -> Result<(), ExitError> {
+    let given = Vec::from_iter(options.listen.iter().filter_map(|flag| Some((flag.protocol, flag.address?))));
+    for (place, (protocol, address)) in given.iter().enumerate() {
+        let name = protocol.name();
+        for (other, other_address) in &given[..place] {
+            if other == protocol && other_address != address {
+                let advice = match protocol.with_name("second") {
+                    Ok(_) => format!("give the second listener a name: --listen {name}.NAME={address}"),
+                    Err(_) => "remove one".to_owned(),
+                };
+                return Err(invalid_setting(format!("--listen gives {name} two addresses; {advice}")));
+            } else if other != protocol && other_address == address && address.port() != 0 {
+                let message =
+                    format!("the listeners {} and {name} both have the address {address}", other.name());
+                return Err(ExitError::new(ExitReason::Address, message));
+            }
+        }
+        if let Protocol::Named(index, _) = protocol
+            && listen_address_of(options, Protocol::Client(*index)).is_none()
+        {
+            return Err(invalid_setting(format!("{name} is a further listener, but its protocol is off")));
+        }
+    }
+    match options.advertise.iter().find(|flag| !all(options).contains(&flag.protocol)) {
+        Some(flag) => Err(invalid_setting(format!(
+            "--advertise names {0}, but --listen {0}=IP:PORT is missing",
+            flag.protocol.name()
+        ))),
+        None => Ok(()),
+    }
+}
+
 /// Opens a listener for every enabled protocol. The listener `node` is opened only if `has_peers` is true.
 pub(crate) async fn open_all(options: &StartArgs, has_peers: bool) -> Result<Vec<OpenListener>, ExitError> {
+    check_options(options)?;
     let mut open = Vec::new();
-    for protocol in Protocol::all() {
+    for protocol in all(options) {
         let Some(address) = listen_address_of(options, protocol) else { continue };
         if protocol == Protocol::Node && !has_peers {
             if last_of(&options.listen, protocol).is_some() {

@@ -53,6 +53,7 @@ pub(crate) struct NodeParts {
     pub(super) protocol_runtimes: Vec<runtime::task::RuntimeHandle>,
     pub(super) http: protocol_common::ConnectionLimits,
     pub(super) http_tls: protocol_common::TlsPolicy,
+    pub(super) named_tls: std::collections::BTreeMap<Protocol, protocol_common::TlsPolicy>,
     /// Host names that clients may use for this node.
     pub(super) host_names: Vec<String>,
     /// Random text that identifies this run of the node.
@@ -94,6 +95,9 @@ pub(crate) async fn prepare(
     let host_names = listeners::host_names(options);
     let offer = |protocol| LoadedCertificates::offer(certificates.as_ref(), policy.tls(protocol));
     let http_tls = offer(Protocol::Http);
+    let named =
+        listeners::all(options).into_iter().filter(|protocol| matches!(protocol, Protocol::Named(..)));
+    let named_tls = named.map(|protocol| (protocol, offer(protocol))).collect();
     let files = settings.peers()?;
     let may_have_peers = listeners::can_have_peers(options);
     if !may_have_peers && (files.is_some() || !options.join.is_empty()) {
@@ -167,6 +171,7 @@ pub(crate) async fn prepare(
         protocol_runtimes: Vec::new(),
         http: component_settings.http,
         http_tls,
+        named_tls,
         host_names,
         run,
         certificates,

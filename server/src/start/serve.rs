@@ -5,7 +5,7 @@ use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 use metrics_exporter_prometheus::PrometheusHandle;
 use node::Node;
 use postgresql::SqlChecker;
-use protocol_common::ProtocolHost;
+use protocol_common::{NamedListener, ProtocolHost};
 
 use super::{
     background_tasks::BackgroundTasks,
@@ -126,7 +126,11 @@ fn start_services(
         observed_backups.service.update_gauges();
         process_metrics::update();
     });
+    let (servers, store) = (parts.servers.clone(), node.store().clone());
     Arc::new(HttpContext {
+        render_protocol_metrics: Box::new(move || {
+            servers.iter().map(|server| server.render_metrics(&store)).collect()
+        }),
         client_access,
         metrics,
         observe,
@@ -194,6 +198,12 @@ fn serve_clients(
                     }
                     server.serve(listener, host, shutdown).await;
                 };
+                tasks.add(parts.in_protocol(index, || clients.serve(serve)));
+            }
+            Protocol::Named(index, name) => {
+                let (server, host) = (parts.servers[index].clone(), host.clone());
+                let listener = NamedListener { name, listener, tls: parts.named_tls[&protocol].clone() };
+                let serve = |shutdown| server.serve_named(listener, host, shutdown);
                 tasks.add(parts.in_protocol(index, || clients.serve(serve)));
             }
             Protocol::Http => {

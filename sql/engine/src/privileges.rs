@@ -305,7 +305,10 @@ impl Rights {
     /// Fails unless the client may add records to a topic. The grants are those that apply to producers of Kafka.
     pub(crate) fn require_topic(&self, topic: &str) -> SqlResult<()> {
         let (roles, resource) = (self.roles(), Topic::resource(topic));
-        let may_write = |name| roles.permissions(name, &resource).contains(Permission::Write);
+        let may_write = |name| {
+            matches!(&self.principal, Principal::User(login)
+                if roles.permissions_at(name, login.address, &resource).contains(Permission::Write))
+        };
         if self.is_superuser() || self.own_name(&roles).is_some_and(may_write) {
             return Ok(());
         }

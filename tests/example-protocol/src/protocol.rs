@@ -27,6 +27,7 @@ pub(crate) static PROTOCOL: ProtocolSpec = ProtocolSpec {
     groups: &[(GROUP, NAME)],
     sends_urls: true,
     is_announced: false,
+    has_named_listeners: false,
     has_data_permissions: true,
     has_tls: true,
     example: |address| format!("curl --data hello http://{address}/greeting"),

@@ -10,7 +10,7 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AclBinding, AclBindingFilter, ScramCredentialInfo, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion
 from kafka import KafkaConsumer
 from kafka_checks import BROKER, admin, consumer, create, fails, produce, receive, result
-from kafka_wire import Connection, api_names, creation, encode, errors, find, join, requests, transaction_requests
+from kafka_wire import Connection, abort, api_names, creation, encode, errors, find, join, requests, transaction_requests
 
 ADMIN, PASSWORD = sys.argv[1:]
 
@@ -42,6 +42,7 @@ all_requests = {
     **requests("secret", topic_id, "secret"), "CreateTopics": creation("other"), "DeleteTopics": {"Topics": [{"Name": "secret"}]},
     "JoinGroup": join("secret"), "SyncGroup": member, "Heartbeat": member, "LeaveGroup": member, "DeleteGroups": {"GroupsNames": ["secret"]},
     **transaction_requests("secret", "secret", {"ProducerId": 1, "ProducerEpoch": 0}),
+    "WriteTxnMarkers": abort("secret", {"ProducerId": 1, "ProducerEpoch": 0}),
 }
 expect(errors(root.call("OffsetCommit", 8, **all_requests["OffsetCommit"])), set())
 names = api_names()
@@ -54,11 +55,15 @@ ann, _ = log_in("ann")
 for api, fields in all_requests.items():
     expect(Connection().send(encode(api, newest[api], **fields)).frame(), None, f"{api} without a login")
     response = ann.call(api, newest[api], **fields)
-    if api in ["DescribeCluster", "InitProducerId", "ListGroups"]:
+    if api in ["DescribeCluster", "InitProducerId", "ListGroups", "ListTransactions"]:
         assert not errors(response) and "secret" not in str(response), response
+    elif api == "DescribeLogDirs":
+        expect((errors(response), response["Results"]), ({31}, []))
     else:
         assert errors(response) in [{29}, {30}, {31}, {53}], (api, response)
-expect(ann.call("Metadata", 12)["Topics"], [])
+expect(find(ann.call("Metadata", 12)["Topics"], "Name"), ["__consumer_offsets"])
+OFFSETS = {"Topics": [{"Topic": "__consumer_offsets", "Partitions": [{"PartitionMaxBytes": 9000}]}]}
+expect([b"secret" in find(user.call("Fetch", 4, **OFFSETS), "Records")[0] for user in (root, ann)], [True, False])
 expect(errors(ann.call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=9000)), {53})
 wrong, codes = log_in("ann", "wrong")
 expect((codes, wrong.frame()), ({58}, None))
@@ -109,8 +114,28 @@ result(operator.create_acls([acl]))
 produce("ann.orders", [{"value": b"two"}], **bob)
 found = operator.describe_acls(AclBindingFilter("topic", "ann.orders", "match", None, None, "write", "any")).result(20)
 expect(sorted((one.principal, one.name) for one in found), [("User:ann", "ann."), ("User:bob", "ann.")])
-for principal, host, kind in [("User:bob", "*", "deny"), ("User:bob", "10.0.0.1", "allow"), ("User:*", "*", "allow"), ("User:nobody", "*", "allow")]:
-    fails(lambda: result(operator.create_acls([AclBinding("topic", "*", "literal", principal, host, "read", kind)])), "INVALID_REQUEST")
+ANYTHING = AclBindingFilter("any", "ann.orders", "literal", None, None, "any", "any")
+for principal, host, kind, operation, is_ann_allowed in [
+        ("User:ann", "*", "deny", "write", False), ("User:*", "127.0.0.1", "deny", "all", False), ("User:ann", "10.0.0.1", "deny", "write", True)]:
+    listed = AclBinding("topic", "ann.orders", "literal", principal, host, operation, kind)
+    fails(lambda: result(client.create_acls([listed])), "CLUSTER_AUTHORIZATION_FAILED")
+    result(operator.create_acls([listed]))
+    expect(errors(ann.call("Produce", 9, **requests("ann.orders", b"", "")["Produce"])), set() if is_ann_allowed else {29})
+    expect(errors(ann.call("Metadata", 12, Topics=[{"Name": "ann.orders"}])), {29} if operation == "all" else set())
+    expect(errors(root.call("Produce", 9, **requests("ann.orders", b"", "")["Produce"])), set())
+    expect({(one.principal, one.host) for one in result(operator.delete_acls([ANYTHING]))}, {(principal, host)})
+# The numbers of READ and DESCRIBE are 3 and 8.
+for principal, host, operations in [("User:*", "*", 264), ("User:ann", "127.0.0.1", 264), ("User:ann", "10.0.0.1", None), ("User:later", "*", None)]:
+    listed = AclBinding("topic", "secret", "literal", principal, host, "read", "allow")
+    result(operator.create_acls([listed]))
+    [seen] = ann.call("Metadata", 12, Topics=[{"Name": "secret"}], IncludeTopicAuthorizedOperations=True)["Topics"]
+    expect(None if errors(seen) else seen["TopicAuthorizedOperations"] & 511, operations, principal)
+    if principal == "User:later":
+        result(operator.alter_user_scram_credentials([
+            UserScramCredentialUpsertion("later", ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096), b"x")]))
+        expect(list(admin(**login_of("later", "SCRAM-SHA-256", "x")).list_topics("secret", 20).topics["secret"].partitions), [0])
+    expect(result(operator.delete_acls([AclBindingFilter("topic", "secret", "literal", None, None, "any", "any")])), [listed])
+fails(lambda: result(operator.create_acls([AclBinding("topic", "*", "literal", "User:bob", "a host", "read", "allow")])), "INVALID_REQUEST")
 expect(result(operator.delete_acls([AclBindingFilter("any", None, "any", "User:bob", None, "any", "any")])), [acl])
 fails(lambda: produce("ann.orders", [{"value": b"three"}], **bob), "TOPIC_AUTHORIZATION_FAILED")
 result(operator.alter_user_scram_credentials([UserScramCredentialDeletion("bob", ScramMechanism.SCRAM_SHA_512)]))

@@ -6,7 +6,7 @@ import struct
 from checks import expect, say
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.util import calc_crc32c
-from kafka_wire import Connection, api_names, batch, creation, definition, encode, errors, find, join, requests, transaction_requests, versions
+from kafka_wire import Connection, abort, api_names, batch, creation, definition, encode, errors, find, join, requests, transaction_requests, versions
 
 wire, names = Connection(), api_names()
 listed = {api["ApiKey"]: range(api["MinVersion"], api["MaxVersion"] + 1) for api in wire.call("ApiVersions", 4)["ApiKeys"]}
@@ -37,6 +37,9 @@ for version in range(19):
     producer = call("InitProducerId", version, TransactionalId="t", TransactionTimeoutMs=9000)
     for api, fields in transaction_requests("marked", "tg", producer).items():
         call(api, min(version, 3) if api == "AddPartitionsToTxn" else version, **fields)
+    producer = call("InitProducerId", version, TransactionalId="t", TransactionTimeoutMs=9000)
+    call("AddPartitionsToTxn", 3, **transaction_requests("marked", "tg", producer)["AddPartitionsToTxn"])
+    call("WriteTxnMarkers", version, **abort("marked", producer))
     call("CreateTopics", version, **creation("gone"))
     call("DeleteTopics", version, TopicNames=["gone"], Topics=[{"Name": "gone"}])
     responses = {api: call(api, version, **fields) for api, fields in valid.items()}

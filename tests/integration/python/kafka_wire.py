@@ -7,6 +7,7 @@ import pathlib
 import re
 import socket
 import struct
+import time
 
 import kafka
 from checks import expect
@@ -14,7 +15,9 @@ from common import address
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 DEFINITIONS = pathlib.Path(kafka.__file__).parent / "protocol/schemas/resources"
-NUMBERS = {"bool": "?", "int8": "b", "int16": ">h", "int32": ">i", "int64": ">q", "float64": ">d", "uuid": "16s"}
+NUMBERS = {"bool": "?", "int8": "b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q", "float64": ">d", "uuid": "16s"}
+# The time of all records. Retention would remove much older ones.
+TIMESTAMP = int(time.time()) * 1000
 
 
 @functools.cache
@@ -171,7 +174,7 @@ def errors(response):
 def batch(values, producer=-1, epoch=-1, sequence=-1, is_transactional=False, codec=0, key=None):
     builder = DefaultRecordBatchBuilder(2, codec, is_transactional, producer, epoch, sequence, 1 << 30)
     for offset, value in enumerate(values):
-        builder.append(offset, 1000, key, value, [])
+        builder.append(offset, TIMESTAMP, key, value, [])
     return bytes(builder.build())
 
 
@@ -212,6 +215,14 @@ def requests(topic, topic_id, group):
         "OffsetFetch": {"GroupId": group, "Topics": [named], "Groups": [{"GroupId": group, "Topics": [named]}]},
         "DescribeGroups": {"Groups": [group]},
         "ListGroups": {},
+        "ListTransactions": {},
+        "ListConfigResources": {},
+        "DescribeLogDirs": {},
+        "DescribeProducers": {"Topics": [named]},
+        "DescribeQuorum": {"Topics": [{"TopicName": "__cluster_metadata", "Partitions": [{}]}]},
+        "ElectLeaders": {},
+        "AlterPartitionReassignments": {"Topics": [{"Name": topic, "Partitions": [{"Replicas": [1]}]}]},
+        "ListPartitionReassignments": {},
         "OffsetDelete": {"GroupId": group, "Topics": [{**named, "Partitions": [{"PartitionIndex": 0}]}]},
     }
 
@@ -224,8 +235,15 @@ def transaction_requests(topic, group, producer):
         "AddPartitionsToTxn": {**{f"V3AndBelow{name}": value for name, value in fields.items()}, "V3AndBelowTopics": topics},
         "AddOffsetsToTxn": {**fields, "GroupId": group},
         "TxnOffsetCommit": {**fields, "GroupId": group, "Topics": [{"Name": topic, "Partitions": [{}]}]},
+        "DescribeTransactions": {"TransactionalIds": ["t"]},
         "EndTxn": {**fields, "Committed": True},
     }
+
+
+def abort(topic, producer):
+    """Returns the request WriteTxnMarkers with which an operator aborts a transaction."""
+    marker = {"ProducerId": producer["ProducerId"], "ProducerEpoch": producer["ProducerEpoch"]}
+    return {"Markers": [{**marker, "Topics": [{"Name": topic, "PartitionIndexes": [0]}]}]}
 
 
 def creation(topic):

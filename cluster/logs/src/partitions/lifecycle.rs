@@ -205,6 +205,7 @@ impl Partitions {
             install: None,
             rewrite: None,
         };
+        self.context.replicas_mut().insert(group, partition.log.clone());
         self.replicas.insert(group, partition);
         self.driver.touch(group);
         Ok(())
@@ -274,6 +275,7 @@ impl Partitions {
 
     fn remove(&mut self, group: GroupId) {
         let Some(partition) = self.replicas.remove(&group) else { return };
+        self.context.replicas_mut().remove(&group);
         self.end_service(group, &partition.log);
         self.recovering.remove(&group);
         self.moves.set_moving(group, false);

@@ -64,6 +64,8 @@ impl State {
                 topic.settings.extend(settings.into_iter().filter_map(|(name, value)| Some((name, value?))));
                 topic
             }
+            // A single node has nowhere to move a partition.
+            TopicChange::Reassign { id, .. } => find(id)?,
             TopicChange::Delete { id } => {
                 Arc::make_mut(&mut self.topics).remove(id);
                 return Ok(());
@@ -178,6 +180,24 @@ impl Logs for MemoryLogs {
             pieces,
             has_more,
         }));
+    }
+
+    fn read_replica(
+        &self,
+        permit: Permit,
+        partition: GroupId,
+        selection: BatchSelection,
+        completion: Completion<FoundBatches>,
+    ) {
+        self.read(permit, partition, selection, completion);
+    }
+
+    fn replica_bytes(&self, partition: GroupId) -> Option<u64> {
+        Some(self.state.lock().batches.get(&partition)?.iter().map(|(_, bytes)| bytes.len() as u64).sum())
+    }
+
+    fn producers(&self, _: Permit, _: GroupId) -> Result<Vec<api::ProducerState>, Error> {
+        Ok(Vec::new())
     }
 
     fn notify_on_append(&self, _: GroupId, _: Weak<Notify>) {}

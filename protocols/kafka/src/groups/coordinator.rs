@@ -30,6 +30,7 @@ use super::{
 };
 use crate::{
     errors::ErrorCode,
+    offsets_topic,
     quotas::{Direction, Entity},
 };
 
@@ -51,7 +52,7 @@ const STOPPED: u64 = u64::MAX;
 pub(crate) struct GroupCoordinator {
     raft_group: GroupClient,
     local: NodeId,
-    store: GroupStore,
+    pub(super) store: GroupStore,
     clock: Clock,
     active: Mutex<ActiveGroups>,
     /// Notified when a group becomes active.
@@ -164,6 +165,32 @@ impl GroupCoordinator {
         self.submit(proposal, ()).await.map(drop)
     }
 
+    /// Sets or removes configs of a group or a broker durably. Any node can do this.
+    pub(crate) async fn set_configs(
+        &self,
+        resource: (i8, String),
+        values: Vec<(String, Option<i64>)>,
+    ) -> Result<(), Error> {
+        let frees_memory = values.iter().all(|(_, value)| value.is_none());
+        let proposal =
+            Proposal { entry: store::configs_entry(resource, values), frees_memory, leader_only: false };
+        let result = self.submit(proposal, ()).await?;
+        result
+            .is_empty()
+            .then_some(())
+            .ok_or_else(|| Error::invalid("too many groups and brokers have configs"))
+    }
+
+    /// Works like [`GroupCoordinator::confirm_leadership`] for a list, for which clients ask all brokers. Returns `None` if
+    /// another node answers. An empty list would be wrong while no node coordinates.
+    pub(crate) async fn leadership_for_list(self: &Arc<Self>) -> Result<Option<Leadership<'_>>, ErrorCode> {
+        match self.confirm_leadership().await {
+            Ok(leadership) => Ok(Some(leadership)),
+            Err(_) if self.leader().is_some_and(|leader| leader != self.local) => Ok(None),
+            Err(_) => Err(ErrorCode::CoordinatorNotAvailable),
+        }
+    }
+
     /// Fails unless this node is the coordinator. The stored groups then contain all acknowledged changes.
     pub(crate) async fn confirm_leadership(self: &Arc<Self>) -> Result<Leadership<'_>, ErrorCode> {
         let term = self.leading_term().ok_or(ErrorCode::NotCoordinator)?;
@@ -273,15 +300,15 @@ impl GroupCoordinator {
         self.leading_term().map(drop).ok_or(ErrorCode::NotCoordinator)
     }
 
-    /// Changes a transaction durably. Any node may propose `Add` and `Finish`, because Produce needs them. The other
-    /// changes fail unless this node is the coordinator. A change fails too if the share of `user` has no room for it.
+    /// Changes a transaction durably. Any node may propose `Add`, `Finish` and `TimeOut`, for Produce and WriteTxnMarkers.
+    /// The other changes fail unless this node is the coordinator. A change fails too if the share of `user` has no room for it.
     pub(crate) async fn change_transaction(
         &self,
         (id, user): (&str, Option<&str>),
         change: &TransactionChange,
     ) -> Result<TransactionStatus, ErrorCode> {
-        use TransactionChange::{Add, AddOffsets, Finish, Init};
-        let leader_only = !matches!(change, Add { .. } | Finish { .. });
+        use TransactionChange::{Add, AddOffsets, Finish, Init, TimeOut};
+        let leader_only = !matches!(change, Add { .. } | Finish { .. } | TimeOut { .. });
         if leader_only {
             self.check_leading()?;
         }
@@ -391,7 +418,9 @@ fn expiry(group: &StoredGroup, topics: &Topics, now_ms: u64, retention_ms: u64) 
     }
     let old = group.offsets.iter().filter(|(_, offset)| offset.committed_ms < before_ms).map(|(key, _)| *key);
     let partitions: Vec<_> = old
-        .filter(|(topic, _)| is_empty_since(before_ms) || topics.with_id(*topic).is_none())
+        .filter(|(topic, _)| {
+            is_empty_since(before_ms) || (*topic != offsets_topic::ID && topics.with_id(*topic).is_none())
+        })
         .take(MAX_EXPIRED_OFFSETS)
         .collect();
     (!partitions.is_empty()).then_some(Change::DeleteOffsets { partitions, before_ms })

@@ -23,11 +23,13 @@ pub(crate) struct CommittedOffset {
     pub(crate) metadata: String,
     /// Time of the commit, in milliseconds since 1970.
     pub(crate) committed_ms: u64,
+    /// Position in the [log of offsets](super::offsets_log). It is assigned when the commit is applied.
+    pub(crate) position: i64,
 }
 
 impl CommittedOffset {
     pub(super) fn memory_bytes(&self) -> usize {
-        ITEM_BYTES / 2 + self.metadata.len()
+        3 * ITEM_BYTES / 4 + self.metadata.len()
     }
 }
 

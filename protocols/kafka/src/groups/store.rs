@@ -2,7 +2,9 @@
 //!
 //! ```text
 //! key                                               value
-//! g | group                                         Generation
+//! c | type of a resource i8 | its name              its configs
+//! e                                                 end of the log of offsets
+//! g | group                                         position in this log, Generation
 //! n | group                                         Account
 //! o | topic id u128 | partition i32 | group         CommittedOffset
 //! p | topic id u128 | partition i32 | SHA-256       CommittedOffset of a group with a long name
@@ -29,6 +31,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::{
+    offsets_log::OffsetsLog,
     records::{Change, CommittedOffset, ITEM_BYTES, PartitionKey, decode, encode},
     stored_group::{GroupLoader, StoredGroup},
     transaction::{PendingOffsets, Stage, Transaction, TransactionChange, TransactionStatus},
@@ -38,9 +41,17 @@ use crate::{
     quotas::{Direction, Entity, Quotas},
 };
 
+const CONFIGS: u8 = b'c';
+const LOG_END: u8 = b'e';
 const QUOTA: u8 = b'q';
 const RESTORATION: u8 = b'r';
 const TRANSACTION: u8 = b't';
+
+/// Maximum number of groups and brokers with configs.
+const MAX_CONFIGURED: usize = 10_000;
+
+/// The type and the name of a group or a broker.
+pub(super) type ConfigKey = (i8, String);
 
 /// An entry of the log. `user` has asked for its change.
 #[derive(Serialize, Deserialize)]
@@ -61,12 +72,18 @@ enum Entry {
     },
     /// `None` removes a quota.
     Quotas { entity: Entity, rates: Vec<(Direction, Option<u64>)> },
+    /// `None` removes a config. The result is not empty if too many resources have configs.
+    Configs { resource: ConfigKey, values: Vec<(String, Option<i64>)> },
     /// Fences the members and the transactional producers of the old cluster, once for each restoration.
     Restoration { id: u64, time_ms: u64 },
 }
 
 pub(super) fn restoration_entry(id: u64, time_ms: u64) -> Vec<u8> {
     encode(&Entry::Restoration { id, time_ms })
+}
+
+pub(super) fn configs_entry(resource: ConfigKey, values: Vec<(String, Option<i64>)>) -> Bytes {
+    encode(&Entry::Configs { resource, values }).into()
 }
 
 pub(super) fn quotas_entry(entity: Entity, rates: Vec<(Direction, Option<u64>)>) -> Bytes {
@@ -91,6 +108,10 @@ pub(super) fn group_entry(id: &str, user: Option<&str>, change: Change) -> Bytes
 pub(super) struct StoredGroups {
     pub(super) groups: BTreeMap<String, StoredGroup>,
     pub(super) transactions: BTreeMap<String, Transaction>,
+    pub(super) configs: BTreeMap<ConfigKey, BTreeMap<String, i64>>,
+    pub(super) log: OffsetsLog,
+    /// The end of `log` that was last stored.
+    stored_end: i64,
     /// Ids of the restorations whose entries were applied.
     pub(super) restorations: BTreeSet<u64>,
     /// For each group, the partitions for which an open transaction has an offset, each with the id of its producer.
@@ -103,8 +124,18 @@ pub(super) struct StoredGroups {
 
 impl StoredGroups {
     fn new(shares: MemoryShares) -> StoredGroups {
-        let (groups, transactions, restorations, pending, unwritten) = Default::default();
-        StoredGroups { groups, transactions, restorations, pending, unwritten, shares }
+        let (groups, transactions, configs, log, restorations, pending, unwritten) = Default::default();
+        StoredGroups {
+            groups,
+            transactions,
+            configs,
+            log,
+            stored_end: 0,
+            restorations,
+            pending,
+            unwritten,
+            shares,
+        }
     }
 
     /// Returns whether an open transaction has an offset of a group for a partition.
@@ -132,7 +163,7 @@ impl StoredGroups {
         changes: &mut StateChanges,
     ) {
         let mut group = self.groups.remove(&id).unwrap_or_default();
-        if group.apply((&id, user), change, &self.shares, changes) {
+        if group.apply((&id, user), change, (&self.shares, &mut self.log), changes) {
             self.groups.insert(id, group);
         }
     }
@@ -180,6 +211,30 @@ impl StoredGroups {
         }
         self.transactions.insert(id, transaction);
         result
+    }
+
+    /// Returns `false` if too many resources have configs.
+    fn change_configs(
+        &mut self,
+        resource: ConfigKey,
+        values: Vec<(String, Option<i64>)>,
+        changes: &mut StateChanges,
+    ) -> bool {
+        let key = [&[CONFIGS, resource.0 as u8], resource.1.as_bytes()].concat();
+        let mut configs = self.configs.remove(&resource).unwrap_or_default();
+        for (name, value) in values {
+            configs.remove(&name);
+            configs.extend(value.map(|value| (name, value)));
+        }
+        if configs.is_empty() {
+            changes.delete(key);
+        } else if self.configs.len() < MAX_CONFIGURED {
+            changes.put(key, encode(&configs));
+            self.configs.insert(resource, configs);
+        } else {
+            return false;
+        }
+        true
     }
 
     fn add_pending(
@@ -292,6 +347,13 @@ impl StateMachine for GroupStore {
                 self.transaction_changed.notify_one();
                 Bytes::new()
             }
+            Entry::Configs { resource, values } => {
+                Bytes::from_static(if state.change_configs(resource, values, changes) {
+                    b""
+                } else {
+                    b"full"
+                })
+            }
             Entry::Quotas { entity, rates } => {
                 for (direction, rate) in rates {
                     let key = (entity.clone(), direction);
@@ -309,6 +371,10 @@ impl StateMachine for GroupStore {
 
     fn finish_batch(&mut self, changes: &mut StateChanges) {
         let mut state = self.lock();
+        if state.stored_end != state.log.end {
+            state.stored_end = state.log.end;
+            changes.put(vec![LOG_END], encode(&state.log.end));
+        }
         for id in mem::take(&mut state.unwritten) {
             let key = [&[TRANSACTION], id.as_bytes()].concat();
             match state.transactions.get(&id) {
@@ -334,6 +400,12 @@ impl StateMachine for GroupStore {
                     transaction.count(&id, None, &self.shares);
                     state.transactions.insert(id, transaction);
                 }
+                [CONFIGS, kind, name @ ..] => {
+                    state
+                        .configs
+                        .insert((*kind as i8, String::from_utf8_lossy(name).into_owned()), decode(&value)?);
+                }
+                [LOG_END] => state.log.end = decode(&value)?,
                 [QUOTA, key @ ..] => _ = rates.insert(decode(key)?, decode(&value)?),
                 [RESTORATION, number @ ..] if number.len() == size_of::<u64>() => {
                     state.restorations.insert((&mut &*number).get_u64());
@@ -341,7 +413,8 @@ impl StateMachine for GroupStore {
                 key => groups.load(key, &value)?,
             }
         }
-        state.groups = groups.finish(&self.shares);
+        state.groups = groups.finish(&self.shares, &mut state.log);
+        state.stored_end = state.log.end;
         *self.lock() = state;
         self.quotas.lock().rates = rates;
         self.transaction_changed.notify_one();
@@ -349,7 +422,8 @@ impl StateMachine for GroupStore {
     }
 
     fn memory_bytes(&self) -> usize {
-        self.shares.of(None).used() + 2 * ITEM_BYTES * self.quotas.lock().rates.len()
+        let configured = self.lock().configs.len();
+        self.shares.of(None).used() + 2 * ITEM_BYTES * (self.quotas.lock().rates.len() + 2 * configured)
     }
 }
 

@@ -1,6 +1,9 @@
 //! Keeps the replicated state of one consumer group, and writes its changes. `store` lists the keys.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use api::StateChanges;
 use bytes::Buf;
@@ -9,6 +12,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     account::Account,
+    offsets_log::{LogKey, LogValue, OffsetsLog},
     records::{Change, CommittedOffset, GROUP_BYTES, Generation, PartitionKey, decode, encode},
 };
 
@@ -26,6 +30,9 @@ pub(super) struct StoredGroup {
     pub(super) generation: Generation,
     pub(super) offsets: BTreeMap<PartitionKey, CommittedOffset>,
     pub(super) account: Account,
+    /// The id that the group's keys in the log of offsets share, and the position of the generation there.
+    logged_id: Option<Arc<str>>,
+    generation_position: Option<i64>,
     /// The offsets that an earlier build has stored with a long name in their keys.
     unhashed: BTreeSet<PartitionKey>,
     /// Memory of `generation` and of `offsets`. A commit must not take time for the rest of its group.
@@ -48,7 +55,7 @@ fn offset_key((kind, group): (u8, &[u8]), (topic, partition): PartitionKey) -> V
 impl StoredGroup {
     /// Returns the memory of a group without its offsets and its generation.
     pub(super) fn base_bytes(id: &str) -> usize {
-        GROUP_BYTES + id.len()
+        GROUP_BYTES + 2 * id.len()
     }
 
     pub(super) fn bytes_without_offsets(&self, id: &str) -> usize {
@@ -67,16 +74,20 @@ impl StoredGroup {
         &mut self,
         (id, user): (&str, Option<&str>),
         change: Change,
-        shares: &MemoryShares,
+        (shares, log): (&MemoryShares, &mut OffsetsLog),
         changes: &mut StateChanges,
     ) -> bool {
+        let group = self.logged_id.get_or_insert_with(|| id.into()).clone();
+        let log_key = |partition| LogKey { group: group.clone(), partition };
         let hash = hash_if_long(id);
         let prefix = hash.as_deref().map_or((OFFSET, id.as_bytes()), |hash| (HASHED_OFFSET, hash));
         // A restart finds the name for a hash in the key of the account.
         let needs_account = hash.is_some() && matches!(change, Change::Commit { .. });
         let deleted = match change {
             Change::Commit { offsets, .. } => {
-                for (key, offset) in offsets {
+                for (key, mut offset) in offsets {
+                    offset.position =
+                        log.append(log_key(Some(key)), self.offsets.get(&key).map(|old| old.position));
                     self.delete_unhashed(id, key, changes);
                     changes.put(offset_key(prefix, key), encode(&offset));
                     self.set_offset(key, offset);
@@ -84,7 +95,9 @@ impl StoredGroup {
                 Vec::new()
             }
             Change::SetGeneration(generation) => {
-                changes.put(group_key(GENERATION, id), encode(&generation));
+                let position = log.append(log_key(None), self.generation_position);
+                self.generation_position = Some(position);
+                changes.put(group_key(GENERATION, id), encode(&(position, &generation)));
                 self.set_generation(generation);
                 Vec::new()
             }
@@ -103,16 +116,35 @@ impl StoredGroup {
         for key in deleted {
             let Some(offset) = self.offsets.remove(&key) else { continue };
             self.offset_bytes -= offset.memory_bytes();
+            log.append_tombstone(log_key(Some(key)), offset.position);
             self.delete_unhashed(id, key, changes);
             changes.delete(offset_key(prefix, key));
         }
         let exists = !self.offsets.is_empty() || self.generation != Generation::default();
         if !exists {
+            self.generation_position
+                .take()
+                .into_iter()
+                .for_each(|old| log.append_tombstone(log_key(None), old));
             [GENERATION, ACCOUNT].into_iter().for_each(|kind| changes.delete(group_key(kind, id)));
         } else if self.count(id, user, shares) || needs_account {
             changes.put(group_key(ACCOUNT, id), encode(&self.account));
         }
         exists
+    }
+
+    /// Returns what the group has at a position of the log of offsets.
+    pub(super) fn logged_value(group: Option<&StoredGroup>, position: i64, key: &LogKey) -> LogValue {
+        match key.partition {
+            Some(partition) => {
+                let offset = group.and_then(|group| group.offsets.get(&partition));
+                LogValue::Offset(partition, offset.filter(|offset| offset.position == position).cloned())
+            }
+            None => {
+                let current = group.filter(|group| group.generation_position == Some(position));
+                LogValue::Generation(current.map(|group| group.generation.clone()))
+            }
+        }
     }
 
     /// Updates the account. Returns true if it has a new user.
@@ -147,7 +179,11 @@ pub(super) struct GroupLoader {
 impl GroupLoader {
     pub(super) fn load(&mut self, key: &[u8], value: &[u8]) -> Result<(), DecodeError> {
         match key {
-            [GENERATION, id @ ..] => self.group(id).set_generation(decode(value)?),
+            [GENERATION, id @ ..] => {
+                let ((position, generation), group) = (decode(value)?, self.group(id));
+                group.set_generation(generation);
+                group.generation_position = Some(position);
+            }
             [ACCOUNT, id @ ..] => self.group(id).account = decode(value)?,
             [kind @ (OFFSET | HASHED_OFFSET), rest @ ..] if key.len() >= OFFSET_KEY_BYTES => {
                 let mut rest = rest;
@@ -172,9 +208,22 @@ impl GroupLoader {
         }
     }
 
-    pub(super) fn finish(mut self, shares: &MemoryShares) -> BTreeMap<String, StoredGroup> {
+    pub(super) fn finish(
+        mut self,
+        shares: &MemoryShares,
+        log: &mut OffsetsLog,
+    ) -> BTreeMap<String, StoredGroup> {
         self.groups.extend(self.hashed.into_values());
-        self.groups.iter_mut().for_each(|(id, group)| _ = group.count(id, None, shares));
+        for (id, stored) in &mut self.groups {
+            stored.count(id, None, shares);
+            let group = stored.logged_id.insert(id.as_str().into());
+            let offsets = stored.offsets.iter().map(|(key, offset)| (offset.position, Some(*key)));
+            for (position, partition) in
+                offsets.chain(stored.generation_position.map(|position| (position, None)))
+            {
+                log.load(position, LogKey { group: group.clone(), partition });
+            }
+        }
         self.groups
     }
 }

@@ -27,6 +27,27 @@ const PARTITION_BYTES: usize = ITEM_BYTES / 8;
 /// Time after which an unused transactional id is forgotten, in milliseconds: a week, as in Kafka.
 const EXPIRY_MS: u64 = 7 * 86_400_000;
 
+/// Kafka's names for the stages of a transaction. The last two do not occur here.
+pub(crate) const TRANSACTION_STATES: [&str; 8] = [
+    "Empty",
+    "Ongoing",
+    "PrepareAbort",
+    "PrepareCommit",
+    "CompleteAbort",
+    "CompleteCommit",
+    "Dead",
+    "PrepareEpochFence",
+];
+
+/// What operators see of a transactional id.
+pub(crate) struct TransactionSummary {
+    pub(crate) status: TransactionStatus,
+    pub(crate) state: &'static str,
+    pub(crate) timeout_ms: u64,
+    /// Time at which the open transaction has begun, in milliseconds since 1970.
+    pub(crate) started_ms: Option<u64>,
+}
+
 /// The offsets of a transaction, for each consumer group.
 pub(super) type PendingOffsets = BTreeMap<String, Vec<(PartitionKey, CommittedOffset)>>;
 
@@ -125,6 +146,17 @@ impl Transaction {
 
     pub(super) fn has_timed_out(&self, now_ms: u64) -> bool {
         self.stage == Stage::Open && now_ms > self.changed_ms + self.timeout_ms
+    }
+
+    pub(super) fn describe(&self) -> TransactionSummary {
+        let state = TRANSACTION_STATES[match self.stage {
+            Stage::Unused => 0,
+            Stage::Open => 1,
+            Stage::Ending { is_committed } => 2 + usize::from(is_committed),
+            Stage::Ended { is_committed } => 4 + usize::from(is_committed),
+        }];
+        let started_ms = (self.stage == Stage::Open).then_some(self.changed_ms);
+        TransactionSummary { status: self.status, state, timeout_ms: self.timeout_ms, started_ms }
     }
 
     /// Returns whether the record can be deleted.

@@ -4,7 +4,7 @@ use api::{AccessChange, Permission};
 
 use super::call::{Call, Response, respond};
 use crate::{
-    acl::{ALLOW, Grant, Pattern, WILDCARD},
+    acl::{Grant, Pattern},
     errors::KafkaError,
     messages::*,
 };
@@ -25,9 +25,9 @@ pub(super) async fn describe_acls(call: Call, filter: AclFilter) -> Response {
         let acls = grants.iter().flat_map(|grant| {
             grant.operations().map(|operation| AclDescription {
                 principal: grant.principal(),
-                host: WILDCARD.to_owned(),
+                host: grant.host(),
                 operation,
-                permission_type: ALLOW,
+                permission_type: grant.permission_type(),
             })
         });
         DescribeAclsResource { resource_type, resource_name: name, pattern_type, acls: acls.collect() }
@@ -56,11 +56,11 @@ pub(super) async fn create_acls(call: Call, request: CreateAclsRequest) -> Respo
 }
 
 async fn create(call: &Call, acl: AclFilter) -> Result<(), KafkaError> {
-    let Grant { role, resource, permissions, .. } = Grant::new(acl)?;
-    if permissions.is_empty() {
+    let grant = Grant::new(&call.service.store.catalog.schema().access, acl)?;
+    if grant.permissions.is_empty() {
         return call.check_cluster(Permission::Alter);
     }
-    change(call, AccessChange::Grant { role, resource, permissions }).await
+    change(call, grant.change(true)).await
 }
 
 pub(super) async fn delete_acls(call: Call, request: DeleteAclsRequest) -> Response {
@@ -87,16 +87,16 @@ async fn delete(
 ) -> Result<(), KafkaError> {
     for grant in find(call, filter)? {
         call.pause().await;
-        let Grant { pattern, role, resource, permissions } = grant.clone();
-        change(call, AccessChange::Revoke { role, resource, permissions }).await?;
+        let pattern = &grant.pattern;
+        change(call, grant.change(false)).await?;
         deleted.extend(grant.operations().map(|operation| DeleteAclsMatchingAcl {
             resource_type: pattern.resource_type,
             resource_name: pattern.name.clone(),
             pattern_type: pattern.pattern_type,
             principal: grant.principal(),
-            host: WILDCARD.to_owned(),
+            host: grant.host(),
             operation,
-            permission_type: ALLOW,
+            permission_type: grant.permission_type(),
             ..Default::default()
         }));
     }

@@ -6,11 +6,12 @@ use std::{
 };
 
 use api::{Permission, Topics};
-use regex_lite::RegexBuilder;
+use regex_lite::{Regex, RegexBuilder};
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
     client::{Client, Target},
+    dynamic_configs::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
     errors::{ErrorCode, KafkaError},
     groups::{ASSIGNORS, Group, Heartbeat, JOINING, Partitions, Profile, Subscription},
     messages::*,
@@ -62,7 +63,7 @@ async fn heartbeat(
         request.rebalance_timeout_ms >= 0 && request.topic_partitions.is_some() && request.member_epoch >= 0;
     let assigned = by_topic(&progress.assigned)
         .map(|(topic_id, partitions)| AssignedPartitions { topic_id, partitions });
-    let interval_ms = service.settings.consumer_heartbeat_interval_ms;
+    let interval_ms = service.group_config(&request.group_id, &HEARTBEAT_INTERVAL) as i32;
     Ok(ConsumerGroupHeartbeatResponse {
         member_id: Some(request.member_id),
         member_epoch: progress.epoch,
@@ -132,12 +133,16 @@ async fn subscription_of(
     Ok(Subscription { names, regex, assignor: request.server_assignor.clone().or(known.assignor), topics })
 }
 
-/// Returns the ids of the topics whose whole names match, and that the client may see.
-async fn matching_topics(client: &Client, regex: &str, topics: &Topics) -> Result<Vec<u128>, KafkaError> {
+/// Compiles a pattern that must match a whole name.
+pub(super) fn whole_name_pattern(regex: &str) -> Result<Regex, KafkaError> {
     let build = |regex: &str| RegexBuilder::new(regex).size_limit(MAX_REGEX_BYTES).build();
     let whole = build(regex).and_then(|_| build(&format!("^(?:{regex})$")));
-    let whole =
-        whole.map_err(|error| KafkaError::new(ErrorCode::InvalidRegularExpression, error.to_string()))?;
+    whole.map_err(|error| KafkaError::new(ErrorCode::InvalidRegularExpression, error.to_string()))
+}
+
+/// Returns the ids of the topics whose whole names match, and that the client may see.
+async fn matching_topics(client: &Client, regex: &str, topics: &Topics) -> Result<Vec<u128>, KafkaError> {
+    let whole = whole_name_pattern(regex)?;
     let mut matching = Vec::new();
     for topic in topics.iter() {
         client.pause().await;
@@ -158,7 +163,7 @@ fn heartbeat_of(
         rack: request.rack_id.clone(),
         client_id: call.client_id.clone(),
         host: format!("/{}", call.address),
-        session_timeout_ms: call.service.settings.consumer_session_timeout_ms,
+        session_timeout_ms: call.service.group_config(&request.group_id, &SESSION_TIMEOUT) as u64,
         rebalance_timeout_ms: request.rebalance_timeout_ms.try_into().unwrap_or(0),
     };
     let owned = request.topic_partitions.as_ref().map(|topics| {
@@ -190,7 +195,9 @@ pub(super) async fn consumer_group_describe(call: Call, request: ConsumerGroupDe
         let described = describe(&call, &group_id)
             .await
             .unwrap_or_else(|error_code| DescribedConsumerGroup { error_code, ..Default::default() });
-        groups.push(DescribedConsumerGroup { group_id, ..described });
+        let authorized_operations =
+            call.operations_if(request.include_authorized_operations, Some(Target::Group(&group_id)));
+        groups.push(DescribedConsumerGroup { group_id, authorized_operations, ..described });
     }
     respond(ConsumerGroupDescribeResponse { groups, ..Default::default() })
 }

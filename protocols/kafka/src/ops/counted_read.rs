@@ -2,7 +2,9 @@
 //!
 //! A read returns at least one whole batch, however few bytes the client has asked for. So its size is unknown before.
 
-use api::{BatchSelection, FoundBatches, Logs, Permit, completion, on_completion};
+use api::{
+    BatchSelection, Completion, CompletionFuture, FoundBatches, Logs, Permit, completion, on_completion,
+};
 use bytes::Bytes;
 use core_types::{Error, GroupId, MemoryPool, MemoryReservation};
 
@@ -34,11 +36,19 @@ impl CountedBatches {
         selection: BatchSelection,
         pool: MemoryPool,
     ) -> impl Future<Output = Result<CountedBatches, Error>> + use<> {
+        CountedBatches::count(pool, |completion| logs.read(permit, group, selection, completion))
+    }
+
+    /// Counts the result of the read that `begin` starts.
+    pub(super) fn count(
+        pool: MemoryPool,
+        begin: impl FnOnce(Completion<FoundBatches>),
+    ) -> CompletionFuture<CountedBatches> {
         let (completion, counted) = completion();
         let count = move |found: Result<FoundBatches, Error>| {
             completion.complete(found.map(|found| CountedBatches::new(found, &pool)));
         };
-        logs.read(permit, group, selection, on_completion(count));
+        begin(on_completion(count));
         counted
     }
 }

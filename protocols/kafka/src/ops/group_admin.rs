@@ -15,18 +15,10 @@ use crate::{
 
 /// Lists the groups that this node coordinates. Clients ask all brokers.
 pub(super) async fn list_groups(call: Call, request: ListGroupsRequest) -> Response {
-    let groups = match call.service.coordinator.confirm_leadership().await {
-        Ok(leadership) => list(&call, &leadership, &request).await,
-        // An empty list would be wrong while no node coordinates the groups.
-        Err(_) if call.service.coordinator.leader().is_some_and(|leader| leader != call.service.local()) => {
-            Vec::new()
-        }
-        Err(_) => {
-            return respond(ListGroupsResponse {
-                error_code: ErrorCode::CoordinatorNotAvailable,
-                ..Default::default()
-            });
-        }
+    let groups = match call.service.coordinator.leadership_for_list().await {
+        Ok(Some(leadership)) => list(&call, &leadership, &request).await,
+        Ok(None) => Vec::new(),
+        Err(error_code) => return respond(ListGroupsResponse { error_code, ..Default::default() }),
     };
     respond(ListGroupsResponse { groups, ..Default::default() })
 }
@@ -70,7 +62,9 @@ pub(super) async fn describe_groups(call: Call, request: DescribeGroupsRequest) 
                 DescribedGroup { error_code, group_state: "Dead".to_owned(), ..Default::default() }
             }
         };
-        groups.push(DescribedGroup { group_id, ..described });
+        let authorized_operations =
+            call.operations_if(request.include_authorized_operations, Some(Target::Group(&group_id)));
+        groups.push(DescribedGroup { group_id, authorized_operations, ..described });
     }
     respond(DescribeGroupsResponse { groups, ..Default::default() })
 }

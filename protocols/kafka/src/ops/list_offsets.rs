@@ -20,6 +20,7 @@ use crate::{
         ListOffsetsResponse, ListOffsetsTopicResponse, OffsetForLeaderEpochRequest,
         OffsetForLeaderEpochResponse, OffsetForLeaderPartition, OffsetForLeaderTopicResult,
     },
+    offsets_topic,
 };
 
 /// Timestamps with a special meaning. Lower ones concern tiered storage, and find nothing.
@@ -70,6 +71,9 @@ pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Res
             let partition_index = partition.partition_index;
             let mut response = ListOffsetsPartitionResponse { partition_index, ..Default::default() };
             let found = async {
+                if topic.as_ref().is_ok_and(|topic| topic.id == offsets_topic::ID) && partition_index == 0 {
+                    return Ok((-1, find_in_offsets_topic(&call, partition.timestamp).await?));
+                }
                 let bounds =
                     searched(partition).bounds_after(barrier, partition.current_leader_epoch).await?;
                 let end = if request.isolation_level == READ_COMMITTED {
@@ -95,6 +99,16 @@ pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Res
         topics.push(ListOffsetsTopicResponse { name: wanted.name, partitions });
     }
     respond(ListOffsetsResponse { topics, ..Default::default() })
+}
+
+async fn find_in_offsets_topic(call: &Call, timestamp: i64) -> Result<Option<(i64, i64)>, KafkaError> {
+    let end = offsets_topic::confirmed_end(&call.service).await?;
+    Ok(match timestamp {
+        LATEST => Some((end, -1)),
+        EARLIEST | EARLIEST_LOCAL => Some((0, -1)),
+        0.. => offsets_topic::find_time(call, timestamp).await,
+        _ => None,
+    })
 }
 
 impl Searched<'_> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Logs, Permission, ReplicaSet, Topic};
+use api::{Permission, ReplicaSet, Topic};
 use core_types::NodeId;
 
 use super::call::{Call, Response, distinct, respond};
@@ -14,7 +14,8 @@ use crate::{
         MetadataRequestTopic, MetadataResponse, MetadataResponseBroker, MetadataResponsePartition,
         MetadataResponseTopic,
     },
-    service::{Broker, broker_id, check_topic_name},
+    offsets_topic,
+    service::{Broker, Service, broker_id, check_topic_name},
 };
 
 /// The value of `endpoint_type` that asks for brokers, not for controllers.
@@ -22,14 +23,22 @@ const BROKERS: i8 = 1;
 
 pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
     let (brokers, logs) = (call.service.brokers(), &*call.service.store.logs);
+    let describe = |topic: &Topic| MetadataResponseTopic {
+        topic_authorized_operations: call
+            .operations_if(request.include_topic_authorized_operations, Some(Target::Topic(&topic.name))),
+        ..describe(topic, &call.service, &brokers)
+    };
     let mut topics = Vec::new();
     // Version 0 has no null, and asks for all topics with an empty list.
     match request.topics.filter(|named| call.version > 0 || !named.is_empty()) {
         None => {
-            for topic in logs.topics().iter() {
+            // As in Kafka, the topic of offsets is listed once there are groups.
+            let offsets =
+                call.service.coordinator.has_offsets_log().then(|| offsets_topic::describe(&call.service));
+            for topic in logs.topics().iter().chain(&offsets) {
                 call.pause().await;
                 if call.may_see(Target::Topic(&topic.name)) {
-                    topics.push(describe(topic, logs, &brokers));
+                    topics.push(describe(topic));
                 }
             }
         }
@@ -38,7 +47,7 @@ pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
             for named in distinct(named, |named| (named.name.clone(), named.topic_id)) {
                 call.pause().await;
                 topics.push(match find_or_create(&call, &named, request.allow_auto_topic_creation).await {
-                    Ok(topic) => describe(&topic, logs, &brokers),
+                    Ok(topic) => describe(&topic),
                     Err(KafkaError { code, .. }) => MetadataResponseTopic {
                         error_code: code,
                         name: named.name.or_else(|| (call.version < 12).then(String::new)),
@@ -61,6 +70,8 @@ pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
         cluster_id: Some(call.service.cluster_id()),
         controller_id,
         topics,
+        cluster_authorized_operations: call
+            .operations_if(request.include_cluster_authorized_operations, None),
         ..Default::default()
     })
 }
@@ -99,12 +110,13 @@ async fn find_or_create(
     call.topic(name, 0, None).map_err(|_| ErrorCode::LeaderNotAvailable.into())
 }
 
-fn describe(topic: &Topic, logs: &dyn Logs, brokers: &[Broker]) -> MetadataResponseTopic {
+fn describe(topic: &Topic, service: &Service, brokers: &[Broker]) -> MetadataResponseTopic {
     let is_live = |node: &NodeId| brokers.iter().any(|broker| broker.node == *node && broker.is_live);
     let describe_partition = |(partition_index, partition): (i32, &ReplicaSet)| {
-        let last = logs.leader(partition.group);
+        let last = service.leader(partition.group);
         let leader = last.as_ref().map(|last| last.node).filter(is_live);
-        let is_in_sync = |node: &NodeId| last.as_ref().is_some_and(|last| last.in_sync.contains(node));
+        let is_in_sync =
+            |node: &NodeId| leader.and(last.as_ref()).is_some_and(|last| last.in_sync.contains(node));
         MetadataResponsePartition {
             error_code: leader.map_or(ErrorCode::LeaderNotAvailable, |_| ErrorCode::None),
             partition_index,
@@ -119,6 +131,7 @@ fn describe(topic: &Topic, logs: &dyn Logs, brokers: &[Broker]) -> MetadataRespo
     MetadataResponseTopic {
         name: Some(topic.name.clone()),
         topic_id: topic.id,
+        is_internal: topic.id == offsets_topic::ID,
         partitions,
         ..Default::default()
     }
@@ -144,6 +157,8 @@ pub(super) async fn describe_cluster(call: Call, request: DescribeClusterRequest
         cluster_id,
         controller_id,
         brokers: brokers.collect(),
+        cluster_authorized_operations: call
+            .operations_if(request.include_cluster_authorized_operations, None),
         ..Default::default()
     })
 }

@@ -58,7 +58,10 @@ impl NewOffsets {
                 let result = fits.and(partition_key(&topic, partition_index)).map(|key| {
                     let (offset, leader_epoch) =
                         (partition.committed_offset, partition.committed_leader_epoch);
-                    accepted.insert(key, CommittedOffset { offset, leader_epoch, metadata, committed_ms });
+                    accepted.insert(
+                        key,
+                        CommittedOffset { offset, leader_epoch, metadata, committed_ms, position: 0 },
+                    );
                 });
                 OffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(result) }
             };
@@ -181,9 +184,10 @@ fn visible_partitions(
     leadership: &Leadership<'_>,
     group_id: &str,
 ) -> Vec<OffsetFetchRequestTopics> {
-    let (keys, topics) = (leadership.committed_partitions(group_id), call.service.store.logs.topics());
+    let keys = leadership.committed_partitions(group_id);
     let of_topic = |keys: &[PartitionKey]| {
-        let topic = topics.with_id(keys[0].0).filter(|topic| call.may_see(Target::Topic(&topic.name)))?;
+        let topic =
+            call.service.topic_with_id(keys[0].0).filter(|topic| call.may_see(Target::Topic(&topic.name)))?;
         let partition_indexes = keys.iter().map(|(_, index)| *index).collect();
         Some(OffsetFetchRequestTopics { name: topic.name.clone(), topic_id: topic.id, partition_indexes })
     };

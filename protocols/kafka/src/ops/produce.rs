@@ -165,6 +165,7 @@ fn append(
     }
     let (completion, outcome) = completion();
     let follows_first = implicit_add::check_batch(call, (topic.id, data.index), &batch)? || follows_first;
+    call.service.traffic.count(topic.id, Direction::Produce, batch.len());
     logs.append(permit, group, NewBatch { bytes: &batch, follows_first }, completion);
     Ok(Append { outcome, append_time, start_offset })
 }

@@ -21,8 +21,6 @@ use crate::{
     settings::InjectedKafkaBug,
 };
 
-/// Longest time that a producer may choose for its transactions, in milliseconds: 15 minutes, as in Kafka.
-const MAX_TIMEOUT_MS: i32 = 900_000;
 /// First version of EndTxn and of TxnOffsetCommit that belongs to version 2 of transactions.
 const VERSION_2_FROM: i16 = 5;
 
@@ -81,7 +79,7 @@ async fn init(call: &Call, request: InitProducerIdRequest) -> Result<Producer, E
     if id.is_empty() {
         return Err(ErrorCode::InvalidRequest);
     }
-    if !(1..=MAX_TIMEOUT_MS).contains(&request.transaction_timeout_ms) {
+    if !(1..=call.service.settings.max_transaction_timeout_ms).contains(&request.transaction_timeout_ms) {
         return Err(ErrorCode::InvalidTransactionTimeout);
     }
     let known = (request.producer_id >= 0)

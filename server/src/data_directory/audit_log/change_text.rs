@@ -53,6 +53,15 @@ fn describe_access(change: &AccessChange) -> String {
         AccessChange::Revoke { role, resource, permissions } => {
             format!("REVOKE {} ON {resource} FROM {role}", names(*permissions))
         }
+        AccessChange::ChangeAcl { key, permissions, is_added } => format!(
+            "{} ACL {} {} ON {} FOR {} AT {}",
+            if *is_added { "ADD" } else { "REMOVE" },
+            if key.is_denied { "DENY" } else { "ALLOW" },
+            names(*permissions),
+            key.resource,
+            key.role.as_deref().unwrap_or("*"),
+            key.host.map_or("*".to_owned(), |host| host.to_string()),
+        ),
         AccessChange::RequireLogin { protocol, is_required } => {
             format!("{} LOGIN FOR {protocol}", if *is_required { "REQUIRE" } else { "DO NOT REQUIRE" })
         }

@@ -131,5 +131,16 @@ def unread_fetches(target):
     send_and_leave(target, leader, [fetch] * 3, 200, 1)
 
 
-ATTACKS = [long_refusals, long_group_name, many_members, many_offsets, many_producers, searches_by_time, pipelined_batches,
+def requests_of_operators(target):
+    """Sessions of Fetch with many partitions, and very many reads of the topic of offsets, which every user may send."""
+    partitions = [{"Partition": number} for number in range(20_000)]
+    offsets = {"Topic": "__consumer_offsets", "Name": "__consumer_offsets", "Partitions": [{"PartitionMaxBytes": 1 << 20}] * 2000}
+    with contextlib.closing(connect(target, coordinator(target))) as wire:
+        session = wire.call("Fetch", 7, SessionEpoch=0, Topics=[{"Topic": "none", "Partitions": partitions}])["SessionId"]
+        wire.call("Fetch", 7, SessionId=session, SessionEpoch=1)
+        wire.call("Fetch", 4, Topics=[offsets])
+        wire.call("ListTransactions", 2, TransactionalIdPattern="(a*)*" * 50 + "b", ProducerIdFilters=list(range(100_000)))
+
+
+ATTACKS = [requests_of_operators, long_refusals, long_group_name, many_members, many_offsets, many_producers, searches_by_time, pipelined_batches,
            unread_fetches]

@@ -55,6 +55,55 @@ fn compaction_keeps_the_last_committed_record_of_each_key() {
 }
 
 #[test]
+fn operators_see_offsets_transactions_and_configs() {
+    need_python!();
+    let settings = ["kafka.retention_check_ms=200", "kafka.max_transaction_timeout_ms=3600000"];
+    let mut server = options("kafka-operators", &settings).start();
+    let mut program = Program::start(&server, "kafka_operators.py", &[]);
+    program.expect("restart", LIMIT);
+    server.kill();
+    server.restart();
+    program.tell("restarted");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
+fn reassignments_lose_nothing_and_clients_use_followers_and_a_second_listener() {
+    need_python!();
+    let mut cluster = Cluster::plan("kafka-reassignments", &["a", "b", "c"]);
+    for _ in 0..3 {
+        let flags = ["--advertise", "kafka.outside=localhost:0"];
+        cluster.grow(|launch| launch.listen("kafka.outside", "127.0.0.1:0").flags(&flags));
+    }
+    cluster.settle();
+    let outside = cluster.nodes[0].address("kafka.outside").to_string();
+    let mut program = Program::start(&cluster.nodes[0], "kafka_reassignments.py", &[&outside]);
+    program.expect("kill", 3 * LIMIT);
+    cluster.nodes[2].kill();
+    program.tell("killed");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
+fn wrong_options_for_listeners_get_a_clear_error() {
+    for (flags, text) in [
+        ("--listen=kafka=127.0.0.1:9", "--listen kafka.NAME=127.0.0.1:9"),
+        (
+            "--listen=kafka.a=127.0.0.1:9 --listen=kafka.b=127.0.0.1:9",
+            "kafka.a and kafka.b both have the address",
+        ),
+        ("--listen=cql.a=127.0.0.1:0", "only one listener"),
+        ("--advertise=kafka.a=localhost:9", "--listen kafka.a=IP:PORT is missing"),
+        ("--listen=kafka.a=0.0.0.0:0 --set=kafka.a.tls=off", "set kafka.a.tls to `required`"),
+        ("--listen=kafka.a=127.0.0.1:0 --set=kafka.a.tls=required", "kafka.a.tls needs tls.certificate"),
+    ] {
+        let (_, said) =
+            ServerOptions::new("kafka-listeners").flags(&Vec::from_iter(flags.split(' '))).refused();
+        assert!(said.contains(text), "{flags}: {said}");
+    }
+}
+
+#[test]
 fn quotas_slow_down_only_their_clients() {
     passes("kafka_quotas.py", &[]);
 }

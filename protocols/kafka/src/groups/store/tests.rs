@@ -12,7 +12,8 @@ use crate::groups::{
 const LIMIT_BYTES: usize = 1 << 20;
 
 fn commit(generation: i32, partition: i32, committed_ms: u64) -> Change {
-    let offset = CommittedOffset { offset: 5, leader_epoch: 0, metadata: "m".to_owned(), committed_ms };
+    let offset =
+        CommittedOffset { offset: 5, leader_epoch: 0, metadata: "m".to_owned(), committed_ms, position: 0 };
     Change::Commit { generation, offsets: vec![((u128::MAX, partition), offset)] }
 }
 
@@ -28,7 +29,8 @@ fn restart(disk: &MemoryState) -> (GroupStore, Arc<TestGroup>) {
 }
 
 fn offsets(partitions: impl Iterator<Item = i32>) -> Vec<(PartitionKey, CommittedOffset)> {
-    let offset = CommittedOffset { offset: 5, leader_epoch: 0, metadata: String::new(), committed_ms: 1 };
+    let offset =
+        CommittedOffset { offset: 5, leader_epoch: 0, metadata: String::new(), committed_ms: 1, position: 0 };
     partitions.map(|partition| ((1, partition), offset.clone())).collect()
 }
 

@@ -1,11 +1,13 @@
-//! Executes DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. Only the settings of topics can be changed.
+//! Executes DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. `dynamic` has the parts for groups and brokers.
 
 use std::collections::BTreeMap;
 
 use api::{Permission, Topic, TopicChange};
 
+use super::dynamic;
 use crate::{
     client::Target,
+    dynamic_configs::{self, BROKER, GROUP, TOPIC},
     errors::{ErrorCode, KafkaError},
     messages::{
         AlterConfigsRequest, AlterConfigsResourceResponse, AlterConfigsResponse, DescribeConfigsRequest,
@@ -19,9 +21,6 @@ use crate::{
     topic_settings::{self, TOPIC_SETTINGS, TopicSetting},
 };
 
-/// Types of resources.
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
 /// Sources of values.
 const FROM_TOPIC: i8 = 1;
 const FROM_NODE: i8 = 4;
@@ -73,12 +72,12 @@ async fn describe(
             call.check_visible(Target::Topic(name))?;
             Ok(describe_settings(&service.current_topic(name).await?.settings, &service.settings).collect())
         }
-        // The empty name stands for the values that clients have set for all brokers.
-        BROKER if name.is_empty() => call.check_cluster(Permission::Describe).map(|()| Vec::new()),
         BROKER if *name == broker_id(service.local()).to_string() => {
-            call.check_cluster(Permission::Describe).map(|()| describe_node(service))
+            Ok([dynamic::describe(call, BROKER, name).await?, describe_node(service)].concat())
         }
-        _ => Err(KafkaError::invalid("only topics and this broker have configs")),
+        BROKER if name.is_empty() => dynamic::describe(call, BROKER, name).await,
+        GROUP if !name.is_empty() => dynamic::describe(call, GROUP, name).await,
+        _ => Err(KafkaError::invalid("only topics, groups and this broker have configs")),
     }
 }
 
@@ -102,6 +101,7 @@ fn describe_node(service: &Service) -> Vec<DescribeConfigsResourceResult> {
         (&service.settings, service.place(&[], 1, None).map_or(1, |new| new.replicas[0].len()));
     let values = [
         ("auto.create.topics.enable", settings.auto_create_topics.to_string()),
+        ("broker.id", broker_id(service.local()).to_string()),
         ("default.replication.factor", replicas.to_string()),
         ("group.consumer.heartbeat.interval.ms", settings.consumer_heartbeat_interval_ms.to_string()),
         ("group.consumer.session.timeout.ms", settings.consumer_session_timeout_ms.to_string()),
@@ -112,6 +112,7 @@ fn describe_node(service: &Service) -> Vec<DescribeConfigsResourceResult> {
         ("num.partitions", settings.partitions.to_string()),
         ("offsets.retention.minutes", (settings.offsets_retention_ms / 60_000).to_string()),
         ("socket.request.max.bytes", settings.max_request_bytes.to_string()),
+        ("transaction.max.timeout.ms", settings.max_transaction_timeout_ms.to_string()),
     ];
     let describe = |(name, value): (&str, String)| DescribeConfigsResourceResult {
         name: name.to_owned(),
@@ -128,6 +129,22 @@ pub(crate) async fn alter_configs(call: Call, request: AlterConfigsRequest) -> R
     let mut responses = Vec::new();
     for resource in request.resources {
         call.pause().await;
+        if [BROKER, GROUP].contains(&resource.resource_type) {
+            let removed =
+                dynamic_configs::of(resource.resource_type).iter().map(|config| (config.name, None));
+            let given = removed
+                .chain(resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())))
+                .collect();
+            let altered = dynamic::alter(
+                &call,
+                (resource.resource_type, &resource.resource_name),
+                given,
+                request.validate_only,
+            )
+            .await;
+            responses.push(response_of((resource.resource_type, resource.resource_name), altered));
+            continue;
+        }
         let given = topic_settings::check_all(
             resource.configs.iter().map(|config| (&*config.name, config.value.as_deref())),
         );
@@ -155,6 +172,26 @@ pub(crate) async fn incremental_alter_configs(
     let mut responses = Vec::new();
     for resource in request.resources {
         call.pause().await;
+        if [BROKER, GROUP].contains(&resource.resource_type) {
+            let altered = async {
+                let given = resource.configs.iter().map(|config| match config.config_operation {
+                    SET => Ok((&*config.name, config.value.as_deref().or(Some("null")))),
+                    DELETE => Ok((&*config.name, None)),
+                    _ => Err(not_a_list(&config.name)),
+                });
+                let given = given.collect::<Result<_, _>>()?;
+                dynamic::alter(
+                    &call,
+                    (resource.resource_type, &resource.resource_name),
+                    given,
+                    request.validate_only,
+                )
+                .await
+            };
+            let altered = altered.await;
+            responses.push(response_of((resource.resource_type, resource.resource_name), altered));
+            continue;
+        }
         let changes = |topic: &Topic| {
             resource
                 .configs
@@ -182,11 +219,12 @@ fn new_value(topic: &Topic, config: &IncrementalAlterableConfig) -> Result<Optio
             list.extend(given.iter().filter(|_| operation == APPEND));
             setting.check(Some(&list.join(","))).map(Some)
         }
-        _ => Err(KafkaError::new(
-            ErrorCode::InvalidConfig,
-            format!("{} can only be set or deleted", setting.name),
-        )),
+        _ => Err(not_a_list(setting.name)),
     }
+}
+
+fn not_a_list(name: &str) -> KafkaError {
+    KafkaError::new(ErrorCode::InvalidConfig, format!("{name} can only be set or deleted"))
 }
 
 async fn alter(
@@ -197,9 +235,7 @@ async fn alter(
 ) -> AlterConfigsResourceResponse {
     let altered = async {
         if resource_type != TOPIC {
-            let why =
-                "only the configs of topics can be changed; a node has the section `kafka` in its settings";
-            return Err(KafkaError::invalid(why));
+            return Err(KafkaError::invalid("only topics, groups and brokers have configs"));
         }
         call.check(Permission::Alter, Target::Topic(&resource_name))?;
         let topic = call.service.current_topic(&resource_name).await?;
@@ -209,7 +245,15 @@ async fn alter(
         let change = TopicChange::Configure { id: topic.id, settings };
         if validate_only { Ok(()) } else { call.service.change_topics(change).await }
     };
-    let error = altered.await.err().unwrap_or_default();
+    let altered = altered.await;
+    response_of((resource_type, resource_name), altered)
+}
+
+fn response_of(
+    (resource_type, resource_name): (i8, String),
+    altered: Result<(), KafkaError>,
+) -> AlterConfigsResourceResponse {
+    let error = altered.err().unwrap_or_default();
     AlterConfigsResourceResponse {
         error_code: error.code,
         error_message: error.message,

@@ -1,7 +1,6 @@
 //! Executes CreateTopics and CreatePartitions.
 
 use api::{NewPartitions, Permission, TopicChange};
-use core_types::NodeId;
 
 use super::configs::describe_settings;
 use crate::{
@@ -13,7 +12,7 @@ use crate::{
         CreateTopicsResponse,
     },
     ops::call::{Call, Response, distinct, respond},
-    service::{Service, broker_id, check_topic_name},
+    service::{Service, check_topic_name},
     settings::MAX_PARTITIONS,
     topic_settings,
 };
@@ -62,7 +61,11 @@ async fn create(
     // The settings of thousands of topics that do not exist would need too much memory.
     let configs = Some(configs.filter(|_| !validate_only).collect());
     let topic_id = if validate_only { 0 } else { service.create_topic(name, settings, layout).await? };
+    // Clients show no text without an error, so the log has the warning too.
+    let warning = (replicas == 2).then(|| format!("the topic {name} has two replicas, so it stops if the node of the first one fails; three replicas survive the loss of any node"));
+    warning.iter().filter(|_| !validate_only).for_each(|warning| tracing::warn!("{warning}"));
     Ok(CreatableTopicResult {
+        error_message: warning,
         topic_id,
         num_partitions,
         replication_factor: replicas as i16,
@@ -120,20 +123,16 @@ fn assigned_nodes<'a>(
     assignments: impl Iterator<Item = &'a [i32]>,
     factor: usize,
 ) -> Result<NewPartitions, KafkaError> {
-    let cluster = service.store.catalog.cluster();
-    let node_of = |id: &i32| {
-        let found = cluster.nodes.iter().find(|node| broker_id(node.id) == *id && node.takes_partitions());
-        found.map(|node| node.id).ok_or_else(|| format!("there is no active broker {id}"))
+    let nodes_of = |brokers: &[i32]| {
+        let uneven = || {
+            KafkaError::new(
+                ErrorCode::InvalidReplicaAssignment,
+                "all partitions need the same number of brokers",
+            )
+        };
+        if brokers.len() == factor { service.assigned_nodes(brokers) } else { Err(uneven()) }
     };
-    let nodes_of = |ids: &[i32]| {
-        if ids.is_empty() || ids.len() != factor || distinct(ids.to_vec(), |id| *id).len() != factor {
-            return Err("all partitions need the same number of different brokers".to_owned());
-        }
-        ids.iter().map(node_of).collect::<Result<Vec<NodeId>, String>>()
-    };
-    let replicas: Result<_, String> = assignments.map(nodes_of).collect();
-    let replicas = replicas.map_err(|why| KafkaError::new(ErrorCode::InvalidReplicaAssignment, why))?;
-    Ok(NewPartitions { replicas, is_assigned: true })
+    Ok(NewPartitions { replicas: assignments.map(nodes_of).collect::<Result<_, _>>()?, is_assigned: true })
 }
 
 pub(crate) async fn create_partitions(call: Call, request: CreatePartitionsRequest) -> Response {

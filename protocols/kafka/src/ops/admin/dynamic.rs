@@ -1,0 +1,136 @@
+//! Describes and changes the configs of groups and brokers, and executes ListConfigResources.
+
+use std::collections::BTreeSet;
+
+use api::Permission;
+
+use crate::{
+    client::Target,
+    dynamic_configs::{self, BROKER, GROUP, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, TOPIC},
+    errors::{ErrorCode, KafkaError},
+    messages::{
+        ConfigResource, DescribeConfigsResourceResult, ListConfigResourcesRequest,
+        ListConfigResourcesResponse,
+    },
+    ops::call::{Call, Response, respond},
+    service::broker_id,
+};
+
+/// Sources of values.
+const FROM_BROKER: i8 = 2;
+const FROM_ALL_BROKERS: i8 = 3;
+const FROM_DEFAULT: i8 = 5;
+const FROM_GROUP: i8 = 8;
+/// Kafka's numbers for the types of values.
+const INT: i8 = 3;
+const LONG: i8 = 5;
+/// Maximum length of the name of a group with configs.
+const MAX_NAME_BYTES: usize = 256;
+
+/// Describes all configs of a group, or those that were set for a broker. The empty name stands for all brokers.
+pub(super) async fn describe(
+    call: &Call,
+    resource_type: i8,
+    name: &str,
+) -> Result<Vec<DescribeConfigsResourceResult>, KafkaError> {
+    let (service, is_group) = (&call.service, resource_type == GROUP);
+    if is_group {
+        call.check_visible(Target::Group(name))
+    } else {
+        call.check_cluster(Permission::Describe)
+    }?;
+    // A broker without a majority still shows its settings.
+    service
+        .coordinator
+        .barrier()
+        .await
+        .or_else(|error| if is_group { Err(KafkaError::of_topic_change(error)) } else { Ok(()) })?;
+    let own_source = if is_group {
+        FROM_GROUP
+    } else if name.is_empty() {
+        FROM_ALL_BROKERS
+    } else {
+        FROM_BROKER
+    };
+    let sources = [
+        (service.coordinator.configs(resource_type, name), own_source),
+        (service.coordinator.configs(resource_type, ""), FROM_ALL_BROKERS),
+    ];
+    let described = dynamic_configs::of(resource_type).iter().filter_map(|config| {
+        let given = sources.iter().find_map(|(values, source)| Some((*values.get(config.name)?, *source)));
+        let (value, config_source) =
+            given.or(is_group.then(|| ((config.default)(&service.settings), FROM_DEFAULT)))?;
+        Some(DescribeConfigsResourceResult {
+            name: config.name.to_owned(),
+            value: Some(value.to_string()),
+            config_source,
+            config_type: if is_group { INT } else { LONG },
+            ..Default::default()
+        })
+    });
+    Ok(described.collect())
+}
+
+/// Sets configs of a group or a broker. `None` removes one.
+pub(super) async fn alter(
+    call: &Call,
+    (resource_type, name): (i8, &str),
+    given: Vec<(&str, Option<&str>)>,
+    validate_only: bool,
+) -> Result<(), KafkaError> {
+    let (service, is_group) = (&call.service, resource_type == GROUP);
+    if is_group {
+        call.check(Permission::Alter, Target::Group(name))
+    } else {
+        call.check_cluster(Permission::Alter)
+    }?;
+    let is_member =
+        || service.store.catalog.cluster().members().any(|node| broker_id(node.id).to_string() == name);
+    if is_group && !(1..=MAX_NAME_BYTES).contains(&name.len()) {
+        return Err(KafkaError::invalid(format!(
+            "the name of a group with configs has 1 to {MAX_NAME_BYTES} bytes"
+        )));
+    } else if !is_group && !name.is_empty() && !is_member() {
+        return Err(KafkaError::invalid(format!("there is no broker {name}")));
+    }
+    let check =
+        |(name, value): (&str, _)| Ok((name.to_owned(), dynamic_configs::check(resource_type, name, value)?));
+    let values =
+        given.into_iter().map(check).collect::<Result<std::collections::BTreeMap<_, _>, KafkaError>>()?;
+    let [interval, timeout] =
+        [HEARTBEAT_INTERVAL, SESSION_TIMEOUT].map(|config| match values.get(config.name) {
+            Some(new) => new.unwrap_or_else(|| (config.default)(&service.settings)),
+            None => service.group_config(name, &config),
+        });
+    if is_group && interval >= timeout {
+        let why = format!("{} must be below {}", HEARTBEAT_INTERVAL.name, SESSION_TIMEOUT.name);
+        return Err(KafkaError::new(ErrorCode::InvalidConfig, why));
+    } else if validate_only {
+        return Ok(());
+    }
+    let changed =
+        service.coordinator.set_configs((resource_type, name.to_owned()), values.into_iter().collect());
+    changed.await.map_err(KafkaError::of_topic_change)
+}
+
+/// Lists the resources with configs. Version 0 asks only for subscriptions to the metrics of clients, which do not exist.
+pub(crate) async fn list_config_resources(call: Call, request: ListConfigResourcesRequest) -> Response {
+    if let Err(error) = call.check_cluster(Permission::Describe) {
+        return respond(ListConfigResourcesResponse { error_code: error.code, ..Default::default() });
+    }
+    let (service, wanted, mut config_resources) =
+        (&call.service, BTreeSet::from_iter(request.resource_types), Vec::new());
+    for resource_type in [TOPIC, BROKER, GROUP]
+        .into_iter()
+        .filter(|own| call.version > 0 && (wanted.is_empty() || wanted.contains(own)))
+    {
+        let names: Vec<String> = match resource_type {
+            TOPIC => service.store.logs.topics().iter().map(|topic| topic.name.clone()).collect(),
+            BROKER => service.brokers().iter().map(|broker| broker_id(broker.node).to_string()).collect(),
+            _ => service.coordinator.configured(GROUP),
+        };
+        config_resources
+            .extend(names.into_iter().map(|resource_name| ConfigResource { resource_name, resource_type }));
+    }
+    respond(ListConfigResourcesResponse { config_resources, ..Default::default() })
+}
