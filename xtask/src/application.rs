@@ -7,8 +7,8 @@
 mod gcs_go;
 mod hbase;
 mod hdfs;
+mod kafka;
 mod kubernetes;
-mod mirror_maker;
 mod patroni;
 mod s3_tools;
 mod several_protocols;
@@ -53,13 +53,19 @@ struct Application {
     prepare: Prepare,
 }
 
-const APPLICATIONS: [Application; 9] = [
+const APPLICATIONS: [Application; 11] = [
+    Application {
+        name: "flink",
+        protocol: ClientProtocol { settings: &["kafka.max_transaction_timeout_ms=3600000"], ..KAFKA },
+        prepare: kafka::flink,
+    },
     Application { name: "gcs-go", protocol: GCS, prepare: gcs_go::prepare },
     Application { name: "hdfs-differential", protocol: HDFS, prepare: hdfs::differential },
     Application { name: "hdfs-spark", protocol: HDFS, prepare: hdfs::spark },
     Application { name: "hdfs-speed", protocol: HDFS, prepare: hdfs::speed },
+    Application { name: "kafka-tools", protocol: KAFKA, prepare: kafka::tools },
     Application { name: "kubernetes", protocol: ETCD, prepare: kubernetes::prepare },
-    Application { name: "mirror-maker", protocol: KAFKA, prepare: mirror_maker::prepare },
+    Application { name: "mirror-maker", protocol: KAFKA, prepare: kafka::mirror_maker },
     Application { name: "patroni", protocol: ETCD, prepare: patroni::prepare },
     Application { name: "s3-tools", protocol: S3, prepare: s3_tools::prepare },
     Application { name: "zipkin", protocol: CQL, prepare: zipkin::prepare },

@@ -4,10 +4,8 @@
 
 JARS is the folder with Kafka's jars. FOLDER is for the data of Kafka, and for the logs."""
 
-import contextlib
 import os
 import pathlib
-import subprocess
 import sys
 import time
 
@@ -15,14 +13,16 @@ JARS, FOLDER, TARGET = sys.argv[1], pathlib.Path(sys.argv[2]), ",".join(sys.argv
 # The helpers read these variables when they are imported.
 os.environ.update(HOLDFAST_KAFKA=TARGET, HOLDFAST_PROGRAM_LIMIT_S="1700")
 
-from checks import expect, free_port, say, soon
+from checks import expect, say, soon
 from confluent_kafka import KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import NewPartitions
 from kafka_checks import admin, alter, configs_of, consumer, create, produce, result, settings
+from kafka_peer import Peer
 from kafka_topic_configs import DEFAULTS, OTHERS, OWN_DEFAULTS
 
 LIMIT_S = 180
-SOURCE, CONTROLLER = (f"127.0.0.1:{free_port()}" for _ in range(2))
+peer = Peer(JARS, FOLDER)
+SOURCE = peer.address
 # MirrorMaker does not copy these configs.
 EXCLUDED = {"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type",
             "min.insync.replicas", "unclean.leader.election.enable"}
@@ -33,13 +33,6 @@ TOPICS = {
     "defaults": DEFAULTS,
     # This Kafka has no remote storage.
     "others": OTHERS | {"remote.storage.enable": "false"},
-}
-KAFKA = {
-    "process.roles": "broker,controller", "node.id": 1, "log.dirs": FOLDER / "kafka",
-    "listeners": f"PLAINTEXT://{SOURCE},CONTROLLER://{CONTROLLER}",
-    "controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": CONTROLLER,
-    "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1, "transaction.state.log.min.isr": 1,
-    "transaction.state.log.replication.factor": 1, "transaction.state.log.num.partitions": 1,
 }
 MIRROR_MAKER = {
     "clusters": "old,new", "old.bootstrap.servers": SOURCE, "new.bootstrap.servers": TARGET, "old->new.enabled": "true",
@@ -52,19 +45,6 @@ MIRROR_MAKER = {
                                                   "emit.checkpoints", "sync.group.offsets"]},
 }
 source, target = admin(bootstrap_servers=SOURCE), admin()
-
-
-@contextlib.contextmanager
-def java(main_class, properties, *arguments):
-    """Runs a program of Kafka. The argument None stands for the file with the properties."""
-    file = FOLDER / f"{main_class.split('.')[-1]}.properties"
-    file.write_text("".join(f"{name}={value}\n" for name, value in properties.items()))
-    command = ["java", "-Xmx1g", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}/*", main_class, *(word or file for word in arguments)]
-    with open(file.with_suffix(".log"), "wb") as log, subprocess.Popen(command, stdout=log, stderr=log) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 def partitions(client, topic):
@@ -140,15 +120,13 @@ def compare_offsets():
     say(f"readers: the group continues after the same record in {len(wanted)} partitions")
 
 
-with java("kafka.tools.StorageTool", KAFKA, "format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", None) as tool:
-    expect(tool.wait(), 0, "the exit code of Kafka's StorageTool")
-with java("kafka.Kafka", KAFKA, None):
+with peer.broker():
     source.list_topics(timeout=LIMIT_S)
     for name, given in TOPICS.items():
         create(source, name, 3, **given)
         fill(name)
     expect(configs_of(source, "plain"), DEFAULTS, "the defaults of Kafka")
-    with java("org.apache.kafka.connect.mirror.MirrorMaker", MIRROR_MAKER, None, "--clusters", "new"):
+    with peer.java("org.apache.kafka.connect.mirror.MirrorMaker", MIRROR_MAKER, None, "--clusters", "new"):
         for name in TOPICS:
             compare(name)
         compare_offsets()

@@ -26,8 +26,8 @@ for first in [0, 100]:
     consumer.close()
 
 admin = KafkaAdminClient(**BROKER)
-expect(admin.list_topics(), ["python"])
+expect(admin.list_topics(), ["python", "__consumer_offsets"])
 admin.delete_topics(["python"])
-expect(admin.list_topics(), [])
+expect(admin.list_topics(), ["__consumer_offsets"])
 admin.close()
 say("done")

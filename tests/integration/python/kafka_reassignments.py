@@ -75,7 +75,7 @@ expect([int(message.value()) for message in receive(near, count)], list(range(co
 near.close()
 
 outside = admin(bootstrap_servers=sys.argv[1]).list_topics(timeout=20).brokers
-expect({broker.host for broker in outside.values()}, {"localhost"})
+expect({broker.host for broker in outside.values()}, {"127.0.0.2"})
 expect((len(outside), outside[1].port), (3, int(sys.argv[1].rsplit(":", 1)[1])))
 create(admin(bootstrap_servers=sys.argv[1]), "from-outside")
 [quorum] = wire.call("DescribeQuorum", 2, Topics=[{"TopicName": "__cluster_metadata", "Partitions": [{}]}])["Topics"][0]["Partitions"]

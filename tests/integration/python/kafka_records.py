@@ -28,6 +28,7 @@ def codecs_and_times():
         records = [{"key": None if n % 2 else b"k", "value": None if n == 3 else b"%d" % n * 50, "timestamp": 1000 + 10 * n,
                     "headers": [("h", b"%d" % n)]} for n in range(2000)]
         records[700]["timestamp"] = 90_000
+        create(client, codec, retention_ms=-1)
         produce(codec, records, compression_type=codec, enable_idempotence=True, batch_num_messages=300)
         got = [{"key": m.key(), "value": m.value(), "timestamp": m.timestamp()[1], "headers": m.headers()}
                for m in read(codec, 0, 2000)]

@@ -66,7 +66,7 @@ class Codec:
     def encode(self, field, kind, value):
         """Encodes a value. None stands for null if the field allows it, and otherwise for the default."""
         if kind in NUMBERS:
-            default = b"" if kind == "uuid" else int(str(field.get("default", 0)).lower().replace("true", "1").replace("false", "0"), 0)
+            default = b"" if kind == "uuid" else 0 if field.get("default") == "null" else int(str(field.get("default", 0)).lower().replace("true", "1").replace("false", "0"), 0)
             return struct.pack(NUMBERS[kind], default if value is None else value)
         form = ">h" if kind == "string" else ">i"
         if value is None and self.is_nullable(field):

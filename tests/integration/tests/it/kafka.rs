@@ -72,8 +72,7 @@ fn reassignments_lose_nothing_and_clients_use_followers_and_a_second_listener() 
     need_python!();
     let mut cluster = Cluster::plan("kafka-reassignments", &["a", "b", "c"]);
     for _ in 0..3 {
-        let flags = ["--advertise", "kafka.outside=localhost:0"];
-        cluster.grow(|launch| launch.listen("kafka.outside", "127.0.0.1:0").flags(&flags));
+        cluster.grow(|launch| launch.listen("kafka.outside", "127.0.0.2:0"));
     }
     cluster.settle();
     let outside = cluster.nodes[0].address("kafka.outside").to_string();
