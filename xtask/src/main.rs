@@ -38,7 +38,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask diff postgresql [--seeds N] [--seed N] [--binary FILE] [--record]
        cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess|kafka-python
                          |sqlalchemy|django|tokio-postgres|moto|minio-py|minio-go|object-store|gcs-retry|python-hdfs
-                         |opendal [--source FOLDER] [--record]
+                         |opendal|librdkafka [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
        cargo xtask application (mirror-maker | flink) [--nodes 3 | --kafka HOST:PORT]

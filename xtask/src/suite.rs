@@ -7,6 +7,7 @@
 mod crate_tests;
 mod django;
 mod go_tests;
+mod librdkafka;
 mod minio_go;
 mod object_store;
 mod opendal;
@@ -58,6 +59,8 @@ enum Tests {
     Django,
     /// These tests start their own servers.
     Go(GoTests),
+    /// Has the protocol of the consumer groups.
+    Librdkafka(&'static str),
     MinioGo,
     ObjectStore,
     Opendal,
@@ -147,6 +150,18 @@ const KAFKA_PYTHON: Suite = Suite {
         settings: &["kafka.partitions=4", "kafka.min_session_timeout_ms=1000"],
     },
     nodes: 1,
+};
+
+/// The tests of librdkafka that need brokers, also those of its share consumer.
+const LIBRDKAFKA: Suite = Suite {
+    name: "librdkafka",
+    list: "librdkafka_not_passing.tsv",
+    repository: "https://github.com/confluentinc/librdkafka",
+    revision: "v2.15.0",
+    folders: &["packaging", "src", "src-cpp", "tests"],
+    tests: Tests::Librdkafka("classic"),
+    nodes: 3,
+    ..KAFKA_PYTHON
 };
 
 /// SQLAlchemy's tests for dialects, with psycopg 3.
@@ -295,7 +310,7 @@ const OPENDAL: Suite = Suite {
     nodes: 1,
 };
 
-const SUITES: [Suite; 24] = [
+const SUITES: [Suite; 26] = [
     Suite {
         name: "cqlengine",
         list: "cqlengine_not_passing.tsv",
@@ -333,6 +348,8 @@ const SUITES: [Suite; 24] = [
     ETCD_AUTH,
     VITESS,
     KAFKA_PYTHON,
+    LIBRDKAFKA,
+    Suite { list: "librdkafka_consumer_not_passing.tsv", tests: Tests::Librdkafka("consumer"), ..LIBRDKAFKA },
     SQLALCHEMY,
     DJANGO,
     TOKIO_POSTGRES,
@@ -418,6 +435,7 @@ impl Suite {
             }
             Tests::Django => django::run(root, &source, &folder, &start()?)?,
             Tests::Go(go_tests) => go_tests.run(root, &source, &folder, &binary)?,
+            Tests::Librdkafka(protocol) => librdkafka::run(root, (&source, &folder), protocol, &start()?)?,
             Tests::MinioGo => minio_go::run(&source, &folder, &start()?)?,
             Tests::ObjectStore => object_store::run(root, &source, &folder, &start()?)?,
             Tests::Opendal => opendal::run(root, &source, self.protocol.name, &start()?)?,

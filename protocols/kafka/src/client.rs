@@ -34,6 +34,7 @@ use crate::{
     quotas::Direction,
     sasl::{SaslLogin, SaslStep},
     service::Service,
+    shares::ShareSession,
     time_slice::TimeSlice,
 };
 
@@ -46,6 +47,7 @@ pub(crate) struct Client {
     pub(crate) budget: Arc<MemoryBudget>,
     pub(crate) first_batches: FirstBatches,
     pub(crate) fetches: ConnectionMutex<Fetches>,
+    pub(crate) share_session: ConnectionMutex<Option<ShareSession>>,
     pub(crate) time_slice: TimeSlice,
     principal: ConnectionMutex<Principal>,
     sasl: ConnectionMutex<SaslLogin>,
@@ -98,6 +100,7 @@ impl Client {
             added_partitions: AddedPartitions::default(),
             first_batches: FirstBatches::default(),
             fetches: ConnectionMutex::default(),
+            share_session: ConnectionMutex::default(),
             time_slice: TimeSlice::default(),
             sasl: ConnectionMutex::default(),
             throttled_until: ConnectionMutex::default(),

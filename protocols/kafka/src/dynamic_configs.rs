@@ -12,30 +12,91 @@ pub(crate) const TOPIC: i8 = 2;
 pub(crate) const BROKER: i8 = 4;
 pub(crate) const GROUP: i8 = 32;
 
-/// A config, whose values are numbers.
+/// A config. Its values are stored as numbers.
 pub(crate) struct DynamicConfig {
     pub(crate) name: &'static str,
     pub(crate) default: fn(&Settings) -> i64,
-    values: RangeInclusive<i64>,
+    values: Values,
+}
+
+enum Values {
+    Numbers(RangeInclusive<i64>),
+    /// Each word is stored as its position.
+    Words(&'static [&'static str]),
 }
 
 pub(crate) const HEARTBEAT_INTERVAL: DynamicConfig = DynamicConfig {
     name: "consumer.heartbeat.interval.ms",
     default: |settings| settings.consumer_heartbeat_interval_ms.into(),
-    values: 10..=60_000,
+    values: Values::Numbers(10..=60_000),
 };
 pub(crate) const SESSION_TIMEOUT: DynamicConfig = DynamicConfig {
     name: "consumer.session.timeout.ms",
     default: |settings| settings.consumer_session_timeout_ms as i64,
-    values: 100..=1_800_000,
+    values: Values::Numbers(100..=1_800_000),
 };
+
+pub(crate) const SHARE_HEARTBEAT_INTERVAL: DynamicConfig =
+    DynamicConfig { name: "share.heartbeat.interval.ms", ..HEARTBEAT_INTERVAL };
+pub(crate) const SHARE_SESSION_TIMEOUT: DynamicConfig =
+    DynamicConfig { name: "share.session.timeout.ms", ..SESSION_TIMEOUT };
+pub(crate) const LOCK_DURATION: DynamicConfig = DynamicConfig {
+    name: "share.record.lock.duration.ms",
+    default: |_| 30_000,
+    values: Values::Numbers(1000..=3_600_000),
+};
+pub(crate) const DELIVERY_LIMIT: DynamicConfig =
+    DynamicConfig { name: "share.delivery.count.limit", default: |_| 5, values: Values::Numbers(2..=100) };
+pub(crate) const OFFSET_RESET: DynamicConfig = DynamicConfig {
+    name: "share.auto.offset.reset",
+    default: |_| 0,
+    values: Values::Words(&["latest", "earliest"]),
+};
+pub(crate) const ISOLATION_LEVEL: DynamicConfig = DynamicConfig {
+    name: "share.isolation.level",
+    default: |_| 0,
+    values: Values::Words(&["read_uncommitted", "read_committed"]),
+};
+
+impl DynamicConfig {
+    /// Returns the text of a stored value, and Kafka's number for its type.
+    pub(crate) fn show(&self, value: i64) -> (String, i8) {
+        match &self.values {
+            Values::Words(words) => (words.get(value as usize).copied().unwrap_or_default().to_owned(), 2),
+            Values::Numbers(numbers) => (value.to_string(), if *numbers.end() == i64::MAX { 5 } else { 3 }),
+        }
+    }
+
+    fn parse(&self, text: &str) -> Result<i64, KafkaError> {
+        let (value, rule) = match &self.values {
+            Values::Words(words) => {
+                (words.iter().position(|word| *word == text).map(|place| place as i64), words.join(" or "))
+            }
+            Values::Numbers(numbers) => (
+                text.parse().ok().filter(|number| numbers.contains(number)),
+                format!("a number from {} to {}", numbers.start(), numbers.end()),
+            ),
+        };
+        let why = || format!("Invalid value {text} for configuration {}: expected {rule}", self.name);
+        value.ok_or_else(|| KafkaError::new(ErrorCode::InvalidConfig, why()))
+    }
+}
 
 /// Returns a limit that the tool for reassignments sets and removes. It has no effect.
 const fn throttle(name: &'static str) -> DynamicConfig {
-    DynamicConfig { name, default: |_| i64::MAX, values: 0..=i64::MAX }
+    DynamicConfig { name, default: |_| i64::MAX, values: Values::Numbers(0..=i64::MAX) }
 }
 
-static OF_GROUPS: [DynamicConfig; 2] = [HEARTBEAT_INTERVAL, SESSION_TIMEOUT];
+static OF_GROUPS: [DynamicConfig; 8] = [
+    HEARTBEAT_INTERVAL,
+    SESSION_TIMEOUT,
+    OFFSET_RESET,
+    DELIVERY_LIMIT,
+    SHARE_HEARTBEAT_INTERVAL,
+    ISOLATION_LEVEL,
+    LOCK_DURATION,
+    SHARE_SESSION_TIMEOUT,
+];
 static OF_BROKERS: [DynamicConfig; 3] = [
     throttle("follower.replication.throttled.rate"),
     throttle("leader.replication.throttled.rate"),
@@ -56,16 +117,5 @@ pub(crate) fn check(resource_type: i8, name: &str, value: Option<&str>) -> Resul
                 "{name} cannot be changed here; a node has the section `kafka` in its settings"
             )),
         })?;
-    let parse = |text: &str| {
-        text.trim().parse().ok().filter(|number| config.values.contains(number)).ok_or_else(|| {
-            let (least, most) = (config.values.start(), config.values.end());
-            KafkaError::new(
-                ErrorCode::InvalidConfig,
-                format!(
-                    "Invalid value {text} for configuration {name}: expected a number from {least} to {most}"
-                ),
-            )
-        })
-    };
-    value.map(parse).transpose()
+    value.map(|text| config.parse(text.trim())).transpose()
 }

@@ -5,6 +5,7 @@
 //!   `offsets_log` orders the records for the readers of `__consumer_offsets`.
 //! - `group` is a group of either protocol, with the rules by which members join, get assignments and leave.
 //!   `classic` has those of the classic protocol, and `consumer` and `assignors` those of the consumer protocol.
+//!   `consumer_format` reads the subscriptions and assignments of classic consumers.
 //! - `transaction` has the rules by which transactions begin and end. They are a part of the replicated state.
 //! - `coordinator` connects them, and runs the timers. `inspection` shows the state to operators.
 
@@ -12,6 +13,7 @@ mod account;
 mod assignors;
 mod classic;
 mod consumer;
+mod consumer_format;
 mod consumer_record;
 mod coordinator;
 mod group;
@@ -23,9 +25,10 @@ mod stored_group;
 mod transaction;
 
 pub(crate) use self::{
-    assignors::{ASSIGNORS, Partitions},
-    classic::{Join, MemberName},
-    consumer::{Heartbeat, JOINING},
+    assignors::ASSIGNORS,
+    classic::{CONSUMER, Join, MAX_PROTOCOLS, MemberName},
+    consumer::{Heartbeat, JOINING, MAX_MEMBER_ID_BYTES, classic_profile},
+    consumer_format::{ClassicSubscription, by_topic, write_assignment},
     consumer_record::{Profile, Subscription},
     coordinator::{GroupCoordinator, Leadership},
     group::Group,

@@ -6,6 +6,7 @@
 //! - `batch_check` and `records` look into record batches.
 //! - `groups` coordinates consumer groups and transactions, and stores them in a Raft group.
 //! - `markers` tells partitions of the transactions.
+//! - `shares` hands the records of a partition to the members of share groups.
 
 #[macro_use]
 mod wire;
@@ -39,6 +40,7 @@ mod sasl;
 mod server;
 mod service;
 mod settings;
+mod shares;
 #[cfg(any(test, feature = "simulator-access"))]
 pub mod simulator_access;
 mod time_slice;

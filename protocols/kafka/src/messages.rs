@@ -10,10 +10,11 @@ mod groups;
 mod offsets;
 mod operators;
 mod records;
+mod shares;
 mod topics;
 mod transactions;
 
 pub(crate) use self::{
-    access::*, connection::*, consumers::*, groups::*, offsets::*, operators::*, records::*, topics::*,
-    transactions::*,
+    access::*, connection::*, consumers::*, groups::*, offsets::*, operators::*, records::*, shares::*,
+    topics::*, transactions::*,
 };

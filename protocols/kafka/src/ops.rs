@@ -15,11 +15,15 @@ mod list_offsets;
 mod login;
 mod membership;
 mod metadata;
+mod mixed_groups;
 mod offsets;
 mod produce;
 mod produce_check;
 mod quotas;
 mod reassignments;
+mod share_admin;
+mod share_fetch;
+mod share_members;
 mod transaction_admin;
 mod transactions;
 mod users;
@@ -32,8 +36,8 @@ use metrics::Counter;
 use protocol_common::{BoxFuture, request_counter};
 use runtime::panics;
 
-pub(crate) use self::call::Response;
 use self::call::{Call, respond};
+pub(crate) use self::{call::Response, counted_read::CountedBatches};
 use crate::{
     NAME,
     client::Client,
@@ -48,7 +52,7 @@ const API_VERSIONS: i16 = 18;
 /// The APIs that a client may use before its login.
 const BEFORE_LOGIN: [i16; 3] = [API_VERSIONS, 17, 36];
 /// The APIs for the records of partitions. If they fail, clients ask for the leaders by themselves.
-const FOR_RECORDS: [i16; 5] = [PRODUCE, 1, 2, 21, 23];
+const FOR_RECORDS: [i16; 7] = [PRODUCE, 1, 2, 21, 23, 78, 79];
 const NEVER: i16 = i16::MAX;
 
 /// Limits of a request that a worker thread executes: its size, and its [`Reader::cost`].
@@ -147,6 +151,13 @@ apis! {
     68, "ConsumerGroupHeartbeat", 0..=1, 0, consumers::consumer_group_heartbeat;
     69, "ConsumerGroupDescribe", 0..=1, 0, consumers::consumer_group_describe;
     74, "ListConfigResources", 0..=1, 0, admin::list_config_resources;
+    76, "ShareGroupHeartbeat", 1..=1, 0, share_members::share_group_heartbeat;
+    77, "ShareGroupDescribe", 1..=1, 0, share_members::share_group_describe;
+    78, "ShareFetch", 1..=2, 0, share_fetch::share_fetch;
+    79, "ShareAcknowledge", 1..=2, 0, share_fetch::share_acknowledge;
+    90, "DescribeShareGroupOffsets", 0..=1, 0, share_admin::describe_share_group_offsets;
+    91, "AlterShareGroupOffsets", 0..=0, 0, share_admin::alter_share_group_offsets;
+    92, "DeleteShareGroupOffsets", 0..=0, 0, share_admin::delete_share_group_offsets;
 }
 
 /// Returns the key and the newest version of each API.

@@ -51,6 +51,7 @@ pub(crate) async fn run_retention(service: &Service) {
         }
         logs.free_space();
         service.traffic.remove_deleted(&topics);
+        service.shares.remove_unused(service.clock.time_since_boot());
         service.producers.remove_expired(|id| topics.with_id(id).is_some(), service.clock.wall_millis());
         service.coordinator.remove_expired(&topics, settings.offsets_retention_ms).await;
         service.coordinator.remove_expired_transactions().await;

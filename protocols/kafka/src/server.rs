@@ -22,6 +22,7 @@ use crate::{
     retention::run_retention,
     service::Service,
     settings::Settings,
+    shares::SharePartitions,
     topic_metrics::{self, Traffic},
 };
 
@@ -61,6 +62,7 @@ pub(crate) struct KafkaServer {
     groups: GroupStore,
     producers: Arc<ProducerMemory>,
     traffic: Arc<Traffic>,
+    shares: Arc<SharePartitions>,
     /// Created when the node runs.
     coordinator: OnceLock<Arc<GroupCoordinator>>,
 }
@@ -82,6 +84,7 @@ impl KafkaServer {
             groups,
             producers,
             traffic: Arc::default(),
+            shares: Arc::default(),
             coordinator: OnceLock::new(),
         }
     }
@@ -108,6 +111,7 @@ impl KafkaServer {
             shutdown,
             listener: NAME,
             traffic: self.traffic.clone(),
+            shares: self.shares.clone(),
             listed_nodes: Default::default(),
             producers: self.producers.clone(),
             codec_threads: Default::default(),
@@ -132,7 +136,7 @@ impl ProtocolServer for KafkaServer {
             }
             runtime::select! {
                 () = shutdown.wait() => service.coordinator.stop(),
-                () = service.coordinator.run_timers() => {}
+                () = service.coordinator.run() => {}
                 () = run_retention(&service) => {}
                 () = run_transactions(&service) => {}
             }

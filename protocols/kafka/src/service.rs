@@ -21,6 +21,7 @@ use crate::{
     producer_memory::ProducerMemory,
     quotas::Quotas,
     settings::Settings,
+    shares::SharePartitions,
     topic_metrics::Traffic,
 };
 
@@ -42,6 +43,7 @@ pub(crate) struct Service {
     /// Name of the listener. Its clients learn the addresses of the listeners with the same name.
     pub(crate) listener: &'static str,
     pub(crate) traffic: Arc<Traffic>,
+    pub(crate) shares: Arc<SharePartitions>,
     pub(crate) listed_nodes: ListedNodes,
     pub(crate) producers: Arc<ProducerMemory>,
     pub(crate) codec_threads: CodecThreads,

@@ -52,7 +52,7 @@ impl ManualBrokerSetup {
     }
 }
 
-/// A broker without a listener. It serves producers, readers and offsets, but no members of groups.
+/// A broker without a listener.
 pub struct ManualBroker {
     pub(crate) service: Arc<Service>,
     pub(crate) counters: Counters,
@@ -64,10 +64,10 @@ pub struct ManualBroker {
 pub struct ManualBrokerConnection(pub(crate) Arc<Client>);
 
 impl ManualBroker {
-    /// Returns the task that ends overdue transactions.
+    /// Returns the task that ends overdue transactions and sessions.
     pub fn run_background(&self) -> impl Future<Output = ()> + use<> {
         let service = self.service.clone();
-        async move { run_transactions(&service).await }
+        async move { _ = futures_util::future::join(run_transactions(&service), service.coordinator.run()).await }
     }
 
     /// Opens a connection without a login.

@@ -10,7 +10,7 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AclBinding, AclBindingFilter, ScramCredentialInfo, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion
 from kafka import KafkaConsumer
 from kafka_checks import BROKER, admin, consumer, create, fails, produce, receive, result
-from kafka_wire import Connection, abort, api_names, creation, encode, errors, find, join, requests, transaction_requests
+from kafka_wire import Connection, abort, api_names, creation, encode, errors, find, join, requests, share_requests, transaction_requests
 
 ADMIN, PASSWORD = sys.argv[1:]
 
@@ -61,6 +61,9 @@ for api, fields in all_requests.items():
         expect((errors(response), response["Results"]), ({31}, []))
     else:
         assert errors(response) in [{29}, {30}, {31}, {53}], (api, response)
+GROUP_DENIED, TOPIC_DENIED = b"\0\x1e", b"\0\x1d"
+for request in share_requests("secret", "secret", topic_id):
+    assert Connection().send(request).frame() is None and GROUP_DENIED in ann.send(request).frame(), request
 expect(find(ann.call("Metadata", 12)["Topics"], "Name"), ["__consumer_offsets"])
 OFFSETS = {"Topics": [{"Topic": "__consumer_offsets", "Partitions": [{"PartitionMaxBytes": 9000}]}]}
 expect([b"secret" in find(user.call("Fetch", 4, **OFFSETS), "Records")[0] for user in (root, ann)], [True, False])
@@ -75,6 +78,8 @@ expect(large.frame(), None, "a large request before the login")
 
 say("grant")
 wait_for_line("granted")
+for request in share_requests("ann", "secret", topic_id)[:3]:
+    assert TOPIC_DENIED in ann.send(request).frame(), request
 login = login_of("ann", "PLAIN")
 client = admin(**login)
 create(client, "ann.orders")

@@ -34,7 +34,9 @@ class Peer:
             "listeners": f"PLAINTEXT://{self.address},CONTROLLER://{self.controller}",
             "controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": self.controller,
             "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1, "transaction.state.log.min.isr": 1,
-            "transaction.state.log.replication.factor": 1, "transaction.state.log.num.partitions": 1, **dict(settings),
+            "transaction.state.log.replication.factor": 1, "transaction.state.log.num.partitions": 1,
+            "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
+            "share.coordinator.state.topic.num.partitions": 1, **dict(settings),
         }
         with self.java("kafka.tools.StorageTool", properties, "format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", None) as tool:
             expect(tool.wait(), 0, "the exit code of Kafka's StorageTool")

@@ -33,6 +33,7 @@ CLASSES = {
     "client-metrics": TOOLS + "ClientMetricsCommand", "share-groups": TOOLS + "consumer.group.ShareGroupCommand",
     "streams-groups": TOOLS + "streams.StreamsGroupCommand", "consumer-perf-test": TOOLS + "ConsumerPerformance",
     "producer-perf-test": TOOLS + "ProducerPerformance", "verifiable-producer": TOOLS + "VerifiableProducer",
+    "console-share-consumer": TOOLS + "consumer.ConsoleShareConsumer",
 }
 FILES = {
     "move.json": {"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [1]}]},
@@ -93,7 +94,14 @@ COMMANDS = [
     ("features @ describe", r"transaction.version"),
     ("broker-api-versions @", r"Fetch\(1\): \d+ to \d+"),
     ("client-metrics @ --list", "(?s).*"),
-    ("share-groups @ --list", "(?s).*"),
+    ("configs @ --alter --entity-type groups --entity-name s --add-config share.auto.offset.reset=earliest", ALL),
+    ("console-share-consumer @ --topic t --group s --max-messages 2", ALL),
+    ("share-groups @ --list", ALL),
+    ("share-groups @ --describe --group s --state", r"Empty"),
+    ("share-groups @ --reset-offsets --group s --topic t --to-earliest --execute", r"t\s+0\s+\d+"),
+    ("share-groups @ --describe --group s", r"t\s+0\s+\d+"),
+    ("share-groups @ --delete-offsets --group s --topic t", r"Successful"),
+    ("share-groups @ --delete --group s", ALL),
     ("streams-groups @ --list", "(?s).*"),
     ("producer-perf-test @ --topic t --num-records 1000 --record-size 10 --throughput -1", r"1000 records sent"),
     ("consumer-perf-test @ --topic t --num-records 1000", r"data.consumed.in.nMsg"),

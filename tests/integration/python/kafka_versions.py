@@ -10,7 +10,7 @@ from kafka_wire import Connection, abort, api_names, batch, creation, definition
 
 wire, names = Connection(), api_names()
 listed = {api["ApiKey"]: range(api["MinVersion"], api["MaxVersion"] + 1) for api in wire.call("ApiVersions", 4)["ApiKeys"]}
-expect({key: supported for key, supported in listed.items() if key not in names}, {68: range(2), 69: range(2)})
+expect([key for key in listed if key not in names], [68, 69, 76, 77, 78, 79, 90, 91, 92])
 announced = {names[key]: supported for key, supported in listed.items() if key in names}
 expect(announced["Produce"], range(14))
 announced["Produce"] = range(3, 14)

@@ -33,7 +33,7 @@ def definition(name):
 
 
 def api_names():
-    """Returns the name of each API by its key. The package lacks the two APIs of the consumer protocol."""
+    """Returns the name of each API by its key. The package lacks the APIs of the consumer protocol and of share groups."""
     names = [path.stem.removesuffix("Request") for path in DEFINITIONS.glob("*Request.json")]
     return {definition(name + "Request")["apiKey"]: name for name in names}
 
@@ -253,3 +253,26 @@ def creation(topic):
 def join(group, member=""):
     return {"GroupId": group, "SessionTimeoutMs": 30_000, "RebalanceTimeoutMs": 1000, "MemberId": member,
             "ProtocolType": "test", "Protocols": [{"Name": "p", "Metadata": b"m"}]}
+
+
+def share_requests(group, topic, topic_id, partitions=1):
+    """Returns a request of each API of share groups, in an order in which all are valid. The first three name a member."""
+    def text(value):
+        return varint(len(value) + 1) + value.encode()
+
+    def array(items):
+        return varint(len(items) + 1) + b"".join(items)
+
+    member, indexes = text(group) + text("m"), [struct.pack(">i", index) for index in range(partitions)]
+    # Each partition has one acceptance of its first 2,000 records. A zero byte ends a structure.
+    accepted = array([topic_id + array([index + array([struct.pack(">qq", 0, 1999) + b"\2\1\0"]) + b"\0" for index in indexes]) + b"\0"])
+    bodies = {
+        (76, 1): member + bytes(5) + array([text(topic)]),
+        (78, 1): member + struct.pack(">6i", 0, 0, 0, 1 << 30, 1 << 30, 1) + accepted + array([]),
+        (79, 1): member + struct.pack(">i", 1) + accepted,
+        (77, 1): array([text(group)]) + b"\0",
+        (90, 1): array([text(group) + array([text(topic) + array(indexes) + b"\0"]) + b"\0"]),
+        (91, 0): text(group) + array([text(topic) + array([index + bytes(9) for index in indexes]) + b"\0"]),
+        (92, 0): text(group) + array([text(topic) + b"\0"]),
+    }
+    return [struct.pack(">hhihb", key, version, 7, 0, 0) + body + b"\0" for (key, version), body in bodies.items()]

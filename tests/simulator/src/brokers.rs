@@ -1,19 +1,25 @@
-//! Runs the crate `kafka` on all nodes, and checks its transactions while requests are lost, late and repeated.
+//! Runs the crate `kafka` on all nodes, and checks its transactions and groups while requests are lost, late and repeated.
 //!
 //! ```text
-//! client       sends a request, and repeats it at other nodes
-//! messages     encodes requests and decodes responses
-//! producer     commits, aborts and abandons transactions of version 2
-//! consumer     reads a partition with `read_committed`
-//! checker      checks that consumers see exactly the committed transactions, whole
+//! client           sends a request, and repeats it at other nodes
+//! messages         encodes requests and decodes responses
+//! producer         commits, aborts and abandons transactions of version 2
+//! consumer         reads a partition with `read_committed`
+//! checker          checks that consumers see exactly the committed transactions, whole
+//! member           commits offsets as a member of a consumer group
+//! share_consumer   acknowledges records as a member of a share group
+//! group_checker    checks both groups
 //! ```
 //! A request runs as a task in the process of its node. The clients are tasks outside of all nodes.
 
 mod checker;
 mod client;
 mod consumer;
+mod group_checker;
+mod member;
 mod messages;
 mod producer;
+mod share_consumer;
 
 use std::{cell::RefCell, collections::BTreeMap, mem, rc::Rc, time::Duration};
 
@@ -91,20 +97,24 @@ impl<N: SimulatedNode> Simulation<N> {
         self.brokers.processes.insert(host, Process { broker, connections: BTreeMap::new() });
     }
 
-    /// Starts the producers, and a consumer for each partition, if the run has brokers.
+    /// Starts the producers, the members of a group, and the consumers of each partition, if the run has brokers.
     pub(crate) fn start_broker_clients(&mut self) {
         if !self.plan.workload.has_brokers() {
             return;
         }
         let Brokers { tasks, producers, shared, .. } = &mut self.brokers;
-        for number in 0..PARTITIONS + self.plan.clients as usize / 2 + 1 {
-            let client = Client::new(number, &self.plan, Entropy::seeded(self.entropy.u64()), shared.clone());
-            if number < PARTITIONS {
-                tasks.spawn(CLIENT_HOST, consumer::run(client, number));
-            } else {
-                producers.push(tasks.spawn(CLIENT_HOST, producer::run(client)));
-            }
+        let mut number = 0;
+        let mut client = || {
+            number += 1;
+            Client::new(number, &self.plan, Entropy::seeded(self.entropy.u64()), shared.clone())
+        };
+        for partition in 0..PARTITIONS {
+            tasks.spawn(CLIENT_HOST, consumer::run(client(), partition));
+            tasks.spawn(CLIENT_HOST, member::run(client()));
+            (0..2).for_each(|_| _ = tasks.spawn(CLIENT_HOST, share_consumer::run(client(), partition)));
         }
+        producers
+            .extend((0..=self.plan.clients / 2).map(|_| tasks.spawn(CLIENT_HOST, producer::run(client()))));
     }
 
     pub(crate) fn schedule_broker_tasks(&mut self) {
@@ -191,7 +201,10 @@ impl<N: SimulatedNode> Simulation<N> {
         if producers.iter().any(|producer| tasks.host_of(*producer).is_some()) {
             return Some("a producer has not committed its last transaction".to_owned());
         }
-        let checked = shared.checker.check_end();
+        let checked = match shared.checker.check_end() {
+            Ok(None) => shared.groups.check_end(&shared.checker),
+            unfinished => unfinished,
+        };
         drop(shared);
         checked.unwrap_or_else(|violation| {
             self.violated(violation);

@@ -73,6 +73,8 @@ probes! {
     KafkaCommitted = "a producer of Kafka committed a transaction",
     KafkaAbortedEarly = "a producer of Kafka gave up a transaction while its batches were on their way",
     KafkaFenced = "a producer of Kafka was fenced when it ended a transaction",
+    KafkaCommitRefused = "a consumer group refused the commit of a member that had lost its partition",
+    KafkaDeliveredAgain = "a share group delivered a record again",
     KafkaBatchSkipped = "a consumer of Kafka skipped a batch of an aborted transaction",
     PointRestored = "a restore point was restored",
     EncryptedPointRestored = "a restore point of encrypted nodes was restored",

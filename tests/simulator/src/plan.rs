@@ -525,7 +525,7 @@ impl fmt::Display for Scenario {
             }
         }
         if self.workload.has_brokers() {
-            write!(f, "Kafka's transactions, ")?;
+            write!(f, "Kafka's transactions and groups, ")?;
         }
         if self.purges {
             write!(f, "deletions purged within seconds, ")?;

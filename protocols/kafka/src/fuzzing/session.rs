@@ -66,6 +66,26 @@ pub(super) fn samples() -> Vec<Vec<u8>> {
         request(68, 1, &fields(true, &values))
     };
     let describe = request(69, 1, &fields(true, &[&0_i8, groups, &true, &0_i8]));
+    let subscription = &Bytes::from(fields(false, &[&1_i16, groups, data, &0]));
+    let mixed = [
+        heartbeat(0),
+        plain(11, 4, &[name, &9000, &9000, member, &"consumer".to_owned(), &1, name, subscription]),
+        plain(14, 0, &[name, &2, member, &0]),
+        plain(12, 0, &[name, &2, member]),
+        heartbeat(-1),
+    ];
+    let flexible = |key, version, values: &[&dyn Encode]| {
+        request(key, version, &[&[0], &*fields(true, values), &[0]].concat())
+    };
+    // The topic has the id 1. The numbers of one byte are lengths of arrays, and ends of structures.
+    let acknowledged = |first: i64| {
+        fields(true, &[&2_i8, &1_u128, &2_i8, &0, &2_i8, &first, &first, &2_i8, &1_i8, &0_i8, &0_i8, &0_i8])
+    };
+    let share_fetch = |epoch: i32, topics: &[u8]| {
+        let limits = fields(true, &[&0_i8, name, name, &epoch, &0, &0, &9000, &9, &9]);
+        request(78, 1, &[&limits, topics, &[1, 0]].concat())
+    };
+    let share_group = [flexible(76, 1, &[name, name, &0, null, groups]), share_fetch(0, &acknowledged(0))];
     let transaction = [
         plain(22, 0, &[name, &9000]),
         plain(25, 0, &[name, &0_i64, &0_i16, name]),
@@ -85,6 +105,8 @@ pub(super) fn samples() -> Vec<Vec<u8>> {
     let lives = [
         classic.concat(),
         [heartbeat(0), describe, heartbeat(-1)].concat(),
+        mixed.concat(),
+        [&share_group.concat()[..], &records[0], &share_group[1]].concat(),
         transaction.concat(),
         records.concat(),
     ];
@@ -124,7 +146,11 @@ fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
             waiting.push((client, execution));
             waiting.retain_mut(|(client, execution)| {
                 // A handler that only yields continues at its next poll.
-                let Some(body) = (0..8).find_map(|_| (&mut execution.response).now_or_never()) else {
+                let poll = |_| {
+                    broker.service.coordinator.report_stored_generations();
+                    (&mut execution.response).now_or_never()
+                };
+                let Some(body) = (0..8).find_map(poll) else {
                     return true;
                 };
                 if let Some(body) = body {

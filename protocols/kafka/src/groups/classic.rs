@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 use tokio::sync::oneshot;
 
-pub(super) use self::description::CONSUMER;
+pub(crate) use self::description::CONSUMER;
 use super::records::{Generation, MemberRecord};
 use crate::{
     errors::ErrorCode,
@@ -25,7 +25,7 @@ use crate::{
 /// Maximum size of the members of a group, and of their assignments. Both must fit into one value of the state store.
 pub(super) const MAX_BYTES: usize = 3 << 20;
 /// Maximum number of methods of assignment that a member names.
-const MAX_PROTOCOLS: usize = 32;
+pub(crate) const MAX_PROTOCOLS: usize = 32;
 /// Maximum number of ids that were given to clients which have not joined with them yet.
 const MAX_RESERVED_IDS: usize = 10_000;
 
@@ -307,7 +307,7 @@ impl ClassicGroup {
     }
 
     /// Lets all members join again, unless they are doing so.
-    fn rebalance(&mut self, now: Now, delay_ms: u64) {
+    pub(super) fn rebalance(&mut self, now: Now, delay_ms: u64) {
         if !matches!(self.phase, Phase::Joining { .. }) {
             for member in self.members.values_mut().filter(|member| member.sync.is_some()) {
                 member.heard_at = now;
@@ -444,7 +444,16 @@ impl ClassicGroup {
             return None;
         }
         self.storing += 1;
-        Some(Generation {
+        Some(self.snapshot(wall_ms))
+    }
+
+    /// Returns the members and their assignments, if these are complete and stored.
+    pub(super) fn stable_generation(&self) -> Option<Generation> {
+        (self.phase == Phase::Stable && self.storing == 0 && !self.must_store).then(|| self.snapshot(0))
+    }
+
+    fn snapshot(&self, wall_ms: u64) -> Generation {
+        Generation {
             number: self.generation,
             protocol_type: self.protocol_type.clone(),
             protocol: self.protocol.clone(),
@@ -452,7 +461,7 @@ impl ClassicGroup {
             members: self.members.iter().map(|(id, member)| (id.clone(), member.record.clone())).collect(),
             consumers: None,
             completed_ms: wall_ms,
-        })
+        }
     }
 
     pub(super) fn on_stored(&mut self, is_stored: bool, now: Now) {

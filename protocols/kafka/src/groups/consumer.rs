@@ -7,7 +7,10 @@
 //! is told to give up partitions -> confirms that -> gets the group's epoch -> gets its partitions when they are free
 //! ```
 //! A member gets its answer only when the state of the group is stored.
+//!
+//! A share group has the same members and epochs, but no targets. Each of its members reads all partitions.
 
+mod classic_members;
 #[cfg(test)]
 mod tests;
 
@@ -18,18 +21,22 @@ use std::{
 
 use tokio::sync::oneshot;
 
+pub(crate) use self::classic_members::classic_profile;
 use super::{
     assignors::{self, ASSIGNORS, Partitions},
     classic::{CONSUMER, MAX_BYTES, MemberName, Now},
     consumer_record::{ConsumerRecord, PARTITION_BYTES, Profile, Subscription},
-    records::Generation,
+    records::{Generation, PartitionKey},
 };
 use crate::errors::ErrorCode;
 
+/// The protocol type of share groups.
+pub(super) const SHARE: &str = "share";
 /// Special epochs in a heartbeat: the member joins, leaves, or is a static member that stops and will return.
 pub(crate) const JOINING: i32 = 0;
 const LEAVING: i32 = -1;
 const AWAY: i32 = -2;
+pub(crate) const MAX_MEMBER_ID_BYTES: usize = 255;
 /// Maximum number of partitions of all topics of a group. They must fit into one value of the state store.
 const MAX_PARTITIONS: i32 = 40_000;
 
@@ -62,8 +69,23 @@ struct Member {
     revoking_since: Now,
 }
 
+impl Member {
+    /// Lets the member give up the partitions that are not in its target. Returns whether there are further ones.
+    fn begin_revoking(&mut self, now: Now) -> bool {
+        let ConsumerRecord { assigned, revoking, target, .. } = &mut self.record;
+        let before = revoking.len();
+        if before == 0 {
+            self.revoking_since = now;
+        }
+        revoking.extend(assigned.extract_if(.., |key| !target.contains(key)));
+        revoking.len() > before
+    }
+}
+
 /// A group with the consumer protocol. `Group` describes the methods that both protocols have.
 pub(crate) struct ConsumerGroup {
+    /// [`CONSUMER`] or [`SHARE`].
+    pub(super) kind: &'static str,
     epoch: i32,
     members: BTreeMap<String, Member>,
     /// Number of partitions of each topic, when the targets were computed.
@@ -85,6 +107,7 @@ impl ConsumerGroup {
             .into_iter()
             .map(|(id, record)| (id, Member { record, heard_at: now, revoking_since: now }));
         ConsumerGroup {
+            kind: CONSUMER,
             epoch,
             members: members.collect(),
             counts,
@@ -141,7 +164,7 @@ impl ConsumerGroup {
             self.records().all(|(_, record)| record.epoch == self.epoch && record.assigned == record.target);
         if self.is_empty() {
             "Empty"
-        } else if is_settled {
+        } else if is_settled || self.kind == SHARE {
             "Stable"
         } else {
             "Reconciling"
@@ -246,10 +269,13 @@ impl ConsumerGroup {
 
     /// Adds a member. One that joins again, or that succeeds a static member, keeps the place of the former one.
     fn join(&mut self, id: &str, profile: Profile, now: Now) -> Result<(), ErrorCode> {
+        // Static members of the classic protocol stop without a request.
+        let is_released =
+            |former: &ConsumerRecord| former.is_away || former.profile.is_classic() || profile.is_classic();
         let former_id =
             match profile.instance_id.as_ref().and_then(|instance_id| self.static_member(instance_id)) {
                 Some((other, record))
-                    if other != id && (!record.is_away || self.members.contains_key(id)) =>
+                    if other != id && (!is_released(record) || self.members.contains_key(id)) =>
                 {
                     return Err(ErrorCode::UnreleasedInstanceId);
                 }
@@ -311,23 +337,16 @@ impl ConsumerGroup {
         self.counts.retain(|id, _| records.iter().any(|record| record.subscription.topics.contains(id)));
         let wishes: Vec<_> =
             records.iter().map(|record| (&record.subscription.topics, &record.target)).collect();
-        let targets = assignors::assign(assignor, &self.counts, &wishes);
+        let targets =
+            if self.kind == SHARE { Vec::new() } else { assignors::assign(assignor, &self.counts, &wishes) };
         records.into_iter().zip(targets).for_each(|(record, target)| record.target = target);
         (self.epoch, self.must_store) = (self.epoch + 1, true);
     }
 
     /// Brings a member nearer to its target. `self` must have only the other members.
-    fn reconcile(
-        &self,
-        Member { record, revoking_since, .. }: &mut Member,
-        owned: Option<&Partitions>,
-        now: Now,
-    ) {
-        let surplus: Vec<_> = record.assigned.extract_if(.., |key| !record.target.contains(key)).collect();
-        if record.revoking.is_empty() {
-            *revoking_since = now;
-        }
-        record.revoking.extend(surplus);
+    fn reconcile(&self, member: &mut Member, owned: Option<&Partitions>, now: Now) {
+        member.begin_revoking(now);
+        let record = &mut member.record;
         if !record.revoking.is_empty() {
             if !owned.is_some_and(|owned| owned.is_disjoint(&record.revoking)) {
                 return;
@@ -335,14 +354,19 @@ impl ConsumerGroup {
             (record.revoking, record.oldest_epoch) = (Partitions::new(), self.epoch);
         }
         record.epoch = self.epoch;
-        let is_free = |key: &&_| {
-            self.records().all(|(_, other)| !other.assigned.contains(*key) && !other.revoking.contains(*key))
-        };
-        let free: Vec<_> = record.target.difference(&record.assigned).filter(is_free).copied().collect();
+        let free: Vec<_> =
+            record.target.difference(&record.assigned).filter(|key| self.is_free(key)).copied().collect();
         record.assigned.extend(free);
     }
 
+    fn is_free(&self, key: &PartitionKey) -> bool {
+        self.records().all(|(_, record)| !record.assigned.contains(key) && !record.revoking.contains(key))
+    }
+
     pub(super) fn check_commit(&self, id: &str, epoch: i32) -> Result<i32, ErrorCode> {
+        if self.kind == SHARE {
+            return Err(ErrorCode::GroupIdNotFound);
+        }
         // Tools, and consumers that choose their partitions themselves, are no members.
         if epoch < 0 && self.is_empty() {
             return Ok(self.epoch);
@@ -353,10 +377,13 @@ impl ConsumerGroup {
             .filter(|member| !member.record.is_away)
             .ok_or(ErrorCode::UnknownMemberId)?
             .record;
-        (record.oldest_epoch..=record.epoch)
-            .contains(&epoch)
-            .then_some(self.epoch)
-            .ok_or(ErrorCode::StaleMemberEpoch)
+        (record.oldest_epoch..=record.epoch).contains(&epoch).then_some(self.epoch).ok_or(
+            if record.profile.is_classic() {
+                ErrorCode::IllegalGeneration
+            } else {
+                ErrorCode::StaleMemberEpoch
+            },
+        )
     }
 
     pub(super) fn remove(&mut self, name: MemberName<'_>) -> Result<(), ErrorCode> {
@@ -370,6 +397,11 @@ impl ConsumerGroup {
         self.members.remove(&id).ok_or(ErrorCode::UnknownMemberId)?;
         self.assign();
         Ok(())
+    }
+
+    /// Lets a group without members be stored, so that its kind is known.
+    pub(crate) fn store_if_empty(&mut self) {
+        self.must_store |= self.is_empty();
     }
 
     /// Returns a future that ends when the present state is stored. It ends with an error if that is not certain.
@@ -391,7 +423,7 @@ impl ConsumerGroup {
         self.storing = Some(mem::take(&mut self.waiting));
         Some(Generation {
             number: self.epoch,
-            protocol_type: CONSUMER.to_owned(),
+            protocol_type: self.kind.to_owned(),
             consumers: Some(self.records().map(|(id, record)| (id.clone(), record.clone())).collect()),
             completed_ms: wall_ms,
             ..Generation::default()

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::assignors::Partitions;
@@ -38,12 +39,20 @@ pub(crate) struct Profile {
     pub(crate) host: String,
     pub(crate) session_timeout_ms: u64,
     pub(crate) rebalance_timeout_ms: u64,
+    /// The methods of assignment of a member with the classic protocol, each with its subscription. Others have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) protocols: Vec<(String, Bytes)>,
 }
 
 impl Profile {
     pub(crate) fn memory_bytes(&self) -> usize {
         let names = [&self.instance_id, &self.rack].into_iter().flatten().chain([&self.client_id]);
-        1024 + names.map(String::len).sum::<usize>()
+        let protocols = self.protocols.iter().map(|(name, metadata)| 64 + 2 * name.len() + metadata.len());
+        1024 + names.map(String::len).chain(protocols).sum::<usize>()
+    }
+
+    pub(crate) fn is_classic(&self) -> bool {
+        !self.protocols.is_empty()
     }
 }
 

@@ -4,6 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    mem,
     ops::Bound,
     sync::Arc,
     time::Duration,
@@ -32,6 +33,7 @@ use crate::{
     errors::ErrorCode,
     offsets_topic,
     quotas::{Direction, Entity},
+    shares::Window,
 };
 
 const TICK: Duration = Duration::from_millis(100);
@@ -57,8 +59,17 @@ pub(crate) struct GroupCoordinator {
     active: Mutex<ActiveGroups>,
     /// Notified when a group becomes active.
     activated: Notify,
+    stored_generations: Arc<StoredGenerations>,
     /// Allows one change of a large transaction at a time.
     large_transactions: Arc<Semaphore>,
+}
+
+/// The results of proposed generations that their groups do not know yet.
+#[derive(Default)]
+struct StoredGenerations {
+    /// Each has the term, the id of the group, and whether the generation is stored.
+    results: Mutex<Vec<(u64, String, bool)>>,
+    added: Notify,
 }
 
 /// The groups that have members, or are getting some.
@@ -89,7 +100,7 @@ pub(crate) type Admission<'a> = &'a dyn Fn(usize) -> Result<(), ErrorCode>;
 
 /// Gives access to the groups, after this node has been confirmed as the leader of a term.
 pub(crate) struct Leadership<'a> {
-    coordinator: &'a Arc<GroupCoordinator>,
+    coordinator: &'a GroupCoordinator,
     term: u64,
 }
 
@@ -107,6 +118,7 @@ impl GroupCoordinator {
             clock,
             active: Mutex::default(),
             activated: Notify::new(),
+            stored_generations: Arc::default(),
             large_transactions: Arc::new(Semaphore::new(1)),
         }
     }
@@ -165,6 +177,32 @@ impl GroupCoordinator {
         self.submit(proposal, ()).await.map(drop)
     }
 
+    /// Replaces the window of a share group durably, if the stored one still has this version. Any node can do this.
+    pub(crate) async fn replace_window(
+        &self,
+        (id, user): (&str, Option<&str>),
+        (key, version): (PartitionKey, Option<i64>),
+        window: &Window,
+    ) -> Result<(), ErrorCode> {
+        let (states, committed_ms) = (Some(window.states.clone().into()), self.clock.wall_millis());
+        let window = CommittedOffset {
+            offset: window.start,
+            leader_epoch: -1,
+            committed_ms,
+            states,
+            ..Default::default()
+        };
+        let growth = self.store.lock().growth_by_commit(id, &[(key, window.clone())]);
+        let memory = self.store.admit(user, growth, ErrorCode::KafkaStorageError)?;
+        let entry = store::window_entry((id, user), (key, version), window);
+        // Clients repeat their requests after both errors.
+        match self.submit(Proposal { entry, frees_memory: growth == 0, leader_only: false }, memory).await {
+            Ok(result) if result.is_empty() => Ok(()),
+            Ok(_) => Err(ErrorCode::NotLeaderOrFollower),
+            Err(_) => Err(ErrorCode::KafkaStorageError),
+        }
+    }
+
     /// Sets or removes configs of a group or a broker durably. Any node can do this.
     pub(crate) async fn set_configs(
         &self,
@@ -183,7 +221,7 @@ impl GroupCoordinator {
 
     /// Works like [`GroupCoordinator::confirm_leadership`] for a list, for which clients ask all brokers. Returns `None` if
     /// another node answers. An empty list would be wrong while no node coordinates.
-    pub(crate) async fn leadership_for_list(self: &Arc<Self>) -> Result<Option<Leadership<'_>>, ErrorCode> {
+    pub(crate) async fn leadership_for_list(&self) -> Result<Option<Leadership<'_>>, ErrorCode> {
         match self.confirm_leadership().await {
             Ok(leadership) => Ok(Some(leadership)),
             Err(_) if self.leader().is_some_and(|leader| leader != self.local) => Ok(None),
@@ -192,7 +230,7 @@ impl GroupCoordinator {
     }
 
     /// Fails unless this node is the coordinator. The stored groups then contain all acknowledged changes.
-    pub(crate) async fn confirm_leadership(self: &Arc<Self>) -> Result<Leadership<'_>, ErrorCode> {
+    pub(crate) async fn confirm_leadership(&self) -> Result<Leadership<'_>, ErrorCode> {
         let term = self.leading_term().ok_or(ErrorCode::NotCoordinator)?;
         self.barrier().await.map_err(|_| ErrorCode::NotCoordinator)?;
         let mut active = self.lock();
@@ -238,29 +276,55 @@ impl GroupCoordinator {
     }
 
     /// Proposes the generation of a group, if it has changed.
-    fn store_generation(self: &Arc<Self>, term: u64, id: &str, active: &mut ActiveGroup) {
+    fn store_generation(&self, term: u64, id: &str, active: &mut ActiveGroup) {
         let Some(generation) = active.group.take_generation(self.clock.wall_millis()) else { return };
-        let applied = self.propose((id, active.account.user()), Change::SetGeneration(generation), ());
-        let (coordinator, id) = (self.clone(), id.to_owned());
-        runtime::task::spawn(async move {
-            let is_stored = applied.await.is_ok();
-            coordinator.with_active(|active| {
+        let change = Change::SetGeneration(generation);
+        let (frees_memory, entry) =
+            (change.frees_memory(), store::group_entry(id, active.account.user(), change));
+        let (stored, id) = (self.stored_generations.clone(), id.to_owned());
+        let report = move |result: Result<_, _>| {
+            stored.results.lock().push((term, id, result.is_ok()));
+            stored.added.notify_one();
+        };
+        self.raft_group.propose(
+            &Principal::Node,
+            Proposal { entry, frees_memory, leader_only: true },
+            on_completion(report),
+        );
+    }
+
+    /// Tells the groups which of their generations are stored.
+    pub(crate) fn report_stored_generations(&self) {
+        let results = mem::take(&mut *self.stored_generations.results.lock());
+        for (term, id, is_stored) in results {
+            self.with_active(|active| {
                 if active.term == term
                     && let Some(stored) = active.groups.get_mut(&id)
                 {
-                    stored.group.on_stored(is_stored, coordinator.now());
-                    coordinator.count(&id, None, stored);
+                    stored.group.on_stored(is_stored, self.now());
+                    self.count(&id, None, stored);
                     // After a failure, the next tick tries again.
                     if is_stored {
-                        coordinator.store_generation(term, &id, stored);
+                        self.store_generation(term, &id, stored);
                     }
                 }
             });
-        });
+        }
+    }
+
+    /// Does the work that no request causes. Never returns.
+    pub(crate) async fn run(&self) {
+        let report = async {
+            loop {
+                self.stored_generations.added.notified().await;
+                self.report_stored_generations();
+            }
+        };
+        futures_util::future::join(report, self.run_timers()).await;
     }
 
     /// Ends the sessions and rebalances whose time is over. Never returns.
-    pub(crate) async fn run_timers(self: &Arc<Self>) {
+    async fn run_timers(&self) {
         loop {
             self.activated.notified().await;
             let mut ticked_at = self.now();
@@ -276,7 +340,7 @@ impl GroupCoordinator {
     }
 
     /// Returns whether any group is active.
-    pub(crate) fn tick(self: &Arc<Self>, now: Now, was_suspended: bool) -> bool {
+    pub(crate) fn tick(&self, now: Now, was_suspended: bool) -> bool {
         self.with_active(|active| {
             if active.term != STOPPED && self.leading_term() != Some(active.term) {
                 // The members that wait are told to find their coordinator again.
@@ -382,7 +446,7 @@ impl GroupCoordinator {
     }
 
     /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or their topic is gone.
-    pub(crate) async fn remove_expired(self: &Arc<Self>, topics: &Topics, retention_ms: u64) {
+    pub(crate) async fn remove_expired(&self, topics: &Topics, retention_ms: u64) {
         let now_ms = self.clock.wall_millis();
         let expiry = |(id, group): (&String, &StoredGroup)| {
             Some((id.clone(), expiry(group, topics, now_ms, retention_ms)?))

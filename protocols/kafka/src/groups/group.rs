@@ -1,4 +1,4 @@
-//! A consumer group of either protocol. A group changes its protocol only while it has no members.
+//! A consumer group of either protocol. It has the consumer protocol as long as one member has it.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use api::Topics;
 
 use super::{
     classic::{CONSUMER, ClassicGroup, MemberName, Now},
-    consumer::ConsumerGroup,
+    consumer::{ConsumerGroup, SHARE},
     records::Generation,
 };
 use crate::errors::ErrorCode;
@@ -37,7 +37,11 @@ impl Group {
     /// Continues with a stored generation. Each member has its full session timeout from now on.
     pub(super) fn new(stored: Generation, now: Now) -> Group {
         match stored.consumers {
-            Some(members) => Group::Consumer(ConsumerGroup::new(stored.number, members, now)),
+            Some(members) => {
+                let mut group = ConsumerGroup::new(stored.number, members, now);
+                group.kind = if stored.protocol_type == SHARE { SHARE } else { CONSUMER };
+                Group::Consumer(group)
+            }
             None => Group::Classic(ClassicGroup::new(stored, now)),
         }
     }
@@ -56,15 +60,50 @@ impl Group {
         }
     }
 
-    /// Returns the group for a member of the consumer protocol.
-    pub(crate) fn consumer(&mut self) -> Result<&mut ConsumerGroup, ErrorCode> {
+    /// Returns the group for a member of the consumer protocol. A classic group with members is converted if it is stable.
+    pub(crate) fn consumer(&mut self, topics: &Topics, now: Now) -> Result<&mut ConsumerGroup, ErrorCode> {
+        if let Group::Classic(group) = self
+            && !group.is_empty()
+        {
+            let stable = group.stable_generation().ok_or(ErrorCode::CoordinatorLoadInProgress)?;
+            *self = Group::Consumer(
+                ConsumerGroup::from_classic(stable, topics, now).ok_or(ErrorCode::GroupIdNotFound)?,
+            );
+        }
+        self.of_kind(CONSUMER)
+    }
+
+    /// Returns the group if it has the consumer protocol and members.
+    pub(crate) fn with_consumers(&mut self) -> Option<&mut ConsumerGroup> {
+        if let Group::Consumer(group) = self {
+            Some(group).filter(|group| group.kind == CONSUMER && !group.is_empty())
+        } else {
+            None
+        }
+    }
+
+    /// Returns the group for a member of a share group.
+    pub(crate) fn share(&mut self) -> Result<&mut ConsumerGroup, ErrorCode> {
+        self.of_kind(SHARE)
+    }
+
+    /// Returns the group if it already is a share group.
+    pub(crate) fn as_share(&self) -> Option<&ConsumerGroup> {
+        if let Group::Consumer(group) = self { Some(group).filter(|group| group.kind == SHARE) } else { None }
+    }
+
+    fn of_kind(&mut self, kind: &'static str) -> Result<&mut ConsumerGroup, ErrorCode> {
         if let Group::Classic(group) = self
             && group.is_idle()
         {
             *self = Group::Consumer(ConsumerGroup::new(group.generation(), [].into(), 0));
         }
         match self {
-            Group::Consumer(group) => Ok(group),
+            Group::Consumer(group) if group.kind == kind || group.is_idle() => {
+                group.kind = kind;
+                Ok(group)
+            }
+            Group::Consumer(_) => Err(ErrorCode::GroupIdNotFound),
             Group::Classic(group) if group.is_empty() => Err(ErrorCode::CoordinatorLoadInProgress),
             Group::Classic(_) => Err(ErrorCode::GroupIdNotFound),
         }
@@ -86,7 +125,7 @@ impl Group {
     pub(super) fn summary(&self) -> GroupSummary {
         let (group_type, protocol_type) = match self {
             Group::Classic(group) => ("classic", group.protocol_type()),
-            Group::Consumer(_) => (CONSUMER, CONSUMER),
+            Group::Consumer(group) => (group.kind, group.kind),
         };
         GroupSummary {
             group_type,
@@ -143,8 +182,13 @@ impl Group {
         either!(self, group => group.renew_sessions(now));
     }
 
-    /// Removes the members whose time is over.
+    /// Removes the members whose time is over. If only classic members remain, they assign the partitions again themselves.
     pub(super) fn tick(&mut self, now: Now) {
         either!(self, group => group.tick(now));
+        if let Some(generation) = self.with_consumers().and_then(|group| group.to_classic()) {
+            let mut group = ClassicGroup::new(generation, now);
+            group.rebalance(now, 0);
+            *self = Group::Classic(group);
+        }
     }
 }

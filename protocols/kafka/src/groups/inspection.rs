@@ -1,16 +1,18 @@
-//! Reads this node's copy of the stored groups, transactions and configs, for operators and monitors.
+//! Reads this node's copy of the stored groups, transactions and configs, for operators, monitors and share groups.
 //!
 //! `apply` waits for the same lock, so each method reads only a small part.
 
 use std::{collections::BTreeMap, ops::Bound};
 
 use super::{
+    consumer::SHARE,
     coordinator::GroupCoordinator,
     offsets_log::{LogRecord, LogValue},
     records::{CommittedOffset, Generation, ITEM_BYTES, PartitionKey},
     stored_group::StoredGroup,
     transaction::{Producer, Stage, TransactionSummary},
 };
+use crate::shares::Window;
 
 /// Memory of the records that one call reads from the log of offsets, unless the first one is larger.
 const READ_BYTES: usize = 512 << 10;
@@ -71,6 +73,20 @@ impl GroupCoordinator {
         let (id, found) = stored.transactions.iter().find(|(_, found)| found.status.producer == producer)?;
         (found.stage == Stage::Open && found.partitions.contains(&partition))
             .then(|| (id.clone(), found.status.number))
+    }
+
+    pub(crate) fn is_share_group(&self, id: &str) -> bool {
+        self.store.lock().groups.get(id).is_some_and(|group| group.generation.protocol_type == SHARE)
+    }
+
+    /// Returns the window of a share group in a partition, and its version.
+    pub(crate) fn window(&self, id: &str, key: PartitionKey) -> Option<(Window, i64)> {
+        let stored = self.store.lock();
+        let CommittedOffset { offset, states, position, .. } = stored.groups.get(id)?.offsets.get(&key)?;
+        Some((
+            Window { start: (*offset).max(0), states: states.as_deref().unwrap_or_default().to_vec() },
+            *position,
+        ))
     }
 
     /// Returns the configs that were set for a group or a broker.

@@ -16,7 +16,7 @@ pub(super) const GROUP_BYTES: usize = 8 * ITEM_BYTES;
 /// Id of a topic, and number of a partition.
 pub(crate) type PartitionKey = (u128, i32);
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CommittedOffset {
     pub(crate) offset: i64,
     pub(crate) leader_epoch: i32,
@@ -25,11 +25,17 @@ pub(crate) struct CommittedOffset {
     pub(crate) committed_ms: u64,
     /// Position in the [log of offsets](super::offsets_log). It is assigned when the commit is applied.
     pub(crate) position: i64,
+    /// For a share group, the states of its [window](crate::shares::Window), which begins at `offset`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) states: Option<Bytes>,
 }
 
 impl CommittedOffset {
     pub(super) fn memory_bytes(&self) -> usize {
-        3 * ITEM_BYTES / 4 + self.metadata.len()
+        // A whole window counts, so that an acknowledgement never needs further memory.
+        3 * ITEM_BYTES / 4
+            + self.metadata.len()
+            + self.states.as_ref().map_or(0, |_| crate::shares::WINDOW_RECORDS)
     }
 }
 

@@ -31,6 +31,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::{
+    consumer::SHARE,
     offsets_log::OffsetsLog,
     records::{Change, CommittedOffset, ITEM_BYTES, PartitionKey, decode, encode},
     stored_group::{GroupLoader, StoredGroup},
@@ -72,6 +73,14 @@ enum Entry {
     },
     /// `None` removes a quota.
     Quotas { entity: Entity, rates: Vec<(Direction, Option<u64>)> },
+    /// Commits the window of a share group, if the stored one still has this position. Otherwise the result is not empty.
+    Window {
+        id: String,
+        user: Option<String>,
+        key: PartitionKey,
+        position: Option<i64>,
+        window: CommittedOffset,
+    },
     /// `None` removes a config. The result is not empty if too many resources have configs.
     Configs { resource: ConfigKey, values: Vec<(String, Option<i64>)> },
     /// Fences the members and the transactional producers of the old cluster, once for each restoration.
@@ -80,6 +89,14 @@ enum Entry {
 
 pub(super) fn restoration_entry(id: u64, time_ms: u64) -> Vec<u8> {
     encode(&Entry::Restoration { id, time_ms })
+}
+
+pub(super) fn window_entry(
+    (id, user): (&str, Option<&str>),
+    (key, position): (PartitionKey, Option<i64>),
+    window: CommittedOffset,
+) -> Bytes {
+    encode(&Entry::Window { id: id.to_owned(), user: user.map(str::to_owned), key, position, window }).into()
 }
 
 pub(super) fn configs_entry(resource: ConfigKey, values: Vec<(String, Option<i64>)>) -> Bytes {
@@ -345,6 +362,16 @@ impl StateMachine for GroupStore {
             Entry::Restoration { id, time_ms } => {
                 state.fence_old_clients(id, time_ms, changes);
                 self.transaction_changed.notify_one();
+                Bytes::new()
+            }
+            Entry::Window { id, user, key, position, window } => {
+                let group = state.groups.get(&id).filter(|group| group.generation.protocol_type == SHARE);
+                if group.is_none_or(|group| group.offsets.get(&key).map(|stored| stored.position) != position)
+                {
+                    return Ok(Bytes::from_static(b"outdated"));
+                }
+                let commit = Change::Commit { generation: i32::MAX, offsets: vec![(key, window)] };
+                state.change_group((id, user.as_deref()), commit, changes);
                 Bytes::new()
             }
             Entry::Configs { resource, values } => {

@@ -79,3 +79,10 @@ responses! {
         partitions: Vec<i32>,
     }
 }
+
+responses! {
+    AssignedTopic {
+        name: String,
+        partitions: Vec<i32>,
+    }
+}

@@ -1,9 +1,6 @@
 //! Executes ConsumerGroupHeartbeat and ConsumerGroupDescribe, for groups with `group.protocol=consumer`.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    pin::pin,
-};
+use std::{collections::BTreeSet, pin::pin};
 
 use api::{Permission, Topics};
 use regex_lite::{Regex, RegexBuilder};
@@ -13,7 +10,7 @@ use crate::{
     client::{Client, Target},
     dynamic_configs::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
     errors::{ErrorCode, KafkaError},
-    groups::{ASSIGNORS, Group, Heartbeat, JOINING, Partitions, Profile, Subscription},
+    groups::{ASSIGNORS, Group, Heartbeat, JOINING, MAX_MEMBER_ID_BYTES, Profile, Subscription, by_topic},
     messages::*,
     request_work::within_memory,
     wire::Nullable,
@@ -21,7 +18,6 @@ use crate::{
 
 /// Time between the heartbeats of a member that waits for partitions, in milliseconds.
 const WAITING_INTERVAL_MS: i32 = 500;
-const MAX_ID_BYTES: usize = 255;
 /// Maximum size of a compiled pattern, in bytes. The time for a match grows with it.
 const MAX_REGEX_BYTES: usize = 64 << 10;
 
@@ -44,15 +40,19 @@ async fn heartbeat(
     }
     check(&request)?;
     let leadership = service.coordinator.confirm_leadership().await?;
-    let known = leadership
-        .with_group(&request.group_id, |group, _| Ok(group.consumer()?.subscription_of(&request.member_id)));
-    let known = known.map_err(explain)?.filter(|_| !is_joining).unwrap_or_default();
+    let known = leadership.with_group(&request.group_id, |group, _| {
+        Ok(group.with_consumers().and_then(|own| own.subscription_of(&request.member_id)))
+    })?;
+    let known = known.filter(|_| !is_joining).unwrap_or_default();
     let beat = heartbeat_of(call, &request, subscription_of(call, &request, known).await?);
     let (topics, user) = (service.store.logs.topics(), call.user());
     let count = |id| Some(topics.with_id(id)?.partitions.len() as i32);
     let (progress, stored) = leadership
         .enlarge_group((&request.group_id, user.as_deref()), |group, now, admit| {
-            let group = group.consumer()?;
+            let group = match is_joining {
+                true => group.consumer(&topics, now)?,
+                false => group.with_consumers().ok_or(ErrorCode::UnknownMemberId)?,
+            };
             admit(group.growth(&beat, count))?;
             Ok((group.heartbeat(beat, count, now)?, group.stored()))
         })
@@ -81,16 +81,16 @@ async fn heartbeat(
 }
 
 fn explain(code: ErrorCode) -> KafkaError {
-    let why = "the group has members with the classic protocol, which must all stop first";
+    let why = "the group is a share group, or has members whose assignments only they understand";
     KafkaError { code, message: (code == ErrorCode::GroupIdNotFound).then(|| why.to_owned()) }
 }
 
 fn check(request: &ConsumerGroupHeartbeatRequest) -> Result<(), KafkaError> {
     let has_subscription =
         request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some();
-    if request.group_id.is_empty() || !(1..=MAX_ID_BYTES).contains(&request.member_id.len()) {
+    if request.group_id.is_empty() || !(1..=MAX_MEMBER_ID_BYTES).contains(&request.member_id.len()) {
         Err(KafkaError::invalid(format!(
-            "a heartbeat needs a group id, and a member id of up to {MAX_ID_BYTES} bytes"
+            "a heartbeat needs a group id, and a member id of up to {MAX_MEMBER_ID_BYTES} bytes"
         )))
     } else if request.member_epoch == JOINING && !(has_subscription && request.rebalance_timeout_ms >= 0) {
         Err(KafkaError::invalid("the first heartbeat needs a subscription and a rebalance timeout"))
@@ -165,6 +165,7 @@ fn heartbeat_of(
         host: format!("/{}", call.address),
         session_timeout_ms: call.service.group_config(&request.group_id, &SESSION_TIMEOUT) as u64,
         rebalance_timeout_ms: request.rebalance_timeout_ms.try_into().unwrap_or(0),
+        protocols: Vec::new(),
     };
     let owned = request.topic_partitions.as_ref().map(|topics| {
         topics
@@ -179,13 +180,6 @@ fn heartbeat_of(
         subscription,
         owned,
     }
-}
-
-/// Returns the numbers of the partitions of each topic.
-fn by_topic(partitions: &Partitions) -> impl Iterator<Item = (u128, Vec<i32>)> {
-    let mut topics = BTreeMap::<_, Vec<_>>::new();
-    partitions.iter().for_each(|(id, index)| topics.entry(*id).or_default().push(*index));
-    topics.into_iter()
 }
 
 pub(super) async fn consumer_group_describe(call: Call, request: ConsumerGroupDescribeRequest) -> Response {
@@ -214,7 +208,9 @@ async fn describe(call: &Call, group_id: &str) -> Result<DescribedConsumerGroup,
     };
     let (described, records) =
         call.service.coordinator.confirm_leadership().await?.with_group(group_id, |group, _| {
-            let Group::Consumer(group) = group else { return Err(ErrorCode::GroupIdNotFound) };
+            let (None, Group::Consumer(group)) = (group.as_share(), &*group) else {
+                return Err(ErrorCode::GroupIdNotFound);
+            };
             let described = DescribedConsumerGroup {
                 group_state: group.state().to_owned(),
                 group_epoch: group.epoch(),
@@ -238,7 +234,7 @@ async fn describe(call: &Call, group_id: &str) -> Result<DescribedConsumerGroup,
         subscribed_topic_regex: Some(record.subscription.regex.clone()).filter(|regex| !regex.is_empty()),
         assignment: describe_partitions(&record.assigned),
         target_assignment: describe_partitions(&record.target),
-        ..Default::default()
+        member_type: i8::from(!record.profile.is_classic()),
     });
     Ok(DescribedConsumerGroup { members: members.collect(), ..described })
 }

@@ -12,16 +12,16 @@ use core_types::{Error, GroupId, MemoryPool, MemoryReservation};
 const FREE_FACTOR: usize = 4;
 
 /// The result of a read, with the reservation for its batches.
-pub(super) struct CountedBatches {
-    pub(super) found: FoundBatches,
+pub(crate) struct CountedBatches {
+    pub(crate) found: FoundBatches,
     /// `None` if there was no memory for the batches. `found` then lacks them.
-    pub(super) memory: Option<MemoryReservation>,
+    pub(crate) memory: Option<MemoryReservation>,
     /// Size of the batches that were read.
-    pub(super) bytes: usize,
+    pub(crate) bytes: usize,
 }
 
 impl CountedBatches {
-    pub(super) fn new(mut found: FoundBatches, pool: &MemoryPool) -> CountedBatches {
+    pub(crate) fn new(mut found: FoundBatches, pool: &MemoryPool) -> CountedBatches {
         let bytes = found.pieces.iter().map(Bytes::len).sum();
         let memory = (bytes == 0 || pool.has_room(FREE_FACTOR * bytes)).then(|| pool.reserve(bytes));
         if memory.is_none() {
@@ -30,7 +30,7 @@ impl CountedBatches {
         CountedBatches { found, memory, bytes }
     }
 
-    pub(super) fn read(
+    pub(crate) fn read(
         logs: &dyn Logs,
         (permit, group): (Permit, GroupId),
         selection: BatchSelection,
@@ -40,7 +40,7 @@ impl CountedBatches {
     }
 
     /// Counts the result of the read that `begin` starts.
-    pub(super) fn count(
+    pub(crate) fn count(
         pool: MemoryPool,
         begin: impl FnOnce(Completion<FoundBatches>),
     ) -> CompletionFuture<CountedBatches> {

@@ -121,15 +121,20 @@ pub(super) async fn fetch(call: Call, mut request: FetchRequest) -> Response {
     }
 }
 
+/// Returns the limit for the batches of a response, within the free memory and the client's quota.
+pub(super) fn max_response_bytes(call: &Call, wanted: i32) -> usize {
+    let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
+    let rate = call
+        .service
+        .quotas
+        .fetch_rate(&call.principal(), &call.client_id)
+        .map_or(usize::MAX, |rate| rate as usize);
+    usize::try_from(wanted).unwrap_or(0).min(limit).min(rate)
+}
+
 impl<'a> Pass<'a> {
     fn new(call: &'a Call, request: &'a FetchRequest, waiter: Weak<Notify>) -> Pass<'a> {
-        let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
-        let rate = call
-            .service
-            .quotas
-            .fetch_rate(&call.principal(), &call.client_id)
-            .map_or(usize::MAX, |rate| rate as usize);
-        let max_bytes = usize::try_from(request.max_bytes).unwrap_or(0).min(limit).min(rate);
+        let max_bytes = max_response_bytes(call, request.max_bytes);
         Pass {
             call,
             max_bytes,

@@ -2,7 +2,10 @@
 
 use api::Permission;
 
-use super::call::{Call, Response, respond};
+use super::{
+    call::{Call, Response, respond},
+    mixed_groups::{self, is_mixed},
+};
 use crate::{
     client::Target,
     errors::{ErrorCode, KafkaError},
@@ -66,7 +69,7 @@ fn check_coordinator<'b>(
     match key_type {
         GROUP => call.check_visible(Target::Group(key))?,
         TRANSACTION => call.check_visible(Target::Transaction(key))?,
-        _ => return Err(KafkaError::invalid("share groups are not supported")),
+        _ => return Err(KafkaError::invalid("only groups and transactional ids have coordinators")),
     }
     let why = "the Raft group `kafka` has no leader, or its leader has no listener `kafka`";
     broker.ok_or_else(|| KafkaError::new(ErrorCode::CoordinatorNotAvailable, why))
@@ -125,6 +128,9 @@ async fn join(call: &Call, request: JoinGroupRequest) -> Result<JoinGroupRespons
         initial_delay_ms: service.settings.initial_rebalance_delay_ms,
     };
     let (leadership, user) = (as_member(call, &request.group_id).await?, call.user());
+    if is_mixed(&leadership, &request.group_id)? {
+        return mixed_groups::join(call, &leadership, &request.group_id, join).await;
+    }
     let answer = leadership.enlarge_group((&request.group_id, user.as_deref()), |group, now, admit| {
         let group = group.classic()?;
         admit(group.growth_by_join(&join))?;
@@ -141,6 +147,9 @@ pub(super) async fn sync_group(call: Call, request: SyncGroupRequest) -> Respons
 async fn sync(call: &Call, request: SyncGroupRequest) -> Result<SyncGroupResponse, ErrorCode> {
     let (group_id, user) = (request.group_id.clone(), call.user());
     let leadership = as_member(call, &group_id).await?;
+    if is_mixed(&leadership, &group_id)? {
+        return mixed_groups::sync(call, &leadership, request).await;
+    }
     let answer = leadership.enlarge_group((&group_id, user.as_deref()), |group, now, admit| {
         let group = group.classic()?;
         admit(group.growth_by_sync(&request))?;
@@ -152,8 +161,14 @@ async fn sync(call: &Call, request: SyncGroupRequest) -> Result<SyncGroupRespons
 pub(super) async fn heartbeat(call: Call, request: HeartbeatRequest) -> Response {
     let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
     let result = as_member(&call, &request.group_id).await.and_then(|leadership| {
-        leadership.with_group(&request.group_id, |group, now| {
-            group.classic()?.heartbeat(name, request.generation_id, now)
+        leadership.with_group(&request.group_id, |group, now| match group.with_consumers() {
+            Some(group) => group.classic_heartbeat(
+                name,
+                request.generation_id,
+                |own| mixed_groups::lacks_topics(&call, own),
+                now,
+            ),
+            None => group.classic()?.heartbeat(name, request.generation_id, now),
         })
     });
     respond(HeartbeatResponse { error_code: ErrorCode::of(result), ..Default::default() })

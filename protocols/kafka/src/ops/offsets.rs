@@ -60,7 +60,13 @@ impl NewOffsets {
                         (partition.committed_offset, partition.committed_leader_epoch);
                     accepted.insert(
                         key,
-                        CommittedOffset { offset, leader_epoch, metadata, committed_ms, position: 0 },
+                        CommittedOffset {
+                            offset,
+                            leader_epoch,
+                            metadata,
+                            committed_ms,
+                            ..Default::default()
+                        },
                     );
                 });
                 OffsetCommitResponsePartition { partition_index, error_code: ErrorCode::of(result) }
@@ -179,7 +185,7 @@ async fn fetch(
 }
 
 /// Returns the partitions with offsets of a group whose topics exist, and may be seen by the client.
-fn visible_partitions(
+pub(super) fn visible_partitions(
     call: &Call,
     leadership: &Leadership<'_>,
     group_id: &str,

@@ -4,7 +4,7 @@ import contextlib
 import struct
 import time
 
-from kafka_wire import Connection, batch, encode, errors, find, join
+from kafka_wire import Connection, batch, encode, errors, find, join, share_requests
 
 GZIP = 1
 LONG_NAME = "\1" * 32_767
@@ -142,5 +142,12 @@ def requests_of_operators(target):
         wire.call("ListTransactions", 2, TransactionalIdPattern="(a*)*" * 50 + "b", ProducerIdFilters=list(range(100_000)))
 
 
-ATTACKS = [requests_of_operators, long_refusals, long_group_name, many_members, many_offsets, many_producers, searches_by_time, pipelined_batches,
-           unread_fetches]
+def large_share_sessions(target):
+    """Acknowledgements, fetches and offsets of a share group in very many partitions."""
+    with contextlib.closing(connect(target, coordinator(target))) as wire:
+        for request in share_requests("costly-share", "none", bytes(15) + b"\1", 30_000):
+            assert wire.send(request).frame()
+
+
+ATTACKS = [requests_of_operators, large_share_sessions, long_refusals, long_group_name, many_members, many_offsets, many_producers,
+           searches_by_time, pipelined_batches, unread_fetches]

@@ -131,6 +131,29 @@ fn the_members_of_a_group_with_the_consumer_protocol_do_the_same() {
 }
 
 #[test]
+fn a_group_changes_its_protocol_one_member_at_a_time() {
+    need_python!();
+    for strategy in ["range", "cooperative-sticky"] {
+        let server = options("kafka-mixed", &["kafka.consumer_heartbeat_interval_ms=200"]).start();
+        assert_eq!(Program::run(&server, "kafka_mixed_groups.py", &[strategy]), ["done"]);
+    }
+}
+
+#[test]
+fn share_consumers_split_a_partition_and_get_unfinished_records_again() {
+    let Some(jars) = java::jars() else { return };
+    let (mut cluster, mut command) =
+        (Cluster::start("kafka-share-groups", &["a", "b", "c"]), java::java(&jars));
+    command.arg(root().join("tests/integration/java/KafkaShareGroups.java"));
+    command.arg(cluster.nodes[0].address("kafka").to_string());
+    let mut program = Program::start_command("kafka-share-groups", command);
+    let leader: usize = program.expect("leader ", 3 * LIMIT).trim_start_matches("leader ").parse().unwrap();
+    cluster.nodes[leader - 1].kill();
+    program.tell("killed");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
 fn transactions_commit_abort_fence_and_time_out() {
     passes("kafka_transactions.py", &[]);
 }

@@ -58,6 +58,11 @@ impl Checker {
         self.partitions[partition].len()
     }
 
+    /// Returns for each offset that was read whether it has a committed record.
+    pub(super) fn records(&self, partition: usize) -> impl Iterator<Item = bool> {
+        self.partitions[partition].iter().map(Option::is_some)
+    }
+
     pub(super) fn begin(&mut self, records: [usize; PARTITIONS], has_offset: bool) -> TransactionNumber {
         self.transactions
             .push(Transaction { written: Effects { records, has_offset }, ..Default::default() });

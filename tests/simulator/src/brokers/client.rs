@@ -12,7 +12,8 @@ use runtime::{Entropy, time};
 
 use super::{
     checker::Checker,
-    messages::{FENCED, Message, RETRIABLE, Response},
+    group_checker::GroupChecker,
+    messages::{Message, RETRIABLE, Response},
 };
 use crate::{coverage::CoveragePoint, plan::Scenario, topics::PARTITIONS};
 
@@ -41,12 +42,13 @@ pub(super) struct Output {
 pub(super) struct Shared {
     pub(super) output: Output,
     pub(super) checker: Checker,
+    pub(super) groups: GroupChecker,
     /// True if each producer ends after its next commit.
     pub(super) is_stopping: bool,
 }
 
 pub(super) struct Client {
-    number: usize,
+    pub(super) number: usize,
     plan: Scenario,
     pub(super) entropy: Entropy,
     pub(super) shared: Rc<RefCell<Shared>>,
@@ -64,7 +66,7 @@ impl Client {
         Client { number, plan: plan.clone(), entropy, shared, leaders: Default::default() }
     }
 
-    /// Returns the response to a request, or `None` if the producer is fenced.
+    /// Returns the response to a request, or `None` if the client is fenced.
     pub(super) async fn call(&self, message: Message) -> Option<Response> {
         let (client, leader) = (self.number, &self.leaders[message.partition().unwrap_or(PARTITIONS)]);
         loop {
@@ -78,7 +80,7 @@ impl Client {
                 let Shared { output, checker, .. } = &mut *self.shared.borrow_mut();
                 output.notes.push(note.clone());
                 if !RETRIABLE.contains(&code) {
-                    if code != 0 && !FENCED.contains(&code) {
+                    if code != 0 && !message.fenced_codes().contains(&code) {
                         checker.on_unexpected_error(note);
                     }
                     return (code == 0).then_some(response);
@@ -102,5 +104,11 @@ impl Client {
     pub(super) fn check(&self, check: impl FnOnce(&mut Checker) -> Result<(), String>) {
         let Shared { output, checker, .. } = &mut *self.shared.borrow_mut();
         output.violations.extend(check(checker).err());
+    }
+
+    /// Works like [`Client::check`], with the checker of the groups.
+    pub(super) fn check_groups(&self, check: impl FnOnce(&mut GroupChecker) -> Result<(), String>) {
+        let Shared { output, groups, .. } = &mut *self.shared.borrow_mut();
+        output.violations.extend(check(groups).err());
     }
 }

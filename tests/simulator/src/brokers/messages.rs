@@ -3,18 +3,24 @@
 //! Produce, TxnOffsetCommit and EndTxn have the first versions that belong to version 2 of transactions. The other
 //! requests have their simplest versions. Each request names at most one partition.
 
+use std::ops::RangeInclusive;
+
 use bytes::{Buf, BufMut, Bytes};
 use record_batch::{RecordBatchHeader, records};
 
 use super::checker::TransactionNumber;
-use crate::topics::TOPIC_NAME;
+use crate::topics::{TOPIC, TOPIC_NAME};
 
 /// The error codes after which a client repeats its request. A batch that has overtaken an earlier one gets 45.
-pub(super) const RETRIABLE: [i16; 11] = [3, 5, 6, 7, 14, 15, 16, 19, 45, 51, 56];
-/// The error codes for an old epoch.
-pub(super) const FENCED: [i16; 2] = [47, 90];
+pub(super) const RETRIABLE: [i16; 12] = [3, 5, 6, 7, 14, 15, 16, 19, 45, 51, 56, 100];
+
 /// Time after which the coordinator aborts a transaction, in milliseconds.
 pub(super) const TIMEOUT_MS: u64 = 1_500;
+/// Time after which a silent member leaves the consumer group, in milliseconds.
+pub(super) const SESSION_MS: u64 = 1_000;
+/// The ids of the consumer group and of the share group.
+const CONSUMERS: &str = "consumers";
+const SHARERS: &str = "sharers";
 const FETCH_BYTES: i32 = 4_000;
 
 /// Id and epoch of a producer.
@@ -24,11 +30,47 @@ pub(super) type Producer = (i64, i16);
 #[derive(Clone, Debug)]
 pub(super) enum Message {
     InitProducerId,
-    Produce { producer: Producer, transaction: TransactionNumber, partition: usize, sequence: i32 },
-    TxnOffsetCommit { producer: Producer, transaction: TransactionNumber },
-    EndTxn { producer: Producer, commits: bool },
+    Produce {
+        producer: Producer,
+        transaction: TransactionNumber,
+        partition: usize,
+        sequence: i32,
+    },
+    TxnOffsetCommit {
+        producer: Producer,
+        transaction: TransactionNumber,
+    },
+    EndTxn {
+        producer: Producer,
+        commits: bool,
+    },
     OffsetFetch,
-    Fetch { partition: usize, offset: i64 },
+    Fetch {
+        partition: usize,
+        offset: i64,
+    },
+    /// Sets the configs of a group.
+    Configure {
+        is_share_group: bool,
+    },
+    Heartbeat {
+        epoch: i32,
+        owned: Vec<usize>,
+    },
+    OffsetCommit {
+        epoch: i32,
+        partition: usize,
+    },
+    JoinShareGroup,
+    /// Opens a session.
+    ShareFetch {
+        partition: usize,
+    },
+    ShareAcknowledge {
+        partition: usize,
+        ranges: Vec<RangeInclusive<usize>>,
+        accepts: bool,
+    },
 }
 
 /// The fields of all responses.
@@ -40,6 +82,11 @@ pub(super) struct Response {
     /// Producer id and first offset of aborted transactions.
     pub(super) aborted: Vec<(i64, i64)>,
     pub(super) batches: Bytes,
+    /// The epoch of a member, and its partitions if they are new.
+    pub(super) epoch: i32,
+    pub(super) assigned: Option<Vec<usize>>,
+    /// The offsets that a member of the share group has got, with the number of their deliveries.
+    pub(super) acquired: Vec<(RangeInclusive<usize>, i16)>,
 }
 
 /// Builds a request. All its lengths are below 127, so each takes one byte in a flexible version.
@@ -78,6 +125,18 @@ impl Builder {
         self.length(1, 4).bytes(TOPIC_NAME).length(1, 4).int(index as i64, 4)
     }
 
+    /// Begins a list of one topic, which is named by its id.
+    fn topic_id(mut self) -> Builder {
+        self = self.length(1, 4);
+        self.out.put_u128(TOPIC);
+        self
+    }
+
+    /// Adds a list.
+    fn list<T>(self, items: &[T], add: impl FnMut(Builder, &T) -> Builder) -> Builder {
+        items.iter().fold(self.length(items.len() as i64, 4), add)
+    }
+
     /// Ends this number of nested structures.
     fn end(self, structures: usize) -> Builder {
         if self.is_flexible { self.int(0, structures) } else { self }
@@ -88,8 +147,20 @@ impl Message {
     /// Returns the partition whose leader gets the request, or `None` if the coordinator gets it.
     pub(super) fn partition(&self) -> Option<usize> {
         match self {
-            Message::Produce { partition, .. } | Message::Fetch { partition, .. } => Some(*partition),
+            Message::Produce { partition, .. }
+            | Message::Fetch { partition, .. }
+            | Message::ShareFetch { partition }
+            | Message::ShareAcknowledge { partition, .. } => Some(*partition),
             _ => None,
+        }
+    }
+
+    /// Returns the error codes which say that the client has lost its epoch, its session or its records.
+    pub(super) fn fenced_codes(&self) -> &'static [i16] {
+        match self {
+            Message::Heartbeat { .. } | Message::OffsetCommit { .. } => &[22, 25, 110, 113],
+            Message::ShareAcknowledge { .. } => &[121, 122, 123],
+            _ => &[47, 90],
         }
     }
 
@@ -131,6 +202,52 @@ impl Message {
                 let read_committed = without_waiting.int(1, 1);
                 read_committed.partition(partition).int(offset, 8).int(FETCH_BYTES, 4)
             }
+            Message::Configure { is_share_group } => configs(is_share_group),
+            Message::Heartbeat { epoch, ref owned } => {
+                let named = Builder::new(68, 0, true)
+                    .bytes(CONSUMERS)
+                    .bytes(id)
+                    .int(epoch, 4)
+                    .length(-1, 2)
+                    .length(-1, 2);
+                let subscribed = named.int(SESSION_MS as i64, 4).length(1, 4).bytes(TOPIC_NAME).length(-1, 2);
+                subscribed.topic_id().list(owned, |built, index| built.int(*index as i64, 4)).end(2)
+            }
+            Message::OffsetCommit { epoch, partition } => {
+                let named = Builder::new(8, 9, true).bytes(CONSUMERS).int(epoch, 4).bytes(id).length(-1, 2);
+                named.partition(partition).int(0, 8).int(-1, 4).bytes("").end(3)
+            }
+            Message::JoinShareGroup => Builder::new(76, 1, true)
+                .bytes(SHARERS)
+                .bytes(id)
+                .int(0, 4)
+                .length(-1, 2)
+                .length(1, 4)
+                .bytes(TOPIC_NAME)
+                .end(1),
+            Message::ShareFetch { partition } => {
+                let without_waiting = Builder::new(78, 1, true).bytes(SHARERS).bytes(id).int(0, 4).int(0, 8);
+                let limited = without_waiting.int(FETCH_BYTES, 4).int(20, 4).int(20, 4);
+                limited
+                    .topic_id()
+                    .length(1, 4)
+                    .int(partition as i64, 4)
+                    .length(0, 4)
+                    .end(2)
+                    .length(0, 4)
+                    .end(1)
+            }
+            Message::ShareAcknowledge { partition, ref ranges, accepts } => {
+                let add = |built: Builder, range: &RangeInclusive<usize>| {
+                    built
+                        .int(*range.start() as i64, 8)
+                        .int(*range.end() as i64, 8)
+                        .bytes([if accepts { 1 } else { 2 }])
+                        .end(1)
+                };
+                let named = Builder::new(79, 1, true).bytes(SHARERS).bytes(id).int(1, 4);
+                named.topic_id().length(1, 4).int(partition as i64, 4).list(ranges, add).end(3)
+            }
         };
         built.out.into()
     }
@@ -142,7 +259,12 @@ impl Message {
         body.advance(match self {
             Message::InitProducerId | Message::EndTxn { .. } => throttle,
             Message::Produce { .. } => flexible_partition,
-            Message::TxnOffsetCommit { .. } => throttle + flexible_partition,
+            Message::TxnOffsetCommit { .. } | Message::OffsetCommit { .. } => throttle + flexible_partition,
+            Message::Configure { .. } => throttle + 4,
+            Message::Heartbeat { .. }
+            | Message::JoinShareGroup
+            | Message::ShareFetch { .. }
+            | Message::ShareAcknowledge { .. } => throttle,
             Message::OffsetFetch => partition,
             Message::Fetch { .. } => throttle + partition,
         });
@@ -151,7 +273,7 @@ impl Message {
             response.offset = body.get_i64();
             let _empty_metadata = body.get_i16();
         }
-        let code = body.get_i16();
+        let mut code = body.get_i16();
         match self {
             Message::InitProducerId | Message::EndTxn { .. } => {
                 response.producer = (body.get_i64(), body.get_i16())
@@ -162,8 +284,80 @@ impl Message {
                 response.aborted = (0..body.get_i32()).map(|_| (body.get_i64(), body.get_i64())).collect();
                 response.batches = body.slice(4..);
             }
+            Message::Heartbeat { .. } if code == 0 => {
+                let (_message, _member_id) = (take_bytes(&mut body), take_bytes(&mut body));
+                response.epoch = body.get_i32();
+                let _interval = body.get_i32();
+                response.assigned = (body.get_i8() > 0).then(|| match enter_topic(&mut body) {
+                    true => (0..take_length(&mut body)).map(|_| body.get_i32() as usize).collect(),
+                    false => Vec::new(),
+                });
+            }
+            Message::ShareFetch { .. } | Message::ShareAcknowledge { .. } if code == 0 => {
+                let is_fetch = matches!(self, Message::ShareFetch { .. });
+                let (_message, _lock_duration) = (take_bytes(&mut body), is_fetch.then(|| body.get_i32()));
+                if enter_topic(&mut body) {
+                    let (_count, _index) = (take_length(&mut body), body.get_i32());
+                    code = body.get_i16();
+                    if is_fetch && code == 0 {
+                        response.acquired = take_acquired(body);
+                    }
+                }
+            }
             _ => {}
         }
         (code, response)
     }
+}
+
+/// Returns an IncrementalAlterConfigs with short timeouts. The share group reads all committed records.
+fn configs(is_share_group: bool) -> Builder {
+    let session = SESSION_MS.to_string();
+    let of_consumers =
+        [("consumer.session.timeout.ms", &*session), ("consumer.heartbeat.interval.ms", "100")];
+    let of_sharers = [
+        ("share.auto.offset.reset", "earliest"),
+        ("share.isolation.level", "read_committed"),
+        ("share.record.lock.duration.ms", "1000"),
+        ("share.delivery.count.limit", "100"),
+    ];
+    let (id, configs) =
+        if is_share_group { (SHARERS, &of_sharers[..]) } else { (CONSUMERS, &of_consumers[..]) };
+    let group = Builder::new(44, 0, false).length(1, 4).int(32, 1).bytes(id);
+    group.list(configs, |built, (name, value)| built.bytes(name).int(0, 1).bytes(value)).int(0, 1)
+}
+
+/// Reads a length of a flexible version. Null counts as 0.
+fn take_length(body: &mut Bytes) -> usize {
+    let (mut value, mut shift) = (0, 0);
+    loop {
+        let byte = body.get_u8();
+        value |= usize::from(byte & 127) << shift;
+        if byte < 128 {
+            return value.saturating_sub(1);
+        }
+        shift += 7;
+    }
+}
+
+fn take_bytes(body: &mut Bytes) -> Bytes {
+    let length = take_length(body);
+    body.split_to(length)
+}
+
+/// Reads the length of a list of topics, and the id of the first one. Returns `false` if there is none.
+fn enter_topic(body: &mut Bytes) -> bool {
+    take_length(body) > 0 && body.get_u128() == TOPIC
+}
+
+/// Reads the rest of a partition in the response to ShareFetch, after its error code.
+fn take_acquired(mut body: Bytes) -> Vec<(RangeInclusive<usize>, i16)> {
+    let _messages_and_code = (take_bytes(&mut body), body.get_i16(), take_bytes(&mut body));
+    let (_leader, _end, _batches) = (body.get_i64(), body.get_i8(), take_bytes(&mut body));
+    let take_range = |body: &mut Bytes| {
+        let (offsets, deliveries, _end) =
+            (body.get_i64() as usize..=body.get_i64() as usize, body.get_i16(), body.get_i8());
+        (offsets, deliveries)
+    };
+    (0..take_length(&mut body)).map(|_| take_range(&mut body)).collect()
 }

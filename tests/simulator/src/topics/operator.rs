@@ -125,7 +125,14 @@ impl<N: SimulatedNode> Simulation<N> {
         let partition = self.entropy.below(PARTITIONS as u64) as usize;
         let count = topic.partitions[partition].wanted().len();
         let Some(target) = self.choose(nodes, count) else { return };
-        node.move_partition(&topic, partition, target.clone());
+        if self.plan.workload.has_brokers() {
+            // Kafka's operators reassign partitions, and cancel that.
+            let cancels = topic.partitions[partition].is_moving() && self.entropy.below(2) == 0;
+            let targets = vec![(partition, (!cancels).then(|| target.clone()))];
+            change_topics(node.store(), TopicChange::Reassign { id: topic.id, targets });
+        } else {
+            node.move_partition(&topic, partition, target.clone());
+        }
         let has_returned = topic.partitions[partition].moves.added.iter().any(|(node, _)| node.0 <= 3);
         self.probes.sometimes(
             CoveragePoint::PartitionMoved,
@@ -142,10 +149,17 @@ impl<N: SimulatedNode> Simulation<N> {
 
 /// Requests the topic. The next step finds out whether it was created.
 fn create_topic(store: &Store, replication_factor: Option<usize>) {
-    let permit = store.authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster);
-    if let (Ok(permit), Ok(partitions)) = (permit, store.logs.place(&[], PARTITIONS, replication_factor)) {
+    if let Ok(partitions) = store.logs.place(&[], PARTITIONS, replication_factor) {
         let (name, settings) = (super::TOPIC_NAME.to_owned(), [].into());
-        let change = TopicChange::Create { name, id: TOPIC, settings, replication_factor, partitions };
+        change_topics(
+            store,
+            TopicChange::Create { name, id: TOPIC, settings, replication_factor, partitions },
+        );
+    }
+}
+
+fn change_topics(store: &Store, change: TopicChange) {
+    if let Ok(permit) = store.authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster) {
         store.logs.change_topics(permit, change, on_completion(drop));
     }
 }

@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use super::{ClassicGroup, Member, Phase};
 use crate::{
-    groups::records::MemberRecord,
+    groups::{consumer_format::ClassicSubscription, records::MemberRecord},
     messages::{DescribedGroup, DescribedGroupMember, JoinGroupResponse, JoinGroupResponseMember},
-    wire::Reader,
 };
 
 /// The protocol type of consumers. Their subscriptions begin with a version and the names of topics.
-pub(in crate::groups) const CONSUMER: &str = "consumer";
+pub(crate) const CONSUMER: &str = "consumer";
 
 impl ClassicGroup {
     pub(crate) fn protocol_type(&self) -> &str {
@@ -76,10 +75,9 @@ impl ClassicGroup {
 
     /// Returns the topics to which a member subscribes. `None` if it is no consumer, or its subscription is not valid.
     pub(super) fn topics_of(&self, member: &MemberRecord) -> Option<BTreeSet<String>> {
-        let (_, subscription) = member.protocols.first().filter(|_| self.protocol_type == CONSUMER)?;
-        let mut reader = Reader::new(subscription.clone());
-        let (_version, topics): (i16, Vec<String>) = (reader.read().ok()?, reader.read().ok()?);
-        Some(topics.into_iter().collect())
+        ClassicSubscription::read(&member.protocols)
+            .filter(|_| self.protocol_type == CONSUMER)
+            .map(|own| own.names)
     }
 
     /// Returns the topics to which the members subscribe, or `None` if these are unknown.

@@ -12,8 +12,13 @@ use crate::groups::{
 const LIMIT_BYTES: usize = 1 << 20;
 
 fn commit(generation: i32, partition: i32, committed_ms: u64) -> Change {
-    let offset =
-        CommittedOffset { offset: 5, leader_epoch: 0, metadata: "m".to_owned(), committed_ms, position: 0 };
+    let offset = CommittedOffset {
+        offset: 5,
+        leader_epoch: 0,
+        metadata: "m".to_owned(),
+        committed_ms,
+        ..Default::default()
+    };
     Change::Commit { generation, offsets: vec![((u128::MAX, partition), offset)] }
 }
 
@@ -29,8 +34,13 @@ fn restart(disk: &MemoryState) -> (GroupStore, Arc<TestGroup>) {
 }
 
 fn offsets(partitions: impl Iterator<Item = i32>) -> Vec<(PartitionKey, CommittedOffset)> {
-    let offset =
-        CommittedOffset { offset: 5, leader_epoch: 0, metadata: String::new(), committed_ms: 1, position: 0 };
+    let offset = CommittedOffset {
+        offset: 5,
+        leader_epoch: 0,
+        metadata: String::new(),
+        committed_ms: 1,
+        ..Default::default()
+    };
     partitions.map(|partition| ((1, partition), offset.clone())).collect()
 }
 

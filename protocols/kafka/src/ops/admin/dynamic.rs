@@ -1,12 +1,15 @@
 //! Describes and changes the configs of groups and brokers, and executes ListConfigResources.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::Permission;
 
 use crate::{
     client::Target,
-    dynamic_configs::{self, BROKER, GROUP, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, TOPIC},
+    dynamic_configs::{
+        self, BROKER, DynamicConfig, GROUP, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, SHARE_HEARTBEAT_INTERVAL,
+        SHARE_SESSION_TIMEOUT, TOPIC,
+    },
     errors::{ErrorCode, KafkaError},
     messages::{
         ConfigResource, DescribeConfigsResourceResult, ListConfigResourcesRequest,
@@ -14,6 +17,7 @@ use crate::{
     },
     ops::call::{Call, Response, respond},
     service::broker_id,
+    shares::MAX_GROUP_BYTES,
 };
 
 /// Sources of values.
@@ -21,11 +25,6 @@ const FROM_BROKER: i8 = 2;
 const FROM_ALL_BROKERS: i8 = 3;
 const FROM_DEFAULT: i8 = 5;
 const FROM_GROUP: i8 = 8;
-/// Kafka's numbers for the types of values.
-const INT: i8 = 3;
-const LONG: i8 = 5;
-/// Maximum length of the name of a group with configs.
-const MAX_NAME_BYTES: usize = 256;
 
 /// Describes all configs of a group, or those that were set for a broker. The empty name stands for all brokers.
 pub(super) async fn describe(
@@ -60,11 +59,12 @@ pub(super) async fn describe(
         let given = sources.iter().find_map(|(values, source)| Some((*values.get(config.name)?, *source)));
         let (value, config_source) =
             given.or(is_group.then(|| ((config.default)(&service.settings), FROM_DEFAULT)))?;
+        let (value, config_type) = config.show(value);
         Some(DescribeConfigsResourceResult {
             name: config.name.to_owned(),
-            value: Some(value.to_string()),
+            value: Some(value),
             config_source,
-            config_type: if is_group { INT } else { LONG },
+            config_type,
             ..Default::default()
         })
     });
@@ -86,26 +86,31 @@ pub(super) async fn alter(
     }?;
     let is_member =
         || service.store.catalog.cluster().members().any(|node| broker_id(node.id).to_string() == name);
-    if is_group && !(1..=MAX_NAME_BYTES).contains(&name.len()) {
+    if is_group && !(1..=MAX_GROUP_BYTES).contains(&name.len()) {
         return Err(KafkaError::invalid(format!(
-            "the name of a group with configs has 1 to {MAX_NAME_BYTES} bytes"
+            "the name of a group with configs has 1 to {MAX_GROUP_BYTES} bytes"
         )));
     } else if !is_group && !name.is_empty() && !is_member() {
         return Err(KafkaError::invalid(format!("there is no broker {name}")));
     }
     let check =
         |(name, value): (&str, _)| Ok((name.to_owned(), dynamic_configs::check(resource_type, name, value)?));
-    let values =
-        given.into_iter().map(check).collect::<Result<std::collections::BTreeMap<_, _>, KafkaError>>()?;
-    let [interval, timeout] =
-        [HEARTBEAT_INTERVAL, SESSION_TIMEOUT].map(|config| match values.get(config.name) {
-            Some(new) => new.unwrap_or_else(|| (config.default)(&service.settings)),
-            None => service.group_config(name, &config),
-        });
-    if is_group && interval >= timeout {
-        let why = format!("{} must be below {}", HEARTBEAT_INTERVAL.name, SESSION_TIMEOUT.name);
-        return Err(KafkaError::new(ErrorCode::InvalidConfig, why));
-    } else if validate_only {
+    let values = given.into_iter().map(check).collect::<Result<BTreeMap<_, _>, KafkaError>>()?;
+    let value_of = |config: &DynamicConfig| match values.get(config.name) {
+        Some(new) => new.unwrap_or_else(|| (config.default)(&service.settings)),
+        None => service.group_config(name, config),
+    };
+    for (interval, timeout) in
+        [(HEARTBEAT_INTERVAL, SESSION_TIMEOUT), (SHARE_HEARTBEAT_INTERVAL, SHARE_SESSION_TIMEOUT)]
+    {
+        if is_group && value_of(&interval) >= value_of(&timeout) {
+            return Err(KafkaError::new(
+                ErrorCode::InvalidConfig,
+                format!("{} must be below {}", interval.name, timeout.name),
+            ));
+        }
+    }
+    if validate_only {
         return Ok(());
     }
     let changed =

@@ -1,0 +1,210 @@
+//! Executes ShareFetch and ShareAcknowledge, with which the members of share groups get and finish records.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use api::Permission;
+use bytes::Bytes;
+use tokio::sync::Notify;
+
+use super::{
+    call::{Call, Response, respond},
+    fetch::max_response_bytes,
+};
+use crate::{
+    client::Target,
+    errors::{ErrorCode, KafkaError},
+    groups::PartitionKey,
+    messages::*,
+    quotas::Direction,
+    shares::{Acquired, MAX_GROUP_BYTES, Member, ShareSession, WINDOW_RECORDS},
+    wire::Pieces,
+};
+
+/// Time after which a request looks again for records that others have released.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// Checks the sender of a request, and advances its session.
+fn member_of<'a>(
+    call: &'a Call,
+    (group_id, member_id): (&'a str, &str),
+    epoch: i32,
+) -> Result<Member<'a>, KafkaError> {
+    call.check(Permission::Read, Target::Group(group_id))?;
+    if ![group_id, member_id].iter().all(|id| (1..=MAX_GROUP_BYTES).contains(&id.len())) {
+        return Err(KafkaError::invalid(format!(
+            "the ids of the group and the member need 1 to {MAX_GROUP_BYTES} bytes"
+        )));
+    }
+    let holder = ShareSession::advance(
+        &mut call.share_session.lock(),
+        (group_id, member_id),
+        epoch,
+        call.budget.pool(),
+    )?;
+    Ok(Member { client: call, group_id, holder })
+}
+
+fn partitions_of(
+    topics: &[AcknowledgedTopic],
+) -> impl Iterator<Item = (PartitionKey, &[AcknowledgementBatch])> {
+    topics.iter().flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|own| ((topic.topic_id, own.partition_index), &own.acknowledgement_batches[..]))
+    })
+}
+
+/// Returns the result for each partition with acknowledgements.
+async fn acknowledge(
+    member: &Member<'_>,
+    topics: &[AcknowledgedTopic],
+) -> BTreeMap<PartitionKey, KafkaError> {
+    let mut results = BTreeMap::new();
+    for (key, batches) in Vec::from_iter(partitions_of(topics).filter(|(_, batches)| !batches.is_empty())) {
+        member.client.pause().await;
+        results.insert(key, member.acknowledge(key, batches).await.err().unwrap_or_default());
+    }
+    results
+}
+
+/// Groups the answers for partitions by the ids of their topics.
+fn by_topic<T>(partitions: impl Iterator<Item = (PartitionKey, T)>) -> impl Iterator<Item = (u128, Vec<T>)> {
+    let mut topics = BTreeMap::<_, Vec<_>>::new();
+    partitions.for_each(|((topic_id, _), answer)| topics.entry(topic_id).or_default().push(answer));
+    topics.into_iter()
+}
+
+pub(super) async fn share_acknowledge(call: Call, request: ShareAcknowledgeRequest) -> Response {
+    let member = match ShareSession::is_opened_by(request.share_session_epoch) {
+        true => Err(ErrorCode::InvalidShareSessionEpoch.into()),
+        false => member_of(&call, (&request.group_id, &request.member_id), request.share_session_epoch),
+    };
+    let member = match member {
+        Ok(member) => member,
+        Err(KafkaError { code, message }) => {
+            return respond(ShareAcknowledgeResponse {
+                error_code: code,
+                error_message: message,
+                ..Default::default()
+            });
+        }
+    };
+    let mut results = acknowledge(&member, &request.topics).await;
+    partitions_of(&request.topics).for_each(|(key, _)| _ = results.entry(key).or_default());
+    let partitions = results.into_iter().map(|(key, KafkaError { code, message })| {
+        (
+            key,
+            ShareAcknowledgedPartition {
+                partition_index: key.1,
+                error_code: code,
+                error_message: message,
+                ..Default::default()
+            },
+        )
+    });
+    respond(ShareAcknowledgeResponse {
+        acquisition_lock_timeout_ms: member.lock_duration().as_millis() as i32,
+        responses: by_topic(partitions)
+            .map(|(topic_id, partitions)| ShareAcknowledgedTopic { topic_id, partitions })
+            .collect(),
+        ..Default::default()
+    })
+}
+
+pub(super) async fn share_fetch(call: Call, request: ShareFetchRequest) -> Response {
+    respond(fetch(&call, &request).await.unwrap_or_else(|KafkaError { code, message }| ShareFetchResponse {
+        error_code: code,
+        error_message: message,
+        ..Default::default()
+    }))
+}
+
+async fn fetch(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchResponse, KafkaError> {
+    let member = member_of(call, (&request.group_id, &request.member_id), request.share_session_epoch)?;
+    let partitions = {
+        let (mut session, forgotten) = (call.share_session.lock(), &request.forgotten_topics_data);
+        let removed =
+            forgotten.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.topic_id, *index)));
+        let updated = session
+            .as_mut()
+            .map(|own| own.update(partitions_of(&request.topics).map(|(key, _)| key), removed));
+        session.take_if(|_| updated == Some(None));
+        updated.unwrap_or(Some(Vec::new())).ok_or(ErrorCode::ShareSessionNotFound)?
+    };
+    let mut answers = BTreeMap::<_, ShareFetchedPartition>::new();
+    for (key, KafkaError { code, message }) in acknowledge(&member, &request.topics).await {
+        let answer = answers.entry(key).or_default();
+        (answer.acknowledge_error_code, answer.acknowledge_error_message) = (code, message);
+    }
+    let mut bytes = 0;
+    for (key, acquired) in acquire(call, &member, request, &partitions).await {
+        let answer = answers.entry(key).or_default();
+        match acquired {
+            Ok(acquired) => {
+                (answer.records, answer.acquired_records) = (Pieces(acquired.batches), acquired.records)
+            }
+            Err(KafkaError { code, message }) => (answer.error_code, answer.error_message) = (code, message),
+        }
+        bytes += answer.records.bytes();
+        if answer.error_code == ErrorCode::None {
+            call.service.traffic.count(key.0, Direction::Fetch, answer.records.bytes());
+        }
+    }
+    let partitions = answers
+        .into_iter()
+        .map(|(key, answer)| (key, ShareFetchedPartition { partition_index: key.1, ..answer }));
+    Ok(ShareFetchResponse {
+        throttle_time_ms: call.charge(&call.client_id, Direction::Fetch, bytes),
+        acquisition_lock_timeout_ms: member.lock_duration().as_millis() as i32,
+        responses: by_topic(partitions)
+            .map(|(topic_id, partitions)| ShareFetchedTopic { topic_id, partitions })
+            .collect(),
+        ..Default::default()
+    })
+}
+
+/// Waits until a partition has records or an error, or until the time of the request is over.
+async fn acquire(
+    call: &Call,
+    member: &Member<'_>,
+    request: &ShareFetchRequest,
+    partitions: &[PartitionKey],
+) -> Vec<(PartitionKey, Result<Acquired, KafkaError>)> {
+    let (clock, mut shutdown, appended) =
+        (&call.service.clock, call.service.shutdown.clone(), Arc::new(Notify::new()));
+    let deadline =
+        clock.time_since_boot() + Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0));
+    let mut records = usize::try_from(request.max_records).unwrap_or(0).min(WINDOW_RECORDS);
+    let (mut bytes, mut results) = (max_response_bytes(call, request.max_bytes), Vec::new());
+    while records > 0 && !request.is_renew_ack && !partitions.is_empty() {
+        let mut retry_after = Duration::MAX;
+        for key in partitions {
+            call.pause().await;
+            match member.acquire(*key, (records, bytes), Arc::downgrade(&appended)).await {
+                Ok(Acquired { count: 0, may_change, .. }) => {
+                    retry_after = if may_change { RETRY_AFTER } else { retry_after }
+                }
+                Ok(acquired) => {
+                    records -= acquired.count;
+                    bytes = bytes.saturating_sub(acquired.batches.iter().map(Bytes::len).sum());
+                    results.push((*key, Ok(acquired)));
+                }
+                Err(error) => results.push((*key, Err(error))),
+            }
+            if records == 0 || (bytes == 0 && !results.is_empty()) {
+                break;
+            }
+        }
+        let wait = clock.time_until(deadline);
+        if !results.is_empty() || wait.is_zero() || shutdown.is_given() {
+            break;
+        }
+        runtime::select! {
+            () = appended.notified() => {}
+            () = runtime::time::sleep(wait.min(retry_after)) => {}
+            () = shutdown.wait() => {}
+        }
+    }
+    results
+}
