@@ -29,6 +29,7 @@ pub mod etcd_load;
 pub mod failover;
 pub mod fsync;
 pub mod holdfast;
+mod kafka_batches;
 pub mod kafka_produce;
 mod latencies;
 pub mod load;

@@ -38,12 +38,14 @@ pub enum ServerKind {
     Kafka,
     /// A single Kafka broker that acknowledges batches after the fsync.
     KafkaSync,
+    /// A cluster of three Kafka brokers, which acknowledge batches without an fsync.
+    KafkaThree,
     /// MinIO with one drive, which acknowledges objects after the fsync.
     Minio,
 }
 
 impl ServerKind {
-    pub const ALL: [ServerKind; 11] = [
+    pub const ALL: [ServerKind; 12] = [
         ServerKind::Holdfast,
         ServerKind::CassandraBatch,
         ServerKind::CassandraPeriodic,
@@ -54,6 +56,7 @@ impl ServerKind {
         ServerKind::Etcd,
         ServerKind::Kafka,
         ServerKind::KafkaSync,
+        ServerKind::KafkaThree,
         ServerKind::Minio,
     ];
     /// Kinds that the suite `start` compares.
@@ -72,6 +75,7 @@ impl ServerKind {
             ServerKind::Etcd => "etcd",
             ServerKind::Kafka => "kafka",
             ServerKind::KafkaSync => "kafka-sync",
+            ServerKind::KafkaThree => "kafka-three",
             ServerKind::Minio => "minio",
         }
     }
@@ -99,7 +103,9 @@ impl ServerKind {
             }
             ServerKind::CassandraThree => peers::cassandra::start_three().await.map(cluster::joined),
             ServerKind::Etcd => peers::etcd::start().await,
-            ServerKind::Kafka | ServerKind::KafkaSync => peers::kafka::start(self).await,
+            ServerKind::Kafka | ServerKind::KafkaSync | ServerKind::KafkaThree => {
+                peers::kafka::start(self).await.map(cluster::joined)
+            }
             ServerKind::Minio => peers::minio::start().await,
         }
     }

@@ -129,7 +129,13 @@ impl Suite {
             }
             Suite::ZooKeeper | Suite::Sessions => &[ServerKind::Holdfast, ServerKind::ZooKeeper],
             Suite::Etcd | Suite::EtcdKeys => &[ServerKind::Holdfast, ServerKind::Etcd],
-            Suite::Kafka => &[ServerKind::Holdfast, ServerKind::Kafka, ServerKind::KafkaSync],
+            Suite::Kafka => &[
+                ServerKind::Holdfast,
+                ServerKind::Kafka,
+                ServerKind::KafkaSync,
+                ServerKind::HoldfastThree,
+                ServerKind::KafkaThree,
+            ],
             Suite::S3 => &[ServerKind::Holdfast, ServerKind::Minio],
         }
     }
@@ -176,7 +182,7 @@ usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none
                          zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka | s3 |
                          s3-names
   --servers A,B     measure only these: holdfast, cassandra-batch, cassandra-periodic, zookeeper, etcd, holdfast-three,
-                    zookeeper-three, cassandra-three, kafka, kafka-sync, minio
+                    zookeeper-three, cassandra-three, kafka, kafka-sync, kafka-three, minio
   --rounds N        rounds, in each of which all servers are measured (default: 3; failover 100 trials; rows,
                     cql-outage, zookeeper-sessions, zookeeper-znodes, groups, etcd-keys, kafka and s3-names 1)
   --seconds N       measured time of each run (10), or length of the outage in the suite cql-outage (60)

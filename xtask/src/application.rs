@@ -7,7 +7,7 @@
 mod gcs_go;
 mod hbase;
 mod hdfs;
-mod kafka;
+pub(crate) mod kafka;
 mod kubernetes;
 mod patroni;
 mod s3_tools;

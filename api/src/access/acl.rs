@@ -58,7 +58,10 @@ impl AccessRules {
         let applies = |key: &AclKey| {
             key.is_denied == is_denied
                 && key.host.is_none_or(|host| host.to_canonical() == address.to_canonical())
-                && key.role.as_ref().is_none_or(|listed| roles.iter().any(|role| role.name == *listed))
+                && key
+                    .role
+                    .as_ref()
+                    .is_none_or(|listed| listed == name || roles.iter().any(|role| role.name == *listed))
                 && key.concerns(resource)
         };
         let entries = self.acl.iter().filter(|(key, _)| applies(key));

@@ -1,10 +1,11 @@
-//! Starts Apache Kafka 4.3.1 as one process that is broker and controller, and runs its tools.
+//! Starts Apache Kafka 4.3.1 as processes that are broker and controller, and runs its tools.
 
 use std::{fs, net::SocketAddr, process::Command};
 
 use super::Artifact;
 use crate::{
     BenchResult,
+    cluster::NODES,
     measured_server::{Addresses, Server, ServerKind, free_port, loopback},
     paths,
 };
@@ -15,31 +16,43 @@ const ARTIFACTS: [Artifact; 3] = [
     ("org.slf4j", "slf4j-simple", "1.7.36"),
 ];
 
-/// Starts [`ServerKind::Kafka`] or [`ServerKind::KafkaSync`] on an empty folder.
-pub(crate) async fn start(kind: ServerKind) -> BenchResult<Server> {
-    let data = paths::data(kind.name());
-    paths::emptied(&data)?;
-    let (address, controller) = (loopback(free_port()?), loopback(free_port()?));
+/// Starts the brokers of a kind on empty folders. Each has a replica of every partition.
+pub(crate) async fn start(kind: ServerKind) -> BenchResult<Vec<Server>> {
+    let count = if kind == ServerKind::KafkaThree { NODES } else { 1 };
+    let controllers = (0..count).map(|_| free_port().map(loopback)).collect::<BenchResult<Vec<_>>>()?;
+    let voters =
+        Vec::from_iter(controllers.iter().enumerate().map(|(id, address)| format!("{id}@{address}")))
+            .join(",");
     let sync = if kind == ServerKind::KafkaSync { "log.flush.interval.messages=1" } else { "" };
-    let settings = data.join("server.properties");
-    fs::write(
-        &settings,
-        format!(
-            "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.bootstrap.servers={controller}\n\
+    let mut servers = Vec::new();
+    for (id, controller) in controllers.into_iter().enumerate() {
+        let (data, address) = (paths::data(&format!("{}-{id}", kind.name())), loopback(free_port()?));
+        paths::emptied(&data)?;
+        let settings = data.join("server.properties");
+        fs::write(
+            &settings,
+            format!(
+                "process.roles=broker,controller\nnode.id={id}\ncontroller.quorum.voters={voters}\n\
              listeners=PLAINTEXT://{address},CONTROLLER://{controller}\ncontroller.listener.names=CONTROLLER\n\
-             offsets.topic.replication.factor=1\nlog.dirs={}\n{sync}\n",
-            data.join("logs").display()
-        ),
-    )?;
-    let format = ["format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c"];
-    output_of(java("kafka.tools.StorageTool")?.args(format).arg(&settings))?;
-    let mut command = java("kafka.Kafka")?;
-    command.arg(&settings);
-    let is_ready = || {
-        std::net::TcpStream::connect(address).ok()?;
-        Some(Addresses { kafka: Some(address), ..Addresses::default() })
-    };
-    Server::launch(kind, command, data, is_ready).await
+             default.replication.factor={count}\nlog.segment.delete.delay.ms=0\nlog.dirs={}\n{sync}\n",
+                data.join("logs").display()
+            ),
+        )?;
+        output_of(
+            java("kafka.tools.StorageTool")?
+                .args(["format", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c"])
+                .arg(&settings),
+        )?;
+        let mut command = java("kafka.Kafka")?;
+        command.arg(&settings);
+        // A broker opens its port only after a majority of the controllers runs.
+        let is_ready = || {
+            std::net::TcpStream::connect(if id + 1 < count { controller } else { address }).ok()?;
+            Some(Addresses { kafka: Some(address), ..Addresses::default() })
+        };
+        servers.push(Server::launch(kind, command, data, is_ready).await?);
+    }
+    Ok(servers)
 }
 
 /// Runs the class `name` of `org.apache.kafka.tools` against a server, and returns its output.

@@ -202,14 +202,18 @@ impl Client {
                 .then_some(())
                 .ok_or_else(offsets_topic::unchangeable);
         }
-        if !authorizer.requires_login() {
-            return Ok(());
-        }
         let code = match target {
             Target::Topic(_) => ErrorCode::TopicAuthorizationFailed,
             Target::Group(_) => ErrorCode::GroupAuthorizationFailed,
             Target::Transaction(_) => ErrorCode::TransactionalIdAuthorizationFailed,
         };
+        if !authorizer.requires_login() {
+            return if self.denied_without_login(target).contains(permission) {
+                Err(code.into())
+            } else {
+                Ok(())
+            };
+        }
         let checked = authorizer.check(&self.principal.lock(), permission, &target.resource());
         checked.map_err(|error| KafkaError::new(code, error.message))
     }
@@ -229,7 +233,9 @@ impl Client {
             _ if matches!(target, Some(Target::Topic(offsets_topic::NAME))) => {
                 offsets_topic::PERMISSIONS.into_iter().collect()
             }
-            _ if !store.authorizer.requires_login() => resource.applicable(),
+            _ if !store.authorizer.requires_login() => resource
+                .applicable()
+                .without(target.map(|target| self.denied_without_login(target)).unwrap_or_default()),
             Principal::User(login) => {
                 let access = &store.catalog.schema().access;
                 let granted = access.permissions_at(&login.name, login.address, &resource);
@@ -247,6 +253,16 @@ impl Client {
     /// Returns a bit for each operation that the client may perform on a target, or else on the cluster.
     pub(crate) fn operations_if(&self, is_requested: bool, target: Option<Target<'_>>) -> i32 {
         if is_requested { acl::operation_bits(target, self.permissions(target)) } else { i32::MIN }
+    }
+
+    /// Returns what ACLs deny while clients need no login. As in Kafka, all clients then have the name `ANONYMOUS`.
+    fn denied_without_login(&self, target: Target<'_>) -> Permissions {
+        let access = &self.service.store.catalog.schema().access;
+        if access.acl.is_empty() {
+            Permissions::default()
+        } else {
+            access.denied_at("ANONYMOUS", self.address, &target.resource())
+        }
     }
 
     pub(crate) fn may_see(&self, target: Target<'_>) -> bool {

@@ -82,8 +82,8 @@ impl DynamicConfig {
     }
 }
 
-/// Returns a limit that the tool for reassignments sets and removes. It has no effect.
-const fn throttle(name: &'static str) -> DynamicConfig {
+/// Returns a config that tools set and remove, and that has no effect here.
+const fn without_effect(name: &'static str) -> DynamicConfig {
     DynamicConfig { name, default: |_| i64::MAX, values: Values::Numbers(0..=i64::MAX) }
 }
 
@@ -97,10 +97,11 @@ static OF_GROUPS: [DynamicConfig; 8] = [
     LOCK_DURATION,
     SHARE_SESSION_TIMEOUT,
 ];
-static OF_BROKERS: [DynamicConfig; 3] = [
-    throttle("follower.replication.throttled.rate"),
-    throttle("leader.replication.throttled.rate"),
-    throttle("replica.alter.log.dirs.io.max.bytes.per.second"),
+static OF_BROKERS: [DynamicConfig; 4] = [
+    without_effect("follower.replication.throttled.rate"),
+    without_effect("leader.replication.throttled.rate"),
+    without_effect("replica.alter.log.dirs.io.max.bytes.per.second"),
+    without_effect("sasl.kerberos.min.time.before.relogin"),
 ];
 
 /// Returns the configs of a [`GROUP`] or a [`BROKER`].

@@ -156,9 +156,18 @@ def retention_goes_by_the_timestamps_of_records():
     soon("the old record is removed", lambda: reader.get_watermark_offsets(TopicPartition("old", 0), 20) == (1, 1))
 
 
+def a_denial_holds_without_logins():
+    wire = Connection()
+    denial = {"ResourceType": 2, "ResourceName": "old", "ResourcePatternType": 3, "Principal": "User:*", "Host": "*", "Operation": 4, "PermissionType": 2}
+    expect(errors(wire.call("CreateAcls", 3, Creations=[denial])), set())
+    fails(lambda: produce("old", [{"value": b"v"}]), "TOPIC_AUTHORIZATION_FAILED")
+    expect(errors(wire.call("ListOffsets", 1, Topics=[{"Name": "old", "Partitions": [{"Timestamp": -1}]}])), set())
+
+
 the_topic_of_offsets_shows_each_commit()
 groups_and_brokers_have_configs()
 an_operator_finds_and_aborts_a_transaction()
 a_session_names_only_changes_and_each_partition_gets_its_turn()
 retention_goes_by_the_timestamps_of_records()
+a_denial_holds_without_logins()
 say("done")

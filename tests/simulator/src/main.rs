@@ -22,7 +22,7 @@ const USAGE: &str =
 --topics     skips the seeds whose clients use no topic; with --directed, the bugs of others
 --transactions  lets the clients of all seeds run transactions; with --bugs, skips the bugs of others
 --restores   lets all seeds make restore points and restore one; with --directed, skips the bugs of others
---kafka      lets the clients of all seeds run Kafka's transactions; with --bugs, skips the bugs of others
+--kafka      lets the clients of all seeds run Kafka's transactions and groups; with --bugs, skips the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
 --bugs       injects each bug and prints how many seeds it takes to find it; fails if a bug is not found
 --directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it

@@ -16,8 +16,13 @@ fn jars(root: &Path, project: &str, home: &str) -> Result<PathBuf, Box<dyn Error
     Ok(java::jars(&target(root).join(home), &pom)?)
 }
 
+/// Returns the folder with the jars of Kafka's broker and tools.
+pub(crate) fn broker_jars(root: &Path) -> Result<PathBuf, Box<dyn Error>> {
+    jars(root, "pom.xml", "peers/kafka-applications")
+}
+
 fn beside_kafka(name: &str, root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
-    let jars = jars(root, "pom.xml", "peers/kafka-applications")?;
+    let jars = broker_jars(root)?;
     let mut program = Command::new(python::environment(root)?);
     program.arg(root.join(python::PROGRAMS).join(name)).arg(jars).arg(folder);
     Ok(program)

@@ -123,7 +123,7 @@ impl Evaluation<'_> {
                     stop => Ok(stop),
                 });
             }
-            PathExpr::Sign(sign, operand) => return for_each(&self.signed(sign, operand, place)?, sink),
+            PathExpr::Sign(sign, operand) => return self.signed(sign, operand, place, sink),
             PathExpr::Arithmetic(symbol, pair) => Jsonb::Number(self.calculate(symbol, pair, place)?),
             predicate => self.truth(predicate, place)?.map_or(Jsonb::Null, Jsonb::Bool),
         };
@@ -153,7 +153,7 @@ impl Evaluation<'_> {
         Ok(items)
     }
 
-    fn signed(&self, sign: &str, operand: &PathExpr, place: Place<'_>) -> SqlResult<Vec<Jsonb>> {
+    fn signed(&self, sign: &str, operand: &PathExpr, place: Place<'_>, sink: Sink<'_>) -> Outcome {
         let apply = |item| match item {
             Item::Json(Jsonb::Number(number)) => {
                 Ok(Jsonb::Number(if sign == "-" { number.negate() } else { number }))
@@ -163,7 +163,12 @@ impl Evaluation<'_> {
                 format!("operand of unary jsonpath operator {sign} is not a numeric value"),
             )),
         };
-        self.collect(operand, place, true)?.into_iter().map(apply).collect()
+        for item in self.collect(operand, place, true)? {
+            if sink(Item::Json(apply(item)?))?.is_break() {
+                return Ok(Break(()));
+            }
+        }
+        Ok(Continue(()))
     }
 
     fn calculate(&self, symbol: &str, [left, right]: &[PathExpr; 2], place: Place<'_>) -> SqlResult<Numeric> {
