@@ -160,8 +160,16 @@ const LIBRDKAFKA: Suite = Suite {
     revision: "v2.15.0",
     folders: &["packaging", "src", "src-cpp", "tests"],
     tests: Tests::Librdkafka("classic"),
+    protocol: ClientProtocol {
+        name: "kafka",
+        port: 0,
+        settings: &[
+            "kafka.partitions=4",
+            "kafka.min_session_timeout_ms=1000",
+            "kafka.retention_check_ms=1000",
+        ],
+    },
     nodes: 3,
-    ..KAFKA_PYTHON
 };
 
 /// SQLAlchemy's tests for dialects, with psycopg 3.

@@ -183,7 +183,7 @@ impl Group {
     }
 
     /// Removes the members whose time is over. If only classic members remain, they assign the partitions again themselves.
-    pub(super) fn tick(&mut self, now: Now) {
+    pub(crate) fn tick(&mut self, now: Now) {
         either!(self, group => group.tick(now));
         if let Some(generation) = self.with_consumers().and_then(|group| group.to_classic()) {
             let mut group = ClassicGroup::new(generation, now);

@@ -95,6 +95,11 @@ async fn delete(call: &Call, group_id: &str) -> Result<(), ErrorCode> {
     call.check(Permission::Drop, Target::Group(group_id))?;
     let leadership = call.service.coordinator.confirm_leadership().await?;
     leadership.check_exists(group_id)?;
+    // A session that has ended since the last tick must not prevent the deletion.
+    leadership.with_group(group_id, |group, now| {
+        group.tick(now);
+        Ok(())
+    })?;
     leadership
         .change((group_id, None), |group, _| {
             if group.is_empty() { Ok(Change::Delete) } else { Err(ErrorCode::NonEmptyGroup) }
