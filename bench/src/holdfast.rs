@@ -77,7 +77,9 @@ pub(crate) async fn start_with(
         "http",
         "node",
     ] {
-        command.arg("--listen").arg(format!("{protocol}=127.0.0.1:0"));
+        if !arguments.iter().any(|argument| argument.starts_with(&format!("{protocol}="))) {
+            command.arg("--listen").arg(format!("{protocol}=127.0.0.1:0"));
+        }
     }
     command.args(arguments);
     let listen = data.join("listen.json");
