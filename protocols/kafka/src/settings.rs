@@ -47,6 +47,10 @@ pub enum InjectedKafkaBug {
     KeepEpoch,
     /// A transaction counts as complete although a partition lacks its marker.
     SkipMarker,
+    /// A commit of offsets is accepted from anybody.
+    SkipFencing,
+    /// An acknowledgement of a share group is confirmed without being stored.
+    SkipAcknowledgement,
 }
 
 const WEEK_MS: u64 = 7 * 86_400_000;

@@ -76,6 +76,8 @@ bugs! {
     OverlapDelivered = "a partition takes a batch of the outbox whose first records it already has",
     EpochKept = "a producer of Kafka keeps its epoch at the end of a transaction",
     MarkerSkipped = "a transaction of Kafka counts as complete although a partition lacks its marker",
+    MemberNotFenced = "a consumer group accepts the offsets of a member that it has removed",
+    AcknowledgementLost = "a share group confirms an acknowledgement without storing it",
     ManifestAfterResume = "a restore point gets the manifest after the WAL has resumed",
     ManifestChangeIgnored = "maintenance goes on during a restore point, and its changes of the manifest are not noticed",
     ResumedAtMark = "a WAL resumes right after its own mark, before the other nodes have reached theirs",
@@ -195,7 +197,7 @@ impl Bug {
             Bug::TombstonesPurgedEarly => (3, &[Isolate, Kill]),
             Bug::ProducersNotFetched => (3, &[Isolate, Kill]),
             Bug::MoveFinishedEarly => (5, &[Members]),
-            Bug::EpochKept => (1, &[]),
+            Bug::EpochKept | Bug::MemberNotFenced | Bug::AcknowledgementLost => (1, &[]),
             Bug::MarkerSkipped => (3, &[Isolate, Kill]),
             Bug::LocksTrusted => (3, &[Transfer]),
             Bug::WindowLost => (3, &[Kill, PowerCut]),
@@ -383,7 +385,9 @@ impl Bug {
             Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
             Bug::IntentsNotLocked | Bug::PendingIgnored => return None,
-            Bug::EpochKept | Bug::MarkerSkipped => return None,
+            Bug::EpochKept | Bug::MarkerSkipped | Bug::MemberNotFenced | Bug::AcknowledgementLost => {
+                return None;
+            }
             Bug::DeliveryAssumed | Bug::OverlapDelivered => return None,
             Bug::MarkedAfterTimestamp | Bug::PreparedNotValidated | Bug::ReadsNotLocked => return None,
             Bug::SplitOverPrepared | Bug::MetadataIgnored | Bug::LeadershipTrusted => return None,
@@ -395,6 +399,8 @@ impl Bug {
         match self {
             Bug::EpochKept => Some(InjectedKafkaBug::KeepEpoch),
             Bug::MarkerSkipped => Some(InjectedKafkaBug::SkipMarker),
+            Bug::MemberNotFenced => Some(InjectedKafkaBug::SkipFencing),
+            Bug::AcknowledgementLost => Some(InjectedKafkaBug::SkipAcknowledgement),
             _ => None,
         }
     }

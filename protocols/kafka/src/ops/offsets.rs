@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use api::{Permission, Topic};
+use core_types::is_injected;
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
@@ -12,6 +13,7 @@ use crate::{
     errors::{ErrorCode, KafkaError},
     groups::{Change, CommittedOffset, Leadership, MemberName, PartitionKey},
     messages::*,
+    settings::InjectedKafkaBug,
 };
 
 /// Maximum size of the text that a consumer stores with an offset, in bytes.
@@ -115,10 +117,13 @@ async fn commit(
     let leadership = call.service.coordinator.confirm_leadership().await?;
     let user = call.user();
     let committed = leadership.change((&request.group_id, user.as_deref()), |group, now| {
-        Ok(Change::Commit {
-            generation: group.check_commit(name, request.generation_id_or_member_epoch, now)?,
-            offsets,
-        })
+        let generation = match group.check_commit(name, request.generation_id_or_member_epoch, now) {
+            Err(_) if is_injected!(call.service.settings.injected_bug, InjectedKafkaBug::SkipFencing) => {
+                i32::MAX
+            }
+            checked => checked?,
+        };
+        Ok(Change::Commit { generation, offsets })
     });
     committed.await
 }

@@ -11,7 +11,7 @@ use std::{
 
 use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Permit};
 use bytes::Bytes;
-use core_types::{GroupId, MemoryReservation};
+use core_types::{GroupId, MemoryReservation, is_injected};
 use record_batch::RecordBatchHeader;
 use runtime::sync::Mutex;
 use tokio::sync::{Notify, OwnedMutexGuard};
@@ -27,6 +27,7 @@ use crate::{
     groups::PartitionKey,
     messages::{AcknowledgementBatch, AcquiredRecords},
     ops::CountedBatches,
+    settings::InjectedKafkaBug,
 };
 
 /// Memory of a lock.
@@ -159,7 +160,9 @@ impl Member<'_> {
             batches,
             (&self.holder, self.delivery_limit(), self.now()),
         )?;
-        self.store(&step).await?;
+        if !is_injected!(self.client.service.settings.injected_bug, InjectedKafkaBug::SkipAcknowledgement) {
+            self.store(&step).await?;
+        }
         step.led.locks.change(changes, self.now() + self.lock_duration());
         step.led.count_memory();
         Ok(())
