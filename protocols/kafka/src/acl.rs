@@ -4,7 +4,7 @@
 
 use api::{AccessChange, AccessRules, AclKey, KeyInterval, Permission, Permissions, ResourceName};
 
-use crate::{NAME, client::Target, errors::KafkaError, messages::AclFilter};
+use crate::{NAME, errors::KafkaError, messages::AclFilter, target::Target};
 
 /// The value that matches everything in a filter, for each of the numbers below.
 const ANY: i8 = 1;

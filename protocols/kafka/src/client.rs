@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use api::{Action, KeyInterval, Permission, Permissions, Permit, Principal, ResourceName, Topic};
+use api::{Action, Permission, Permissions, Permit, Principal, ResourceName, Topic};
 use core_types::GroupId;
 use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, certificate_subject};
 use runtime::{
@@ -35,6 +35,7 @@ use crate::{
     sasl::{SaslLogin, SaslStep},
     service::Service,
     shares::ShareSession,
+    target::{Target, all_data},
     time_slice::TimeSlice,
 };
 
@@ -57,30 +58,6 @@ pub(crate) struct Client {
     is_dismissed: AtomicBool,
     /// `true` if the request that has just begun lets the next one begin before its response.
     lets_next_begin: AtomicBool,
-}
-
-/// A topic, a consumer group or a transactional id, by its name.
-#[derive(Clone, Copy)]
-pub(crate) enum Target<'a> {
-    Topic(&'a str),
-    Group(&'a str),
-    Transaction(&'a str),
-}
-
-impl Target<'_> {
-    fn resource(self) -> ResourceName {
-        let key = match self {
-            Target::Topic(name) => return Topic::resource(name),
-            Target::Group(name) => format!("group/{name}"),
-            Target::Transaction(name) => format!("transaction/{name}"),
-        };
-        ResourceName::Data(NAME.to_owned(), KeyInterval::single(key.as_bytes()))
-    }
-}
-
-/// Returns the resource that contains all topics and groups.
-pub(crate) fn all_data() -> ResourceName {
-    ResourceName::Data(NAME.to_owned(), KeyInterval::all())
 }
 
 impl Client {

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeMap;
 
-use core_types::MemoryReservation;
+use core_types::{MemoryPool, MemoryReservation};
+use runtime::Entropy;
 
 use crate::{
-    client::Client,
     errors::ErrorCode,
     messages::{FetchPartition, FetchRequest, FetchTopic, FetchableTopicResponse, PartitionData},
 };
@@ -70,13 +70,16 @@ impl Session {
 
 impl Fetches {
     /// Gives a request all partitions of its session. Returns the id of the session, or 0 if the request has none.
-    pub(crate) fn begin(&mut self, client: &Client, request: &mut FetchRequest) -> Result<i32, ErrorCode> {
+    pub(crate) fn begin(
+        &mut self,
+        (entropy, pool): (&Entropy, &MemoryPool),
+        request: &mut FetchRequest,
+    ) -> Result<i32, ErrorCode> {
         let known = self.session.take_if(|session| session.id == request.session_id);
         if request.session_epoch < FIRST_EPOCH {
             return Ok(0);
         } else if request.session_epoch == FIRST_EPOCH {
-            let (id, memory) =
-                ((client.service.entropy.u64() >> 33).max(1) as i32, client.budget.pool().reserve(0));
+            let (id, memory) = ((entropy.u64() >> 33).max(1) as i32, pool.reserve(0));
             let mut session = Session { id, epoch: FIRST_EPOCH, topics: BTreeMap::new(), memory };
             self.session = (session.update(request) && !session.topics.is_empty()).then_some(session);
             return Ok(self.session.as_ref().map_or(0, |session| session.id));

@@ -7,6 +7,7 @@
 //!   `classic` has those of the classic protocol, and `consumer` and `assignors` those of the consumer protocol.
 //!   `consumer_format` reads the subscriptions and assignments of classic consumers.
 //! - `transaction` has the rules by which transactions begin and end. They are a part of the replicated state.
+//! - `window` is the progress of a share group in a partition, which is stored as an offset.
 //! - `coordinator` connects them, and runs the timers. `inspection` shows the state to operators.
 
 mod account;
@@ -23,6 +24,7 @@ mod records;
 mod store;
 mod stored_group;
 mod transaction;
+mod window;
 
 pub(crate) use self::{
     assignors::ASSIGNORS,
@@ -36,4 +38,5 @@ pub(crate) use self::{
     records::{Change, CommittedOffset, Generation, MemberRecord, PartitionKey},
     store::GroupStore,
     transaction::{Producer, TRANSACTION_STATES, TransactionChange, TransactionStatus},
+    window::{WINDOW_RECORDS, Window},
 };

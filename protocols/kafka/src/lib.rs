@@ -6,7 +6,7 @@
 //! - `batch_check` and `records` look into record batches.
 //! - `groups` coordinates consumer groups and transactions, and stores them in a Raft group.
 //! - `markers` tells partitions of the transactions.
-//! - `shares` hands the records of a partition to the members of share groups.
+//! - `shares` remembers which member of a share group has which record.
 
 #[macro_use]
 mod wire;
@@ -43,6 +43,7 @@ mod settings;
 mod shares;
 #[cfg(any(test, feature = "simulator-access"))]
 pub mod simulator_access;
+mod target;
 mod time_slice;
 mod topic_metrics;
 mod topic_settings;
@@ -52,3 +53,6 @@ pub use settings::InjectedKafkaBug;
 
 /// The protocol's name in metrics, log lines, resources, and the addresses of nodes.
 const NAME: &str = api::LOGS_LISTENER;
+
+/// The Raft group that stores consumer groups and transactions.
+const RAFT_GROUP: core_types::GroupId = core_types::GroupId(3);

@@ -17,11 +17,13 @@ mod membership;
 mod metadata;
 mod mixed_groups;
 mod offsets;
+mod offsets_records;
 mod produce;
 mod produce_check;
 mod quotas;
 mod reassignments;
 mod share_admin;
+mod share_delivery;
 mod share_fetch;
 mod share_members;
 mod transaction_admin;
@@ -36,8 +38,8 @@ use metrics::Counter;
 use protocol_common::{BoxFuture, request_counter};
 use runtime::panics;
 
+pub(crate) use self::call::Response;
 use self::call::{Call, respond};
-pub(crate) use self::{call::Response, counted_read::CountedBatches};
 use crate::{
     NAME,
     client::Client,

@@ -12,9 +12,7 @@ use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, compute::ComputeQueue, net::Listener, task::cores};
 
 use crate::{
-    NAME,
-    client::all_data,
-    connection,
+    NAME, connection,
     groups::{GroupCoordinator, GroupStore},
     markers::run_transactions,
     ops::Counters,
@@ -23,17 +21,15 @@ use crate::{
     service::Service,
     settings::Settings,
     shares::SharePartitions,
+    target::all_data,
     topic_metrics::{self, Traffic},
 };
-
-/// Raft group of the consumer groups and the transactions.
-pub(crate) const GROUP: GroupId = GroupId(3);
 
 /// The protocol, as the server sees it.
 pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     name: NAME,
     port: 9092,
-    groups: &[(GROUP, NAME)],
+    groups: &[(crate::RAFT_GROUP, NAME)],
     sends_urls: true,
     is_announced: false,
     has_named_listeners: true,
@@ -50,7 +46,7 @@ impl ProtocolSettings for Settings {
 
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
         (self.tls, self.connections.quota, self.disk) = (setup.tls, setup.quota, Some(setup.disk));
-        Arc::new(KafkaServer::new(GROUP, *self, setup.clock, setup.entropy))
+        Arc::new(KafkaServer::new(crate::RAFT_GROUP, *self, setup.clock, setup.entropy))
     }
 }
 

@@ -129,7 +129,9 @@ impl Service {
     /// Returns a topic as this node knows it. It may be the [topic of offsets](offsets_topic).
     pub(crate) fn topic_named(&self, name: &str) -> Option<Arc<Topic>> {
         match name {
-            offsets_topic::NAME => Some(offsets_topic::describe(self)),
+            offsets_topic::NAME => {
+                Some(offsets_topic::describe(&self.store.catalog.cluster(), self.coordinator.leader()))
+            }
             _ => self.store.logs.topics().named(name).cloned(),
         }
     }
@@ -137,7 +139,9 @@ impl Service {
     /// Works like [`Service::topic_named`].
     pub(crate) fn topic_with_id(&self, id: u128) -> Option<Arc<Topic>> {
         match id {
-            offsets_topic::ID => Some(offsets_topic::describe(self)),
+            offsets_topic::ID => {
+                Some(offsets_topic::describe(&self.store.catalog.cluster(), self.coordinator.leader()))
+            }
             _ => self.store.logs.topics().with_id(id).cloned(),
         }
     }
@@ -145,7 +149,9 @@ impl Service {
     /// Returns the last known leader of a partition of any topic.
     pub(crate) fn leader(&self, partition: GroupId) -> Option<PartitionLeader> {
         match partition {
-            crate::server::GROUP => offsets_topic::leader(self),
+            crate::RAFT_GROUP => {
+                Some(offsets_topic::leader(&self.store.catalog.cluster(), self.coordinator.leader()?))
+            }
             _ => self.store.logs.leader(partition),
         }
     }

@@ -1,19 +1,16 @@
-//! Hands the records of a partition to the members of share groups, one member at a time (KIP-932, ADR 64).
+//! Remembers which member of a share group has which record (KIP-932, ADR 64). None of this is stored.
 //!
-//! - `window` is the durable progress of a group in a partition. The coordinator's Raft group stores it as an offset.
-//! - `locks` says which member has which record. Only the memory of the partition's leader has it.
-//! - `delivery` reads both, acquires or acknowledges records, and stores the new progress.
+//! - `locks` are the records that members have acquired in one partition. `partitions` has those of all groups and partitions.
 //! - `session` is what a connection remembers of its member.
 
-mod delivery;
 mod locks;
+mod partitions;
 mod session;
-mod window;
 
 pub(crate) use self::{
-    delivery::{Acquired, Member, SharePartitions},
+    locks::Holder,
+    partitions::{LOCK_BYTES, PartitionLocks, SharePartitions},
     session::ShareSession,
-    window::{WINDOW_RECORDS, Window},
 };
 
 /// Maximum length of the id of a share group.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use crate::{schema::Deferral, system::SessionState};
+use crate::schema::{DatabaseSchema, Deferral};
 
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct ConstraintModes {
@@ -18,18 +18,21 @@ pub(crate) struct ConstraintModes {
 impl ConstraintModes {
     /// Returns the modes of a session after `SET CONSTRAINTS`. No names stand for `ALL`.
     pub(crate) fn after(
-        state: &SessionState,
+        &self,
+        (schema, search_path): (&DatabaseSchema, &[String]),
         names: &[QualifiedName],
         are_deferred: bool,
     ) -> SqlResult<ConstraintModes> {
         let mut modes = if names.is_empty() {
             ConstraintModes { all: Some(are_deferred), named: BTreeMap::new() }
         } else {
-            state.constraint_modes.clone()
+            self.clone()
         };
         for name in names {
             modes.named.extend(
-                deferrable_constraints(state, name, are_deferred)?.into_iter().map(|oid| (oid, are_deferred)),
+                deferrable_constraints((schema, search_path), name, are_deferred)?
+                    .into_iter()
+                    .map(|oid| (oid, are_deferred)),
             );
         }
         Ok(modes)
@@ -53,12 +56,12 @@ impl ConstraintModes {
 
 /// Returns the OIDs of the deferrable constraints with this name, from the first namespace that has the name.
 fn deferrable_constraints(
-    state: &SessionState,
+    (schema, search_path): (&DatabaseSchema, &[String]),
     name: &QualifiedName,
     are_deferred: bool,
 ) -> SqlResult<Vec<u32>> {
-    for namespace in state.schema.namespaces_for(name, state.search_path()) {
-        let tables = state.schema.tables.values().filter(|table| table.namespace == namespace);
+    for namespace in schema.namespaces_for(name, search_path) {
+        let tables = schema.tables.values().filter(|table| table.namespace == namespace);
         let all = tables.flat_map(|table| {
             let keys = table
                 .indexes
@@ -79,8 +82,8 @@ fn deferrable_constraints(
         if !found.is_empty() {
             let mut oids =
                 BTreeSet::from_iter(found.into_iter().filter_map(|(_, oid, deferral)| deferral.map(|_| oid)));
-            let roots = state.schema.tables.values().filter(|table| table.partition_of.is_none());
-            for partition in roots.flat_map(|root| state.schema.descendants(root)) {
+            let roots = schema.tables.values().filter(|table| table.partition_of.is_none());
+            for partition in roots.flat_map(|root| schema.descendants(root)) {
                 oids.extend(Vec::from_iter(oids.iter().filter_map(|oid| partition.copy_of(*oid))));
             }
             return Ok(oids.into_iter().collect());

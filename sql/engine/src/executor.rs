@@ -31,6 +31,7 @@ mod modify;
 mod mutations;
 mod nesting;
 mod partitions;
+pub(crate) mod prepared_sql;
 mod references;
 mod routines;
 mod routing;
@@ -103,7 +104,6 @@ use crate::{
     rows::StoredRow,
     schema::{DatabaseSchema, Sequence, StorageId, is_temporary},
     sequences::Sequences,
-    session::PreparedSql,
     spill::{KeptRows, RowBuffer, SpillSpace},
     statistics::{RowChanges, Statistics, TableSummary},
     system::SessionState,
@@ -129,7 +129,7 @@ pub(crate) struct Services {
     pub(crate) advisory_locks: Mutex<SessionLocks>,
     pub(crate) routines: Mutex<RoutineCache>,
     /// The statements of `PREPARE`, which functions can run too.
-    pub(crate) named_statements: Mutex<BTreeMap<String, Arc<PreparedSql>>>,
+    pub(crate) named_statements: Mutex<BTreeMap<String, Arc<prepared_sql::PreparedSql>>>,
     /// Runs a schema change for a function, and returns its tag.
     pub(crate) change_schema: fn(&mut Executor<'_>, &SchemaStatement) -> RunResult<String>,
     /// See [`Settings::outbox_bytes`](crate::Settings::outbox_bytes).

@@ -192,7 +192,7 @@ fn scripts() -> Vec<Vec<u8>> {
         "SELECT jsonb_path_query('{\"a\":{\"b\":2}}', '$.** ? (@.b > 1 || @ starts with \"x\").keyvalue().value + 1')\n\
          SELECT range_agg(r) * '{[2,5),[7,)}' - int4multirange(int4range(3, 4)) FROM (VALUES ('[1,9)'::int4range)) v (r)",
         "CREATE AGGREGATE g(int) (SFUNC = array_append, STYPE = int[]); DECLARE s SCROLL CURSOR WITH HOLD FOR SELECT g(1)\n\
-         DO $$ DECLARE c refcursor := 's'; a int[]; BEGIN FETCH LAST FROM c INTO a; MOVE BACKWARD 2 c; END $$; FETCH ABSOLUTE -1 s",
+         DO $$ DECLARE c refcursor := 's'; a int[]; BEGIN FETCH LAST FROM c INTO a; MOVE BACKWARD 2 IN c; END $$; FETCH ABSOLUTE -1 s",
         "SELECT to_char(-1.5, 'S0,9.9'), to_number('1-', '9MI'), to_timestamp('5 dec 99 +2', 'DD Mon YY TZH')\n\
          SELECT ts_headline('a.b/c ran <i>x@y.de', websearch_to_tsquery('\"run x\" or -c')), word_similarity('ab', 'b ä')\n\
          SELECT * FROM json_to_record('{\"a\":[[1]]}') x (a int[], b text)",

@@ -48,7 +48,6 @@ const NEW_HEADER: Header = Header { version: 0, next_oid: FIRST_USER_OID, has_ne
 
 /// The value of a [`definition_key`].
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
-#[expect(clippy::large_enum_variant, reason = "only one value exists at a time")]
 enum Definition<'a> {
     Namespace(Cow<'a, Namespace>),
     Table(Cow<'a, Table>),

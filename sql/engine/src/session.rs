@@ -49,7 +49,6 @@ use sql_syntax::{
 use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
-pub(crate) use self::prepared::{check_argument_count, undefined_statement};
 use self::{
     control::Block,
     cursor_locks::CursorLocks,
@@ -58,10 +57,10 @@ use self::{
 };
 pub use self::{
     copy::CopyTarget,
-    prepared::{ParsedStatement, PreparedSql, StatementKind},
     supervisor::Supervisor,
     timed::{ReadWriteMode, TimedTransaction},
 };
+pub use crate::executor::prepared_sql::{ParsedStatement, PreparedSql, StatementKind};
 use crate::{
     access::Privilege,
     activity::{Registration, SessionActivity},

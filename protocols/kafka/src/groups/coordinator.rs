@@ -28,12 +28,12 @@ use super::{
     store::{self, GroupStore},
     stored_group::StoredGroup,
     transaction::{Stage, Transaction, TransactionChange, TransactionStatus},
+    window::Window,
 };
 use crate::{
     errors::ErrorCode,
     offsets_topic,
     quotas::{Direction, Entity},
-    shares::Window,
 };
 
 const TICK: Duration = Duration::from_millis(100);

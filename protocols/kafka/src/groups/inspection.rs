@@ -11,8 +11,8 @@ use super::{
     records::{CommittedOffset, Generation, ITEM_BYTES, PartitionKey},
     stored_group::StoredGroup,
     transaction::{Producer, Stage, TransactionSummary},
+    window::Window,
 };
-use crate::shares::Window;
 
 /// Memory of the records that one call reads from the log of offsets, unless the first one is larger.
 const READ_BYTES: usize = 512 << 10;

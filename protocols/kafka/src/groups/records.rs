@@ -25,7 +25,7 @@ pub(crate) struct CommittedOffset {
     pub(crate) committed_ms: u64,
     /// Position in the [log of offsets](super::offsets_log). It is assigned when the commit is applied.
     pub(crate) position: i64,
-    /// For a share group, the states of its [window](crate::shares::Window), which begins at `offset`.
+    /// For a share group, the states of its [window](super::Window), which begins at `offset`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) states: Option<Bytes>,
 }
@@ -33,9 +33,7 @@ pub(crate) struct CommittedOffset {
 impl CommittedOffset {
     pub(super) fn memory_bytes(&self) -> usize {
         // A whole window counts, so that an acknowledgement never needs further memory.
-        3 * ITEM_BYTES / 4
-            + self.metadata.len()
-            + self.states.as_ref().map_or(0, |_| crate::shares::WINDOW_RECORDS)
+        3 * ITEM_BYTES / 4 + self.metadata.len() + self.states.as_ref().map_or(0, |_| super::WINDOW_RECORDS)
     }
 }
 

@@ -7,12 +7,13 @@ use regex_lite::{Regex, RegexBuilder};
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
-    client::{Client, Target},
+    client::Client,
     dynamic_configs::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
     errors::{ErrorCode, KafkaError},
     groups::{ASSIGNORS, Group, Heartbeat, JOINING, MAX_MEMBER_ID_BYTES, Profile, Subscription, by_topic},
     messages::*,
     request_work::within_memory,
+    target::Target,
     wire::Nullable,
 };
 

@@ -15,17 +15,17 @@ use super::{
     call::{Call, Response, respond},
     counted_read::CountedBatches,
     list_offsets::{READ_COMMITTED, Searched},
+    offsets_records,
 };
 use crate::{
+    RAFT_GROUP,
     errors::{ErrorCode, KafkaError},
     fetch_session::TopicKey,
     messages::{
         AbortedTransaction, FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse,
         PartitionData,
     },
-    offsets_topic,
     quotas::Direction,
-    server::GROUP,
     service::broker_id,
     wire::{Encode, Pieces, Writer},
 };
@@ -83,7 +83,7 @@ struct Pass<'a> {
 }
 
 pub(super) async fn fetch(call: Call, mut request: FetchRequest) -> Response {
-    let begun = call.fetches.lock().begin(&call, &mut request);
+    let begun = call.fetches.lock().begin((&call.service.entropy, call.budget.pool()), &mut request);
     let session_id = match begun {
         Ok(session_id) => session_id,
         Err(error_code) => return respond(FetchResponse { error_code, ..Default::default() }),
@@ -202,11 +202,11 @@ impl<'a> Pass<'a> {
         wanted: &FetchPartition,
     ) -> Result<PartitionData, KafkaError> {
         let (permit, group) = self.call.partition(topic, wanted.partition, Action::Read)?;
-        let data = if group == GROUP {
+        let data = if group == RAFT_GROUP {
             self.retry_after = self.retry_after.min(OFFSETS_RETRY);
             let found = match self.is_full() {
-                true => offsets_topic::read(self.call, -1, 0).await?,
-                false => offsets_topic::read(self.call, wanted.fetch_offset, self.room(wanted)).await?,
+                true => offsets_records::read(self.call, -1, 0).await?,
+                false => offsets_records::read(self.call, wanted.fetch_offset, self.room(wanted)).await?,
             };
             self.take(CountedBatches::new(found, self.call.budget.pool()), wanted)
         } else if self.serves_as_follower(group, wanted) {

@@ -4,13 +4,13 @@ use api::Permission;
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
-    client::Target,
     errors::ErrorCode,
     groups::{Change, Group, Leadership},
     messages::{
         DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse, DescribeGroupsRequest,
         DescribeGroupsResponse, DescribedGroup, ListGroupsRequest, ListGroupsResponse, ListedGroup,
     },
+    target::Target,
 };
 
 /// Lists the groups that this node coordinates. Clients ask all brokers.

@@ -11,9 +11,9 @@ use super::{
     call::Call, offsets::partition_key, produce_check::CheckedRequest, transactions::add_partitions,
 };
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     groups::{PartitionKey, Producer},
+    target::Target,
 };
 
 /// First version of Produce that adds its partitions.

@@ -102,11 +102,11 @@ pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Res
 }
 
 async fn find_in_offsets_topic(call: &Call, timestamp: i64) -> Result<Option<(i64, i64)>, KafkaError> {
-    let end = offsets_topic::confirmed_end(&call.service).await?;
+    let end = super::offsets_records::confirmed_end(&call.service).await?;
     Ok(match timestamp {
         LATEST => Some((end, -1)),
         EARLIEST | EARLIEST_LOCAL => Some((0, -1)),
-        0.. => offsets_topic::find_time(call, timestamp).await,
+        0.. => super::offsets_records::find_time(call, timestamp).await,
         _ => None,
     })
 }

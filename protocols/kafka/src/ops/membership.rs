@@ -7,7 +7,6 @@ use super::{
     mixed_groups::{self, is_mixed},
 };
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     groups::{Join, Leadership, MemberName, MemberRecord},
     messages::{
@@ -16,6 +15,7 @@ use crate::{
         MemberResponse, SyncGroupRequest, SyncGroupResponse,
     },
     service::{Broker, broker_id},
+    target::Target,
 };
 
 /// The values of `key_type` for consumer groups and for transactional ids.

@@ -7,7 +7,6 @@ use core_types::NodeId;
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
         DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse, MetadataRequest,
@@ -16,6 +15,7 @@ use crate::{
     },
     offsets_topic,
     service::{Broker, Service, broker_id, check_topic_name},
+    target::Target,
 };
 
 /// The value of `endpoint_type` that asks for brokers, not for controllers.
@@ -33,8 +33,12 @@ pub(super) async fn metadata(call: Call, request: MetadataRequest) -> Response {
     match request.topics.filter(|named| call.version > 0 || !named.is_empty()) {
         None => {
             // As in Kafka, the topic of offsets is listed once there are groups.
-            let offsets =
-                call.service.coordinator.has_offsets_log().then(|| offsets_topic::describe(&call.service));
+            let offsets = call
+                .service
+                .coordinator
+                .has_offsets_log()
+                .then(|| call.service.topic_named(offsets_topic::NAME))
+                .flatten();
             for topic in logs.topics().iter().chain(&offsets) {
                 call.pause().await;
                 if call.may_see(Target::Topic(&topic.name)) {

@@ -2,13 +2,13 @@
 
 use super::call::Call;
 use crate::{
-    client::Target,
     errors::ErrorCode,
     groups::{
         CONSUMER, ClassicSubscription, Heartbeat, JOINING, Join, Leadership, MAX_MEMBER_ID_BYTES,
         MAX_PROTOCOLS, MemberName, Subscription, classic_profile, write_assignment,
     },
     messages::{JoinGroupResponse, SyncGroupRequest, SyncGroupResponse},
+    target::Target,
 };
 
 /// The group has become a classic one since the request began. Clients repeat their request after this error.

@@ -9,11 +9,11 @@ use core_types::is_injected;
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     groups::{Change, CommittedOffset, Leadership, MemberName, PartitionKey},
     messages::*,
     settings::InjectedKafkaBug,
+    target::Target,
 };
 
 /// Maximum size of the text that a consumer stores with an offset, in bytes.

@@ -12,11 +12,11 @@ use super::{
     offsets::{partition_key, visible_partitions},
 };
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     groups::{Change, CommittedOffset, Group},
     messages::*,
     shares::MAX_GROUP_BYTES,
+    target::Target,
 };
 
 pub(super) async fn describe_share_group_offsets(

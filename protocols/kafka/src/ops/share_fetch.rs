@@ -9,14 +9,15 @@ use tokio::sync::Notify;
 use super::{
     call::{Call, Response, respond},
     fetch::max_response_bytes,
+    share_delivery::{Acquired, Member},
 };
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
-    groups::PartitionKey,
+    groups::{PartitionKey, WINDOW_RECORDS},
     messages::*,
     quotas::Direction,
-    shares::{Acquired, MAX_GROUP_BYTES, Member, ShareSession, WINDOW_RECORDS},
+    shares::{MAX_GROUP_BYTES, ShareSession},
+    target::Target,
     wire::Pieces,
 };
 

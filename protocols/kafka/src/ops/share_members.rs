@@ -4,12 +4,12 @@ use api::{Permission, Topic, Topics};
 
 use super::call::{Call, Response, distinct, respond};
 use crate::{
-    client::Target,
     dynamic_configs::{SHARE_HEARTBEAT_INTERVAL, SHARE_SESSION_TIMEOUT},
     errors::{ErrorCode, KafkaError},
     groups::{Group, Heartbeat, JOINING, Profile, Subscription},
     messages::*,
     shares::MAX_GROUP_BYTES,
+    target::Target,
     wire::Nullable,
 };
 

@@ -10,11 +10,11 @@ use super::{
     offsets::partition_key,
 };
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     groups::{PartitionKey, Producer, TRANSACTION_STATES, TransactionChange},
     markers,
     messages::*,
+    target::Target,
 };
 
 pub(super) async fn describe_producers(call: Call, request: DescribeProducersRequest) -> Response {
@@ -36,7 +36,7 @@ pub(super) async fn describe_producers(call: Call, request: DescribeProducersReq
             let found =
                 call.partition(&topic, partition_index, Action::Read).and_then(
                     |(permit, group)| match group {
-                        crate::server::GROUP => Ok(Vec::new()),
+                        crate::RAFT_GROUP => Ok(Vec::new()),
                         _ => {
                             call.service.store.logs.producers(permit, group).map_err(KafkaError::of_partition)
                         }

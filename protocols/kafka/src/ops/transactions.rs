@@ -13,12 +13,12 @@ use super::{
     offsets::{NewOffsets, partition_key},
 };
 use crate::{
-    client::Target,
     errors::ErrorCode,
     groups::{MemberName, PartitionKey, Producer, TransactionChange, TransactionStatus},
     markers,
     messages::*,
     settings::InjectedKafkaBug,
+    target::Target,
 };
 
 /// First version of EndTxn and of TxnOffsetCommit that belongs to version 2 of transactions.

@@ -6,8 +6,11 @@ use std::{
     time::Duration,
 };
 
-use super::window::{WINDOW_RECORDS, Window};
-use crate::{errors::ErrorCode, messages::AcknowledgementBatch};
+use crate::{
+    errors::ErrorCode,
+    groups::{WINDOW_RECORDS, Window},
+    messages::AcknowledgementBatch,
+};
 
 /// The types of acknowledgements. The others, up to `RENEW`, finish their record: a gap, its acceptance, and its rejection.
 const RELEASE: u8 = 2;
@@ -29,37 +32,37 @@ impl Lock {
 }
 
 #[derive(Default)]
-pub(super) struct Locks(BTreeMap<i64, Lock>);
+pub(crate) struct Locks(BTreeMap<i64, Lock>);
 
 /// The changes of the locks that follow once the new window is stored: the offsets, each with `true` if its lock is renewed.
-pub(super) type LockChanges = Vec<(i64, bool)>;
+pub(crate) type LockChanges = Vec<(i64, bool)>;
 
 impl Locks {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub(super) fn contains(&self, offset: i64) -> bool {
+    pub(crate) fn contains(&self, offset: i64) -> bool {
         self.0.contains_key(&offset)
     }
 
     /// Returns whether all locks have ended by their time before `time`.
-    pub(super) fn ended_before(&self, time: Duration) -> bool {
+    pub(crate) fn ended_before(&self, time: Duration) -> bool {
         self.0.values().all(|lock| lock.until < time)
     }
 
-    pub(super) fn acquire(&mut self, offset: i64, holder: &Holder, until: Duration) {
+    pub(crate) fn acquire(&mut self, offset: i64, holder: &Holder, until: Duration) {
         self.0.insert(offset, Lock { holder: Arc::downgrade(holder), until });
     }
 
     /// Counts a failed delivery for each lock that has ended.
-    pub(super) fn expire(&self, window: &mut Window, limit: u8, now: Duration) -> LockChanges {
+    pub(crate) fn expire(&self, window: &mut Window, limit: u8, now: Duration) -> LockChanges {
         let ended = self.0.iter().filter(|(_, lock)| lock.has_ended(now));
         ended.map(|(offset, _)| (*offset, false)).inspect(|(offset, _)| window.fail(*offset, limit)).collect()
     }
 
     /// Applies acknowledgements to the window. After an error, the caller must drop the window.
-    pub(super) fn acknowledge(
+    pub(crate) fn acknowledge(
         &self,
         window: &mut Window,
         batches: &[AcknowledgementBatch],
@@ -91,7 +94,7 @@ impl Locks {
     }
 
     /// Removes locks, or lets them last `until`.
-    pub(super) fn change(&mut self, changes: LockChanges, until: Duration) {
+    pub(crate) fn change(&mut self, changes: LockChanges, until: Duration) {
         for (offset, is_renewed) in changes {
             match self.0.get_mut(&offset) {
                 Some(lock) if is_renewed => lock.until = until,

@@ -45,8 +45,7 @@ impl Binder<'_> {
             }
         };
         // The constant for `tableoid` counts as a read of the row too.
-        self.references
-            .extend(scalar.own_slots().into_iter().copied().chain(key_slot.filter(|_| is_written)));
+        self.references.extend(scalar.own_slots().iter().copied().chain(key_slot.filter(|_| is_written)));
         Ok(Some(Typed::new(scalar, sql_type, at)))
     }
 

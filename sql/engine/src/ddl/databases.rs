@@ -110,7 +110,7 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
         return Err(SqlError::unsupported(format_args!("dropping the database \"{name}\"")).into());
     }
     let schema = load_schema(&executor.transaction(), &database, executor.tier)?;
-    for storage in storages(&schema).into_iter().chain([Sequence::of_transactions(database.oid).storage]) {
+    for storage in storages(&schema).chain([Sequence::of_transactions(database.oid).storage]) {
         executor.drop_storage(storage);
     }
     for key in remove_database(&mut executor.transaction_mut(), &schema)? {

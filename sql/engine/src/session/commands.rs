@@ -7,10 +7,7 @@ use sql_syntax::ast::{
 };
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
-use super::{
-    CopyTarget, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus,
-    check_argument_count,
-};
+use super::{CopyTarget, ParsedStatement, PreparedSql, SqlSession, StatementOutcome, TransactionStatus};
 use crate::{
     activity::shown_text,
     binder::{bind_arguments, resolve_type},
@@ -339,7 +336,11 @@ impl SqlSession {
         prepared: &PreparedSql,
         arguments: &[Expr],
     ) -> SqlResult<Vec<Datum>> {
-        check_argument_count(name, arguments.len(), prepared.parameter_types().len())?;
+        crate::executor::prepared_sql::check_argument_count(
+            name,
+            arguments.len(),
+            prepared.parameter_types().len(),
+        )?;
         self.take_snapshot().await?;
         self.evaluate_constants(arguments, prepared.parameter_types(), "EXECUTE").await
     }

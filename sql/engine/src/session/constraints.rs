@@ -5,7 +5,6 @@ use sql_types::SqlResult;
 
 use super::{SqlSession, StatementOutcome, run::Job};
 use crate::{
-    constraint_modes::ConstraintModes,
     executor::DeferredCheck,
     limits::{QueryMemory, Reservation},
 };
@@ -55,7 +54,11 @@ impl SqlSession {
         if !names.is_empty() {
             self.take_snapshot().await?;
         }
-        self.state.constraint_modes = ConstraintModes::after(&self.state, names, are_deferred)?;
+        self.state.constraint_modes = self.state.constraint_modes.after(
+            (&self.state.schema, self.state.search_path()),
+            names,
+            are_deferred,
+        )?;
         if let Some(block) = self.block.as_mut().filter(|_| !are_deferred) {
             // The checks before the last savepoint stay, because a rollback may undo what lets them pass now.
             let (kept, is_due) =

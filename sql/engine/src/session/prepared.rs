@@ -4,201 +4,26 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::MemoryReservation;
 use core_types::ReadTier;
-use runtime::sync::ConnectionMutex;
-use sql_syntax::{
-    Dialect, STEPS_PER_TEXT_BYTE,
-    ast::{SchemaStatement, Statement},
-};
+
+use sql_syntax::{Dialect, STEPS_PER_TEXT_BYTE, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
 
 use super::{SqlSession, control::OpenTransaction, run::lost_error};
 use crate::{
     activity::shown_text,
     binder::bind_statement,
-    executor::{Attempts, CachedPlan, Executor, estimated_memory, refuse_waits},
+    executor::{
+        Attempts, CachedPlan, Executor, estimated_memory,
+        prepared_sql::{ParsedStatement, PreparedSql, undefined_statement},
+        refuse_waits,
+    },
     limits::{QueryMemory, Reservation},
     plan::Plan,
-    results::ResultColumn,
     schema::FIRST_USER_OID,
 };
 
 /// Total length of the texts whose statements and plans a session remembers, for clients that name no statements.
 const MAX_RECENT_BYTES: usize = 16 << 10;
-
-/// A statement with correct syntax. Its clones share one cached plan.
-#[derive(Clone, Debug)]
-pub struct ParsedStatement(Option<Arc<Parsed>>);
-
-#[derive(Debug)]
-struct Parsed {
-    statement: Statement,
-    /// The names of the parameters, in GoogleSQL.
-    parameter_names: Vec<String>,
-    /// The change stream that the text reads. The statement then only computes the arguments.
-    change_stream: Option<String>,
-    text_bytes: usize,
-    shown_text: Arc<str>,
-    plan: ConnectionMutex<Option<(Arc<CachedPlan>, DeclaredTypes)>>,
-}
-
-/// The types that a client has declared for the parameters. `None` if the statement cannot have parameters.
-type DeclaredTypes = Option<Vec<Option<TypeTree>>>;
-
-/// The kinds of statements that Spanner's requests tell apart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StatementKind {
-    /// A query.
-    Query,
-    /// `INSERT`, `UPDATE` or `DELETE`.
-    Change,
-    /// A change of the schema of the session's database that can run in a transaction.
-    Definition,
-    /// Any other statement.
-    Other,
-}
-
-impl ParsedStatement {
-    /// Returns the statement of an empty text.
-    pub fn empty() -> ParsedStatement {
-        ParsedStatement(None)
-    }
-
-    /// Returns a statement that has no text. A name in it may be longer than the parser allows.
-    pub fn of_schema_change(change: SchemaStatement) -> ParsedStatement {
-        let shown = shown_text(crate::command_names::command_name(&change));
-        ParsedStatement::new(Statement::Schema(Box::new(change)), 0, shown)
-    }
-
-    /// Returns the name of each parameter in lower case, if the statement is GoogleSQL.
-    pub fn parameter_names(&self) -> &[String] {
-        self.0.as_ref().map_or(&[], |parsed| &parsed.parameter_names)
-    }
-
-    /// Returns the name of the change stream that the text reads. Executing the statement only computes that call's arguments.
-    pub fn change_stream(&self) -> Option<&str> {
-        self.0.as_ref()?.change_stream.as_deref()
-    }
-
-    /// Returns the kind of the statement.
-    pub fn kind(&self) -> StatementKind {
-        match self.0.as_ref().map(|parsed| &parsed.statement) {
-            Some(Statement::Query(_)) => StatementKind::Query,
-            Some(Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)) => StatementKind::Change,
-            Some(Statement::Schema(change)) if crate::command_names::must_run_alone(change).is_none() => {
-                StatementKind::Definition
-            }
-            _ => StatementKind::Other,
-        }
-    }
-
-    /// Returns the cursor and the number of rows if the statement is `MOVE`. The name may be that of a portal, which
-    /// only the protocol knows.
-    pub fn moved_cursor(&self) -> Option<(&str, Option<u64>)> {
-        match &self.0.as_ref()?.statement {
-            Statement::Fetch { cursor, direction, count, is_move: true } => {
-                Some((cursor, direction.next_rows(*count)?))
-            }
-            _ => None,
-        }
-    }
-
-    pub(super) fn new(statement: Statement, text_bytes: usize, shown_text: Arc<str>) -> ParsedStatement {
-        ParsedStatement::in_dialect(Dialect::Postgresql, statement, Vec::new(), text_bytes, shown_text)
-    }
-
-    fn in_dialect(
-        dialect: Dialect,
-        mut statement: Statement,
-        parameter_names: Vec<String>,
-        text_bytes: usize,
-        shown_text: Arc<str>,
-    ) -> ParsedStatement {
-        ParsedStatement(Some(Arc::new(Parsed {
-            change_stream: sql_syntax::take_stream_query(dialect, &mut statement),
-            statement,
-            parameter_names,
-            text_bytes,
-            shown_text,
-            plan: ConnectionMutex::new(None),
-        })))
-    }
-}
-
-/// A statement whose parameters and result columns are known.
-#[derive(Clone, Debug)]
-pub struct PreparedSql {
-    parsed: ParsedStatement,
-    declared_types: DeclaredTypes,
-    parameter_types: Vec<SqlType>,
-    pub(super) columns: Option<Arc<[ResultColumn]>>,
-    /// Accounts for the statement as long as a name or a portal refers to it.
-    memory: Option<Arc<MemoryReservation>>,
-}
-
-impl PreparedSql {
-    /// Returns a statement without parameters whose result has not been described to the client.
-    pub(super) fn undescribed(parsed: ParsedStatement) -> PreparedSql {
-        PreparedSql { parsed, declared_types: None, parameter_types: Vec::new(), columns: None, memory: None }
-    }
-
-    /// Returns the type of each parameter.
-    pub fn parameter_types(&self) -> &[SqlType] {
-        &self.parameter_types
-    }
-
-    /// Returns the columns of the result, or `None` if the statement returns no rows.
-    pub fn columns(&self) -> Option<&[ResultColumn]> {
-        self.columns.as_deref()
-    }
-
-    /// Returns whether the statement is a query that locks nothing, never waits, and has no effects.
-    pub fn is_plain_query(&self) -> bool {
-        let Some(parsed) = &self.parsed.0 else { return false };
-        matches!(parsed.statement, Statement::Query(_))
-            && parsed.plan.lock().as_ref().is_some_and(|(known, _)| known.plan.is_plain_query())
-    }
-
-    pub(crate) fn statement(&self) -> Option<&Statement> {
-        self.parsed.0.as_ref().map(|parsed| &parsed.statement)
-    }
-
-    pub(super) fn shown_text(&self) -> Option<Arc<str>> {
-        self.parsed.0.as_ref().map(|parsed| parsed.shown_text.clone())
-    }
-
-    fn memory_bytes(&self) -> usize {
-        let text_bytes = self.parsed.0.as_ref().map_or(0, |parsed| parsed.text_bytes);
-        estimated_memory(text_bytes) + 32 * self.parameter_types.len()
-    }
-
-    /// Fails unless the values of a result have the types that the client expects.
-    pub(super) fn check_columns(&self, columns: Option<&[ResultColumn]>) -> SqlResult<()> {
-        let Some(expected) = self.columns() else { return Ok(()) };
-        let key = |column: &ResultColumn| (column.sql_type, column.modifier);
-        if columns.is_some_and(|columns| columns.iter().map(key).eq(expected.iter().map(key))) {
-            return Ok(());
-        }
-        Err(result_type_changed())
-    }
-}
-
-/// Returns the error after which drivers prepare a statement again.
-fn result_type_changed() -> SqlError {
-    SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, "cached plan must not change result type")
-}
-
-pub(crate) fn undefined_statement(name: &str) -> SqlError {
-    SqlError::new(
-        SqlState::INVALID_SQL_STATEMENT_NAME,
-        format!("prepared statement \"{name}\" does not exist"),
-    )
-}
-
-/// Fails unless `EXECUTE` has an argument for each parameter.
-pub(crate) fn check_argument_count(name: &str, given: usize, needed: usize) -> SqlResult<()> {
-    let message = || format!("wrong number of parameters for prepared statement \"{name}\"");
-    if given == needed { Ok(()) } else { Err(SqlError::new(SqlState::SYNTAX_ERROR, message())) }
-}
 
 /// The statements that a session remembers.
 pub(super) struct StatementCache {

@@ -112,3 +112,37 @@ fn the_growth_of_a_group_includes_the_partitions_of_its_topics() {
         assert_eq!(group.growth(&beat(id, epoch, &none), |_| Some(2)), 0);
     }
 }
+
+fn classic_join(
+    group: &mut ConsumerGroup,
+    id: &str,
+    is_new: bool,
+    owned: &Partitions,
+) -> Result<i32, ErrorCode> {
+    let mut beat = beat(id, JOINING, owned);
+    (beat.profile.protocols, beat.profile.instance_id) =
+        (vec![("range".to_owned(), Default::default())], Some("one".to_owned()));
+    group.classic_join((beat, is_new), |_| Some(2), 0)
+}
+
+#[test]
+fn a_classic_member_joins_again_to_give_up_a_partition_and_its_successor_fences_it() {
+    let (mut group, none) = (ConsumerGroup::new(0, [].into(), 0), Partitions::new());
+    let name = MemberName { id: "old", instance_id: Some("one") };
+    assert_eq!(classic_join(&mut group, "old", true, &none), Ok(1));
+    let both = group.hear_classic(name, 1, 0).unwrap().assigned.clone();
+    assert_eq!((both.len(), group.classic_heartbeat(name, 1, |_| false, 0)), (2, Ok(())));
+    assert!(send(&mut group, beat("b", JOINING, &none), 0).unwrap().is_waiting);
+    assert_eq!(group.classic_heartbeat(name, 1, |_| false, 0), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(classic_join(&mut group, "old", false, &both), Ok(1));
+    assert!(send(&mut group, beat("b", 2, &none), 0).unwrap().is_waiting);
+    let kept = group.hear_classic(name, 1, 0).unwrap().assigned.clone();
+    assert_eq!(classic_join(&mut group, "old", false, &kept), Ok(2));
+    assert_eq!(send(&mut group, beat("b", 2, &none), 0).unwrap().assigned, &both - &kept);
+    assert_eq!(group.check_commit("old", 1), Err(ErrorCode::IllegalGeneration));
+
+    assert_eq!(classic_join(&mut group, "new", true, &none), Ok(2));
+    assert_eq!(group.classic_heartbeat(name, 2, |_| false, 0), Err(ErrorCode::FencedInstanceId));
+    assert_eq!(classic_join(&mut group, "old", false, &none), Err(ErrorCode::FencedInstanceId));
+    assert_eq!(group.hear_classic(MemberName { id: "new", ..name }, 2, 0).unwrap().assigned, kept);
+}

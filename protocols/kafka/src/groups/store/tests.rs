@@ -127,7 +127,8 @@ fn a_long_name_is_not_repeated_for_each_offset() {
     assert!(contents(&restarted.lock().groups) == contents(&store.lock().groups));
     assert_eq!(restarted.lock().groups[&id].offsets.len(), 1000);
     raft_group.replay(group_entry(&id, None, Change::Delete));
-    assert_eq!((disk.records().len(), restarted.memory_bytes()), (0, 0));
+    // Only the end of the log of offsets remains.
+    assert_eq!((disk.records().len(), restarted.memory_bytes()), (1, 0));
 }
 
 #[test]
@@ -142,7 +143,7 @@ fn offsets_with_a_long_name_in_their_keys_are_still_replaced_and_deleted() {
     let (store, raft_group) = restart(&disk);
     assert!(store.lock().groups[&id].offsets.values().map(|offset| offset.offset).eq([5, 4]));
     raft_group.replay(group_entry(&id, None, Change::Delete));
-    assert_eq!(disk.records().len(), 0);
+    assert_eq!(disk.records().len(), 1);
 }
 
 #[test]
@@ -158,7 +159,7 @@ fn one_user_leaves_memory_to_the_others_also_after_a_restart() {
         is_admitted
     };
     let first = restart(&disk);
-    assert_eq!((0..100).filter(|nth| try_commit(&first, "ann", &nth.to_string())).count(), 52);
+    assert_eq!((0..100).filter(|nth| try_commit(&first, "ann", &nth.to_string())).count(), 37);
     let second = restart(&disk);
     assert!(!try_commit(&second, "ann", "new") && try_commit(&second, "ann", "0"));
     assert!(try_commit(&second, "bob", "other"));

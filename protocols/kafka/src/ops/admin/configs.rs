@@ -6,7 +6,6 @@ use api::{Permission, Topic, TopicChange};
 
 use super::dynamic;
 use crate::{
-    client::Target,
     dynamic_configs::{self, BROKER, GROUP, TOPIC},
     errors::{ErrorCode, KafkaError},
     messages::{
@@ -18,6 +17,7 @@ use crate::{
     ops::call::{Call, Response, distinct, respond},
     service::{Service, broker_id},
     settings::Settings,
+    target::Target,
     topic_settings::{self, TOPIC_SETTINGS, TopicSetting},
 };
 

@@ -4,7 +4,6 @@ use api::{NewPartitions, Permission, TopicChange};
 
 use super::configs::describe_settings;
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
         CreatableTopic, CreatableTopicConfigs, CreatableTopicResult, CreatePartitionsRequest,
@@ -14,6 +13,7 @@ use crate::{
     ops::call::{Call, Response, distinct, respond},
     service::{Service, check_topic_name},
     settings::MAX_PARTITIONS,
+    target::Target,
     topic_settings,
 };
 

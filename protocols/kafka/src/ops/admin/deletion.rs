@@ -5,7 +5,6 @@ use std::sync::Arc;
 use api::{Action, Permission, Retention, Topic, TopicChange, completion};
 
 use crate::{
-    client::Target,
     errors::{ErrorCode, KafkaError},
     messages::{
         DeletableTopicResult, DeleteRecordsPartition, DeleteRecordsPartitionResult, DeleteRecordsRequest,
@@ -13,6 +12,7 @@ use crate::{
         DeleteTopicsResponse,
     },
     ops::call::{Call, Response, respond},
+    target::Target,
     topic_settings,
 };
 

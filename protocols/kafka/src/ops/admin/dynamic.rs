@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use api::Permission;
 
 use crate::{
-    client::Target,
     dynamic_configs::{
         self, BROKER, DynamicConfig, GROUP, HEARTBEAT_INTERVAL, SESSION_TIMEOUT, SHARE_HEARTBEAT_INTERVAL,
         SHARE_SESSION_TIMEOUT, TOPIC,
@@ -18,6 +17,7 @@ use crate::{
     ops::call::{Call, Response, respond},
     service::broker_id,
     shares::MAX_GROUP_BYTES,
+    target::Target,
 };
 
 /// Sources of values.

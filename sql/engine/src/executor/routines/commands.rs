@@ -6,7 +6,6 @@ use sql_types::{SqlError, SqlResult, SqlState, count_long_work};
 
 use crate::{
     command_names::{command_name, must_run_alone},
-    constraint_modes::ConstraintModes,
     executor::Executor,
     interruption::{Interruption, RunResult, read_only_error},
     role_statements::run_role_statement,
@@ -58,7 +57,11 @@ impl Executor<'_> {
     /// Changes the modes, and runs the checks of the client's current statement that are no longer deferred.
     fn set_constraints(&self, names: &[QualifiedName], are_deferred: bool) -> RunResult<()> {
         let state = SessionState {
-            constraint_modes: ConstraintModes::after(self.state, names, are_deferred)?,
+            constraint_modes: self.state.constraint_modes.after(
+                (&self.state.schema, self.state.search_path()),
+                names,
+                are_deferred,
+            )?,
             ..self.state.copy()
         };
         // The checks stay in the list, because a handler may undo what lets them pass now.

@@ -12,13 +12,13 @@ use sql_types::{Datum, RecordField, SqlError, SqlResult, SqlState, SqlType, coun
 use super::{compiled::StatementPlan, interpreter::Interpreter};
 use crate::{
     binder::{Locals, bind_arguments, bind_in_function},
+    executor::prepared_sql::{PreparedSql, check_argument_count, undefined_statement},
     executor::{CachedPlan, Executor, PlanOutput, estimated_memory, nesting::Nesting},
     interruption::RunResult,
     plan::{Action, Plan, explain},
     privileges::Protected,
     results::ResultColumn,
     schema::{DeclaredType, is_temporary},
-    session::{PreparedSql, check_argument_count, undefined_statement},
     spill::{KeptRows, RowBuffer},
 };
 

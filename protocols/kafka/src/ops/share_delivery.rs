@@ -3,85 +3,47 @@
 //! Each step reads the stored window, and replaces it only if nobody else has changed it. So a former leader cannot undo an
 //! acknowledgement. Locks are not stored: after a change of the leader, the acquired records are delivered again.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Weak, time::Duration};
 
 use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Permit};
 use bytes::Bytes;
 use core_types::{GroupId, MemoryReservation, is_injected};
 use record_batch::RecordBatchHeader;
-use runtime::sync::Mutex;
 use tokio::sync::{Notify, OwnedMutexGuard};
 
-use super::{
-    locks::{Holder, Locks},
-    window::Window,
-};
+use super::counted_read::CountedBatches;
 use crate::{
     client::Client,
     dynamic_configs::{DELIVERY_LIMIT, ISOLATION_LEVEL, LOCK_DURATION, OFFSET_RESET},
     errors::{ErrorCode, KafkaError},
-    groups::PartitionKey,
+    groups::{PartitionKey, WINDOW_RECORDS, Window},
     messages::{AcknowledgementBatch, AcquiredRecords},
-    ops::CountedBatches,
     settings::InjectedKafkaBug,
+    shares::{Holder, LOCK_BYTES, PartitionLocks},
 };
 
-/// Memory of a lock.
-const LOCK_BYTES: usize = 64;
-/// Time after the end of its last lock at which a partition is forgotten. The deliveries of these locks then do not count.
-const FORGET_AFTER: Duration = Duration::from_secs(600);
-
-type Shared = Arc<tokio::sync::Mutex<Led>>;
-
-/// The locks of all share groups in the partitions that this node leads.
-#[derive(Default)]
-pub(crate) struct SharePartitions(Mutex<BTreeMap<(String, PartitionKey), Shared>>);
-
-#[derive(Default)]
-struct Led {
-    /// The leader epoch of the locks.
-    epoch: Option<i32>,
-    locks: Locks,
-    memory: Option<MemoryReservation>,
-}
-
-impl SharePartitions {
-    /// Forgets the partitions that have had no lock for long. `now` is the time since the boot.
-    pub(crate) fn remove_unused(&self, now: Duration) {
-        let is_unused = |led: &mut Shared| {
-            Arc::get_mut(led)
-                .is_some_and(|led| led.get_mut().locks.ended_before(now.saturating_sub(FORGET_AFTER)))
-        };
-        self.0.lock().retain(|_, led| !is_unused(led));
-    }
-}
-
 /// A member of a share group in one request.
-pub(crate) struct Member<'a> {
-    pub(crate) client: &'a Client,
-    pub(crate) group_id: &'a str,
-    pub(crate) holder: Holder,
+pub(super) struct Member<'a> {
+    pub(super) client: &'a Client,
+    pub(super) group_id: &'a str,
+    pub(super) holder: Holder,
 }
 
 /// The records that a member has got of one partition.
 #[derive(Default)]
-pub(crate) struct Acquired {
+pub(super) struct Acquired {
     /// The batches that contain the records.
-    pub(crate) batches: Vec<Bytes>,
-    pub(crate) records: Vec<AcquiredRecords>,
-    pub(crate) count: usize,
+    pub(super) batches: Vec<Bytes>,
+    pub(super) records: Vec<AcquiredRecords>,
+    pub(super) count: usize,
     /// `true` if records may become available although the partition gets no batch.
-    pub(crate) may_change: bool,
+    pub(super) may_change: bool,
     _memory: Option<MemoryReservation>,
 }
 
 /// One step in a partition. No other step of the group runs there meanwhile.
 struct Step {
-    led: OwnedMutexGuard<Led>,
+    led: OwnedMutexGuard<PartitionLocks>,
     key: PartitionKey,
     partition: (Permit, GroupId),
     bounds: PartitionBounds,
@@ -91,7 +53,7 @@ struct Step {
 }
 
 impl Member<'_> {
-    pub(crate) fn lock_duration(&self) -> Duration {
+    pub(super) fn lock_duration(&self) -> Duration {
         Duration::from_millis(self.client.service.group_config(self.group_id, &LOCK_DURATION) as u64)
     }
 
@@ -113,13 +75,12 @@ impl Member<'_> {
         let partition @ (permit, group) = client.partition(&topic, index, Action::Read)?;
         let bounds = || service.store.logs.bounds(permit, group).map_err(KafkaError::of_partition);
         bounds()?;
-        let shared = service.shares.0.lock().entry((self.group_id.to_owned(), key)).or_default().clone();
-        let mut led = shared.lock_owned().await;
+        let mut led = service.shares.lock(self.group_id, key).await;
         let bounds = bounds()?;
         if led.epoch != Some(bounds.leader_epoch) || !service.coordinator.is_share_group(self.group_id) {
             // This node must know all acknowledgements that earlier leaders have confirmed.
             service.coordinator.barrier().await.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
-            *led = Led { epoch: Some(bounds.leader_epoch), ..Led::default() };
+            *led = PartitionLocks::of_epoch(bounds.leader_epoch);
         }
         if !service.coordinator.is_share_group(self.group_id) {
             return Err(KafkaError::new(ErrorCode::GroupIdNotFound, "there is no share group with this id"));
@@ -149,7 +110,7 @@ impl Member<'_> {
     }
 
     /// Applies acknowledgements durably: all of them, or none.
-    pub(crate) async fn acknowledge(
+    pub(super) async fn acknowledge(
         &self,
         key: PartitionKey,
         batches: &[AcknowledgementBatch],
@@ -164,12 +125,12 @@ impl Member<'_> {
             self.store(&step).await?;
         }
         step.led.locks.change(changes, self.now() + self.lock_duration());
-        step.led.count_memory();
+        step.led.count_memory(self.client.budget.pool());
         Ok(())
     }
 
     /// Acquires the first available records, within a number and a size. `waiter` is notified of the next batch.
-    pub(crate) async fn acquire(
+    pub(super) async fn acquire(
         &self,
         key: PartitionKey,
         (max_records, max_bytes): (usize, usize),
@@ -184,7 +145,7 @@ impl Member<'_> {
         let mut acquired = Acquired::default();
         let first =
             step.window.offsets().find(|offset| step.window.failures(*offset).is_some() && is_free(*offset));
-        if let Some(offset) = first.filter(|_| pool.has_room(LOCK_BYTES * super::WINDOW_RECORDS)) {
+        if let Some(offset) = first.filter(|_| pool.has_room(LOCK_BYTES * WINDOW_RECORDS)) {
             let is_stable = service.group_config(self.group_id, &ISOLATION_LEVEL) != 0;
             let selection = BatchSelection::From { offset, max_bytes, is_stable };
             let read = CountedBatches::read(&*service.store.logs, step.partition, selection, pool.clone());
@@ -199,15 +160,8 @@ impl Member<'_> {
         step.led.locks.change(expired, until);
         let offsets = acquired.records.iter().flat_map(|own| own.first_offset..=own.last_offset);
         offsets.for_each(|offset| step.led.locks.acquire(offset, &self.holder, until));
-        step.led.memory.get_or_insert_with(|| pool.reserve(0));
-        step.led.count_memory();
+        step.led.count_memory(pool);
         Ok(Acquired { may_change: step.window.start < step.bounds.offsets.end, ..acquired })
-    }
-}
-
-impl Led {
-    fn count_memory(&mut self) {
-        self.memory.iter_mut().for_each(|memory| memory.resize(self.locks.len() * LOCK_BYTES));
     }
 }
 

@@ -16,12 +16,12 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    pub(super) fn offsets(&self) -> Range<i64> {
+    pub(crate) fn offsets(&self) -> Range<i64> {
         self.start..self.start.saturating_add(WINDOW_RECORDS as i64)
     }
 
     /// Returns the number of failed deliveries of a record. Returns `None` if it is finished, or beyond the window.
-    pub(super) fn failures(&self, offset: i64) -> Option<u8> {
+    pub(crate) fn failures(&self, offset: i64) -> Option<u8> {
         let place = self.offsets().contains(&offset).then(|| (offset - self.start) as usize)?;
         Some(self.states.get(place).copied().unwrap_or(0)).filter(|state| *state != FINISHED)
     }
@@ -34,7 +34,7 @@ impl Window {
     }
 
     /// Finishes offsets. Those beyond the window count only if no unfinished offset comes before the range.
-    pub(super) fn finish(&mut self, offsets: Range<i64>) {
+    pub(crate) fn finish(&mut self, offsets: Range<i64>) {
         if offsets.start <= self.start && offsets.end > self.start {
             self.states.drain(..self.states.len().min((offsets.end - self.start) as usize));
             self.start = offsets.end;
@@ -47,7 +47,7 @@ impl Window {
     }
 
     /// Counts a failed delivery. After `limit` of them, the record is finished.
-    pub(super) fn fail(&mut self, offset: i64, limit: u8) {
+    pub(crate) fn fail(&mut self, offset: i64, limit: u8) {
         match self.failures(offset) {
             Some(failures) if failures + 1 < limit => self.set(offset, failures + 1),
             Some(_) => self.finish(offset..offset + 1),
