@@ -166,7 +166,7 @@ const LIBRDKAFKA: Suite = Suite {
         settings: &[
             "kafka.partitions=4",
             "kafka.min_session_timeout_ms=1000",
-            "kafka.retention_check_ms=1000",
+            "kafka.retention_check_ms=3600000",
         ],
     },
     nodes: 3,

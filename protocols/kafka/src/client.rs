@@ -229,7 +229,16 @@ impl Client {
 
     /// Returns a bit for each operation that the client may perform on a target, or else on the cluster.
     pub(crate) fn operations_if(&self, is_requested: bool, target: Option<Target<'_>>) -> i32 {
-        if is_requested { acl::operation_bits(target, self.permissions(target)) } else { i32::MIN }
+        if !is_requested {
+            return i32::MIN;
+        }
+        // To create in the cluster means to create any topic.
+        let creates =
+            target.is_none() && self.permissions(Some(Target::Topic("*"))).contains(Permission::Create);
+        acl::operation_bits(
+            target,
+            self.permissions(target).union(creates.then_some(Permission::Create).into_iter().collect()),
+        )
     }
 
     /// Returns what ACLs deny while clients need no login. As in Kafka, all clients then have the name `ANONYMOUS`.

@@ -9,11 +9,17 @@ use crate::{service::Service, topic_settings};
 /// Maximum time to wait until records are removed.
 const TRIM_LIMIT: Duration = Duration::from_secs(5);
 
+/// Longest time between two searches for partitions to compact.
+const COMPACTION_CHECK: Duration = Duration::from_secs(15);
+
 /// Searches at regular intervals. Never returns.
 pub(crate) async fn run_retention(service: &Service) {
     let (settings, logs) = (&service.settings, &service.store.logs);
-    loop {
-        runtime::time::sleep(Duration::from_millis(settings.retention_check_ms)).await;
+    let interval = Duration::from_millis(settings.retention_check_ms);
+    let rounds = interval.div_duration_f64(COMPACTION_CHECK).ceil() as u32;
+    for round in (1..=rounds).cycle() {
+        runtime::time::sleep(interval / rounds).await;
+        let only_compacts = round < rounds;
         let (topics, local) = (logs.topics(), service.local());
         let is_led =
             |partition: &&ReplicaSet| logs.leader(partition.group).is_some_and(|leader| leader.node == local);
@@ -28,7 +34,7 @@ pub(crate) async fn run_retention(service: &Service) {
                 else {
                     continue;
                 };
-                if let Some(retention) = retention {
+                if let Some(retention) = retention.filter(|_| !only_compacts) {
                     let (completion, trimmed) = completion();
                     logs.trim(permit, partition.group, retention, completion);
                     requests.push(trimmed);
@@ -48,6 +54,9 @@ pub(crate) async fn run_retention(service: &Service) {
             {
                 tracing::debug!(%error, "could not remove old records, will try again");
             }
+        }
+        if only_compacts {
+            continue;
         }
         logs.free_space();
         service.traffic.remove_deleted(&topics);
