@@ -57,7 +57,7 @@ pub(crate) fn list(disk: &Disk) -> Result<Vec<u64>, DiskError> {
     Ok(names.iter().filter_map(|name| name.strip_suffix(".batches")?.parse().ok()).collect())
 }
 
-fn checksum_of(bytes: &[u8]) -> u32 {
+pub(crate) fn checksum_of(bytes: &[u8]) -> u32 {
     crc_fast::checksum(CHECKSUM, bytes) as u32
 }
 
@@ -147,9 +147,7 @@ pub(crate) fn read_unchecked(disk: &Disk, run: &Run) -> Result<bytes::Bytes, Dis
     match &run.place {
         Place::Memory(batch) => Ok(batch.clone()),
         Place::File { number, position, .. } => {
-            let mut bytes = vec![0; run.bytes];
-            disk.open(&path(*number))?.read_at(&mut bytes, *position)?;
-            Ok(bytes.into())
+            Ok(disk.open(&path(*number))?.read_to_vec(run.bytes, *position)?.into())
         }
     }
 }
@@ -159,13 +157,23 @@ pub(crate) fn read_unchecked(disk: &Disk, run: &Run) -> Result<bytes::Bytes, Dis
 /// # Errors
 /// [`DiskError::Corrupt`] if the checksum is wrong.
 pub(crate) fn read_run(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError> {
-    let bytes = read_unchecked(disk, run)?;
-    match run.place {
-        Place::File { number, position, checksum } if checksum_of(&bytes) != checksum => {
+    read_adjacent(disk, std::slice::from_ref(run))
+}
+
+/// Works like [`read_run`] for one or more runs that follow each other in a file, with a single read.
+pub(crate) fn read_adjacent(disk: &Disk, runs: &[Run]) -> Result<bytes::Bytes, DiskError> {
+    let bytes =
+        read_unchecked(disk, &Run { bytes: runs.iter().map(|run| run.bytes).sum(), ..runs[0].clone() })?;
+    let mut start = 0;
+    for run in runs {
+        if let Place::File { number, position, checksum } = run.place
+            && checksum_of(&bytes[start..][..run.bytes]) != checksum
+        {
             let (first, last) = (run.first_offset, run.end_offset - 1);
             let why = format!("wrong checksum of the offsets {first} to {last}, at byte {position}");
-            Err(DiskError::Corrupt { path: path(number), why })
+            return Err(DiskError::Corrupt { path: path(number), why });
         }
-        _ => Ok(bytes),
+        start += run.bytes;
     }
+    Ok(bytes)
 }

@@ -18,8 +18,13 @@ use runtime::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    batch_file::StoredPartition, compaction_pass::CompactionPass, partition_log::SharedLog,
-    partition_state::ReplicaId, run::Run,
+    batch_arena::BatchArena,
+    batch_file::StoredPartition,
+    compaction_pass::CompactionPass,
+    partition_log::SharedLog,
+    partition_state::ReplicaId,
+    run::Run,
+    run_sections::{self, RunSections},
 };
 
 /// Says why a partition cannot rely on one of its replicas.
@@ -155,6 +160,7 @@ pub struct LogsContext {
     pub(crate) read_pool: Arc<ReadPool>,
     pub(crate) host: Box<dyn LogsHost>,
     pub(crate) catalog: Arc<dyn CommandProposer>,
+    pub(crate) arena: BatchArena,
     led: RwLock<BTreeMap<GroupId, LedPartition>>,
     /// The replicas on this node, including those that it leads.
     replicas: RwLock<BTreeMap<GroupId, SharedLog>>,
@@ -162,6 +168,7 @@ pub struct LogsContext {
     leaders: RwLock<BTreeMap<GroupId, PartitionLeader>>,
     /// Numbers of the batch files: see [`LogsContext::batch_files`].
     files: RwLock<Vec<u64>>,
+    sections: RwLock<RunSections>,
 }
 
 impl LogsContext {
@@ -179,10 +186,12 @@ impl LogsContext {
             read_pool,
             host,
             catalog,
+            arena: BatchArena::new(2 * settings.file_bytes),
             led: RwLock::default(),
             replicas: RwLock::default(),
             leaders: RwLock::default(),
             files: RwLock::default(),
+            sections: RwLock::default(),
         })
     }
 
@@ -223,6 +232,29 @@ impl LogsContext {
 
     pub(crate) fn leaders_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, PartitionLeader>> {
         self.leaders.write()
+    }
+
+    /// Works like [`LogsContext::read_run`], but may leave out the batches before `offset`, and those beyond `max_bytes` after it.
+    pub(crate) fn read_part(
+        &self,
+        group: GroupId,
+        run: &Run,
+        offset: i64,
+        max_bytes: usize,
+    ) -> Result<Bytes, DiskError> {
+        let sections = self.sections.read().select(run, offset, max_bytes);
+        // After an error, reading the whole run reports the damage.
+        if let Some(Ok(bytes)) =
+            sections.map(|sections| crate::batch_file::read_adjacent(&self.env.disk, &sections))
+        {
+            return Ok(bytes);
+        }
+        let bytes = self.read_run(group, run)?;
+        if run.file().is_some() && (offset > run.first_offset || max_bytes < run.bytes) {
+            let sections = run_sections::divide(run, &bytes);
+            self.sections.write().insert(sections);
+        }
+        Ok(bytes)
     }
 
     /// Returns the bytes of a run. If they are damaged, also asks for the run's repair.

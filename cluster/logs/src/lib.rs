@@ -12,11 +12,12 @@
 //!   `producers` recognizes repeated batches, and `transactions` tracks the open and the aborted transactions.
 //! - `compaction_state` says how far the replicas may compact, and `compaction_pass` removes the records.
 //! - `message` defines what nodes tell each other apart from Raft: leaders, and batches for followers that are behind.
-//! - `batch_file` defines the files, and `file_writer` writes them.
+//! - `batch_file` defines the files, and `file_writer` writes them. `reader` reads whole runs, or their `run_sections`.
 //! - `wal_stream` defines the records in the WAL, and [`RecoveredLogs`] reads everything at the start.
 //!
 //! ADRs 31 to 34 in `docs/adr` have the reasons.
 
+mod batch_arena;
 mod batch_file;
 mod compaction_pass;
 mod compaction_state;
@@ -32,6 +33,7 @@ mod producers;
 mod reader;
 mod recovery;
 mod run;
+mod run_sections;
 mod transactions;
 mod verify;
 mod wal_stream;

@@ -19,6 +19,7 @@ use runtime::sync::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
 use crate::{
+    batch_arena::BatchArena,
     compaction_state::{self, CompactionProgress},
     entry::{Entry, encode_offset, encode_outcome, encode_position, header_of},
     partition_state::PartitionState,
@@ -39,6 +40,7 @@ pub(crate) struct PartitionLog {
     bytes: u64,
     unflushed_bytes: usize,
     waiters: Vec<Weak<Notify>>,
+    arena: BatchArena,
 }
 
 impl PartitionLog {
@@ -119,7 +121,7 @@ impl PartitionLog {
         self.state.offsets.end = end_offset;
         if first_offset == self.stored_end {
             // The checksum of a batch does not cover its offset.
-            let mut stored = batch.to_vec();
+            let mut stored = self.arena.copy(batch);
             stored[..8].copy_from_slice(&first_offset.to_be_bytes());
             let (max_timestamp, bytes, place) =
                 (header.max_timestamp, stored.len(), Place::Memory(stored.into()));
@@ -273,8 +275,8 @@ impl PartitionLog {
 pub(crate) struct SharedLog(Arc<Mutex<PartitionLog>>);
 
 impl SharedLog {
-    pub(crate) fn new(log: PartitionLog) -> SharedLog {
-        SharedLog(Arc::new(Mutex::new(log)))
+    pub(crate) fn new(log: PartitionLog, arena: BatchArena) -> SharedLog {
+        SharedLog(Arc::new(Mutex::new(PartitionLog { arena, ..log })))
     }
 
     pub(crate) fn is_same(&self, other: &SharedLog) -> bool {

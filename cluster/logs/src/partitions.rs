@@ -40,7 +40,7 @@ use multi_raft::{
     },
     wal_records::PARTITIONS,
 };
-use wal::LogWriter;
+use wal::{LogWriter, Payload};
 
 pub use self::peers::NodeRole;
 use self::{
@@ -225,6 +225,7 @@ impl Partitions {
             Event::CatalogAwaited(result) => self.on_catalog_awaited(result),
             Event::AwaitPartitions(completion) => self.waiters.push(completion),
             Event::FreeSpace => {
+                self.context.arena.free_unused();
                 self.files.request_cleaning();
                 self.find_due_compactions();
             }
@@ -422,11 +423,11 @@ impl ReplicaOutput for PartitionOutput<'_> {
     fn append<'r>(
         &mut self,
         wal: &LogWriter,
-        records: impl Iterator<Item = &'r [u8]>,
+        records: impl Iterator<Item = [&'r [u8]; 2]>,
         durable_effect: DurableEffect,
     ) -> Result<Lsn, Error> {
-        let id = self.id;
-        let records: Vec<_> = records.map(|record| wal_stream::encode_raft(id, record)).collect();
+        let (id, prefix) = (self.id, wal_stream::encode_raft_prefix(self.id));
+        let records: Vec<_> = records.map(|[head, data]| [&prefix[..], head, data]).collect();
         append(wal, self.context, &records, move |lsn| Event::Durable { lsn, id, durable_effect })
             .inspect(|first| self.files.on_appended(*first, records.len()))
     }
@@ -453,10 +454,10 @@ impl ReplicaOutput for PartitionOutput<'_> {
 fn append(
     wal: &LogWriter,
     context: &Arc<LogsContext>,
-    records: &[Vec<u8>],
+    records: &[impl Payload + Copy],
     durable: impl FnOnce(Lsn) -> Event + Send + 'static,
 ) -> Result<Lsn, Error> {
-    let (receiver, records) = (context.clone(), records.iter().map(Vec::as_slice));
+    let (receiver, records) = (context.clone(), records.iter().copied());
     let first = append_records(wal, PARTITIONS, records, move |lsn| receiver.post(durable(lsn)))?;
     context.host.on_log_grown(first);
     Ok(first)

@@ -45,7 +45,12 @@ impl ReadPlan {
         let is_stable = matches!(self.selection, BatchSelection::From { is_stable: true, .. });
         let end = if is_stable { found.stable_end } else { found.offsets.end };
         for (index, run) in self.runs.iter().enumerate() {
-            let mut bytes = context.read_run(group, run)?;
+            let mut bytes = match self.selection {
+                BatchSelection::From { offset, max_bytes, .. } if index == 0 => {
+                    context.read_part(group, run, offset, max_bytes)?
+                }
+                _ => context.read_run(group, run)?,
+            };
             if run.end_offset > end {
                 let batches = RecordBatchHeader::split(bytes.clone())
                     .take_while(|(header, _)| header.base_offset < end);

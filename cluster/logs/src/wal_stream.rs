@@ -25,10 +25,10 @@ pub(crate) enum StreamRecord {
     Manifest(Manifest),
 }
 
-pub(crate) fn encode_raft(id: ReplicaId, record: &[u8]) -> Vec<u8> {
-    let mut out = Encoder::with_capacity(16 + record.len());
+/// Returns the bytes that come before each record of a replica.
+pub(crate) fn encode_raft_prefix(id: ReplicaId) -> Vec<u8> {
+    let mut out = Encoder::new();
     id.encode(&mut out);
-    out.raw(record);
     out.into_vec()
 }
 

@@ -203,20 +203,21 @@ impl TruncatedState {
     }
 }
 
-/// Encodes entries as [`RaftRecord::Entry`] records, and returns each record with the index and term of its entry. The
-/// records share one allocation, which is freed when all of them are dropped.
-pub(crate) fn encode_entries<'e>(
+/// Encodes the start of the [`RaftRecord::Entry`] record of each entry. The entry's data completes the record. The results
+/// share one allocation, which is freed when all of them are dropped.
+pub(crate) fn encode_entry_heads<'e>(
     entries: impl Iterator<Item = &'e Entry> + Clone,
-) -> impl Iterator<Item = (Bytes, u64, u64)> {
-    let mut out = Encoder::with_capacity(entries.clone().map(entry_bytes).sum());
-    let put = |entry: &Entry| {
+) -> impl Iterator<Item = (Bytes, &'e Entry)> {
+    let mut out =
+        Encoder::with_capacity(entries.clone().map(|entry| entry_bytes(entry) - entry.data.len()).sum());
+    let put = |entry| {
         let start = out.len();
-        put_entry(entry, &mut out);
-        (out.len() - start, entry.index, entry.term)
+        put_entry_head(entry, &mut out);
+        (out.len() - start, entry)
     };
     let lengths: Vec<_> = entries.map(put).collect();
-    let mut records = Bytes::from(out.into_vec());
-    lengths.into_iter().map(move |(length, index, term)| (records.split_to(length), index, term))
+    let mut heads = Bytes::from(out.into_vec());
+    lengths.into_iter().map(move |(length, entry)| (heads.split_to(length), entry))
 }
 
 /// Estimates the size of an entry in the WAL or in a message, in bytes.
@@ -226,6 +227,11 @@ pub(crate) fn entry_bytes(entry: &Entry) -> usize {
 }
 
 fn put_entry(entry: &Entry, out: &mut Encoder) {
+    put_entry_head(entry, out);
+    out.raw(&entry.data);
+}
+
+fn put_entry_head(entry: &Entry, out: &mut Encoder) {
     out.u8(if entry.context.is_empty() { ENTRY } else { ENTRY_WITH_CONTEXT });
     out.varint(entry.index);
     out.varint(entry.term);
@@ -233,7 +239,6 @@ fn put_entry(entry: &Entry, out: &mut Encoder) {
     if !entry.context.is_empty() {
         out.bytes(&entry.context);
     }
-    out.raw(&entry.data);
 }
 
 fn take_entry(reader: &mut Decoder<'_>, with_context: bool) -> Result<Entry, DecodeError> {

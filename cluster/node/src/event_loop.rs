@@ -549,7 +549,7 @@ impl ReplicaOutput for GroupOutput<'_> {
     fn append<'r>(
         &mut self,
         wal: &LogWriter,
-        records: impl Iterator<Item = &'r [u8]>,
+        records: impl Iterator<Item = [&'r [u8]; 2]>,
         durable_effect: DurableEffect,
     ) -> Result<Lsn, Error> {
         let (group, context) = (self.group, self.context.clone());

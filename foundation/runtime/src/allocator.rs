@@ -48,7 +48,7 @@ const PURGE_DELAY: c_int = 15;
 
 /// Time for which the allocator keeps unused memory, in milliseconds. Without a delay, each large buffer costs a page
 /// fault for each 4 KiB. With the default of a second, a server under load uses a third more memory.
-const KEEP_UNUSED_MS: c_long = 20;
+const KEEP_UNUSED_MS: c_long = 100;
 
 /// Lets the allocator return unused memory soon. Must be called before the process starts other threads.
 #[allow(unsafe_code, reason = "options of mimalloc have no safe interface")]

@@ -8,7 +8,7 @@ use std::{
 use crate::sync::Mutex;
 
 /// The addresses of buffers are multiples of this number, as writes past the page cache require.
-pub const ALIGNMENT: usize = 4096;
+pub(crate) const ALIGNMENT: usize = 4096;
 
 /// Maximum number of unused buffers in a pool.
 const KEPT_BUFFERS: usize = 64;
@@ -93,21 +93,6 @@ mod tests {
 
     use super::*;
     use crate::{Disk, temp_dir::TempDir};
-
-    #[test]
-    fn a_write_past_the_page_cache_keeps_the_rest_of_its_first_and_last_page() {
-        let (folder, pool) = (TempDir::new("uncached").unwrap(), BufferPool::new(4 * ALIGNMENT));
-        let file = Disk::real(folder.path()).unwrap().create("file", 0).unwrap();
-        let (mut buffer, mut expected) = (pool.take(), vec![0; 4 * ALIGNMENT]);
-        file.write_at(&expected, 0).unwrap();
-        for (value, range) in (1..).zip([1..4 * ALIGNMENT - 1, 9..20, ALIGNMENT..3 * ALIGNMENT, 4000..9000]) {
-            buffer.fill(value);
-            expected[range.clone()].fill(value);
-            file.write_uncached(&buffer[range.clone()], range.start as u64).unwrap();
-            file.read_at(&mut buffer, 0).unwrap();
-            assert_eq!(*buffer, expected);
-        }
-    }
 
     #[test]
     fn aligned_and_other_bytes_reach_a_real_file() {

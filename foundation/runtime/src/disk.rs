@@ -19,6 +19,7 @@ mod fault;
 mod file_cipher;
 mod key_ring;
 mod memory;
+mod page_writer;
 mod pages;
 mod real;
 mod simulated;
@@ -29,9 +30,8 @@ pub use encryption::{DiskKeys, KEY_FILES};
 pub use error::DiskError;
 pub use fault::{DiskFault, DiskOperation, FaultEffect, FaultOccurrence, FaultParseError, OperationFilter};
 pub use key_ring::MasterKey;
+pub use page_writer::PageWriter;
 pub use simulated::{CrashPoint, SimDisk};
-
-use crate::ALIGNMENT;
 
 /// Name of the file that [`Disk::lock`] locks.
 pub const LOCK_FILE: &str = "LOCK";
@@ -357,9 +357,7 @@ impl Disk {
                 format!("the file has {len} bytes, but at most {limit_bytes} are allowed"),
             ));
         }
-        let mut bytes = vec![0; len as usize];
-        file.read_at(&mut bytes, 0)?;
-        Ok(bytes)
+        file.read_to_vec(len as usize, 0)
     }
 
     /// Replaces the whole content of `name` with `bytes`, atomically and durably. After a power cut, the file contains
@@ -416,6 +414,18 @@ impl File {
         }
     }
 
+    /// Returns the `len` bytes at `offset`. Fails if the file ends earlier.
+    pub fn read_to_vec(&self, len: usize, offset: u64) -> Result<Vec<u8>, DiskError> {
+        let mut bytes = match &self.kind {
+            FileKind::Real(file) => file.read_some(len, offset),
+            FileKind::Ram(_) | FileKind::Encrypted(_) => Vec::new(),
+        };
+        let done = bytes.len();
+        bytes.resize(len, 0);
+        self.read_at(&mut bytes[done..], offset + done as u64)?;
+        Ok(bytes)
+    }
+
     /// Fills `buffer` with the bytes at `offset` if that is possible without waiting for a device, because the bytes
     /// are in the page cache or the disk is in memory. Returns `false` if the read would have to wait, if the system
     /// cannot tell, or if the file ends earlier. Use [`File::read_at`] in that case.
@@ -452,22 +462,6 @@ impl File {
         }
         self.write_at(bytes, offset)?;
         self.write_back(offset, bytes.len() as u64)
-    }
-
-    /// Works like [`File::write_at`], for many bytes that are synced at once and probably never read.
-    ///
-    /// The whole pages among them bypass the page cache, under the conditions of [`File::write_through`]. But the address
-    /// of `bytes` and the offset need only have the same remainder after a division by [`ALIGNMENT`].
-    pub fn write_uncached(&self, bytes: &[u8], offset: u64) -> Result<(), DiskError> {
-        let (head, rest) = bytes.split_at(bytes.len().min((offset as usize).wrapping_neg() % ALIGNMENT));
-        let (pages, tail) = rest.split_at(rest.len() - rest.len() % ALIGNMENT);
-        if let FileKind::Real(file) = &self.kind
-            && file.write_direct(pages, offset + head.len() as u64)?
-        {
-            file.write_at(head, offset)?;
-            return file.write_at(tail, offset + (bytes.len() - tail.len()) as u64);
-        }
-        self.write_at(bytes, offset)
     }
 
     /// Overwrites `len` bytes at `offset` with zeros, so that later writes to this range sync faster. The range must be

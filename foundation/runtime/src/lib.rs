@@ -40,12 +40,12 @@ pub mod watch {
 }
 
 pub use allocator::{Allocator, configure_allocator, return_unused_memory};
-pub use buffer_pool::{ALIGNMENT, BufferPool, PooledBuffer};
+pub use buffer_pool::{BufferPool, PooledBuffer};
 pub use clock::Clock;
 pub use disk::{
     BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, DiskSpace,
     FaultEffect, FaultOccurrence, FaultParseError, File, FileId, KEY_FILES, LOCK_FILE, MasterKey,
-    OperationFilter, SNAPSHOT_PREFIX, SimDisk,
+    OperationFilter, PageWriter, SNAPSHOT_PREFIX, SimDisk,
 };
 pub use entropy::Entropy;
 pub use hybrid_clock::{CLOCK_DIFFERENCE_MAX_US, HybridClock};

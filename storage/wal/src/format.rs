@@ -170,6 +170,14 @@ impl StoredBatch<'_> {
 impl BatchHeader {
     /// Appends the header and `body` to `out`. Returns the checksum.
     pub(crate) fn encode(&self, body: &[u8], out: &mut Vec<u8>) -> u64 {
+        let (header, checksum) = self.encode_for(body);
+        out.extend_from_slice(&header);
+        out.extend_from_slice(body);
+        checksum
+    }
+
+    /// Returns the header of a batch with `body`, and the checksum.
+    pub(crate) fn encode_for(&self, body: &[u8]) -> ([u8; BATCH_HEADER], u64) {
         let mut bytes = [0; BATCH_HEADER];
         bytes[..4].copy_from_slice(&BATCH_MAGIC);
         bytes[4] = self.kind as u8;
@@ -183,9 +191,7 @@ impl BatchHeader {
         put_u64(&mut bytes, 48, self.previous);
         let check = checksum(&[&bytes[..56], body]);
         put_u64(&mut bytes, 56, check);
-        out.extend_from_slice(&bytes);
-        out.extend_from_slice(body);
-        check
+        (bytes, check)
     }
 }
 
@@ -270,11 +276,15 @@ pub(crate) fn is_zero(bytes: &[u8]) -> bool {
     bytes.chunks(ZEROS.len()).all(|chunk| chunk == &ZEROS[..chunk.len()])
 }
 
-/// Appends one record to the body of a data batch.
-pub(crate) fn put_record(body: &mut Vec<u8>, stream: StreamId, payload: &[u8]) {
+/// Appends one record to the body of a data batch. Its payload consists of `parts`.
+pub(crate) fn put_record(body: &mut Vec<u8>, stream: StreamId, parts: &[&[u8]]) {
     put_varint(body, stream.0);
-    put_varint(body, payload.len() as u64);
-    body.extend_from_slice(payload);
+    put_varint(body, payload_len(parts) as u64);
+    parts.iter().for_each(|part| body.extend_from_slice(part));
+}
+
+pub(crate) fn payload_len(parts: &[&[u8]]) -> usize {
+    parts.iter().map(|part| part.len()).sum()
 }
 
 /// Returns the number of bytes that [`put_record`] appends.
@@ -340,7 +350,7 @@ mod tests {
         let mut body = Vec::new();
         for (stream, payload) in records {
             let before = body.len();
-            put_record(&mut body, StreamId(*stream), payload);
+            put_record(&mut body, StreamId(*stream), &[payload]);
             assert_eq!(body.len() - before, record_len(StreamId(*stream), payload.len()));
         }
         let (log_id, segment, first) = (7, 3, Lsn(40));

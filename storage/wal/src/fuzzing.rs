@@ -40,7 +40,7 @@ fn batches() -> Vec<Vec<u8>> {
     let records = |payloads: &[&[u8]]| {
         let mut body = Vec::new();
         for payload in payloads {
-            format::put_record(&mut body, StreamId(5), payload);
+            format::put_record(&mut body, StreamId(5), &[payload]);
         }
         body
     };
@@ -155,7 +155,7 @@ fn parts() -> Vec<Vec<u8>> {
     control.drop_segment(200, 9);
     control.trims.insert(StreamId(5), Lsn(300));
     let mut record = Vec::new();
-    format::put_record(&mut record, StreamId(1 << 40), b"payload");
+    format::put_record(&mut record, StreamId(1 << 40), &[b"payload"]);
     vec![control.encode(), record]
 }
 

@@ -38,7 +38,7 @@ pub use recovery::RecordVisitor;
 pub use settings::LogSettings;
 pub use verify::{LogFinding, LogVerifyStats, verify};
 pub use worker::LogWorker;
-pub use writer::{AppendCallback, AppendRejected, LogWriter};
+pub use writer::{AppendCallback, AppendRejected, LogWriter, Payload};
 
 #[cfg(test)]
 mod tests;

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use core_types::{Decoder, Lsn, StreamId};
 use metrics::{Counter, Gauge, Histogram};
-use runtime::{ALIGNMENT, Clock, Disk, DiskError, File};
+use runtime::{Clock, Disk, DiskError, File, PageWriter};
 
 use crate::{
     LogError, LogSettings,
@@ -33,8 +33,8 @@ pub const FOLDER: &str = "log";
 pub(crate) const RESERVE: &str = "log/reserve";
 
 const HEADER: u64 = BATCH_HEADER as u64;
-/// Size from which on a batch bypasses the page cache. It also gets no zeros in advance, which would double its bytes.
-const LARGE_BATCH_BYTES: usize = 48 << 10;
+/// Size from which on a batch gets no zeros in advance, which would double its bytes.
+const LARGE_BATCH_BYTES: u64 = 48 << 10;
 /// Maximum length of a varint, in bytes.
 const MAX_VARINT: u64 = 10;
 
@@ -80,7 +80,6 @@ pub struct Log {
     pub(crate) dirty: bool,
     /// Error after which the log accepts no more operations. All further operations fail with this error.
     pub(crate) failed: Option<String>,
-    pub(crate) scratch: Vec<u8>,
     pub(crate) stats: LogStats,
     pub(crate) log_metrics: LogMetrics,
 }
@@ -101,7 +100,28 @@ pub(crate) struct ActiveSegment {
     /// Offset of the next batch.
     pub(crate) end: u64,
     /// Offset up to which all bytes of the segment have been written at least once, if only with zeros.
-    pub(crate) prewritten: u64,
+    prewritten: u64,
+    writer: PageWriter,
+}
+
+impl ActiveSegment {
+    pub(crate) fn new(id: u64, file: File, bytes: u64, end: u64) -> ActiveSegment {
+        ActiveSegment { id, file, bytes, end, prewritten: end, writer: PageWriter::new(bytes) }
+    }
+
+    /// Writes a batch at `end`. If a small batch reaches space that was never written, `prewrite_bytes` zeros follow it.
+    fn write(&mut self, header: &[u8], body: &[u8], prewrite_bytes: u64) -> Result<(), DiskError> {
+        let end = self.end + (header.len() + body.len()) as u64;
+        debug_assert!(end <= self.bytes, "the caller has checked the space");
+        if end > self.prewritten && end - self.end < LARGE_BATCH_BYTES {
+            let to = (end + prewrite_bytes).min(self.bytes);
+            self.file.write_zeros(end, to - end)?;
+            self.prewritten = to;
+        }
+        self.writer.append(&self.file, &[header, body], self.end)?;
+        self.end = end;
+        Ok(())
+    }
 }
 
 /// Size limits that are computed from the settings.
@@ -359,48 +379,19 @@ impl Log {
             records,
             previous: self.chain,
         };
-        let (bytes, offset) = (BATCH_HEADER + body.len(), self.active.end);
-        debug_assert!(offset + bytes as u64 <= self.active.bytes, "the caller has checked the space");
-        let is_large = bytes >= LARGE_BATCH_BYTES;
-        self.scratch.clear();
-        if is_large {
-            // The batch gets the same place in a page of memory as in a page of the file.
-            self.scratch.reserve(ALIGNMENT + bytes);
-            self.scratch.resize((offset as usize).wrapping_sub(self.scratch.as_ptr().addr()) % ALIGNMENT, 0);
-        }
-        let start = self.scratch.len();
-        let checksum = header.encode(body, &mut self.scratch);
-        let written = if is_large {
-            self.active.file.write_uncached(&self.scratch[start..], offset)
-        } else {
-            self.prewrite().and_then(|()| self.active.file.write_at(&self.scratch, offset))
-        };
-        match written {
+        let (header, checksum) = header.encode_for(body);
+        match self.active.write(&header, body, self.settings.prewrite_bytes) {
             Ok(()) => {}
             Err(DiskError::Full { .. }) => return Err(LogError::DiskFull),
             Err(error) => return Err(self.fatal(&error)),
         }
-        let written = bytes as u64;
-        // Releases most of the memory after a very large batch.
-        self.scratch.shrink_to(4 << 20);
+        let written = HEADER + body.len() as u64;
         self.dirty = true;
-        self.active.end += written;
         if kind != BatchKind::NextSegment {
             self.chain = checksum;
         }
         self.stats.bytes += written;
         self.log_metrics.bytes.increment(written);
-        Ok(())
-    }
-
-    /// Writes zeros after the batch in `scratch`, if the batch reaches space that was never written.
-    fn prewrite(&mut self) -> Result<(), DiskError> {
-        let end = self.active.end + self.scratch.len() as u64;
-        if end > self.active.prewritten {
-            let to = (end + self.settings.prewrite_bytes).min(self.active.bytes);
-            self.active.file.write_zeros(end, to - end)?;
-            self.active.prewritten = to;
-        }
         Ok(())
     }
 
@@ -505,7 +496,7 @@ impl Log {
         drop(file);
         let file = self.disk.open(&segment_name(id)).map_err(|error| self.fatal(&error))?;
         let end = (SEGMENT_HEADER + BATCH_HEADER + control.encode().len()) as u64;
-        self.active = ActiveSegment { id, file, bytes, end, prewritten: end };
+        self.active = ActiveSegment::new(id, file, bytes, end);
         self.chain = checksum;
         self.control = control;
         self.segments.insert(id, Segment { previous, streams: BTreeMap::new() });

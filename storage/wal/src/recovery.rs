@@ -61,7 +61,7 @@ impl Log {
         remove_reserve(&disk)?;
         let (id, last) = segment_scan.last();
         let (bytes, end) = (last.header.segment_bytes, last.end);
-        let active = ActiveSegment { id, file, bytes, end, prewritten: end };
+        let active = ActiveSegment::new(id, file, bytes, end);
         let dropped: BTreeSet<u64> =
             ids.iter().copied().filter(|&id| segment_scan.control.dropped(id).is_some()).collect();
         let mut log = Log {
@@ -78,7 +78,6 @@ impl Log {
             control: segment_scan.control,
             dirty: false,
             failed: None,
-            scratch: Vec::new(),
             stats: LogStats::default(),
             log_metrics: LogMetrics::new(),
         };
@@ -158,7 +157,7 @@ fn create_log(
         limits,
         log_id,
         segments: BTreeMap::from([(id, segment)]),
-        active: ActiveSegment { id, file, bytes: segment_bytes, end, prewritten: end },
+        active: ActiveSegment::new(id, file, segment_bytes, end),
         reserve: None,
         next: first,
         chain,
@@ -166,7 +165,6 @@ fn create_log(
         control,
         dirty: false,
         failed: None,
-        scratch: Vec::new(),
         stats: LogStats::default(),
         log_metrics: LogMetrics::new(),
     };

@@ -22,6 +22,7 @@ pub struct LogSettings {
     /// Maximum time in microseconds for which the writer waits for more appends, so that they share one sync. Default
     /// 200, range 0 (never) to 10,000. Clients that have just received an answer often send their next request at once.
     /// Without this wait, most of these requests would miss the next sync and have to wait for the one after it.
+    /// For large appends, the maximum is five times as long.
     pub group_commit_wait_us: u64,
     /// Bug to inject, for tests.
     #[cfg(test)]

@@ -47,6 +47,24 @@ impl<F: FnOnce(Result<Lsn, Error>) + Send> AppendCallback for F {
     }
 }
 
+/// Gives the bytes of a record, which may be in several places. The log joins them, so the caller need not copy them.
+pub trait Payload {
+    /// Returns the parts, in order.
+    fn parts(&self) -> &[&[u8]];
+}
+
+impl Payload for &[u8] {
+    fn parts(&self) -> &[&[u8]] {
+        std::slice::from_ref(self)
+    }
+}
+
+impl<const N: usize> Payload for [&[u8]; N] {
+    fn parts(&self) -> &[&[u8]] {
+        self
+    }
+}
+
 /// An append that was not accepted. None of its records was written.
 pub struct AppendRejected {
     /// Reason: [`core_types::ErrorKind::Busy`] if the append may succeed later, [`core_types::ErrorKind::Invalid`] if
@@ -145,7 +163,7 @@ impl LogWriter {
     /// Returns the LSN of the first record. The LSNs of the other records follow without a gap.
     pub fn append_many(
         &self,
-        records: &[(StreamId, &[u8])],
+        records: &[(StreamId, impl Payload)],
         callback: Box<dyn AppendCallback>,
     ) -> Result<Lsn, AppendRejected> {
         self.enqueue(records, callback, true)
@@ -174,11 +192,14 @@ impl LogWriter {
 
     fn enqueue(
         &self,
-        records: &[(StreamId, &[u8])],
+        records: &[(StreamId, impl Payload)],
         callback: Box<dyn AppendCallback>,
         is_urgent: bool,
     ) -> Result<Lsn, AppendRejected> {
-        let bytes = records.iter().map(|(stream, payload)| format::record_len(*stream, payload.len())).sum();
+        let bytes = records
+            .iter()
+            .map(|(stream, payload)| format::record_len(*stream, format::payload_len(payload.parts())))
+            .sum();
         if let Err(error) = self.check(records, bytes) {
             return Err(AppendRejected { error, callback });
         }
@@ -191,7 +212,7 @@ impl LogWriter {
         }
         let lsn = queue.next;
         for (stream, payload) in records {
-            format::put_record(&mut queue.body, *stream, payload);
+            format::put_record(&mut queue.body, *stream, payload.parts());
         }
         queue.next = Lsn(lsn.0 + records.len() as u64);
         queue.unwritten += cost;
@@ -252,12 +273,13 @@ impl LogWriter {
     }
 
     /// Checks whether the append is valid, independently of the state of the log.
-    fn check(&self, records: &[(StreamId, &[u8])], bytes: usize) -> Result<(), Error> {
+    fn check(&self, records: &[(StreamId, impl Payload)], bytes: usize) -> Result<(), Error> {
         let handle = &self.0;
         if records.is_empty() {
             return Err(Error::invalid("an append to the log needs at least one record"));
         }
-        let longest = records.iter().map(|(_, payload)| payload.len()).max().unwrap_or(0) as u64;
+        let longest =
+            records.iter().map(|(_, payload)| format::payload_len(payload.parts())).max().unwrap_or(0) as u64;
         if longest > handle.max_record_bytes {
             let limit = handle.max_record_bytes;
             return Err(Error::invalid(format!(

@@ -13,6 +13,9 @@
 //! Clients behind a socket, and other nodes, take longer than a sync to send their next request. Waiting for a few such
 //! clients would only waste processor time. The thread therefore records how often a wait for few appends succeeded
 //! ([`WaitHeuristic`]), and stops such waits if most of them fail.
+//!
+//! Large appends take longer to arrive, and each sync that they share saves much processor time. So the thread sleeps for
+//! them for up to the time of a whole sync, while such waits succeed.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -29,6 +32,7 @@ pub(crate) struct WriterThread {
     /// Duration of writing and syncing a batch, as a moving average.
     sync: Duration,
     few: WaitHeuristic,
+    large: WaitHeuristic,
 }
 
 /// Decides whether to wait if only few appends are expected.
@@ -79,28 +83,45 @@ const YIELD: Duration = Duration::from_micros(15);
 /// save one wake-up.
 const MAX_SINGLE_WAIT: Duration = Duration::from_micros(40);
 
+/// Average size from which on appends are large, and the factor by which the maximum wait for them is longer.
+const LARGE_APPEND_BYTES: u64 = 12 << 10;
+const LARGE_WAIT_FACTOR: u32 = 5;
+
 /// Interval at which the thread checks whether a full disk has space again.
 const FULL_DISK_POLL: Duration = Duration::from_millis(200);
 
 impl WriterThread {
     pub(crate) fn new(log_worker: LogWorker, clock: Clock, max_wait: Duration) -> WriterThread {
-        WriterThread { log_worker, clock, max_wait, sync: Duration::ZERO, few: WaitHeuristic::new() }
+        WriterThread {
+            log_worker,
+            clock,
+            max_wait,
+            sync: Duration::ZERO,
+            few: WaitHeuristic::new(),
+            large: WaitHeuristic::new(),
+        }
     }
 
     pub(crate) fn run(mut self) -> Result<(), LogError> {
-        let mut expected = 0;
+        let (mut expected, mut are_large) = (0, false);
         let is_real = self.log_worker.log.disk.is_real();
         let ended = loop {
-            self.wait_for_group(expected);
+            if are_large && (2..MANY).contains(&expected) {
+                self.wait_for_large(expected);
+            } else {
+                self.wait_for_group(expected);
+            }
             if self.sleep_until_work() {
                 break self.log_worker.close();
             }
-            let begun = self.clock.time_since_boot();
+            let (begun, written_bytes) = (self.clock.time_since_boot(), self.log_worker.log.stats.bytes);
             match self.log_worker.advance() {
                 Ok(StepResult::Done(done)) => {
                     let took = self.clock.time_since_boot().saturating_sub(begun);
                     self.sync = (self.sync * 7 + took) / 8;
                     expected = done + self.waiting();
+                    are_large =
+                        self.log_worker.log.stats.bytes - written_bytes > done as u64 * LARGE_APPEND_BYTES;
                 }
                 Ok(StepResult::DiskFull) => expected = 0,
                 Err(error) => break Err(error),
@@ -137,6 +158,14 @@ impl WriterThread {
         }
         if limit > yielding {
             self.sleep_for(expected, limit - yielding);
+        }
+    }
+
+    /// Works like [`WriterThread::wait_for_group`] for a few large appends.
+    fn wait_for_large(&mut self, expected: usize) {
+        if self.waiting() < expected && self.large.try_now() {
+            self.sleep_for(expected, self.sync.min(LARGE_WAIT_FACTOR * self.max_wait));
+            self.large.record(self.waiting() >= expected);
         }
     }
 

@@ -296,7 +296,9 @@ impl Partitions {
         let manifest =
             Manifest { covered: self.files.covered, files: self.files.sizes.keys().copied().collect() };
         let record = wal_stream::encode_manifest(&manifest);
-        let Ok(lsn) = append(&self.wal, &self.context, &[record], Event::ManifestDurable) else { return };
+        let Ok(lsn) = append(&self.wal, &self.context, &[&record[..]], Event::ManifestDurable) else {
+            return;
+        };
         self.files.on_appended(lsn, 1);
         if let Step::Committing { is_appended, .. } = &mut self.files.step {
             *is_appended = true;

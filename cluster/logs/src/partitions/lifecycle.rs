@@ -184,7 +184,7 @@ impl Partitions {
         }
         // An earlier process may have promised its vote to a leader on one of these nodes.
         let known_nodes = if is_new { Vec::new() } else { record.nodes().collect() };
-        let log = SharedLog::new(log);
+        let log = SharedLog::new(log, self.context.arena.clone());
         let mut replica = self.new_replica(group, &log, (checkpoint, records), known_nodes)?;
         replica.campaign_if_sole();
         if replica.is_single() && replica.is_leader() {

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, mem};
 
 use core_types::{Error, GroupId, Lsn, NodeId, StreamId};
-use wal::LogWriter;
+use wal::{LogWriter, Payload};
 
 use super::{DurableEffect, EntryId, RaftReplica, message::GroupMessage, snapshot_transfer::SnapshotTask};
 use crate::wal_records::stream_of;
@@ -18,7 +18,7 @@ pub trait ReplicaOutput {
     fn append<'r>(
         &mut self,
         wal: &LogWriter,
-        records: impl Iterator<Item = &'r [u8]>,
+        records: impl Iterator<Item = [&'r [u8]; 2]>,
         durable_effect: DurableEffect,
     ) -> Result<Lsn, Error>;
 
@@ -150,7 +150,7 @@ impl RaftDriver {
         let mut last = None;
         while let count @ 1.. = replica.prepare_records(max_bytes) {
             let mut offer = |count: usize| {
-                let records = replica.outgoing.range(..count).map(|outgoing| &outgoing.record[..]);
+                let records = replica.outgoing.range(..count).map(|outgoing| outgoing.parts());
                 let effect = replica.outgoing[count - 1].durable_effect.unwrap_or(DurableEffect::Nothing);
                 output.append(&self.wal, records, effect).map(|first| (first, count))
             };
@@ -174,10 +174,10 @@ impl RaftDriver {
 }
 
 /// Appends records to a stream, and returns the first LSN. When they are durable, calls `on_durable` with the last LSN.
-pub fn append_records<'r>(
+pub fn append_records(
     wal: &LogWriter,
     stream: StreamId,
-    records: impl Iterator<Item = &'r [u8]>,
+    records: impl Iterator<Item = impl Payload>,
     on_durable: impl FnOnce(Lsn) + Send + 'static,
 ) -> Result<Lsn, Error> {
     let records: Vec<_> = records.map(|record| (stream, record)).collect();

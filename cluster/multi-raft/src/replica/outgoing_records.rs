@@ -17,7 +17,7 @@ use raft::{
 use super::{EntryLocation, RaftReplica, message::GroupMessage, message_batching::merge};
 use crate::{
     settings::InjectedBug,
-    wal_records::{RaftRecord, encode_entries},
+    wal_records::{RaftRecord, encode_entry_heads},
 };
 
 /// Maximum number of bytes that the WAL adds to a record.
@@ -25,16 +25,26 @@ const RECORD_BYTES: usize = 20;
 
 /// A record for the WAL.
 pub(super) struct OutgoingRecord {
-    /// The encoded [`RaftRecord`].
+    /// The encoded [`RaftRecord`], without the data of a [`Content::Entry`].
     pub(super) record: Bytes,
     pub(super) content: Content,
     /// Event to report when the record is durable, if there is one.
     pub(super) durable_effect: Option<DurableEffect>,
 }
 
+impl OutgoingRecord {
+    /// Returns the bytes of the record. The data of an entry is a part of its own, which saves a copy.
+    pub(super) fn parts(&self) -> [&[u8]; 2] {
+        match &self.content {
+            Content::Entry { data, .. } => [&self.record, data],
+            _ => [&self.record, &[]],
+        }
+    }
+}
+
 /// Describes a record whose LSN the replica must remember.
 pub(super) enum Content {
-    Entry { index: u64, term: u64 },
+    Entry { index: u64, term: u64, data: Bytes },
     EntryCopy { index: u64, term: u64 },
     InstalledSnapshot,
     Other,
@@ -65,7 +75,7 @@ impl RaftReplica {
         }
         let (mut count, mut sum) = (0, 0);
         for outgoing in &self.outgoing {
-            sum += outgoing.record.len() + RECORD_BYTES;
+            sum += outgoing.parts().iter().map(|part| part.len()).sum::<usize>() + RECORD_BYTES;
             if count > 0 && sum > bytes {
                 break;
             }
@@ -109,10 +119,10 @@ impl RaftReplica {
             self.install(ready.snapshot().get_metadata(), number);
         }
         let store = self.core.store();
-        let written = encode_entries(store.entries_from(store.last() + 1 - count));
-        self.outgoing.extend(written.map(|(record, index, term)| OutgoingRecord {
+        let written = encode_entry_heads(store.entries_from(store.last() + 1 - count));
+        self.outgoing.extend(written.map(|(record, entry)| OutgoingRecord {
             record,
-            content: Content::Entry { index, term },
+            content: Content::Entry { index: entry.index, term: entry.term, data: entry.data.clone() },
             durable_effect: None,
         }));
         self.outgoing.extend(postponed);
@@ -233,7 +243,7 @@ impl RaftReplica {
     fn record_location(&mut self, lsn: Lsn) {
         let Some(outgoing) = self.outgoing.pop_front() else { return };
         match outgoing.content {
-            Content::Entry { index, term } => {
+            Content::Entry { index, term, .. } => {
                 // A new entry replaces all old entries from its index on.
                 while self.entry_locations.pop_back_if(|location| location.index >= index).is_some() {}
                 self.entry_locations.push_back(EntryLocation { index, term, lsn });

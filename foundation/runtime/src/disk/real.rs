@@ -233,6 +233,20 @@ impl RealFile {
         self.file.read_exact_at(buffer, offset).map_err(|error| self.failed("read", &error))
     }
 
+    /// Reads up to `len` bytes with one system call, into memory that is not zeroed first. Returns no bytes after an error.
+    #[allow(unsafe_code, reason = "std reads only into initialized memory")]
+    pub(super) fn read_some(&self, len: usize, offset: u64) -> Vec<u8> {
+        let mut bytes = Vec::<u8>::with_capacity(len);
+        let Ok(at) = libc::off_t::try_from(offset) else { return bytes };
+        // SAFETY: the descriptor is open while `self` is borrowed. `bytes` has room for `len` bytes, and the system call
+        // initializes as many of them as it returns.
+        unsafe {
+            let count = libc::pread(self.file.as_raw_fd(), bytes.as_mut_ptr().cast(), len, at);
+            bytes.set_len(count.try_into().unwrap_or(0));
+        }
+        bytes
+    }
+
     /// Implements [`super::File::read_nowait`]. The system call returns fewer bytes if the rest is not in the page
     /// cache or the file ends. If the file system does not support `RWF_NOWAIT`, this method always returns `false`.
     #[allow(unsafe_code, reason = "std has no preadv2")]

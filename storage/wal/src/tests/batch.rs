@@ -27,7 +27,7 @@ impl RecordBatch {
 
     /// Appends a record.
     pub(super) fn push(&mut self, stream: StreamId, payload: &[u8]) {
-        format::put_record(&mut self.body, stream, payload);
+        format::put_record(&mut self.body, stream, &[payload]);
         self.records += 1;
         self.longest_bytes = self.longest_bytes.max(payload.len() as u64);
     }
