@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, mem, ops::Bound, sync::Arc, time::Duration};
 
 use api::ReadTier;
-use runtime::sync::Mutex;
-use runtime::time;
+use runtime::{request_waits::IntendedWait, sync::Mutex, time};
 use tokio::sync::Notify;
 
 use crate::{
@@ -207,9 +206,11 @@ async fn ask_until_granted(
     state: &Mutex<State>,
 ) -> Result<Vec<u64>, KvError> {
     let (node, wakeup) = (&*link.node, Arc::new(Notify::new()));
+    let mut wait = None;
     loop {
         let (answer, leader_timestamp) = ask(link, request, &wakeup).await?;
         if let LockAnswer::Waiting { behind } = answer {
+            wait.get_or_insert_with(IntendedWait::begin);
             let of_kind =
                 |is_of_table| request.locks.iter().filter(move |(_, mode)| mode.is_of_table() == is_of_table);
             let (transaction, behind) = (request.transaction, Some(behind));

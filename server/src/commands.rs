@@ -18,6 +18,8 @@ mod etcd;
 mod forget;
 mod grant;
 mod groups;
+mod logging;
+mod manuals;
 mod move_leaders;
 mod nodes;
 mod repair;
@@ -31,7 +33,7 @@ mod token;
 mod user;
 mod verify;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 use self::{
     backup::BackupCommand,
@@ -40,7 +42,7 @@ use self::{
     check::CheckCommand,
     common::{
         data_directory_args::DataDirectoryArgs,
-        node_args::{NodeArgs, QueryArgs, TargetNodeArgs},
+        node_args::{NodeArgs, TargetNodeArgs},
     },
     demo::DemoArgs,
     encryption::EncryptionCommand,
@@ -58,7 +60,8 @@ use self::{
     user::UserCommand,
 };
 use crate::{
-    exit::ExitError,
+    exit::{ExitError, ExitReason},
+    report,
     start::{self, args::StartArgs},
 };
 
@@ -68,6 +71,25 @@ use crate::{
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Command,
+    /// Print the result or the error as a JSON object.
+    #[arg(long, global = true, display_order = 100)]
+    json: bool,
+}
+
+/// Parses the command line, and runs its command.
+pub(crate) fn run() -> Result<(), ExitError> {
+    let cli = Cli::try_parse().map_err(|error| {
+        if !error.use_stderr() || !std::env::args_os().any(|argument| argument == "--json") {
+            error.exit();
+        }
+        report::use_json();
+        ExitError::new(ExitReason::Usage, error.to_string().trim_start_matches("error: ").trim_end())
+    })?;
+    if cli.json {
+        report::use_json();
+    }
+    cli.command.run()?;
+    report::flush()
 }
 
 #[derive(Debug, Subcommand)]
@@ -115,9 +137,9 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Check(CheckCommand),
     /// List the nodes of the cluster.
-    Nodes(QueryArgs),
+    Nodes(NodeArgs),
     /// List leader, voters and learners of each Raft group.
-    Groups(QueryArgs),
+    Groups(NodeArgs),
     /// Keep restore points of the whole cluster in a directory or an S3 bucket.
     #[command(subcommand)]
     Backup(BackupCommand),
@@ -137,6 +159,8 @@ pub(crate) enum Command {
     Etcd(EtcdCommand),
     /// Show the cluster-wide settings, or change one.
     Settings(SettingsArgs),
+    /// Show the settings of a node's log output, or change one until the node's next start.
+    Logging(logging::LoggingArgs),
     /// Hand over a node's Raft leadership and disconnect its clients.
     ///
     /// The node stays in the cluster. Run this command before you stop a node, so that its clients can finish their
@@ -160,10 +184,20 @@ pub(crate) enum Command {
     ///
     /// This is the same as `holdfast start --replace ID`.
     Replace(ReplaceArgs),
+    /// Print a script with which a shell completes these commands.
+    Completions {
+        /// Shell that will run the script.
+        shell: clap_complete::Shell,
+    },
+    /// Print the man page, or write the pages of all commands.
+    Man {
+        /// Existing directory for the pages of all commands.
+        directory: Option<std::path::PathBuf>,
+    },
 }
 
 impl Command {
-    pub(crate) fn run(self) -> Result<(), ExitError> {
+    fn run(self) -> Result<(), ExitError> {
         match self {
             Command::Start(options) => start::start(options),
             Command::Verify(options) => verify::verify(&options),
@@ -185,12 +219,15 @@ impl Command {
             Command::Catalog(command) => catalog::catalog(&command),
             Command::Etcd(command) => etcd::etcd(&command),
             Command::Settings(options) => settings::settings(&options),
+            Command::Logging(options) => logging::logging(&options),
             Command::Drain(options) => drain::drain(&options),
             Command::Repair(command) => repair::repair(&command),
             Command::MoveLeaders(options) => move_leaders::move_leaders(&options),
             Command::Decommission(options) => decommission::decommission(&options),
             Command::Forget(options) => forget::forget(&options),
             Command::Replace(options) => start::start(options.start()),
+            Command::Completions { shell } => manuals::completions(Cli::command(), shell),
+            Command::Man { directory } => manuals::man(Cli::command(), directory.as_deref()),
         }
     }
 }
@@ -201,8 +238,21 @@ mod tests {
 
     #[test]
     fn the_command_line_definition_is_valid() {
-        use clap::CommandFactory;
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn every_command_has_the_option_json() {
+        let mut root = Cli::command();
+        root.build();
+        let (mut unchecked, mut checked) = (vec![&root], 0);
+        while let Some(command) = unchecked.pop() {
+            let json = command.get_arguments().find(|argument| argument.get_long() == Some("json"));
+            assert!(json.is_some_and(clap::Arg::is_global_set), "{command}");
+            unchecked.extend(command.get_subcommands().filter(|command| command.get_name() != "help"));
+            checked += 1;
+        }
+        assert!(checked > 60, "{checked}");
     }
 
     #[test]

@@ -41,11 +41,11 @@ pub(crate) async fn open_or_create_keys(
     // Fails if the data keys are missing. This reason must come first, because no file can be read without them.
     let keys = DiskKeys::open(disk, &master_key, entropy).map_err(unusable)?;
     if !is_encrypted && node::load_identity(disk)?.is_some() {
-        eprintln!(
-            "holdfast: {} was not encrypted until now, and is being encrypted in the background. `holdfast encryption \
+        crate::logging::notice(&format!(
+            "{} was not encrypted until now, and is being encrypted in the background. `holdfast encryption \
              status` shows the progress",
             disk.describe()
-        );
+        ));
     }
     Ok(Some(keys))
 }

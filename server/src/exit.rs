@@ -10,6 +10,8 @@ use runtime::DiskError;
 pub(crate) enum ExitReason {
     /// 1: `check tables` has found replicas that differ, or `check sql` has found faults.
     Different,
+    /// 2: the command line is invalid.
+    Usage,
     /// 65: the data directory cannot be used, because it has another disk format, corruption, or files of another
     /// program. Also used if `verify` has found faults, or if a node has rejected a command.
     Data,
@@ -34,11 +36,12 @@ pub(crate) enum ExitReason {
 }
 
 impl ExitReason {
-    /// Returns the exit code of the process. Three codes are produced elsewhere: 0 is a clean stop, 2 an invalid
-    /// command line, and [`runtime::process::EXIT_DISK_FAILED`] (74) a disk that failed while the node was serving.
+    /// Returns the exit code of the process. Two codes are produced elsewhere: 0 is a clean stop,
+    /// and [`runtime::process::EXIT_DISK_FAILED`] (74) a disk that failed while the node was serving.
     pub(crate) fn code(self) -> u8 {
         match self {
             ExitReason::Different => 1,
+            ExitReason::Usage => 2,
             ExitReason::Data | ExitReason::Removed => 65,
             ExitReason::Unanswered => 69,
             ExitReason::Bug => 70,

@@ -13,6 +13,7 @@ pub(crate) mod backup_problems;
 pub(crate) mod backups;
 pub(crate) mod cluster_health;
 pub(crate) mod cluster_status;
+pub(crate) mod scrape;
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -67,6 +68,7 @@ pub(crate) struct HttpContext {
     /// The node's view of the cluster.
     pub(crate) cluster_status: Arc<ClusterStatus>,
     pub(crate) health: ClusterHealth,
+    pub(crate) scrape: scrape::Scrape,
     /// The client protocols of the node. Once they are being drained, `/ready` reports that the node is not ready.
     pub(crate) clients: Arc<ClientDrain>,
     /// `None` if the files of the node are not encrypted.
@@ -256,6 +258,7 @@ impl HttpContext {
             "/ready" => text(StatusCode::OK, "ready\n"),
             "/metrics" => {
                 let metrics = self.health.render_metric().await
+                    + &self.scrape.render().await
                     + &self.render_metrics()
                     + &(self.render_protocol_metrics)();
                 respond(StatusCode::OK, "text/plain; version=0.0.4", metrics)
@@ -266,6 +269,9 @@ impl HttpContext {
             "/tables" => json(status.tables()),
             "/topics" => json(status.topics()),
             "/settings" => json(status.settings()),
+            crate::logging::LOGGING_PATH => {
+                json(format!("{}\n", serde_json::json!(crate::logging::current())))
+            }
             "/encryption" => json(key_rotation::describe(self.key_rotation.as_deref())),
             BACKUP_PATH => json(format!("{}\n", serde_json::json!(self.backups.report().await))),
             SNAPSHOTS_PATH => json(format!("{}\n", self.backups.list_snapshots().await?)),
@@ -273,7 +279,7 @@ impl HttpContext {
             CATALOG_PATH => respond(StatusCode::OK, "application/octet-stream", status.backup()),
             _ => {
                 let paths = "valid paths are /health, /ready, /metrics, /status, /nodes, /groups, /tables, \
-                             /topics, /settings, /encryption, /backup, /snapshots, /access and /catalog\n";
+                             /topics, /settings, /logging, /encryption, /backup, /snapshots, /access and /catalog\n";
                 text(StatusCode::NOT_FOUND, paths)
             }
         })
@@ -282,7 +288,7 @@ impl HttpContext {
     /// Returns the metrics of the node in the text format of Prometheus.
     pub(crate) fn render_metrics(&self) -> String {
         (self.observe)();
-        self.metrics.render()
+        self.metrics.render() + &protocol_common::request_metrics::render()
     }
 
     /// Executes a `POST` request: a change of the roles, or an admin command.

@@ -9,6 +9,9 @@
 //! A node consists of the client protocols and the replicated store. This crate connects the two, which otherwise know
 //! only the traits and types of the crate `api`.
 
+// All standard output goes through `report`, so that `--json` works for every command.
+#![warn(clippy::print_stdout)]
+
 mod address;
 mod client_access;
 mod client_drain;
@@ -19,7 +22,9 @@ mod exit;
 #[doc(hidden)]
 pub mod fuzzing;
 mod http_api;
+mod logging;
 mod protocols;
+mod report;
 mod settings;
 #[cfg(feature = "simulation")]
 pub mod simulated;
@@ -29,7 +34,6 @@ mod units;
 
 use std::process::ExitCode;
 
-use clap::Parser;
 use protocol_common::ProtocolSpec;
 
 pub use protocols::CLIENT_PROTOCOLS;
@@ -39,17 +43,11 @@ pub use protocols::CLIENT_PROTOCOLS;
 pub fn main(protocols: &[&'static ProtocolSpec]) -> ExitCode {
     runtime::panics::install_hook();
     protocols::install(protocols);
-    let cli = commands::Cli::parse();
-    tracing_subscriber::fmt()
-        .with_max_level(tracing::Level::WARN)
-        .with_writer(std::io::stderr)
-        .with_target(false)
-        .compact()
-        .init();
-    match cli.command.run() {
+    logging::install();
+    match commands::run() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("holdfast: {}", error.message);
+            report::fail(&error);
             ExitCode::from(error.exit.code())
         }
     }

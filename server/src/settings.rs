@@ -17,6 +17,7 @@ use protocol_common::{
 
 use crate::{
     exit::{ExitError, invalid_setting},
+    logging::{self, LogSettings},
     protocols::{Protocol, client_protocols},
     tls_settings::{self, PeerCertificates, TlsSetting, TlsSettings},
 };
@@ -29,6 +30,7 @@ pub(crate) struct Settings {
     protocols: Vec<SettingsSection>,
     listener_tls: BTreeMap<Protocol, TlsSetting>,
     requires_login: Option<bool>,
+    pub(crate) logging: LogSettings,
     audit_bytes: u64,
     encryption_key_file: Option<PathBuf>,
     tls: TlsSettings,
@@ -171,6 +173,7 @@ impl Settings {
             protocols,
             listener_tls,
             requires_login: read_section(all, "auth", |section| section.get("required", any_value))?,
+            logging: read_section(all, logging::SECTION, |section| LogSettings::DEFAULT.read(section))?,
             audit_bytes: read_section(all, "audit", |section| section.get("max_bytes", is_size))?
                 .unwrap_or(AUDIT_BYTES),
             encryption_key_file: read_section(all, "encryption", |section| {

@@ -28,7 +28,7 @@ pub(crate) mod prepare;
 mod process_metrics;
 pub(crate) mod serve;
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use node::Node;
 use protocol_common::ProtocolSpec;
@@ -39,7 +39,9 @@ use crate::{
     client_access::ClientAccess,
     data_directory::{listen_json, operator_token},
     exit::{ExitError, ExitReason, system, unusable},
+    logging,
     protocols::{Protocol, client_protocols},
+    report,
     settings::Settings,
 };
 
@@ -48,6 +50,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     let clock = Clock::real();
     let began = clock.time_since_boot();
     let settings = Settings::read(options.config.as_deref(), &options.settings())?;
+    logging::configure(settings.logging)?;
     let mut components = settings.components()?;
     match runtime::process::raise_descriptor_limit() {
         Ok(limit) => file_descriptors::divide(limit, &mut components),
@@ -104,7 +107,12 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     let ready = || {
         let needs_user = policy.requires_login && !has_users(&observed);
         let took = clock.time_since_boot() - began;
-        println!("{}", banner::banner(&options, &addresses, &policy, needs_user, took));
+        report::show(banner::banner(&options, &addresses, &policy, needs_user, took) + "\n");
+        let listeners =
+            BTreeMap::from_iter(addresses.iter().map(|(protocol, address)| (protocol.name(), address)));
+        report::record(serde_json::json!({ "listeners": listeners, "needs_user": needs_user }));
+        // The node serves its clients even if nobody reads its output.
+        let _ = report::flush();
     };
     let served = runtime.block_on(async {
         // From the first connection on, a stop signal must cause a clean stop. So the signals are handled before a
@@ -113,7 +121,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         if let Some((peer_network, signals)) = parts.peer_network.clone().zip(isolation_signals) {
             drop(runtime::task::spawn(async move { peer_network.isolate_on_signal(signals).await }));
         }
-        let stop = async { eprintln!("holdfast: {}, stopping", signals.recv().await) };
+        let stop = async { logging::notice(&format!("{}, stopping", signals.recv().await)) };
         serve::serve(parts, node.clone(), client_access.clone(), rendered, open, stop, ready).await
     });
     // All connections have ended. All requests have taken effect durably, or were rejected.

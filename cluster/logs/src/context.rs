@@ -8,7 +8,7 @@ use catalog::{CommandProposer, PublishedCatalog};
 use core_types::{Error, ErrorKind, GroupId, Lsn, NodeId};
 use multi_raft::{
     read_pool::ReadPool,
-    replica::{DurableEffect, EntryId, ReplicaShared, message::GroupMessage},
+    replica::{DurableEffect, EntryId, ReplicaShared, ReplicaStatus, message::GroupMessage},
     settings::{InjectedBug, RaftSettings},
 };
 use runtime::{
@@ -97,6 +97,11 @@ impl LogsEvent {
         LogsEvent(Event::FindFaults(completion))
     }
 
+    /// Returns an event that asks for the status of each replica that leads its partition.
+    pub fn list_leaders(completion: Completion<Vec<ReplicaStatus>>) -> LogsEvent {
+        LogsEvent(Event::ListLeaders(completion))
+    }
+
     /// Returns an event that asks for a batch file with all changed partitions. The answer is `true` if there are none.
     pub fn flush(completion: Completion<bool>) -> LogsEvent {
         LogsEvent(Event::Flush(completion))
@@ -126,6 +131,7 @@ pub(crate) enum Event {
     Damaged(GroupId, Run),
     MoveLeaders(Completion<bool>),
     FindFaults(Completion<Vec<(GroupId, ReplicaFault)>>),
+    ListLeaders(Completion<Vec<ReplicaStatus>>),
     Flush(Completion<bool>),
     /// The catalog on this node is current, or its leader could not be reached.
     CatalogAwaited(Result<(), Error>),

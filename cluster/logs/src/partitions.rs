@@ -221,6 +221,10 @@ impl Partitions {
             Event::Damaged(group, run) => self.begin_run_repair(group, run),
             Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
             Event::FindFaults(completion) => completion.complete(Ok(self.find_faults())),
+            Event::ListLeaders(completion) => {
+                let statuses = self.replicas.values().map(|own| own.replica.status());
+                completion.complete(Ok(statuses.filter(|status| status.is_leader).collect()));
+            }
             Event::Flush(completion) => completion.complete(Ok(self.files.request_changed())),
             Event::CatalogAwaited(result) => self.on_catalog_awaited(result),
             Event::AwaitPartitions(completion) => self.waiters.push(completion),

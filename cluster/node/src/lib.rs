@@ -82,6 +82,7 @@ mod record_calls;
 mod removal_check;
 mod replay;
 mod replica_ids;
+mod replication_lag;
 mod restoration;
 mod restore_points;
 mod saved_peers;
@@ -314,6 +315,15 @@ impl Node {
     pub fn backup_catalog(&self) -> Vec<u8> {
         let published = &self.node_core.context.published;
         catalog::backup::write(&published.schema(), &published.cluster())
+    }
+
+    /// Returns the bytes that the tables and indexes of a keyspace have on this node, in SSTs and in memtables.
+    pub fn keyspace_bytes(&self, keyspace: &api::Keyspace) -> u64 {
+        let store = &self.node_core.context.tables.store;
+        let ids = keyspace.tables.values().flat_map(|table| table.data_ids());
+        // Without ranges, an estimate reads nothing and cannot fail.
+        let sizes = ids.filter_map(|id| store.estimate_size(id, &[], api::ReadTier::Memory).ok());
+        sizes.map(|size| size.disk_bytes + size.memory_bytes).sum()
     }
 
     /// Updates the gauges that are computed only when metrics are requested.

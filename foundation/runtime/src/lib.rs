@@ -23,6 +23,7 @@ pub mod operator_files;
 pub mod panics;
 pub mod process;
 pub mod request_memory;
+pub mod request_waits;
 #[cfg(feature = "simulation")]
 pub mod simulation;
 pub mod sync;

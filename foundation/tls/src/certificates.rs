@@ -137,6 +137,7 @@ impl fmt::Debug for Certificates {
 
 /// TLS configurations for new connections.
 struct TlsConfigs {
+    chain: Vec<CertificateDer<'static>>,
     server: Arc<ServerConfig>,
     /// The same configuration with ALPN for HTTP.
     http_server: Arc<ServerConfig>,
@@ -229,6 +230,11 @@ impl Certificates {
 
     fn set(&self, configs: TlsConfigs) {
         *self.current.write() = configs;
+    }
+
+    /// Returns the certificate that is in use and its intermediate certificates, DER-encoded.
+    pub fn chain(&self) -> Vec<CertificateDer<'static>> {
+        self.current.read().chain.clone()
     }
 
     /// Returns the configuration for new incoming connections.
@@ -326,14 +332,14 @@ fn configure(server_credentials: ServerCredentials, clock: &Clock) -> Result<Tls
     let mut server = ServerConfig::builder_with_details(provider, time)
         .with_protocol_versions(versions)?
         .with_client_cert_verifier(clients)
-        .with_single_cert(chain, key)?;
+        .with_single_cert(chain.clone(), key)?;
     // Session resumption is off. Connections are long-lived, so resumption would save clients little. It would need
     // memory for each closed connection, and would still accept clients whose authority is no longer trusted.
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
     let mut http_server = server.clone();
     http_server.alpn_protocols = HTTP_VERSIONS.map(|name| name.as_bytes().to_vec()).into();
-    Ok(TlsConfigs { server: Arc::new(server), http_server: Arc::new(http_server), client })
+    Ok(TlsConfigs { chain, server: Arc::new(server), http_server: Arc::new(http_server), client })
 }
 
 /// Returns the client configuration of a node that is not in the cluster yet and presents no certificate.

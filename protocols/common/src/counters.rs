@@ -3,12 +3,6 @@
 
 use metrics::{Counter, Gauge, counter, gauge};
 
-/// Returns the counter for one operation of a protocol: `holdfast_protocol_requests_total{protocol,op}`. Callers should
-/// keep the result, because each call looks the counter up.
-pub fn request_counter(protocol: &'static str, op: &'static str) -> Counter {
-    counter!("holdfast_protocol_requests_total", "protocol" => protocol, "op" => op)
-}
-
 /// Metrics of the connections of one protocol.
 pub(crate) struct ConnectionMetrics {
     protocol: &'static str,

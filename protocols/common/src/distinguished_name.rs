@@ -2,7 +2,7 @@
 //!
 //! Names have Java's default format (RFC 2253, last part first): `CN=worker,OU=test,O=Example`. ZooKeeper's access
 //! control lists and the roles that log in with a certificate contain names in this format. The TLS layer has already
-//! verified the certificate. This module only reads the subject from the DER encoding (X.690). If the encoding is not
+//! verified the certificate. This module only reads subject and expiry from the DER encoding (X.690). If the encoding is not
 //! as expected, the client has no name. This can only reduce the client's permissions.
 
 use std::fmt::Write;
@@ -54,8 +54,8 @@ const SEQUENCE: u8 = 0x30;
 const SET: u8 = 0x31;
 const NUMBER: u8 = 0x06;
 
-/// Returns the name of a certificate's subject. The certificate is DER-encoded.
-pub fn certificate_subject(certificate: &[u8]) -> Option<String> {
+/// Returns the fields of a certificate from its period of validity on. The subject is the next one.
+fn fields_from_validity(certificate: &[u8]) -> Option<&[u8]> {
     let mut outer = certificate;
     let mut signed = element(&mut outer)?.of(SEQUENCE)?;
     let mut fields = element(&mut signed)?.of(SEQUENCE)?;
@@ -66,9 +66,32 @@ pub fn certificate_subject(certificate: &[u8]) -> Option<String> {
     }
     const INTEGER: u8 = 0x02;
     first.of(INTEGER)?;
-    for _algorithm_issuer_validity in 0..3 {
+    for _algorithm_issuer in 0..2 {
         element(&mut fields)?.of(SEQUENCE)?;
     }
+    Some(fields)
+}
+
+/// Returns the time at which a DER-encoded certificate expires, in seconds since 1970.
+pub fn certificate_expiry(certificate: &[u8]) -> Option<i64> {
+    const SHORT_TIME: u8 = 0x17;
+    let mut validity = element(&mut fields_from_validity(certificate)?)?.of(SEQUENCE)?;
+    let (_start, end) = (element(&mut validity)?, element(&mut validity)?);
+    let text = str::from_utf8(end.content).ok()?;
+    // A year with two digits is between 1950 and 2049.
+    let century = match end.tag {
+        SHORT_TIME if text < "50" => "20",
+        SHORT_TIME => "19",
+        _ => "",
+    };
+    let (date, time) = text.split_at_checked(8 - century.len())?;
+    Some(format!("{century}{date}T{time}").parse::<jiff::Timestamp>().ok()?.as_second())
+}
+
+/// Returns the name of a certificate's subject. The certificate is DER-encoded.
+pub fn certificate_subject(certificate: &[u8]) -> Option<String> {
+    let mut fields = fields_from_validity(certificate)?;
+    element(&mut fields)?.of(SEQUENCE)?;
     let mut name = element(&mut fields)?.of(SEQUENCE)?;
     let mut parts = Vec::new();
     while !name.is_empty() {

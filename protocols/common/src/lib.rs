@@ -23,6 +23,8 @@
 //! All protocols check logins with the same [`Authenticator`]. A listener closes the connections of dropped users itself,
 //! and [`wait_for_revoked`] finds their sessions and leases.
 //!
+//! All protocols count and time their requests with [`OperationMetrics`].
+//!
 //! This crate also handles TLS ([`TlsPolicy`]). A connection handler receives only decrypted bytes, and the client's
 //! certificate if the client presented one.
 //!
@@ -52,6 +54,7 @@ mod object_server;
 mod outbox;
 pub mod protobuf_json;
 mod protocol;
+pub mod request_metrics;
 mod request_task;
 mod revocation;
 mod serve;
@@ -64,8 +67,7 @@ mod xml_api;
 pub use crate::tls_policy::{TlsPolicy, TlsUpgrade};
 pub use authenticator::{Authenticator, ClientOrigin, LoginRefused, SignatureRefused};
 pub use connection_quota::ConnectionQuota;
-pub use counters::request_counter;
-pub use distinguished_name::{certificate_subject, is_distinguished_name};
+pub use distinguished_name::{certificate_expiry, certificate_subject, is_distinguished_name};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{
     BodyError, BoxFuture, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService, RequestBody,
@@ -81,6 +83,7 @@ pub use protocol::{
     DataFolders, NamedListener, NodeLimits, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
     ProtocolSpec,
 };
+pub use request_metrics::{FailureKind, OperationMetrics, RequestTimer};
 pub use request_task::{Inbox, RequestGuard, RequestSplitter, spawn_request_task};
 pub use revocation::wait_for_revoked;
 pub use serve::{ListenerSetup, serve, serve_http, serve_with_tls_upgrade};

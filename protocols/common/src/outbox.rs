@@ -271,6 +271,7 @@ impl Outbox {
                 // The future is created under the lock, so it gets every later notification.
                 self.room.notified()
             };
+            let _wait = runtime::request_waits::IntendedWait::begin();
             room.await;
         }
     }

@@ -1,8 +1,8 @@
 //! Defines [`Connection`], with which any thread can answer the requests of a client connection.
 //!
 //! A [`RequestTag`] contains the data that a response needs from its request, such as the stream id. The tag is encoded
-//! as a number, which the executor returns together with the result. Therefore a connection needs no table of its
-//! requests in flight. The thread that has a result encodes the response directly into the outbox.
+//! as a number, which the executor returns together with the result. It names the slot that has the
+//! request's size and timer. The thread that has a result encodes the response directly into the outbox.
 
 mod statements;
 
@@ -17,8 +17,11 @@ use std::{
 
 use api::{CompletionQueue, Consistency, Principal};
 use core_types::{Error, MemoryReservation};
-use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, Outbox, certificate_subject};
+use protocol_common::{
+    ClientOrigin, ConnectionContext, MemoryBudget, Outbox, RequestTimer, certificate_subject,
+};
 use runtime::{panics, sync::ConnectionMutex};
+use slab::Slab;
 
 pub(crate) use self::statements::HandleStatement;
 use crate::{
@@ -36,6 +39,9 @@ use crate::{
     },
 };
 
+/// Number of slots for requests that an idle connection keeps.
+const IDLE_SLOTS: usize = 256;
+
 /// The client's knowledge of the columns in a statement's result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KnownColumns {
@@ -50,12 +56,12 @@ pub(crate) enum KnownColumns {
 /// The data about a request that is still needed when the result arrives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RequestTag {
-    /// Header of the response, without the id of the trace.
+    /// Header of the response, without the id of the trace and the timer.
     pub(crate) head: ResponseHeader,
     /// True if the connection has a trace for the request.
     pub(crate) has_trace: bool,
-    /// Number of bytes that the request occupies in the memory budget.
-    pub(crate) bytes: u32,
+    /// Position of the request in [`AcceptedRequests::slots`].
+    slot: u32,
     pub(crate) known_columns: KnownColumns,
     /// True if the request only reads rows, so an unknown outcome is a read timeout.
     pub(crate) is_read: bool,
@@ -70,11 +76,11 @@ impl RequestTag {
     const CURRENT: u64 = 1 << 60;
     const OUTDATED: u64 = 1 << 61;
 
-    /// Encodes the tag as a number: 16 bits for the stream id, 32 bits for `bytes`, 8 bits for the protocol version,
+    /// Encodes the tag as a number: 16 bits for the stream id, 32 bits for `slot`, 8 bits for the protocol version,
     /// and one bit each for `is_read`, `has_trace`, the two compression algorithms and two values of `known_columns`.
     pub(crate) fn tag(self) -> u64 {
         u64::from(self.head.stream as u16)
-            | u64::from(self.bytes) << 16
+            | u64::from(self.slot) << 16
             | (self.head.version as u64) << RequestTag::VERSION_BIT
             | if self.is_read { RequestTag::READ } else { 0 }
             | if self.has_trace { RequestTag::TRACE } else { 0 }
@@ -106,13 +112,26 @@ impl RequestTag {
             _ => KnownColumns::None,
         };
         RequestTag {
-            head: ResponseHeader { version, stream: tag as u16 as i16, compression, trace_id: None },
+            head: ResponseHeader {
+                version,
+                stream: tag as u16 as i16,
+                compression,
+                trace_id: None,
+                timer: None,
+            },
             has_trace: has(RequestTag::TRACE),
-            bytes: (tag >> 16) as u32,
+            slot: (tag >> 16) as u32,
             known_columns,
             is_read: has(RequestTag::READ),
         }
     }
+}
+
+/// Holds what the tags of the requests in flight cannot contain, because a tag is only a number.
+struct AcceptedRequests {
+    memory: MemoryReservation,
+    /// The bytes that each request has in `memory`, and its timer.
+    slots: Slab<(usize, Option<RequestTimer>)>,
 }
 
 /// The part of a connection's state that is needed to answer requests. All threads share it.
@@ -121,8 +140,7 @@ pub(crate) struct Connection {
     peer: SocketAddr,
     outbox: Arc<Outbox>,
     budget: Arc<MemoryBudget>,
-    /// Memory of all requests in flight. A tag is only a number, so it cannot own a reservation.
-    memory: ConnectionMutex<MemoryReservation>,
+    accepted: ConnectionMutex<AcceptedRequests>,
     in_flight: AtomicUsize,
     /// The client as the authorizer knows it. Not set until the client has logged in, if it must.
     principal: OnceLock<Principal>,
@@ -148,7 +166,10 @@ impl Connection {
             server,
             peer,
             outbox,
-            memory: ConnectionMutex::new(budget.pool().reserve(0)),
+            accepted: ConnectionMutex::new(AcceptedRequests {
+                memory: budget.pool().reserve(0),
+                slots: Slab::new(),
+            }),
             budget,
             in_flight: AtomicUsize::new(0),
             principal: principal.map_or_else(OnceLock::new, OnceLock::from),
@@ -169,11 +190,10 @@ impl Connection {
         known_columns: KnownColumns,
         is_read: bool,
     ) -> Result<RequestTag, ErrorResponse> {
-        let bytes = u32::try_from(frame_bytes + REQUEST_OVERHEAD_BYTES)
-            .expect("the size of frames is limited to less than 4 GiB");
-        let memory = &mut *self.memory.lock();
+        let bytes = frame_bytes + REQUEST_OVERHEAD_BYTES;
+        let AcceptedRequests { memory, slots } = &mut *self.accepted.lock();
         memory.move_to(self.budget.pool());
-        if !memory.try_resize(memory.bytes() + bytes as usize) {
+        if !memory.try_resize(memory.bytes() + bytes) {
             return Err(ErrorResponse::new(
                 ErrorCode::Overloaded,
                 "The memory budget for requests in flight is used up; try again later",
@@ -181,8 +201,9 @@ impl Connection {
         }
         self.in_flight.fetch_add(1, Ordering::Relaxed);
         let has_trace = head.trace_id.is_some();
-        let head = ResponseHeader { trace_id: None, ..head };
-        Ok(RequestTag { head, has_trace, bytes, known_columns, is_read })
+        let slot = slots.insert((bytes, head.timer)) as u32;
+        let head = ResponseHeader { trace_id: None, timer: None, ..head };
+        Ok(RequestTag { head, has_trace, slot, known_columns, is_read })
     }
 
     pub(crate) fn server(&self) -> &CqlServer {
@@ -203,9 +224,9 @@ impl Connection {
     pub(crate) fn answer_login(&self, request_tag: RequestTag, outcome: Result<Principal, ErrorResponse>) {
         // The client may send the next request as soon as it has the response.
         let outcome = outcome.map(|principal| drop(self.principal.set(principal)));
-        self.finish(request_tag, |out| match outcome {
+        self.finish(request_tag, outcome.as_ref().err(), |out| match &outcome {
             Ok(()) => response::auth_success(out, request_tag.head),
-            Err(failure) => response::error(out, request_tag.head, &failure),
+            Err(failure) => response::error(out, request_tag.head, failure),
         });
     }
 
@@ -265,12 +286,12 @@ impl Connection {
         let trace = if request_tag.has_trace { self.take_trace(request_tag.head.stream) } else { None };
         let head = ResponseHeader { trace_id: trace.as_ref().map(Trace::id), ..request_tag.head };
         let outcome = outcome.map_err(|error| self.error_response(error));
-        let encode_outcome = |out: &mut Vec<u8>| match outcome {
-            Ok(result) => encode(out, head, request_tag.known_columns, &result),
-            Err(failure) => response::error(out, head, &failure),
+        let encode_outcome = |out: &mut Vec<u8>| match &outcome {
+            Ok(result) => encode(out, head, request_tag.known_columns, result),
+            Err(failure) => response::error(out, head, failure),
         };
         if head.compression.is_none() && trace.is_none() {
-            return self.finish(request_tag, encode_outcome);
+            return self.finish(request_tag, outcome.as_ref().err(), encode_outcome);
         }
         // Compressing a large response takes long, so do it while the outbox is not locked.
         let mut encoded = Vec::new();
@@ -279,21 +300,32 @@ impl Connection {
         if let Some(trace) = trace {
             trace.finish();
         }
-        self.finish(request_tag, |out| out.extend_from_slice(&encoded));
+        self.finish(request_tag, outcome.as_ref().err(), |out| out.extend_from_slice(&encoded));
     }
 
     /// Sends the response to an accepted request. From then on, the request is no longer in flight.
-    fn finish(&self, request_tag: RequestTag, encode: impl FnOnce(&mut Vec<u8>)) {
-        self.release_memory(request_tag);
+    fn finish(
+        &self,
+        request_tag: RequestTag,
+        failure: Option<&ErrorResponse>,
+        encode: impl FnOnce(&mut Vec<u8>),
+    ) {
+        self.release(request_tag).finish_timer(failure);
         self.send(|out| {
             encode(out);
             self.in_flight.fetch_sub(1, Ordering::Release);
         });
     }
 
-    fn release_memory(&self, request_tag: RequestTag) {
-        let memory = &mut *self.memory.lock();
-        memory.resize(memory.bytes() - request_tag.bytes as usize);
+    /// Releases the memory and the slot of a request. Returns the header with its timer.
+    fn release(&self, request_tag: RequestTag) -> ResponseHeader {
+        let AcceptedRequests { memory, slots } = &mut *self.accepted.lock();
+        let (bytes, timer) = slots.remove(request_tag.slot as usize);
+        memory.resize(memory.bytes() - bytes);
+        if slots.is_empty() && slots.capacity() > IDLE_SLOTS {
+            *slots = Slab::new();
+        }
+        ResponseHeader { timer, ..request_tag.head }
     }
 }
 
@@ -343,9 +375,15 @@ mod tests {
                 for compression in [None, Some(Compression::Snappy), Some(Compression::Lz4)] {
                     for (number, known_columns) in all_known.into_iter().enumerate() {
                         let request_tag = RequestTag {
-                            head: ResponseHeader { version, stream, compression, trace_id: None },
+                            head: ResponseHeader {
+                                version,
+                                stream,
+                                compression,
+                                trace_id: None,
+                                timer: None,
+                            },
                             has_trace: stream == 1,
-                            bytes: u32::MAX - 7,
+                            slot: u32::MAX - 7,
                             known_columns,
                             is_read: number == 1,
                         };

@@ -152,7 +152,7 @@ impl CqlConnectionHandler {
     }
 
     fn response_header(&self, version: Version, stream: i16) -> ResponseHeader {
-        ResponseHeader { version, stream, compression: self.compression, trace_id: None }
+        ResponseHeader { version, stream, compression: self.compression, trace_id: None, timer: None }
     }
 
     /// Sends an error that does not belong to a request, and returns the reason to close the connection.
@@ -190,7 +190,7 @@ impl CqlConnectionHandler {
         if operation.stage.is_some_and(|needed| needed != stage) {
             return Err(stage.unexpected(operation.name));
         }
-        self.server.counters[index].increment(1);
+        head.timer = Some(self.server.metrics[index].begin(self.connection.peer().ip()));
         self.client.count_request();
         let frame = self.decompress(frame)?;
         match operation.handle {

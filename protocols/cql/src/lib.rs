@@ -50,8 +50,7 @@ mod tests;
 use std::sync::Arc;
 
 use api::{Catalog, Store};
-use metrics::Counter;
-use protocol_common::{Authenticator, request_counter};
+use protocol_common::{Authenticator, OperationMetrics};
 use runtime::{Clock, Entropy};
 
 pub use keyspace_restore::{
@@ -80,8 +79,8 @@ pub(crate) struct CqlServer {
     clients: Arc<Clients>,
     plan_cache: PlanCache,
     subscribers: Arc<EventSubscribers>,
-    /// Number of requests for each operation, in the order of [`OPERATIONS`].
-    counters: [Counter; OPERATIONS.len()],
+    /// Metrics of each operation, in the order of [`OPERATIONS`].
+    metrics: [OperationMetrics; OPERATIONS.len()],
     max_frame_bytes: usize,
 }
 
@@ -112,7 +111,7 @@ impl CqlServer {
             clients,
             plan_cache: PlanCache::default(),
             subscribers: Arc::default(),
-            counters: OPERATIONS.map(|operation| request_counter(NAME, operation.name)),
+            metrics: OPERATIONS.map(|operation| OperationMetrics::of(NAME, operation.name)),
             max_frame_bytes: settings.frame_bytes(),
         }
     }

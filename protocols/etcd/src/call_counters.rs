@@ -1,10 +1,11 @@
 //! Counts the calls of each operation: how many have begun, how they ended, and how long they took.
 //!
 //! Names, labels and buckets are those of the metrics that etcd's gRPC server has. Requests in JSON count too, as in
-//! etcd. The cost of a call is a few atomic additions, and reading the clock twice.
+//! etcd. The cost of a call is a few atomic additions, and readings of the clock.
 
 use std::{
     collections::BTreeMap,
+    net::IpAddr,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
@@ -12,10 +13,9 @@ use std::{
     time::Duration,
 };
 
-use metrics::Counter;
 use protocol_common::{
+    FailureKind, OperationMetrics, RequestTimer,
     grpc::{Code, Status},
-    request_counter,
 };
 use runtime::Clock;
 
@@ -58,6 +58,8 @@ pub(crate) struct CallLabels {
     pub(crate) name: &'static str,
     /// `unary`, `server_stream` or `bidi_stream`.
     pub(crate) call_type: &'static str,
+    /// `true` if the calls wait on purpose, so that the node's own metrics have no durations of them.
+    pub(crate) waits: bool,
 }
 
 pub(crate) struct CallCounters {
@@ -67,8 +69,9 @@ pub(crate) struct CallCounters {
 }
 
 struct OperationCounters {
-    /// The node's own metric, which all protocols have.
-    requests: Counter,
+    /// The node's own metrics, which all protocols have.
+    metrics: OperationMetrics,
+    waits: bool,
     labels: String,
     started: AtomicU64,
     /// Number of ended calls by code.
@@ -90,14 +93,15 @@ impl CallCounters {
     pub(crate) async fn measure<T>(
         self: Arc<CallCounters>,
         path: &'static str,
+        client: IpAddr,
         timeout: Option<Duration>,
         call: impl Future<Output = Result<T, Status>>,
     ) -> Result<T, Status> {
         let counters = &self.operations[path];
-        counters.requests.increment(1);
+        let timer = counters.metrics.begin(client).untimed_if(counters.waits);
         counters.started.fetch_add(1, Ordering::Relaxed);
         let began = self.clock.time_since_boot();
-        let mut running = RunningCall { counters, clock: &self.clock, began, timeout, code: None };
+        let mut running = RunningCall { counters, timer, clock: &self.clock, began, timeout, code: None };
         let result = call.await;
         running.code = Some(result.as_ref().err().map_or(Code::Ok, |status| status.code));
         result
@@ -128,10 +132,11 @@ impl CallCounters {
 }
 
 impl OperationCounters {
-    fn new(CallLabels { path, name, call_type }: CallLabels) -> OperationCounters {
+    fn new(CallLabels { path, name, call_type, waits }: CallLabels) -> OperationCounters {
         let (service, method) = path.trim_start_matches('/').split_once('/').unwrap_or_default();
         OperationCounters {
-            requests: request_counter(NAME, name),
+            metrics: OperationMetrics::of(NAME, name),
+            waits,
             labels: format!("grpc_type=\"{call_type}\",grpc_service=\"{service}\",grpc_method=\"{method}\""),
             started: AtomicU64::default(),
             handled: Default::default(),
@@ -173,6 +178,7 @@ fn seconds(microseconds: u64) -> f64 {
 /// A call that has not ended yet. Dropping it ends the call.
 struct RunningCall<'a> {
     counters: &'a OperationCounters,
+    timer: RequestTimer,
     clock: &'a Clock,
     began: Duration,
     timeout: Option<Duration>,
@@ -186,6 +192,14 @@ impl Drop for RunningCall<'_> {
         // If the operation has not returned, the deadline has passed, or the client has gone.
         let is_late = self.timeout.is_some_and(|timeout| duration + DEADLINE_TOLERANCE >= timeout);
         let interruption = if is_late { Code::DeadlineExceeded } else { Code::Cancelled };
-        self.counters.count_end(self.code.unwrap_or(interruption), duration);
+        let code = self.code.unwrap_or(interruption);
+        self.counters.count_end(code, duration);
+        self.timer.finish(match code {
+            // A client may stop waiting at any time.
+            Code::Cancelled | Code::DeadlineExceeded if self.counters.waits => None,
+            // Locks and elections have this code for all their errors.
+            Code::Unknown => Some(FailureKind::Conflict),
+            _ => FailureKind::of_grpc(code),
+        });
     }
 }

@@ -29,7 +29,7 @@ impl EtcdService {
         request: Bytes,
     ) -> BoxFuture<Result<Bytes, Status>> {
         let (service, calls) = (self.clone(), self.calls.clone());
-        Box::pin(calls.measure(operation.path, call.timeout, async move {
+        Box::pin(calls.measure(operation.path, call.client.peer.ip(), call.timeout, async move {
             let caller = service.begin(operation, &call)?;
             let Handler::Unary(execute) = operation.handler else { return Err(wrong_method_kind()) };
             panics::inject("etcd handler");
@@ -49,7 +49,7 @@ impl EtcdService {
         responses: Responses,
     ) -> BoxFuture<Result<(), Status>> {
         let (service, calls) = (self.clone(), self.calls.clone());
-        Box::pin(calls.measure(operation.path, call.timeout, async move {
+        Box::pin(calls.measure(operation.path, call.client.peer.ip(), call.timeout, async move {
             let caller = service.begin(operation, &call)?;
             let Handler::Streaming(execute) = operation.handler else {
                 return Err(wrong_method_kind());

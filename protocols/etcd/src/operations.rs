@@ -83,7 +83,8 @@ impl Operation {
             (MethodKind::Streaming, "Watch/Watch" | "Lease/LeaseKeepAlive") => "bidi_stream",
             (MethodKind::Streaming, _) => "server_stream",
         };
-        CallLabels { path: self.path, name: self.name(), call_type }
+        let waits = call_type != "unary" || matches!(self.name(), "Lock/Lock" | "Election/Campaign");
+        CallLabels { path: self.path, name: self.name(), call_type, waits }
     }
 
     /// Returns whether the caller must have logged in, if the node demands logins.

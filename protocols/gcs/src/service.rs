@@ -1,13 +1,13 @@
 //! Takes each request through the steps that all operations share, and passes it to its operation.
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 use api::{OBJECTS_GROUP, Principal};
 use http::{Method, StatusCode, Version};
-use metrics::Counter;
 use protocol_common::{
-    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer, ResponseBody, ResponseHead,
-    UploadBody, XmlApi, XmlAssignment, http_text, is_from_other_website, request_counter, request_host,
+    BoxFuture, FailureKind, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer,
+    OperationMetrics, ResponseBody, ResponseHead, UploadBody, XmlApi, XmlAssignment, http_text,
+    is_from_other_website, request_host,
 };
 
 use crate::{
@@ -23,16 +23,16 @@ use crate::{
 
 pub(crate) struct GcsService {
     server: Arc<ObjectServer>,
-    /// Counter of each [`Operation`]. A batch counts once.
-    counters: Arc<[Counter]>,
+    /// Metrics of each [`Operation`]. A batch counts once.
+    metrics: Arc<[OperationMetrics]>,
     xml_api: Box<dyn XmlApi>,
 }
 
 impl GcsService {
     pub(crate) fn new<Xml: XmlApi>(server: ObjectServer) -> GcsService {
-        let counters = routing::NAMES.iter().map(|name| request_counter(NAME, name)).collect();
+        let metrics = routing::NAMES.iter().map(|name| OperationMetrics::of(NAME, name)).collect();
         let server = Arc::new(server);
-        GcsService { xml_api: Box::new(Xml::new(server.clone())), server, counters }
+        GcsService { xml_api: Box::new(Xml::new(server.clone())), server, metrics }
     }
 }
 
@@ -59,7 +59,7 @@ impl HttpService for GcsService {
             XmlAssignment::JsonApi(signer) => Ok(signer),
             XmlAssignment::Refused(response) => Err(response),
         };
-        let (server, counters) = (self.server.clone(), self.counters.clone());
+        let (server, metrics) = (self.server.clone(), self.metrics.clone());
         Box::pin(async move {
             runtime::panics::inject("gcs decoder");
             let scheme = if client.is_encrypted { "https" } else { "http" };
@@ -75,8 +75,11 @@ impl HttpService for GcsService {
                 };
                 let mut request = Request::decode(head.method, target, head.headers, origin)?;
                 let route = if is_xml { xml::translate(&mut request) } else { routing::route(&request) }?;
-                counters[route.operation as usize].increment(1);
-                respond(&server, client, (request, route), signer, &mut body).await
+                let mut timer = metrics[route.operation as usize].begin(client.peer.ip());
+                let outcome =
+                    timer.run(pin!(respond(&server, client, (request, route), signer, &mut body))).await;
+                timer.finish(outcome.as_ref().err().and_then(|failure| FailureKind::of_http(failure.status)));
+                outcome
             };
             let mut response = outcome.await.unwrap_or_else(|failure| failure_response(failure, is_xml));
             if is_head {

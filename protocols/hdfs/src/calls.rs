@@ -100,7 +100,7 @@ async fn answer_calls(
 ) -> Outcome<()> {
     let answer = |header: CallHeader, id, message, guard| async move {
         let mut call = Call { caller, outbox: Some(&connection.context.outbox), id, memory: None };
-        let outcome = execute(&mut call, message).await;
+        let outcome = execute(connection, &mut call, message).await;
         respond(connection, header, outcome.map_err(|exception| (Severity::Error, exception)));
         drop(guard);
     };
@@ -129,14 +129,14 @@ async fn answer_calls(
     ended
 }
 
-async fn execute(call: &mut Call<'_>, mut message: Bytes) -> Outcome<Vec<u8>> {
+async fn execute(connection: &Connection, call: &mut Call<'_>, mut message: Bytes) -> Outcome<Vec<u8>> {
     let MethodHeader { method, protocol } = MethodHeader::decode_length_delimited(&mut message)?;
     if ![CLIENT_PROTOCOL, DATANODE_PROTOCOL].contains(&&*protocol) {
         return Err(Exception::new(exception::NO_SUCH_PROTOCOL, format!("Unknown protocol: {protocol}")));
     }
-    call.caller.server.admit(&method)?;
     runtime::panics::inject("hdfs handler");
-    methods::execute(call, &method, message).await
+    let work = std::pin::pin!(methods::execute(call, &method, message));
+    connection.server.run_request(&method, connection.context.peer.ip(), work).await
 }
 
 /// Sends a delimited result, or an exception.
@@ -149,7 +149,7 @@ fn respond(connection: &Connection, call: CallHeader, outcome: Result<Vec<u8>, (
         retry_count,
         ..ResponseHeader::default()
     };
-    let result = outcome.unwrap_or_else(|(severity, Exception { class, message })| {
+    let result = outcome.unwrap_or_else(|(severity, Exception { class, message, .. })| {
         // The numbers are those of `RpcErrorCodeProto`.
         header.detail = Some(match (class, severity) {
             (exception::NO_SUCH_METHOD, _) => 2,

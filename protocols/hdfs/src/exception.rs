@@ -2,6 +2,7 @@
 
 use api::{FileFault, ObjectError};
 use core_types::{Error, ErrorKind};
+use protocol_common::FailureKind;
 
 pub(crate) const IO: &str = "java.io.IOException";
 pub(crate) const NOT_FOUND: &str = "java.io.FileNotFoundException";
@@ -30,13 +31,28 @@ pub(crate) const UNKNOWN_OUTCOME: &str = "The outcome is unknown";
 pub(crate) struct Exception {
     pub(crate) class: &'static str,
     pub(crate) message: String,
+    /// Kind of the store's error that has caused the exception. Several kinds have the same class.
+    cause: Option<FailureKind>,
 }
 
 pub(crate) type Outcome<T> = Result<T, Exception>;
 
 impl Exception {
     pub(crate) fn new(class: &'static str, message: impl Into<String>) -> Exception {
-        Exception { class, message: message.into() }
+        Exception { class, message: message.into(), cause: None }
+    }
+
+    pub(crate) fn failure_kind(&self) -> FailureKind {
+        self.cause.unwrap_or(match self.class {
+            NOT_FOUND => FailureKind::NotFound,
+            SECURITY | ACCESS_CONTROL | INVALID_TOKEN => FailureKind::Denied,
+            UNSUPPORTED => FailureKind::Unsupported,
+            STANDBY => FailureKind::Unavailable,
+            IO | ILLEGAL_ARGUMENT | HADOOP_ILLEGAL_ARGUMENT | INVALID_PATH | MALFORMED => {
+                FailureKind::Invalid
+            }
+            _ => FailureKind::Conflict,
+        })
     }
 
     /// Returns the exception for a feature of HDFS that Holdfast lacks.
@@ -47,18 +63,23 @@ impl Exception {
 
 impl From<Error> for Exception {
     fn from(error: Error) -> Exception {
+        let cause = Some(FailureKind::of_error(&error));
         let class = match error.kind {
             ErrorKind::PermissionDenied => ACCESS_CONTROL,
             ErrorKind::Unsupported => UNSUPPORTED,
             ErrorKind::Uncertain { .. } => {
-                return Exception::new(RETRIABLE, format!("{UNKNOWN_OUTCOME}: {}", error.message));
+                return Exception {
+                    class: RETRIABLE,
+                    message: format!("{UNKNOWN_OUTCOME}: {}", error.message),
+                    cause,
+                };
             }
             ErrorKind::Busy | ErrorKind::Conflict | ErrorKind::Unavailable { .. } | ErrorKind::Moved => {
                 RETRIABLE
             }
             _ => IO,
         };
-        Exception::new(class, error.message)
+        Exception { cause, ..Exception::new(class, error.message) }
     }
 }
 

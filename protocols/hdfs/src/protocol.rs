@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use core_types::{Error, MemoryPool, MemoryShares};
 use protocol_common::{
-    BoxFuture, ConnectionLimits, Inbox, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
-    ProtocolSetup, ProtocolSpec, SettingsSection, Shutdown, request_counter, serve, serve_http,
+    BoxFuture, ConnectionLimits, Inbox, ListenerSetup, OperationMetrics, ProtocolHost, ProtocolServer,
+    ProtocolSettings, ProtocolSetup, ProtocolSpec, SettingsSection, Shutdown, serve, serve_http,
     spawn_request_task, within,
 };
 use runtime::net::Listener;
@@ -97,9 +97,9 @@ impl ProtocolServer for HdfsServer {
             setup: setup.clone(),
             transfer_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes)),
             result_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes / 2)),
-            counters: operations
+            metrics: operations
                 .into_iter()
-                .map(|operation| (operation, request_counter(name, operation)))
+                .map(|operation| (operation, OperationMetrics::of(name, operation)))
                 .collect(),
         });
         let setup =

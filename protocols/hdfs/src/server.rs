@@ -1,12 +1,12 @@
 //! Holds what the connections of a node share, and what belongs to one connection.
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, pin::Pin, sync::Arc, time::Duration};
 
 use api::{FileCaller, FileClient, OBJECTS_GROUP, Permission, Principal, ResourceName, Store};
 use core_types::{Error, MemoryReservation, MemoryShares};
-use metrics::Counter;
 use protocol_common::{
-    Authenticator, ClientOrigin, ConnectionContext, Inbox, ProtocolSetup, transfer_memory, wait_for_memory,
+    Authenticator, ClientOrigin, ConnectionContext, Inbox, OperationMetrics, ProtocolSetup, transfer_memory,
+    wait_for_memory,
 };
 use runtime::sync::Mutex;
 
@@ -28,14 +28,31 @@ pub(crate) struct Server {
     pub(crate) transfer_memory: MemoryShares,
     /// Memory for listings and locations. It is separate, so that transfers cannot keep them waiting.
     pub(crate) result_memory: MemoryShares,
-    /// Counter of each method and each kind of transfer.
-    pub(crate) counters: BTreeMap<&'static str, Counter>,
+    /// Metrics of each method and each kind of transfer.
+    pub(crate) metrics: BTreeMap<&'static str, OperationMetrics>,
 }
 
 impl Server {
-    /// Counts a request. Sends its client to another node if this one is cut off.
-    pub(crate) fn admit(&self, name: &str) -> Outcome<()> {
-        self.counters.get(name).inspect(|counter| counter.increment(1));
+    /// Runs the `work` of a request unless this node is cut off. Records the request in the metrics if its `name` is known.
+    pub(crate) async fn run_request<T>(
+        &self,
+        name: &str,
+        client: IpAddr,
+        work: Pin<&mut impl Future<Output = Outcome<T>>>,
+    ) -> Outcome<T> {
+        let Some(metrics) = self.metrics.get(name) else { return work.await };
+        // A writer keeps its block open for as long as it likes.
+        let mut timer = metrics.begin(client).untimed_if(name == "WRITE_BLOCK");
+        let outcome = match self.check_majority() {
+            Ok(()) => timer.run(work).await,
+            Err(exception) => Err(exception),
+        };
+        timer.finish(outcome.as_ref().err().map(Exception::failure_kind));
+        outcome
+    }
+
+    /// Sends the client to another node if this one is cut off.
+    fn check_majority(&self) -> Outcome<()> {
         if self.store.is_cut_off_from(OBJECTS_GROUP) {
             return Err(Exception::new(
                 exception::STANDBY,

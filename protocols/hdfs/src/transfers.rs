@@ -3,7 +3,7 @@
 mod read;
 mod write;
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 use api::{Login, Principal};
 use bytes::Bytes;
@@ -23,6 +23,8 @@ use crate::{
 
 /// Names of the operations, in metrics.
 pub(crate) const NAMES: [&str; 4] = ["WRITE_BLOCK", "READ_BLOCK", "BLOCK_CHECKSUM", "TRANSFER_BLOCK"];
+/// Codes of the operations, in the same order.
+const CODES: [u8; 4] = [WRITE_BLOCK, READ_BLOCK, BLOCK_CHECKSUM, TRANSFER_BLOCK];
 
 pub(crate) const VERSION: u16 = 28;
 pub(crate) const READ_BLOCK: u8 = 81;
@@ -56,7 +58,9 @@ pub(crate) async fn serve(connection: &Connection, mut inbox: Inbox<Frame>, firs
     while let Some((frame, guard)) = next {
         let outcome = match frame {
             Frame::Operation { version: VERSION, code, message } => {
-                execute(connection, &mut inbox, (code, message, guard)).await
+                let name = CODES.iter().position(|own| *own == code).map_or("", |at| NAMES[at]);
+                let work = pin!(execute(connection, &mut inbox, (code, message, guard)));
+                connection.server.run_request(name, connection.context.peer.ip(), work).await
             }
             Frame::Operation { .. } => Err(Exception::refusal("this version of DataTransferProtocol")),
             Frame::Malformed(why) => Err(Exception::new(exception::MALFORMED, why)),
@@ -68,7 +72,7 @@ pub(crate) async fn serve(connection: &Connection, mut inbox: Inbox<Frame>, firs
         match outcome {
             Ok(Next::Operation) => next = inbox.receive().await,
             Ok(Next::Close) => return,
-            Err(Exception { class, message }) => {
+            Err(Exception { class, message, .. }) => {
                 let status = match class {
                     exception::ACCESS_CONTROL => ERROR_ACCESS_TOKEN,
                     exception::UNSUPPORTED => ERROR_UNSUPPORTED,
@@ -92,23 +96,21 @@ async fn execute(
     match code {
         WRITE_BLOCK => {
             let WriteBlock { header, targets, checksum } = WriteBlock::decode(message)?;
-            let (transfer, nodes) =
-                (begin(connection, inbox, NAMES[0], header.base).await?, targets.len() + 1);
+            let (transfer, nodes) = (begin(connection, inbox, header.base).await?, targets.len() + 1);
             drop((targets, guard));
             write::write(transfer, inbox, nodes, checksum).await
         }
         READ_BLOCK => {
             let ReadBlock { header, offset, length } = ReadBlock::decode(message)?;
-            read::read(begin(connection, inbox, NAMES[1], header.base).await?, offset, length).await
+            read::read(begin(connection, inbox, header.base).await?, offset, length).await
         }
         BLOCK_CHECKSUM => {
             let BlockChecksum { base, kind } = BlockChecksum::decode(message)?;
-            read::checksum(begin(connection, inbox, NAMES[2], base).await?, kind.value).await
+            read::checksum(begin(connection, inbox, base).await?, kind.value).await
         }
         // A client gives a block to a new node of its pipeline. Every node can continue every block, so nothing is copied.
         TRANSFER_BLOCK => {
-            let transfer =
-                begin(connection, inbox, NAMES[3], TransferBlock::decode(message)?.header.base).await?;
+            let transfer = begin(connection, inbox, TransferBlock::decode(message)?.header.base).await?;
             transfer.grant.write.ok_or_else(wrong_token)?;
             send(connection, &OperationResult::default());
             Ok(Next::Operation)
@@ -123,11 +125,9 @@ async fn execute(
 async fn begin<'a>(
     connection: &'a Connection,
     inbox: &Inbox<Frame>,
-    name: &str,
     BaseHeader { block, token }: BaseHeader,
 ) -> Outcome<Transfer<'a>> {
     let server = &connection.server;
-    server.admit(name)?;
     let grant = block_token::check(
         &token,
         &block.pool,

@@ -7,7 +7,7 @@ mod json;
 mod names;
 mod request;
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 use api::{CallId, Principal};
 use credentials::DelegationToken;
@@ -109,9 +109,19 @@ async fn respond(
     head: http::Request<()>,
     body: &mut UploadBody,
 ) -> Outcome<HttpResponse> {
-    let mut request = Request::decode(&head, client.is_encrypted)?;
-    server.admit(&request.operation)?;
-    let caller = log_in(server, client, &head, &mut request).await?;
+    let request = Request::decode(&head, client.is_encrypted)?;
+    let name = NAMES.iter().copied().find(|name| *name == request.operation).unwrap_or_default();
+    server.run_request(name, client.peer.ip(), pin!(answer(server, client, &head, request, body))).await
+}
+
+async fn answer(
+    server: &Arc<Server>,
+    client: &HttpClient,
+    head: &http::Request<()>,
+    mut request: Request,
+    body: &mut UploadBody,
+) -> Outcome<HttpResponse> {
+    let caller = log_in(server, client, head, &mut request).await?;
     // A client of WebHDFS repeats no call by its id.
     let id = CallId { client: server.setup.entropy.bytes(), number: 0 };
     runtime::panics::inject("webhdfs handler");
@@ -160,7 +170,7 @@ async fn log_in(
     login::caller_of(server, origin.address, principal, request.user.clone())
 }
 
-fn failure(Exception { class, message }: Exception) -> HttpResponse {
+fn failure(Exception { class, message, .. }: Exception) -> HttpResponse {
     // A request that a client repeats has a new id, and could have a second effect.
     let class = if message.starts_with(exception::UNKNOWN_OUTCOME) { exception::IO } else { class };
     let status = match class {

@@ -146,7 +146,10 @@ impl Connection {
     /// Passes a response to the outbox, and returns its size.
     async fn answer(&self, Execution { format, work, .. }: Execution, response: Response) -> usize {
         self.check_login();
-        let Some(body) = response else { return 0 };
+        let Some(body) = response else {
+            format.finish_timer(None);
+            return 0;
+        };
         if body.max_field_bytes() <= SHORT_RESPONSE_BYTES {
             return self.outbox.write(|out| {
                 let start = out.len();

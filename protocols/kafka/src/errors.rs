@@ -1,6 +1,7 @@
 //! Defines Kafka's error codes, and maps the errors of the store to them.
 
 use core_types::{Error, ErrorKind};
+use protocol_common::FailureKind;
 
 use crate::wire::{Encode, Writer};
 
@@ -98,10 +99,56 @@ impl ErrorCode {
     pub(crate) fn of<T>(result: Result<T, ErrorCode>) -> ErrorCode {
         result.err().unwrap_or_default()
     }
+
+    fn failure_kind(self) -> Option<FailureKind> {
+        Some(match self {
+            // The second code is a normal step of joining a group.
+            Self::None | Self::MemberIdRequired => return None,
+            Self::UnknownTopicOrPartition
+            | Self::UnknownTopicId
+            | Self::UnknownMemberId
+            | Self::GroupIdNotFound
+            | Self::OffsetOutOfRange
+            | Self::FetchSessionIdNotFound
+            | Self::ShareSessionNotFound
+            | Self::TransactionalIdNotFound
+            | Self::ResourceNotFound => FailureKind::NotFound,
+            Self::TopicAlreadyExists
+            | Self::RebalanceInProgress
+            | Self::IllegalGeneration
+            | Self::ConcurrentTransactions
+            | Self::UnstableOffsetCommit
+            | Self::ProducerFenced
+            | Self::FencedLeaderEpoch
+            | Self::FencedInstanceId
+            | Self::FencedMemberEpoch
+            | Self::StaleMemberEpoch => FailureKind::Conflict,
+            Self::TopicAuthorizationFailed
+            | Self::GroupAuthorizationFailed
+            | Self::ClusterAuthorizationFailed
+            | Self::TransactionalIdAuthorizationFailed
+            | Self::SaslAuthenticationFailed => FailureKind::Denied,
+            Self::UnsupportedVersion | Self::UnsupportedSaslMechanism | Self::UnsupportedAssignor => {
+                FailureKind::Unsupported
+            }
+            Self::LeaderNotAvailable
+            | Self::NotLeaderOrFollower
+            | Self::CoordinatorLoadInProgress
+            | Self::CoordinatorNotAvailable
+            | Self::NotCoordinator
+            | Self::NotController
+            | Self::NotEnoughReplicas
+            | Self::KafkaStorageError => FailureKind::Unavailable,
+            Self::RequestTimedOut => FailureKind::Timeout,
+            Self::UnknownServerError => FailureKind::Internal,
+            _ => FailureKind::Invalid,
+        })
+    }
 }
 
 impl Encode for ErrorCode {
     fn encode(&self, writer: &mut Writer<'_>) {
+        writer.failure = writer.failure.max(self.failure_kind());
         (*self as i16).encode(writer);
     }
 

@@ -34,8 +34,7 @@ use std::{ops::RangeInclusive, sync::Arc};
 
 use bytes::{BufMut, Bytes};
 use core_types::DecodeError;
-use metrics::Counter;
-use protocol_common::{BoxFuture, request_counter};
+use protocol_common::{BoxFuture, FailureKind, OperationMetrics, RequestTimer};
 use runtime::panics;
 
 pub(crate) use self::call::Response;
@@ -55,6 +54,8 @@ const API_VERSIONS: i16 = 18;
 const BEFORE_LOGIN: [i16; 3] = [API_VERSIONS, 17, 36];
 /// The APIs for the records of partitions. If they fail, clients ask for the leaders by themselves.
 const FOR_RECORDS: [i16; 7] = [PRODUCE, 1, 2, 21, 23, 78, 79];
+/// The APIs that wait on purpose, for records or for the other members of a group.
+const WAITING: [i16; 4] = [1, 11, 14, 78];
 const NEVER: i16 = i16::MAX;
 
 /// Limits of a request that a worker thread executes: its size, and its [`Reader::cost`].
@@ -169,11 +170,11 @@ pub(crate) fn newest_versions() -> impl Iterator<Item = (i16, i16)> {
 }
 
 /// Counts the requests of each API, in the order of [`APIS`].
-pub(crate) struct Counters(Vec<Counter>);
+pub(crate) struct Counters(Vec<OperationMetrics>);
 
 impl Counters {
     pub(crate) fn new() -> Counters {
-        Counters(APIS.iter().map(|api| request_counter(NAME, api.name)).collect())
+        Counters(APIS.iter().map(|api| OperationMetrics::of(NAME, api.name)).collect())
     }
 }
 
@@ -184,10 +185,11 @@ pub(crate) struct ResponseFormat {
     pub(crate) is_flexible: bool,
     correlation_id: Option<i32>,
     has_flexible_header: bool,
+    timer: Option<RequestTimer>,
 }
 
 impl ResponseFormat {
-    /// Appends a response with its length and its header.
+    /// Appends a response with its length and its header, and ends the timer of its request.
     pub(crate) fn write(self, body: &dyn Encode, out: &mut Vec<u8>) {
         let start = out.len();
         out.put_u32(0);
@@ -195,9 +197,15 @@ impl ResponseFormat {
         if self.has_flexible_header {
             out.push(0);
         }
-        body.encode(&mut Writer { out, version: self.version, is_flexible: self.is_flexible });
+        let mut writer = Writer::new(out, self.version, self.is_flexible);
+        body.encode(&mut writer);
+        self.finish_timer(writer.failure);
         let length = (out.len() - start - 4) as u32;
         out[start..][..4].copy_from_slice(&length.to_be_bytes());
+    }
+
+    pub(crate) fn finish_timer(self, failure: Option<FailureKind>) {
+        self.timer.into_iter().for_each(|timer| timer.finish(failure));
     }
 }
 
@@ -259,13 +267,16 @@ async fn decode(
     if !BEFORE_LOGIN.contains(&key) && !client.is_admitted() {
         return Err(DecodeError("request without a login"));
     }
-    counter.increment(1);
+    let timer = counter.begin(client.address).untimed_if(WAITING.contains(&key));
     // The client id has the old format in all versions.
     let call = Call { client: client.clone(), version, client_id: reader.read()? };
     let is_flexible = version >= api.flexible_from;
     (reader.version, reader.is_flexible) = (version, is_flexible);
     let mut work = RequestWork::new(client, request_bytes > SHORT_REQUEST_BYTES);
-    let Some((start, elements)) = decode_body(api, call, reader, &mut work).await? else { return Ok(None) };
+    let decoded = decode_body(api, call, reader, &mut work)
+        .await
+        .inspect_err(|_| timer.finish(Some(FailureKind::Invalid)))?;
+    let Some((start, elements)) = decoded else { return Ok(None) };
     let Some(response) = work.run(start).await else { return Ok(None) };
     let (client, finishing) = (client.clone(), work.clone());
     let may_pipeline = !work.is_long && elements * PIPELINED_ELEMENT_BYTES <= request_bytes;
@@ -283,6 +294,7 @@ async fn decode(
             correlation_id: Some(correlation_id),
             // A client must be able to read this header before it knows the versions.
             has_flexible_header: is_flexible && key != API_VERSIONS,
+            timer: Some(timer),
         },
         work,
         needs_majority: !BEFORE_LOGIN.contains(&key) && !FOR_RECORDS.contains(&key),

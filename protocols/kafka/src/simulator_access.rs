@@ -97,7 +97,7 @@ impl ManualBroker {
                 .expect("only large requests and compressed batches wait");
         async move {
             let mut out = Vec::new();
-            response.await?.encode(&mut Writer { out: &mut out, version, is_flexible });
+            response.await?.encode(&mut Writer::new(&mut out, version, is_flexible));
             Some(out.into())
         }
     }

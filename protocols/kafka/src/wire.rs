@@ -83,9 +83,15 @@ pub(crate) struct Writer<'a> {
     pub(crate) out: &'a mut Vec<u8>,
     pub(crate) version: i16,
     pub(crate) is_flexible: bool,
+    /// The most serious kind among the error codes that were written.
+    pub(crate) failure: Option<protocol_common::FailureKind>,
 }
 
 impl Writer<'_> {
+    pub(crate) fn new(out: &mut Vec<u8>, version: i16, is_flexible: bool) -> Writer<'_> {
+        Writer { out, version, is_flexible, failure: None }
+    }
+
     /// Writes a length or count, which has `width` bytes in older versions. -1 stands for null.
     fn length(&mut self, length: i64, width: usize) {
         if !self.is_flexible {
@@ -383,7 +389,7 @@ mod tests {
     fn a_reader_stops_before_an_array_or_a_string_that_costs_too_much() {
         let cost = |strings: Vec<String>| {
             let mut out = Vec::new();
-            strings.encode(&mut Writer { out: &mut out, version: 0, is_flexible: false });
+            strings.encode(&mut Writer::new(&mut out, 0, false));
             assert!(out.len() <= strings.max_field_bytes());
             let mut reader = Reader { max_cost: 10, ..Reader::new(out.into()) };
             (reader.read::<Vec<String>>().is_ok(), reader.cost)

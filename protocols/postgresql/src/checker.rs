@@ -1,4 +1,4 @@
-//! Lets the server's HTTP API reach the engine, for `holdfast check sql`.
+//! Lets the server's HTTP API reach the engine, for `holdfast check sql` and the sizes of databases.
 
 use std::any::Any;
 
@@ -9,7 +9,7 @@ use sql::{CheckedSqlTable, GROUP, SqlEngine};
 
 use crate::server::PostgresqlServer;
 
-/// Checks the tables of a node.
+/// Checks and measures the tables of a node.
 pub struct SqlChecker(SqlEngine);
 
 impl SqlChecker {
@@ -17,6 +17,11 @@ impl SqlChecker {
     pub fn of(server: &dyn ProtocolServer) -> Option<SqlChecker> {
         let server = (server as &dyn Any).downcast_ref::<PostgresqlServer>()?;
         Some(SqlChecker(server.engine.clone()))
+    }
+
+    /// See [`SqlEngine::database_sizes`].
+    pub async fn database_sizes(&self, store: &Store) -> Result<Vec<(String, u64)>, Error> {
+        self.0.database_sizes(store, GROUP).await.map_err(|error| Error::busy(error.message.clone()))
     }
 
     /// See [`SqlEngine::check_tables`].

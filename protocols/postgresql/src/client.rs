@@ -1,7 +1,9 @@
 //! Defines [`Client`], the state of a connection after its login, with the steps that all operations share.
 
+use std::net::IpAddr;
+
 use bytes::Bytes;
-use protocol_common::MemoryBudget;
+use protocol_common::{FailureKind, MemoryBudget};
 use sql::{ResultRows, SqlSession, TransactionStatus};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, count_long_work, count_steps};
 
@@ -25,6 +27,9 @@ pub(crate) struct Client<'a> {
     pub(crate) session: SqlSession,
     pub(crate) portals: Portals,
     pub(crate) cancel_key: CancelKey<'a>,
+    pub(crate) address: IpAddr,
+    /// Kind of the error that the present message has got.
+    pub(crate) reported: Option<FailureKind>,
 }
 
 impl Client<'_> {
@@ -34,11 +39,7 @@ impl Client<'_> {
         if self.output.is_full() {
             self.output.send().await;
         }
-        let message = self.input.next().await?;
-        if let Some([tag, ..]) = message.as_deref() {
-            self.service.counters.count(*tag);
-        }
-        Ok(message)
+        self.input.next().await
     }
 
     /// Moves to a statement thread if decoding `bytes` is long work. Otherwise lets other clients run now and then.
@@ -130,6 +131,7 @@ impl Client<'_> {
     /// Tells the client of an error, and aborts the transaction. A fatal error is returned instead.
     pub(crate) fn report(&mut self, failure: Failure) -> Result<(), Failure> {
         self.put_notices();
+        self.reported = Some(failure.kind());
         let is_closed = failure.error.code == SqlState::ADMIN_SHUTDOWN;
         if failure.is_fatal || is_closed || cut_off::ends_connection(&self.service.store, &failure) {
             return Err(failure);

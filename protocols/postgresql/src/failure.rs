@@ -1,5 +1,6 @@
 //! Defines [`Failure`], an SQL error with its severity, position and context.
 
+use protocol_common::FailureKind;
 use sql_types::{SqlError, SqlState};
 
 /// An error that the client gets.
@@ -38,6 +39,26 @@ impl Failure {
     pub(crate) fn in_query(self, query: &str) -> Failure {
         let characters_before = |offset| query.char_indices().take_while(|(at, _)| *at < offset).count();
         Failure { position: self.error.position.map(|offset| characters_before(offset) + 1), ..self }
+    }
+
+    /// Returns the kind for the metrics. The first two characters of a code are its class.
+    pub(crate) fn kind(&self) -> FailureKind {
+        match self.error.code {
+            SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_OBJECT | SqlState::INVALID_CATALOG_NAME => {
+                FailureKind::NotFound
+            }
+            SqlState([b'2', b'3', ..] | [b'4', b'0', ..]) | SqlState::LOCK_NOT_AVAILABLE => {
+                FailureKind::Conflict
+            }
+            SqlState([b'2', b'8', ..]) | SqlState::INSUFFICIENT_PRIVILEGE => FailureKind::Denied,
+            SqlState::FEATURE_NOT_SUPPORTED => FailureKind::Unsupported,
+            SqlState::QUERY_CANCELED => FailureKind::Cancelled,
+            SqlState([b'5', b'3', ..]) => FailureKind::Overloaded,
+            SqlState([b'5', b'7', ..]) => FailureKind::Unavailable,
+            SqlState::TRANSACTION_RESOLUTION_UNKNOWN => FailureKind::Timeout,
+            SqlState([b'5', b'8', ..] | [b'X', b'X', ..]) => FailureKind::Internal,
+            _ => FailureKind::Invalid,
+        }
     }
 
     pub(crate) fn with_context(self, context: String) -> Failure {

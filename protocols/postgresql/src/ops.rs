@@ -7,6 +7,8 @@ mod results;
 mod simple_query;
 mod startup;
 
+use std::pin::pin;
+
 use bytes::Bytes;
 use sql_types::{SqlError, SqlState};
 
@@ -23,28 +25,36 @@ pub(crate) async fn answer_all(mut client: Client<'_>) -> Result<(), Failure> {
         let tag = message[0];
         match tag {
             b'X' => break,
-            b'S' => is_skipping = false,
-            _ if is_skipping => continue,
+            _ if is_skipping && tag != b'S' => continue,
             _ => {}
         }
-        // A request that arrives between two messages has nothing to cancel.
-        client.cancel_key.take_request();
-        client.session.begin_request();
-        client.portals.remove_closed(&mut client.session);
-        let is_extended = !matches!(tag, b'Q' | b'F');
-        if let Err(failure) = answer(&mut client, &message).await {
-            client.report(failure)?;
-            is_skipping = is_extended;
-            if is_skipping {
-                // The client may wait for an answer to a Flush, which is skipped too.
-                client.output.send().await;
-            }
-        }
-        if !is_extended {
-            client.sync().await?;
-        }
+        let mut timer = client.service.metrics.of_tag(tag).begin(client.address);
+        let outcome = timer.run(pin!(process(&mut client, &message))).await;
+        timer.finish(client.reported.take());
+        is_skipping = outcome?;
     }
     Ok(())
+}
+
+/// Answers a message, or reports its error. Returns whether the messages up to the next Sync must be skipped.
+async fn process(client: &mut Client<'_>, message: &[u8]) -> Result<bool, Failure> {
+    // A request that arrives between two messages has nothing to cancel.
+    client.cancel_key.take_request();
+    client.session.begin_request();
+    client.portals.remove_closed(&mut client.session);
+    let is_extended = !matches!(message[0], b'Q' | b'F');
+    if let Err(failure) = answer(client, message).await {
+        client.report(failure)?;
+        if is_extended {
+            // The client may wait for an answer to a Flush, which is skipped too.
+            client.output.send().await;
+            return Ok(true);
+        }
+    }
+    if !is_extended {
+        client.sync().await?;
+    }
+    Ok(false)
 }
 
 /// Returns the next message, and sends notifications until then. Fails if the client is idle in a transaction for longer than its settings allow.

@@ -15,7 +15,7 @@ use crate::{
     cancellation::Cancellations,
     connection,
     frontend::{GSS_REQUEST, TLS_REQUEST},
-    service::{Counters, Service},
+    service::{MessageMetrics, Service},
     settings::Settings,
 };
 
@@ -95,7 +95,7 @@ impl ProtocolServer for PostgresqlServer {
             entropy: self.entropy.clone(),
             requires_tls: matches!(self.tls, TlsPolicy::Required(_)),
             cancellations: Cancellations::new(self.entropy.clone()),
-            counters: Counters::new(),
+            metrics: MessageMetrics::new(),
             shutdown: shutdown.clone(),
         });
         let (limits, tls) = (self.limits.clone(), self.tls.clone());

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use api::Store;
-use metrics::Counter;
-use protocol_common::{Authenticator, Shutdown, request_counter};
+use protocol_common::{Authenticator, OperationMetrics, Shutdown};
 use runtime::Entropy;
 use sql::SqlEngine;
 
@@ -17,29 +16,27 @@ pub(crate) struct Service {
     pub(crate) entropy: Entropy,
     pub(crate) requires_tls: bool,
     pub(crate) cancellations: Cancellations,
-    pub(crate) counters: Counters,
+    pub(crate) metrics: MessageMetrics,
     pub(crate) shutdown: Shutdown,
 }
 
-/// Counts the messages of clients.
-pub(crate) struct Counters {
-    pub(crate) startup: Counter,
-    pub(crate) cancel: Counter,
-    by_tag: [(u8, Counter); MESSAGE_KINDS.len()],
+/// Holds the metrics of the messages of clients.
+pub(crate) struct MessageMetrics {
+    pub(crate) startup: OperationMetrics,
+    pub(crate) cancel: OperationMetrics,
+    by_tag: [(u8, OperationMetrics); MESSAGE_KINDS.len()],
 }
 
-impl Counters {
-    pub(crate) fn new() -> Counters {
-        Counters {
-            startup: request_counter(NAME, "StartupMessage"),
-            cancel: request_counter(NAME, "CancelRequest"),
-            by_tag: MESSAGE_KINDS.map(|kind| (kind.tag, request_counter(NAME, kind.name))),
+impl MessageMetrics {
+    pub(crate) fn new() -> MessageMetrics {
+        MessageMetrics {
+            startup: OperationMetrics::of(NAME, "StartupMessage"),
+            cancel: OperationMetrics::of(NAME, "CancelRequest"),
+            by_tag: MESSAGE_KINDS.map(|kind| (kind.tag, OperationMetrics::of(NAME, kind.name))),
         }
     }
 
-    pub(crate) fn count(&self, tag: u8) {
-        if let Some((_, counter)) = self.by_tag.iter().find(|(known, _)| *known == tag) {
-            counter.increment(1);
-        }
+    pub(crate) fn of_tag(&self, tag: u8) -> OperationMetrics {
+        self.by_tag.iter().find(|(known, _)| *known == tag).expect("the splitter accepts only known tags").1
     }
 }

@@ -1,16 +1,18 @@
 //! Takes each request through the steps that all operations share, and passes it to its operation.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
+use std::{
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use api::{OBJECTS_GROUP, ObjectError};
 use http::{Method, Version};
-use metrics::Counter;
 use protocol_common::{
-    BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer, XmlApi, XmlAssignment,
-    is_from_other_website, request_counter,
+    BoxFuture, FailureKind, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer,
+    OperationMetrics, XmlApi, XmlAssignment, is_from_other_website,
 };
 use runtime::panics;
 
@@ -31,8 +33,8 @@ use crate::{
 /// Answers the requests of one listener.
 pub struct S3Service {
     server: Arc<ObjectServer>,
-    /// Counter of each [`Operation`].
-    counters: Arc<[Counter]>,
+    /// Metrics of each [`Operation`].
+    metrics: Arc<[OperationMetrics]>,
     next_request: AtomicU64,
 }
 
@@ -45,8 +47,8 @@ impl S3Service {
 impl XmlApi for S3Service {
     fn new(server: Arc<ObjectServer>) -> S3Service {
         let first_request = server.setup.entropy.u64();
-        let counters = routing::NAMES.iter().map(|name| request_counter(server.protocol, name)).collect();
-        S3Service { server, counters, next_request: AtomicU64::new(first_request) }
+        let metrics = routing::NAMES.iter().map(|name| OperationMetrics::of(server.protocol, name)).collect();
+        S3Service { server, metrics, next_request: AtomicU64::new(first_request) }
     }
 
     fn assign(&self, client: &HttpClient, request: &HttpRequest) -> XmlAssignment {
@@ -93,11 +95,11 @@ impl HttpService for S3Service {
     }
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
-        let (server, counters) = (self.server.clone(), self.counters.clone());
+        let (server, metrics) = (self.server.clone(), self.metrics.clone());
         let id = self.request_id();
         Box::pin(async move {
             let is_head = request.method() == Method::HEAD;
-            let mut response = respond(server.clone(), &counters, client, request, &id).await;
+            let mut response = respond(server.clone(), &metrics, client, request, &id).await;
             if is_head {
                 *response.0.body_mut() = protocol_common::ResponseBody::empty();
             }
@@ -109,7 +111,7 @@ impl HttpService for S3Service {
 
 async fn respond(
     server: Arc<ObjectServer>,
-    counters: &[Counter],
+    metrics: &[OperationMetrics],
     client: Arc<HttpClient>,
     request: HttpRequest,
     id: &str,
@@ -126,7 +128,7 @@ async fn respond(
     };
     let mut allowance = None;
     let mut response =
-        execute(&mut call, counters, is_foreign, &mut allowance).await.unwrap_or_else(|failure| {
+        execute(&mut call, metrics, is_foreign, &mut allowance).await.unwrap_or_else(|failure| {
             let name = &call.request.name;
             let failure = match failure.code {
                 _ if !failure.details.is_empty() => failure,
@@ -152,7 +154,7 @@ async fn respond(
 /// Executes a request. Sets `allowance` if a CORS rule applies, because errors need its headers too.
 async fn execute(
     call: &mut Call,
-    counters: &[Counter],
+    metrics: &[OperationMetrics],
     is_foreign: bool,
     allowance: &mut Option<Allowance>,
 ) -> Outcome<Response> {
@@ -161,7 +163,22 @@ async fn execute(
         google::translate(&mut call.request)?;
     }
     let operation = routing::route(&call.request)?;
-    counters[operation as usize].increment(1);
+    let mut timer = metrics[operation as usize].begin(call.client.peer.ip());
+    let outcome = timer.run(pin!(execute_operation(call, operation, signature, is_foreign, allowance))).await;
+    timer.finish(outcome.as_ref().err().and_then(|failure| match failure.code {
+        Code::SlowDown => Some(FailureKind::Overloaded),
+        code => FailureKind::of_http(code.status()),
+    }));
+    outcome
+}
+
+async fn execute_operation(
+    call: &mut Call,
+    operation: Operation,
+    signature: Outcome<Option<Signature>>,
+    is_foreign: bool,
+    allowance: &mut Option<Allowance>,
+) -> Outcome<Response> {
     if call.server.store.is_cut_off_from(OBJECTS_GROUP) {
         return Err(Code::ServiceUnavailable
             .with("This node cannot reach the majority of its cluster: use another node."));

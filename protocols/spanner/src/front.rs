@@ -1,14 +1,12 @@
 //! Accepts the calls of gRPC and of REST, and checks their logins.
 
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 
 use api::Principal;
 use bytes::Bytes;
-use metrics::Counter;
 use protocol_common::{
-    Authenticator, BoxFuture, HttpClient,
+    Authenticator, BoxFuture, FailureKind, HttpClient, OperationMetrics,
     grpc::{Call, Code, GrpcService, MethodKind, Requests, Responses, Status},
-    request_counter,
 };
 use runtime::panics;
 
@@ -29,8 +27,8 @@ pub(crate) struct Front {
     pub(crate) service: Arc<Service>,
     authenticator: Arc<Authenticator>,
     pub(crate) host_names: Arc<[String]>,
-    /// The counter of each of [`METHODS`] that is not refused.
-    counters: Arc<[Option<Counter>]>,
+    /// The metrics of each of [`METHODS`].
+    metrics: Arc<[OperationMetrics]>,
     pub(crate) principal: Option<Principal>,
 }
 
@@ -40,13 +38,11 @@ impl Front {
         authenticator: Arc<Authenticator>,
         host_names: &[String],
     ) -> Front {
-        let counters =
-            METHODS.iter().map(|(_, name, method)| method.is_ok().then(|| request_counter(NAME, name)));
         Front {
             service,
             authenticator,
             host_names: host_names.into(),
-            counters: counters.collect(),
+            metrics: METHODS.iter().map(|(_, name, _)| OperationMetrics::of(NAME, name)).collect(),
             principal: None,
         }
     }
@@ -90,12 +86,20 @@ impl Front {
     ) -> Outcome<Bytes> {
         panics::inject("spanner handler");
         let (_, name, method) = METHODS[position];
-        let method = method.map_err(|feature| {
-            Failure::new(Code::Unimplemented, format!("{name} is not supported: Holdfast lacks {feature}"))
-        })?;
-        self.counters[position].iter().for_each(|counter| counter.increment(1));
-        sql::await_majority(&self.service.store).await?;
-        methods::call(self.service, caller, method, request, responses).await
+        let mut timer = self.metrics[position].begin(caller.address.ip());
+        let work = pin!(async move {
+            let method = method.map_err(|feature| {
+                Failure::new(
+                    Code::Unimplemented,
+                    format!("{name} is not supported: Holdfast lacks {feature}"),
+                )
+            })?;
+            sql::await_majority(&self.service.store).await?;
+            methods::call(self.service, caller, method, request, responses).await
+        });
+        let outcome = timer.run(work).await;
+        timer.finish(outcome.as_ref().err().and_then(|failure| FailureKind::of_grpc(failure.code)));
+        outcome
     }
 }
 

@@ -29,7 +29,7 @@ use std::{
 use api::{CompletionQueue, ReadTier};
 use bytes::Bytes;
 use core_types::{Error, MemoryReservation, is_injected};
-use protocol_common::ConnectionContext;
+use protocol_common::{ConnectionContext, FailureKind, RequestTimer};
 use runtime::{
     panics,
     sync::{ConnectionMutex, ConnectionMutexGuard},
@@ -120,12 +120,22 @@ pub(crate) struct PendingRequest {
     step: RequestStep,
     since_ms: u64,
     memory: Option<MemoryReservation>,
+    timer: Option<RequestTimer>,
     answer: Option<Result<Bytes, Error>>,
     /// `true` while the request waits for a background thread that reads from disk.
     is_waiting: bool,
 }
 
 impl PendingRequest {
+    /// Records the end of the request in the metrics. A read that was executed has done so already.
+    fn finish_timer(&self) {
+        let Some((timer, answer)) = self.timer.zip(self.answer.as_ref()) else { return };
+        timer.finish(match answer {
+            Ok(result) => code_of(result).and_then(ErrorCode::failure_kind),
+            Err(cause) => Some(FailureKind::of_error(cause)),
+        });
+    }
+
     fn is_ready(&self) -> bool {
         self.answer.is_some() || matches!(self.step, RequestStep::Ping | RequestStep::Immediate { .. })
     }
@@ -260,20 +270,21 @@ impl ClientConnection {
     }
 
     /// Adds a request to the queue and returns the request's tag. Sends the response at once if it is already known and
-    /// no other request is in flight.
+    /// no other request is in flight. Reads and writes are `accepted` with their memory and their timer.
     pub(crate) fn push(
         &self,
         xid: i32,
         step: RequestStep,
         since_ms: u64,
-        memory: Option<MemoryReservation>,
+        accepted: Option<(MemoryReservation, RequestTimer)>,
     ) -> u64 {
+        let (memory, timer) = accepted.unzip();
         for stats in [&self.service.server.request_stats, &self.request_stats] {
             stats.outstanding.fetch_add(1, Ordering::Relaxed);
         }
         let mut queue = self.lock();
         let tag = queue.front_tag + queue.pending.len() as u64;
-        let pending = PendingRequest { xid, step, since_ms, memory, answer: None, is_waiting: false };
+        let pending = PendingRequest { xid, step, since_ms, memory, timer, answer: None, is_waiting: false };
         queue.pending.push_back(pending);
         if queue.pending.len() == 1 {
             self.answer_ready(queue);
@@ -343,6 +354,7 @@ impl ClientConnection {
             queue.front_tag += 1;
             queue.waiting -= usize::from(pending.is_waiting);
             drop(pending.memory.take());
+            pending.finish_timer();
             let now_ms = *now_ms.get_or_insert_with(|| self.service.server.now_ms());
             let latency_ms = now_ms.saturating_sub(pending.since_ms);
             for stats in [&self.service.server.request_stats, &self.request_stats] {
@@ -369,7 +381,9 @@ impl ClientConnection {
     /// Executes the request if it is a read request whose barrier is completed. If the read has to wait for the disk,
     /// sends no response and returns the work to wait for.
     fn try_read(&self, queue: &RequestQueue, pending: &mut PendingRequest) -> Option<BlockingWork> {
-        let PendingRequest { xid, step, answer: answer @ Some(Ok(_)), .. } = pending else { return None };
+        let PendingRequest { xid, step, timer, answer: answer @ Some(Ok(_)), .. } = pending else {
+            return None;
+        };
         let RequestStep::Read { opcode, read, record, identity, tries } = step else { return None };
         // A client could queue many large reads and leave. They would hold the lock that `apply` needs.
         if self.context.outbox.is_closed() {
@@ -385,7 +399,7 @@ impl ClientConnection {
             outcome = self.read(queue, *xid, *read, record, identity, ReadTier::Disk);
         }
         match outcome {
-            Ok(()) => {}
+            Ok(code) => timer.take()?.finish(code.failure_kind()),
             Err(ReadBlocked::Blocked(work)) => {
                 if matches!(work, BlockingWork::Count(..)) {
                     *step = RequestStep::Write { opcode, closes_session: false };
@@ -553,7 +567,7 @@ impl ClientConnection {
         record: &[u8],
         identity: &ConnectionIds,
         tier: ReadTier,
-    ) -> Result<(), ReadBlocked> {
+    ) -> Result<ErrorCode, ReadBlocked> {
         let session = if let ConnectionPhase::Live(live) = &queue.phase { live.session } else { 0 };
         let mut state = self.service.server.lock_for(&self.watcher);
         panics::inject("shared lock");
@@ -576,13 +590,14 @@ impl ClientConnection {
         };
         let outcome = self.context.outbox.write(|out| {
             let before = out.len();
-            let mut outcome = Ok(());
+            let mut outcome = Ok(ErrorCode::OK);
             reply::frame(out, |out| {
                 let start = out.len();
                 reply::header(out, xid, zxid, ErrorCode::OK);
                 match read(&mut read_context, JuteReader::new(record), out) {
                     Ok(()) => {}
                     Err(OperationError::Code(code)) => {
+                        outcome = Ok(code);
                         out.truncate(start);
                         reply::header(out, xid, zxid, code);
                     }

@@ -1,6 +1,7 @@
 //! ZooKeeper's error codes, and the mapping from the store's errors to them.
 
 use core_types::{Error, ErrorKind};
+use protocol_common::FailureKind;
 
 /// An error code as clients receive it. 0 is success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +30,21 @@ impl ErrorCode {
     pub(crate) const SESSION_CLOSED_REQUIRE_SASL_AUTH: ErrorCode = ErrorCode(-124);
     pub(crate) const QUOTA_EXCEEDED: ErrorCode = ErrorCode(-125);
     pub(crate) const THROTTLED: ErrorCode = ErrorCode(-127);
+
+    pub(crate) fn failure_kind(self) -> Option<FailureKind> {
+        Some(match self {
+            Self::OK => return None,
+            Self::NO_NODE | Self::NO_WATCHER | Self::SESSION_EXPIRED => FailureKind::NotFound,
+            Self::BAD_VERSION | Self::NODE_EXISTS | Self::NOT_EMPTY | Self::SESSION_MOVED => {
+                FailureKind::Conflict
+            }
+            Self::NO_AUTH | Self::AUTH_FAILED => FailureKind::Denied,
+            Self::UNIMPLEMENTED | Self::RECONFIG_DISABLED => FailureKind::Unsupported,
+            Self::QUOTA_EXCEEDED | Self::THROTTLED => FailureKind::Overloaded,
+            Self::SYSTEM_ERROR => FailureKind::Internal,
+            _ => FailureKind::Invalid,
+        })
+    }
 
     /// Returns the number that responses contain.
     pub(crate) fn number(self) -> i32 {

@@ -12,7 +12,7 @@ use api::{Action, Completion, Principal, ResourceName};
 use bytes::{Buf, Bytes, BytesMut};
 use core_types::{MemoryReservation, is_injected};
 use credentials::{DigestResponse, DigestService};
-use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler};
+use protocol_common::{CloseReason, ConnectionContext, ConnectionHandler, RequestTimer};
 use runtime::panics;
 
 use crate::{
@@ -256,8 +256,11 @@ impl ZkConnectionHandler {
                 // the request has taken no zxid.
                 None => self.end(header, ErrorCode::UNIMPLEMENTED, -1, now_ms),
                 Some((row, operation)) => {
-                    self.service().counters[row].increment(1);
-                    self.execute(session, header, operation, input, now_ms);
+                    let timer = self.service().metrics[row].begin(self.connection.context.peer.ip());
+                    if let Err(code) = self.execute(session, header, operation, input, now_ms, timer) {
+                        timer.finish(code.failure_kind());
+                        self.reject(header, code, now_ms);
+                    }
                 }
             },
         }
@@ -346,7 +349,8 @@ impl ZkConnectionHandler {
         operation: &'static Operation,
         mut record: JuteReader<'_>,
         now_ms: u64,
-    ) {
+        timer: RequestTimer,
+    ) -> Result<(), ErrorCode> {
         panics::inject("zookeeper handler");
         let identity = self.connection.watcher.identity();
         let znode_access =
@@ -354,38 +358,27 @@ impl ZkConnectionHandler {
         let decode = match operation.run {
             OperationHandler::Read(read, check) => {
                 let record = match znode_access.is_limited() {
-                    true => check(record, &znode_access),
-                    false => Ok(Cow::Borrowed(record.rest())),
+                    true => check(record, &znode_access)?,
+                    false => Cow::Borrowed(record.rest()),
                 };
-                let record = match record {
-                    Ok(record) => record,
-                    Err(code) => return self.reject(header, code, now_ms),
+                let memory = self.reserve_memory(record.len())?;
+                let step = RequestStep::Read {
+                    opcode: header.opcode,
+                    read,
+                    record: record.into(),
+                    identity: identity.clone(),
+                    tries: 0,
                 };
-                let bytes = record.len();
-                if let Some(memory) = self.reserve_memory(header, bytes, now_ms) {
-                    let step = RequestStep::Read {
-                        opcode: header.opcode,
-                        read,
-                        record: record.into(),
-                        identity: identity.clone(),
-                        tries: 0,
-                    };
-                    let tag = self.connection.push(header.xid, step, now_ms, Some(memory));
-                    self.service()
-                        .barrier(identity.principal(), Completion::new(self.connection.clone(), tag));
-                }
-                return;
+                let tag = self.connection.push(header.xid, step, now_ms, Some((memory, timer)));
+                self.service().barrier(identity.principal(), Completion::new(self.connection.clone(), tag));
+                return Ok(());
             }
             OperationHandler::Write(decode) => decode,
         };
         // The size of the request is reserved, because the log entry is about as large as the request.
         let bytes = record.rest().len();
-        let Ok(mut transaction_kind) = decode(&mut record) else {
-            return self.reject(header, ErrorCode::MARSHALLING_ERROR, now_ms);
-        };
-        if let Err(code) = znode_access.check_transaction(&transaction_kind) {
-            return self.reject(header, code, now_ms);
-        }
+        let mut transaction_kind = decode(&mut record).map_err(|_| ErrorCode::MARSHALLING_ERROR)?;
+        znode_access.check_transaction(&transaction_kind)?;
         self.service().reject_sasl_ids_without_roles(&mut transaction_kind);
         let closes_session = transaction_kind == TransactionKind::CloseSession;
         let (ids, enforces_quotas) = (identity.ids().collect(), self.service().server.settings.enforce_quota);
@@ -397,14 +390,15 @@ impl ZkConnectionHandler {
             enforces_quotas,
             ..self.entry(session, transaction_kind)
         };
-        let Some(memory) = self.reserve_memory(header, bytes, now_ms) else { return };
+        let memory = self.reserve_memory(bytes)?;
         if closes_session {
             self.ending = true;
             self.connection.mark_closing_session(session);
         }
         let step = RequestStep::Write { opcode: header.opcode, closes_session };
-        let tag = self.connection.push(header.xid, step, now_ms, Some(memory));
+        let tag = self.connection.push(header.xid, step, now_ms, Some((memory, timer)));
         self.propose(identity.principal().clone(), &entry, tag);
+        Ok(())
     }
 
     /// Proposes an entry for the request `tag`. Clients log in only after they have connected, so the node itself is
@@ -423,14 +417,9 @@ impl ZkConnectionHandler {
         );
     }
 
-    /// Reserves memory for a request until its response. If the memory budget is used up, rejects the request and
-    /// returns `None`.
-    fn reserve_memory(&self, header: RequestHeader, bytes: usize, now_ms: u64) -> Option<MemoryReservation> {
-        let reserved = self.connection.context.budget.pool().try_reserve(bytes);
-        if reserved.is_none() {
-            self.reject(header, ErrorCode::THROTTLED, now_ms);
-        }
-        reserved
+    /// Reserves memory for a request until its response.
+    fn reserve_memory(&self, bytes: usize) -> Result<MemoryReservation, ErrorCode> {
+        self.connection.context.budget.pool().try_reserve(bytes).ok_or(ErrorCode::THROTTLED)
     }
 }
 

@@ -137,13 +137,13 @@ impl ZooKeeperServer {
     }
 
     pub(crate) fn service(&self, store: Store, authenticator: Arc<Authenticator>) -> Service {
-        let counters = OPERATIONS
+        let metrics = OPERATIONS
             .iter()
-            .map(|operation| protocol_common::request_counter(NAME, operation.name))
+            .map(|operation| protocol_common::OperationMetrics::of(NAME, operation.name))
             .collect();
         let group = GroupClient::new(&store, GROUP, || ResourceName::Znodes("/".to_owned()));
         let (server, connections) = (self.server.clone(), self.connections.clone());
-        Service { server, connections, store, authenticator, group, counters }
+        Service { server, connections, store, authenticator, group, metrics }
     }
 }
 

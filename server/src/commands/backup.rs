@@ -22,6 +22,7 @@ use crate::{
         backup_problems,
         backups::{START_PATH, STOP_PATH, StartedBackups},
     },
+    report::{self, say},
     units::size_text,
 };
 
@@ -47,9 +48,6 @@ pub(crate) enum BackupCommand {
     List {
         /// Directory, or s3://BUCKET/PREFIX.
         url: String,
-        /// Print JSON.
-        #[arg(long)]
-        json: bool,
     },
     /// Read all restore points, and name each lost point and each damaged or missing file. Needs no node.
     ///
@@ -99,10 +97,10 @@ pub(crate) fn backup(command: &BackupCommand) -> Result<(), ExitError> {
         BackupCommand::Start(options) => start(options),
         BackupCommand::Stop(node_args) => {
             NodeClient::new(node_args)?.post(STOP_PATH)?;
-            println!("backups are off; the existing restore points stay");
+            say!("backups are off; the existing restore points stay");
             Ok(())
         }
-        BackupCommand::List { url, json } => run(list(url, *json))?.map_err(target_error),
+        BackupCommand::List { url } => run(list(url))?.map_err(target_error),
         BackupCommand::Verify { url, at, trust_args } => run(verify(url, *at, trust_args))?,
     }
 }
@@ -139,12 +137,13 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
     let StartedBackups { schedule, deleted_points } =
         started.map_err(|error| unanswered(format!("the node's answer is invalid: {error}")))?;
     let [every, keep] = [schedule.every_s, schedule.keep_s].map(format_duration);
-    println!("backups to {} are on, with a restore point every {every}, kept for {keep}", schedule.url);
+    report::record(json!({ "url": schedule.url, "deleted_points": deleted_points }));
+    say!("backups to {} are on, with a restore point every {every}, kept for {keep}", schedule.url);
     if schedule.allows_plaintext {
-        println!("nodes without a master key upload their files in plain text");
+        say!("nodes without a master key upload their files in plain text");
     }
     if deleted_points > 0 {
-        println!("this deletes {deleted_points} restore points");
+        say!("this deletes {deleted_points} restore points");
     }
     let runtime = runtime::task::runtime(1).map_err(system)?;
     let (mut polls, mut idle_polls) = (0_u32, 0);
@@ -162,7 +161,8 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         if let (Some(time_ms), complete_ms) = backup_problems::last_points_ms(&report)
             && report.nodes.values().any(|status| status.has_new_point)
         {
-            println!("uploaded the restore point {}", format_time(time_ms));
+            report::record(json!({ "point": format_time(time_ms) }));
+            say!("uploaded the restore point {}", format_time(time_ms));
             let incomplete =
                 || unanswered("this point is incomplete, because too many nodes are down".to_owned());
             return (complete_ms == Some(time_ms)).then_some(()).ok_or_else(incomplete);
@@ -170,12 +170,12 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         polls = polls.wrapping_add(1);
         let progress = backup_status::describe_progress(&report);
         idle_polls = if progress.is_some() { 0 } else { idle_polls + 1 };
-        progress.iter().filter(|_| polls.is_multiple_of(POLLS_PER_LINE)).for_each(|line| println!("{line}"));
+        progress.iter().filter(|_| polls.is_multiple_of(POLLS_PER_LINE)).for_each(|line| say!("{line}"));
     }
     Err(unanswered("the cluster makes no restore point; `holdfast status` may say why".to_owned()))
 }
 
-async fn list(url: &str, is_json: bool) -> Result<(), Error> {
+async fn list(url: &str) -> Result<(), Error> {
     let target = Target::open(url).await?;
     let trust = Trust::default();
     let PointHistory { cluster, listed: mut points, lost_ms, .. } =
@@ -191,14 +191,13 @@ async fn list(url: &str, is_json: bool) -> Result<(), Error> {
         (true, true) => "complete",
     };
     let nodes = |point: &ListedPoint| point.parts.keys().copied().collect::<Vec<_>>();
-    if is_json {
+    if report::is_json() {
         let describe = |point: &ListedPoint| {
             let time = format_time(point.time_ms);
             json!({ "time": time, "nodes": nodes(point), "bytes": point.bytes, "state": state(point) })
         };
-        println!(
-            "{}",
-            json!({ "cluster": cluster, "points": points.iter().map(describe).collect::<Vec<_>>() })
+        report::record(
+            json!({ "cluster": cluster, "points": points.iter().map(describe).collect::<Vec<_>>() }),
         );
         return Ok(());
     }
@@ -207,7 +206,7 @@ async fn list(url: &str, is_json: bool) -> Result<(), Error> {
         let nodes = nodes(point).iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
         rows.push([format_time(point.time_ms), nodes, size_text(point.bytes), state(point).to_owned()]);
     }
-    print!("restore points of cluster {cluster}\n\n{}", table(&rows));
+    report::show(format!("restore points of cluster {cluster}\n\n{}", table(&rows)));
     Ok(())
 }
 
@@ -217,18 +216,19 @@ async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result
     let verified = backup::verify(&target, at_ms, &trust).await.map_err(target_error)?;
     for BackupFault { reason, points_ms } in &verified.faults {
         match [points_ms.0, points_ms.1].map(format_time) {
-            [first, last] if first == last => println!("{reason}; the restore point {first} needs it"),
-            [first, last] => println!("{reason}; the restore points from {first} to {last} need it"),
+            [first, last] if first == last => say!("{reason}; the restore point {first} needs it"),
+            [first, last] => say!("{reason}; the restore points from {first} to {last} need it"),
         }
     }
     let (points, size, faults) = (verified.points, size_text(verified.bytes), verified.faults.len());
-    println!("read {points} restore points with {size}: {faults} files are damaged or missing");
-    verified.losses.iter().for_each(|loss| println!("{loss}"));
+    report::record(json!({ "points": points, "bytes": verified.bytes, "faults": faults }));
+    say!("read {points} restore points with {size}: {faults} files are damaged or missing");
+    verified.losses.iter().for_each(|loss| say!("{loss}"));
     if verified.unfinished > 0 {
-        println!("{} more points are unfinished: their upload is running or has failed", verified.unfinished);
+        say!("{} more points are unfinished: their upload is running or has failed", verified.unfinished);
     }
     if trust.master_keys.is_empty() {
-        println!("no master key is set, so no signatures were checked");
+        say!("no master key is set, so no signatures were checked");
     }
     let why = match (faults, verified.losses.len()) {
         (0, 0) => return Ok(()),

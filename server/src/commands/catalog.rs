@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use runtime::{Clock, Entropy, Env};
+use serde_json::json;
 
 use super::common::{
     data_directory_args::DataDirectoryArgs,
@@ -11,7 +12,10 @@ use super::common::{
     node_client::{ANSWER_BYTES_MAX, NodeClient},
     private_file::write_private_file,
 };
-use crate::exit::{ExitError, ExitReason};
+use crate::{
+    exit::{ExitError, ExitReason},
+    report::{self, say},
+};
 
 /// Commands of `holdfast catalog`.
 #[derive(Debug, Subcommand)]
@@ -38,7 +42,8 @@ pub(crate) fn catalog(command: &CatalogCommand) -> Result<(), ExitError> {
         CatalogCommand::Backup { file, node_args } => {
             let backup = NodeClient::new(node_args)?.get("/catalog")?;
             write_private_file(file, &backup)?;
-            println!("wrote {} bytes to {}", backup.len(), file.display());
+            report::record(json!({ "bytes": backup.len() }));
+            say!("wrote {} bytes to {}", backup.len(), file.display());
         }
         CatalogCommand::Restore { file, data_directory_args } => {
             let backup = read(file)?;
@@ -47,7 +52,7 @@ pub(crate) fn catalog(command: &CatalogCommand) -> Result<(), ExitError> {
             let settings = data_directory_args.settings()?.components()?.node;
             node::restore_catalog(&env, settings, &backup)
                 .map_err(|cause| ExitError::in_file(file, cause))?;
-            println!(
+            say!(
                 "created a cluster in {} with the definitions from {}",
                 data_directory_args.data_dir.display(),
                 file.display()

@@ -3,10 +3,12 @@
 use std::path::PathBuf;
 
 use runtime::{Clock, Disk};
+use serde_json::json;
 
 use crate::{
     data_directory::certificate_files,
     exit::{ExitError, unusable},
+    report::{self, say},
 };
 
 /// Names and addresses by which programs on the same machine reach a node.
@@ -31,7 +33,8 @@ pub(crate) fn certificate(options: &CertificateArgs) -> Result<(), ExitError> {
     certificate_files::create(&disk, &hosts, Clock::real().wall_micros())?;
     let authority = certificate_files::authority_path(&options.data_dir);
     let (authority, host) = (authority.display(), &options.hosts[0]);
-    println!(
+    report::record(json!({ "hosts": hosts, "authority": authority.to_string() }));
+    say!(
         "The certificate for {} is valid for five years. A node in {} uses it from now on.\n\n\
          Clients must trust the authority in {authority}:\n\n    \
          curl --cacert {authority} https://{host}:7070/health\n    \

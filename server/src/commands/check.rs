@@ -6,7 +6,7 @@ mod tables;
 use clap::Subcommand;
 
 use self::tables::CheckTablesArgs;
-use super::common::node_args::QueryArgs;
+use super::common::node_args::NodeArgs;
 use crate::exit::ExitError;
 
 /// Commands of `holdfast check`.
@@ -21,7 +21,7 @@ pub(crate) enum CheckCommand {
     ///
     /// The node reads its own copy at one point in time, so clients may go on writing. Exits with 0 if all is well, with
     /// 1 if there are faults, and with 69 if the check is incomplete.
-    Sql(QueryArgs),
+    Sql(NodeArgs),
 }
 
 pub(crate) fn check(command: &CheckCommand) -> Result<(), ExitError> {

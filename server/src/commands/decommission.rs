@@ -13,7 +13,10 @@ use super::common::{
     output::{list, text},
     owner_changes::{keyspaces, progress},
 };
-use crate::exit::{ExitError, ExitReason, system};
+use crate::{
+    exit::{ExitError, ExitReason, system},
+    report::say,
+};
 
 /// Interval between checks whether the node has left the cluster.
 const CHECK_EVERY: Duration = Duration::from_millis(500);
@@ -31,7 +34,7 @@ pub(crate) fn decommission(target: &TargetNodeArgs) -> Result<(), ExitError> {
         let topics = client.get_json("/topics")?;
         let data = describe_data(&groups, &tables, &topics, node);
         if data != reported {
-            println!("node {node} {data}");
+            say!("node {node} {data}");
             (reported, checks) = (data, 0);
         }
         // Time spent on copying does not count, because a large range or partition may take longer than the limit.
@@ -42,7 +45,7 @@ pub(crate) fn decommission(target: &TargetNodeArgs) -> Result<(), ExitError> {
         }
         runtime.block_on(runtime::time::sleep(CHECK_EVERY));
     }
-    println!("node {node} has no data any more and was removed from the cluster; its process ends by itself");
+    say!("node {node} has no data any more and was removed from the cluster; its process ends by itself");
     Ok(())
 }
 

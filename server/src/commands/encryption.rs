@@ -1,24 +1,19 @@
 //! Implements `holdfast encryption`: creates master keys, shows how far a node has encrypted its files, and changes
 //! keys.
 
-use std::{
-    io::Write,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use runtime::{Entropy, MasterKey};
 
 use super::common::{
-    data_directory_args::DataDirectoryArgs,
-    node_args::{NodeArgs, QueryArgs},
-    node_client::NodeClient,
-    output::text,
+    data_directory_args::DataDirectoryArgs, node_args::NodeArgs, node_client::NodeClient, output::text,
     private_file::write_private_file,
 };
 use crate::{
     data_directory,
     exit::{ExitError, ExitReason, system, unusable},
+    report::{self, say},
 };
 
 /// Commands of `holdfast encryption`.
@@ -33,7 +28,7 @@ pub(crate) enum EncryptionCommand {
         file: Option<PathBuf>,
     },
     /// Show whether the files of a node are encrypted, and how many still need to be.
-    Status(QueryArgs),
+    Status(NodeArgs),
     /// Encrypt the files of a node with a new data key, which the node creates.
     ///
     /// Returns when new files use the new key. The node encrypts the other files in the background, and the command
@@ -59,7 +54,7 @@ pub(crate) struct ChangeKeyArgs {
 pub(crate) fn encryption(command: &EncryptionCommand) -> Result<(), ExitError> {
     match command {
         EncryptionCommand::NewKey { file } => new_key(file.as_deref()),
-        EncryptionCommand::Status(query_args) => status(query_args),
+        EncryptionCommand::Status(node_args) => status(node_args),
         EncryptionCommand::Rotate(node_args) => rotate(node_args),
         EncryptionCommand::ChangeKey(options) => change_key(options),
     }
@@ -70,36 +65,36 @@ fn new_key(file: Option<&Path>) -> Result<(), ExitError> {
     let line = format!("{}\n", MasterKey::random(&Entropy::real()).text());
     match file {
         Some(file) => write_private_file(file, line.as_bytes())?,
-        None => std::io::stdout().write_all(line.as_bytes()).map_err(system)?,
+        None => report::deliver("key", line.trim_end())?,
     }
     eprintln!("Keep a copy of this key on another machine: without the key, nobody can read the data.");
     Ok(())
 }
 
 /// Shows whether the files of a node are encrypted.
-fn status(query_args: &QueryArgs) -> Result<(), ExitError> {
-    let response = NodeClient::new(&query_args.node_args)?.get_or_print("/encryption", query_args.json)?;
+fn status(node_args: &NodeArgs) -> Result<(), ExitError> {
+    let response = NodeClient::new(node_args)?.get_or_record("/encryption")?;
     let Some(response) = response else { return Ok(()) };
     if response["encrypted"] != true {
-        println!("the files of this node are not encrypted, because it was started without a master key");
+        say!("the files of this node are not encrypted, because it was started without a master key");
         return Ok(());
     }
     match response["outdated_files"].as_u64() {
-        Some(0) => println!("all files of this node are encrypted with its newest data key"),
-        Some(files) => println!(
+        Some(0) => say!("all files of this node are encrypted with its newest data key"),
+        Some(files) => say!(
             "{files} files of this node are not encrypted with its newest data key yet. The node encrypts them in the \
              background"
         ),
-        None => println!("the files of this node were not counted yet"),
+        None => say!("the files of this node were not counted yet"),
     }
     if !response["damaged_keys"].is_null() {
-        println!(
+        say!(
             "one of the two files with the data keys was damaged when the node started, and is written again: {}",
             text(&response["damaged_keys"])
         );
     }
     if !response["error"].is_null() {
-        println!("the latest attempt has failed, and will be repeated: {}", text(&response["error"]));
+        say!("the latest attempt has failed, and will be repeated: {}", text(&response["error"]));
     }
     Ok(())
 }
@@ -108,7 +103,7 @@ fn status(query_args: &QueryArgs) -> Result<(), ExitError> {
 fn rotate(node_args: &NodeArgs) -> Result<(), ExitError> {
     let client = NodeClient::new(node_args)?;
     client.post("/encryption/rotate")?;
-    println!(
+    say!(
         "the node at {} encrypts new files with a new data key, and the others in the background; `holdfast encryption \
          status` shows the progress",
         client.address()
@@ -127,6 +122,6 @@ fn change_key(options: &ChangeKeyArgs) -> Result<(), ExitError> {
         ExitError::new(ExitReason::Data, format!("{} {why}", disk.describe()))
     })?;
     keys.set_master_key(&master_key).map_err(unusable)?;
-    println!("{} now needs the master key in {}", disk.describe(), new_key_file.display());
+    say!("{} now needs the master key in {}", disk.describe(), new_key_file.display());
     Ok(())
 }

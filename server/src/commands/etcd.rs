@@ -14,6 +14,7 @@ use super::common::{node_args::NodeArgs, node_client::NodeClient, output::list};
 use crate::{
     exit::{ExitError, ExitReason},
     http_api::admin::RESTORE_PATH,
+    report::{self, say},
 };
 
 /// Commands of `holdfast etcd`.
@@ -63,14 +64,15 @@ fn restore(options: &RestoreEtcdArgs) -> Result<(), ExitError> {
         };
         ExitError { message: format!("{}{hint}", error.message), ..error }
     })?;
-    println!("restored {}, whose last change has the revision {}", file.display(), snapshot.revision());
+    report::record(json!({ "revision": snapshot.revision() }));
+    say!("restored {}, whose last change has the revision {}", file.display(), snapshot.revision());
     for (what, names) in [("users", snapshot.users()), ("roles", snapshot.roles())] {
         if !names.is_empty() {
-            println!("these {what} were not restored: {}", list(&json!(names)));
+            say!("these {what} were not restored: {}", list(&json!(names)));
         }
     }
     if !snapshot.alarms().is_empty() {
-        println!("these alarms are active: {}", list(&json!(snapshot.alarms())));
+        say!("these alarms are active: {}", list(&json!(snapshot.alarms())));
     }
     Ok(())
 }
@@ -78,7 +80,7 @@ fn restore(options: &RestoreEtcdArgs) -> Result<(), ExitError> {
 fn cancel(node_args: &NodeArgs) -> Result<(), ExitError> {
     let mut restoration = Restoration::new(node_args)?;
     etcd::empty_snapshot().iter().try_for_each(|part| restoration.send(part))?;
-    println!("the store is available, and has no keys");
+    say!("the store is available, and has no keys");
     Ok(())
 }
 

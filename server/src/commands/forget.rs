@@ -1,7 +1,7 @@
 //! Implements `holdfast forget`, which removes a dead node.
 
 use super::common::{node_args::TargetNodeArgs, node_client::NodeClient};
-use crate::exit::ExitError;
+use crate::{exit::ExitError, report::say};
 
 /// Arguments of `holdfast forget`.
 #[derive(Debug, clap::Args)]
@@ -24,6 +24,6 @@ pub(crate) fn forget(options: &ForgetArgs) -> Result<(), ExitError> {
     let rows = if options.discard_rows { "/discard-rows" } else { "" };
     let groups = if options.discard_groups { "/discard-groups" } else { "" };
     NodeClient::new(&target.node_args)?.post(&format!("/nodes/{}/forget{rows}{groups}", target.node))?;
-    println!("node {} was removed from the cluster", target.node);
+    say!("node {} was removed from the cluster", target.node);
     Ok(())
 }

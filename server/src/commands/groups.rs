@@ -3,15 +3,15 @@
 use serde_json::Value;
 
 use super::common::{
-    node_args::QueryArgs,
+    node_args::NodeArgs,
     node_client::NodeClient,
     output::{list, table, text},
 };
-use crate::exit::ExitError;
+use crate::{exit::ExitError, report};
 
 /// Prints the Raft groups of the cluster.
-pub(crate) fn groups(query_args: &QueryArgs) -> Result<(), ExitError> {
-    let response = NodeClient::new(&query_args.node_args)?.get_or_print("/groups", query_args.json)?;
+pub(crate) fn groups(node_args: &NodeArgs) -> Result<(), ExitError> {
+    let response = NodeClient::new(node_args)?.get_or_record("/groups")?;
     let Some(response) = response else { return Ok(()) };
     let mut rows = vec![
         ["group", "name", "leader", "voters", "learners", "wanted", "applied", "state"].map(str::to_owned),
@@ -33,6 +33,6 @@ pub(crate) fn groups(query_args: &QueryArgs) -> Result<(), ExitError> {
             },
         ]);
     }
-    print!("{}", table(&rows));
+    report::show(table(&rows));
     Ok(())
 }

@@ -1,17 +1,20 @@
 //! Implements `holdfast nodes`, which lists the nodes of the cluster.
 
 use super::common::{
-    node_args::QueryArgs,
+    node_args::NodeArgs,
     node_client::NodeClient,
     output::{table, text},
 };
-use crate::exit::ExitError;
+use crate::{
+    exit::ExitError,
+    report::{self, say},
+};
 
 /// Prints the nodes of the cluster.
-pub(crate) fn nodes(query_args: &QueryArgs) -> Result<(), ExitError> {
-    let response = NodeClient::new(&query_args.node_args)?.get_or_print("/nodes", query_args.json)?;
+pub(crate) fn nodes(node_args: &NodeArgs) -> Result<(), ExitError> {
+    let response = NodeClient::new(node_args)?.get_or_record("/nodes")?;
     let Some(response) = response else { return Ok(()) };
-    println!(
+    say!(
         "cluster {} ({}), version {}\n",
         text(&response["name"]),
         text(&response["cluster"]),
@@ -29,6 +32,6 @@ pub(crate) fn nodes(query_args: &QueryArgs) -> Result<(), ExitError> {
             text(&node["addresses"]["node"]),
         ]);
     }
-    print!("{}", table(&rows));
+    report::show(table(&rows));
     Ok(())
 }

@@ -7,6 +7,7 @@ use clap::Subcommand;
 use core_types::GroupId;
 use node::SurvivingReplica;
 use runtime::{Clock, Entropy, Env};
+use serde_json::json;
 
 use super::common::{
     data_directory_args::DataDirectoryArgs,
@@ -17,6 +18,7 @@ use super::common::{
 use crate::{
     exit::{ExitError, ExitReason},
     protocols::groups,
+    report::{self, say},
 };
 
 /// Commands of `holdfast repair`.
@@ -92,15 +94,17 @@ fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
     let ids: Vec<GroupId> = names.keys().copied().collect();
     let settings = data_directory_args.settings()?.components()?.node;
     let replicas = node::surviving_replicas(&env, &settings, &ids)?;
-    println!("node {} of cluster {:032x} has:\n", identity.node, identity.cluster);
-    print!("{}", table(&rows(&replicas, |id| names.get(&id).copied().unwrap_or("-"))));
+    say!("node {} of cluster {:032x} has:\n", identity.node, identity.cluster);
+    report::show(table(&rows(&replicas, |id| names.get(&id).copied().unwrap_or("-"))));
+    let describe = |it: &SurvivingReplica| json!({ "name": names.get(&it.group), "term": it.last.1, "last_entry": it.last.0 });
+    report::record(json!({ "groups": Vec::from_iter(replicas.iter().map(describe)) }));
     if let Some(missing) = names.iter().find(|(id, _)| !replicas.iter().any(|replica| replica.group == **id))
     {
         let why = format!("this node has no data of the group {}: choose another surviving node", missing.1);
         return Err(ExitError::new(ExitReason::Data, why));
     }
     if !options.yes {
-        println!(
+        say!(
             "\nNothing was changed. With --yes, this node continues as a new cluster. Later entries than these, which \
              other nodes\nmay have acknowledged, are then lost, and so are all rows that only other nodes store.\n\
              If several nodes have survived, first start them all, and export the tables at the level ONE. Then choose \
@@ -110,13 +114,13 @@ fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
         );
         return Ok(());
     }
-    let verified = node::verify(&env.disk, &mut |finding| println!("{finding}"))?;
+    let verified = node::verify(&env.disk, &mut |finding| say!("{finding}"))?;
     if verified.faults > 0 {
         let why = "the data of this node is damaged, and no other node could repair it: choose another surviving node";
         return Err(ExitError::new(ExitReason::Data, why));
     }
     node::force_new_cluster(&env, &replicas)?;
-    println!(
+    say!(
         "\nThis node is now a cluster of its own. Start it, and let other nodes join it with empty directories.\n\
          `holdfast status` then names the tables that have lost rows."
     );
@@ -142,7 +146,7 @@ fn rows(replicas: &[SurvivingReplica], name: impl Fn(GroupId) -> &'static str) -
 fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
     let Some(keyspace) = &options.keyspace else {
         NodeClient::new(&options.node_args)?.post("/ranges/accept-loss")?;
-        println!(
+        say!(
             "clients can use all rows of SQL that still exist; `holdfast check sql` finds the rows that disagree"
         );
         return Ok(());
@@ -154,13 +158,13 @@ fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
         ));
     }
     NodeClient::new(&options.node_args)?.post(&format!("/keyspaces/{keyspace}/accept-loss"))?;
-    println!("clients can read all rows of {keyspace} that still exist");
+    say!("clients can read all rows of {keyspace} that still exist");
     Ok(())
 }
 
 /// Skips the entry before which a Raft group is halted.
 fn skip_entry(SkipEntryArgs { group, index, node_args }: &SkipEntryArgs) -> Result<(), ExitError> {
     NodeClient::new(node_args)?.post(&format!("/groups/{group}/skip-entry/{index}"))?;
-    println!("all nodes have skipped the entry {index} of Raft group {group}");
+    say!("all nodes have skipped the entry {index} of Raft group {group}");
     Ok(())
 }

@@ -15,6 +15,7 @@ use backup::{EmptyDirectory, format_time};
 use core_types::NodeId;
 use node::{NewCluster, PointDescription};
 use runtime::{Disk, Entropy};
+use serde_json::json;
 
 use self::source::RestoreSource;
 use super::{
@@ -24,6 +25,7 @@ use super::{
 use crate::{
     address::parse_ip_and_port,
     exit::{ExitError, ExitReason, unusable},
+    report::{self, say},
 };
 
 type Peers = BTreeMap<NodeId, SocketAddr>;
@@ -76,7 +78,8 @@ pub(crate) fn restore(options: &RestoreArgs) -> Result<(), ExitError> {
     let runtime = runtime::task::runtime(runtime::task::cores()).map_err(crate::exit::system)?;
     let source = runtime.block_on(RestoreSource::open(options))?;
     let (point, data_dir) = (source.point.description(), options.node_args.data_dir());
-    println!("restoring the point {} of cluster {:032x}", format_time(point.time_ms), source.point.cluster);
+    report::record(json!({ "point": format_time(point.time_ms) }));
+    say!("restoring the point {} of cluster {:032x}", format_time(point.time_ms), source.point.cluster);
     if let Some((from, to)) = options.keyspace.as_ref().zip(options.new_name.as_ref()) {
         let work_dir = options.work_dir.clone().unwrap_or_else(std::env::temp_dir);
         return keyspace::restore_keyspace(&source, from, to, &work_dir, &options.node_args);
@@ -92,7 +95,7 @@ pub(crate) fn restore(options: &RestoreArgs) -> Result<(), ExitError> {
             let peers = choose_peers(point, &options.peers)?;
             let cluster = NewCluster { id: source.point.new_cluster_id(&peers, options.attempt), peers };
             runtime.block_on(restore_node(&source, node, data_dir, &cluster))?;
-            print!("{}", describe_member(point, node, data_dir, &cluster));
+            report::say_text(&describe_member(point, node, data_dir, &cluster));
             return Ok(());
         }
         _ if is_alone => {
@@ -102,7 +105,7 @@ pub(crate) fn restore(options: &RestoreArgs) -> Result<(), ExitError> {
         _ => runtime.block_on(merge::restore_as_one_node(&source, data_dir))?,
     }
     let data_dir = data_dir.display();
-    println!(
+    say!(
         "{data_dir} now contains a new cluster of one node. Its backups are off. Start it:\n\n    \
          holdfast start --data-dir {data_dir}"
     );

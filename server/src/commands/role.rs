@@ -5,10 +5,7 @@ use std::collections::BTreeMap;
 use clap::Subcommand;
 
 use super::{
-    common::{
-        node_args::{NodeArgs, QueryArgs},
-        node_client::NodeClient,
-    },
+    common::{node_args::NodeArgs, node_client::NodeClient},
     user::{RoleArgs, list_roles},
 };
 use crate::{exit::ExitError, http_api::access::AccessRequest};
@@ -19,7 +16,7 @@ pub(crate) enum RoleCommand {
     /// Create a role with which nobody can log in. Its members get its permissions.
     Add(RoleArgs),
     /// List the roles, including the users.
-    List(QueryArgs),
+    List(NodeArgs),
     /// Remove a role.
     Drop(RoleArgs),
     /// Make a user or role a member of a role.

@@ -10,13 +10,14 @@ use serde_json::Value;
 
 use super::common::{
     data_directory_args::DataDirectoryArgs,
-    node_args::{NodeArgs, QueryArgs},
+    node_args::NodeArgs,
     node_client::NodeClient,
     output::{table, text},
 };
 use crate::{
     exit::{ExitError, unusable},
     http_api::backups::SNAPSHOTS_PATH,
+    report::{self, say},
     start::{self, args::StartArgs},
     units::size_text,
 };
@@ -29,7 +30,7 @@ pub(crate) enum SnapshotCommand {
     /// The snapshot shares most files with the node. It takes space when the node's data changes.
     Save(NamedSnapshotArgs),
     /// List the snapshots of a running node.
-    List(QueryArgs),
+    List(NodeArgs),
     /// Delete a snapshot of a running node. Its forks keep their data.
     Delete(NamedSnapshotArgs),
     /// Run a new, independent node with the data of a snapshot.
@@ -66,21 +67,22 @@ pub(crate) fn snapshot(command: SnapshotCommand) -> Result<(), ExitError> {
         SnapshotCommand::Save(options) => {
             let path = path_of(&options.name, "save")?;
             let saved = NodeClient::new(&options.node_args)?.post_json(&path, &[])?;
-            println!("saved the snapshot {} with {}", options.name, size(&saved));
+            say!("saved the snapshot {} with {}", options.name, size(&saved));
+            report::record(saved);
         }
         SnapshotCommand::Delete(options) => {
             let path = path_of(&options.name, "delete")?;
             NodeClient::new(&options.node_args)?.post(&path)?;
-            println!("deleted the snapshot {}", options.name);
+            say!("deleted the snapshot {}", options.name);
         }
         SnapshotCommand::List(options) => {
-            let response = NodeClient::new(&options.node_args)?.get_or_print(SNAPSHOTS_PATH, options.json)?;
+            let response = NodeClient::new(&options)?.get_or_record(SNAPSHOTS_PATH)?;
             let Some(response) = response else { return Ok(()) };
             let mut rows = vec![["snapshot", "time", "size"].map(str::to_owned)];
             for saved in response["snapshots"].as_array().into_iter().flatten() {
                 rows.push([text(&saved["name"]), text(&saved["time"]), size(saved)]);
             }
-            print!("{}", table(&rows));
+            report::show(table(&rows));
         }
         SnapshotCommand::Fork(options) => {
             fork(&options)?;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use node::Health;
 use runtime::Clock;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::common::{
     backup_status,
@@ -16,6 +16,7 @@ use super::common::{
 use crate::{
     exit::{ExitError, ExitReason, system},
     http_api::cluster_health::STATUS_PATH,
+    report::{self, say},
     units::duration_text,
 };
 
@@ -48,15 +49,16 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
         }
         runtime.block_on(runtime::time::sleep(STATUS_INTERVAL));
     };
-    print!("{}", describe_cluster(&client)?);
+    report::show(describe_cluster(&client)?);
     if options.strict {
         problems.append(&mut warnings);
     }
-    warnings.iter().for_each(|warning| println!("warning: {warning}"));
+    report::record(json!({ "healthy": problems.is_empty(), "problems": problems, "warnings": warnings }));
+    warnings.iter().for_each(|warning| say!("warning: {warning}"));
     if !problems.is_empty() {
         return Err(ExitError::new(ExitReason::Unanswered, problems.join("\nholdfast: ")));
     }
-    println!("the cluster is healthy");
+    say!("the cluster is healthy");
     Ok(())
 }
 

@@ -1,14 +1,13 @@
 //! Implements `holdfast token`, which prints a join token.
 
-use std::io::Write;
-
 use runtime::{Clock, Entropy};
 use tls::{CertificateAuthority, JoinToken};
 
 use super::common::data_directory_args::DataDirectoryArgs;
 use crate::{
     data_directory::listen_json,
-    exit::{ExitError, ExitReason, system},
+    exit::{ExitError, ExitReason},
+    report,
 };
 
 /// Arguments of `holdfast token`.
@@ -31,7 +30,7 @@ pub(crate) struct TokenArgs {
 pub(crate) fn token(options: &TokenArgs) -> Result<(), ExitError> {
     let (token, instructions) = if options.new { for_new_cluster() } else { for_cluster_of_node(options)? };
     eprintln!("{instructions}");
-    writeln!(std::io::stdout(), "{token}").map_err(system)
+    report::deliver("token", &token.to_string())
 }
 
 fn for_new_cluster() -> (JoinToken, String) {

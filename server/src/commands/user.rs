@@ -4,7 +4,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io::Write,
     path::PathBuf,
 };
 
@@ -14,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::common::private_file::{remove_private_file, write_private_file};
 use super::common::{
-    node_args::{NodeArgs, QueryArgs},
+    node_args::NodeArgs,
     node_client::NodeClient,
     output::{list, table, text},
     passwords,
@@ -22,6 +21,7 @@ use super::common::{
 use crate::{
     exit::{ExitError, ExitReason, system},
     http_api::access::AccessRequest,
+    report::{self, say},
 };
 
 /// Environment variable with the new password of a user.
@@ -51,7 +51,7 @@ pub(crate) enum UserCommand {
     /// The password comes from the same places as for `holdfast user add`.
     Passwd(PasswordArgs),
     /// List the users.
-    List(QueryArgs),
+    List(NodeArgs),
     /// Show what a user may do, and which roles give the permissions.
     Show(ShowUserArgs),
     /// Give a user a token for the HTTP API, GCS and WebHDFS (`Authorization: Bearer TOKEN`), and print it.
@@ -110,7 +110,7 @@ pub(crate) struct ShowUserArgs {
     /// Name of the user or role.
     name: String,
     #[command(flatten)]
-    query_args: QueryArgs,
+    node_args: NodeArgs,
 }
 
 /// Arguments of `holdfast user certificate`.
@@ -189,7 +189,7 @@ fn set_password(
             eprintln!("{done} {name}");
             Ok(())
         }
-        None => print_secret(&format!("{done} {name}, with this password"), &password),
+        None => print_secret("password", &format!("{done} {name}, with this password"), &password),
     }
 }
 
@@ -202,7 +202,10 @@ fn set_token(options: &RoleArgs) -> Result<(), ExitError> {
     }
     let verifier = (credentials::TOKEN.to_owned(), credentials::token_verifier(&token));
     NodeClient::new(&options.node_args)?.change_access(&alter(options.name.clone(), [verifier].into()))?;
-    provided.map_or_else(|| print_secret(&format!("created a token of {}", options.name), &token), |_| Ok(()))
+    provided.map_or_else(
+        || print_secret("token", &format!("created a token of {}", options.name), &token),
+        |_| Ok(()),
+    )
 }
 
 fn set_access_key(options: &RoleArgs) -> Result<(), ExitError> {
@@ -212,7 +215,7 @@ fn set_access_key(options: &RoleArgs) -> Result<(), ExitError> {
     NodeClient::new(&options.node_args)?.change_access(&alter(options.name.clone(), [verifier].into()))?;
     match provided {
         Some(_) => Ok(()),
-        None => print_secret(&format!("created an access key of {}", options.name), &key),
+        None => print_secret("access_key", &format!("created an access key of {}", options.name), &key),
     }
 }
 
@@ -263,19 +266,19 @@ fn token_services(nodes: &Value, further: &[String]) -> Result<Vec<String>, Exit
 }
 
 /// Prints a secret alone on standard output, and a message on standard error.
-fn print_secret(message: &str, secret: &str) -> Result<(), ExitError> {
+fn print_secret(field: &str, message: &str, secret: &str) -> Result<(), ExitError> {
     eprintln!("{message}. It is not shown again:");
-    writeln!(std::io::stdout(), "{secret}").map_err(system)
+    report::deliver(field, secret)
 }
 
 /// Prints the roles that `is_listed` selects.
-pub(super) fn list_roles(options: &QueryArgs, is_listed: impl Fn(&Value) -> bool) -> Result<(), ExitError> {
-    let mut response = NodeClient::new(&options.node_args)?.get_json("/access")?;
+pub(super) fn list_roles(options: &NodeArgs, is_listed: impl Fn(&Value) -> bool) -> Result<(), ExitError> {
+    let mut response = NodeClient::new(options)?.get_json("/access")?;
     if let Some(roles) = response["roles"].as_array_mut() {
         roles.retain(is_listed);
     }
-    if options.json {
-        println!("{response}");
+    if report::is_json() {
+        report::record(response);
         return Ok(());
     }
     let mut rows = vec![["name", "superuser", "logs in with", "member of"].map(str::to_owned)];
@@ -283,7 +286,7 @@ pub(super) fn list_roles(options: &QueryArgs, is_listed: impl Fn(&Value) -> bool
         let superuser = if role["superuser"] == true { "yes" } else { "no" };
         rows.push([text(&role["name"]), superuser.to_owned(), logins(role), list(&role["member_of"])]);
     }
-    print!("{}", table(&rows));
+    report::show(table(&rows));
     Ok(())
 }
 
@@ -307,26 +310,26 @@ fn logins(role: &Value) -> String {
 
 /// Shows the permissions of a role, and the roles from which it has them.
 fn show(options: &ShowUserArgs) -> Result<(), ExitError> {
-    let response = NodeClient::new(&options.query_args.node_args)?.get_json("/access")?;
+    let response = NodeClient::new(&options.node_args)?.get_json("/access")?;
     let described = describe(&response, &options.name).ok_or_else(|| {
         let why = format!("there is no user or role {:?}, or you may not see it", options.name);
         ExitError::new(ExitReason::Data, why)
     })?;
-    if options.query_args.json {
-        println!("{described}");
+    if report::is_json() {
+        report::record(described);
         return Ok(());
     }
     let name = &options.name;
     let can_login = if described["login"] == true { "can log in" } else { "cannot log in" };
-    println!("{name} {can_login}, and has these roles: {}", list(&described["roles"]));
+    say!("{name} {can_login}, and has these roles: {}", list(&described["roles"]));
     if described["superuser"] == true {
-        println!("{name} is a superuser, and may do everything");
+        say!("{name} is a superuser, and may do everything");
     }
     let mut rows = vec![["resource", "permissions", "from"].map(str::to_owned)];
     for grant in described["permissions"].as_array().into_iter().flatten() {
         rows.push([text(&grant["resource"]), list(&grant["permissions"]), text(&grant["role"])]);
     }
-    print!("{}", table(&rows));
+    report::show(table(&rows));
     Ok(())
 }
 

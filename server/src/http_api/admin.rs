@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! /settings/NAME/VALUE      sets a cluster-wide setting; `default` restores the default
+//! /logging/NAME/VALUE       changes a setting of the log output of this node, until its next start
 //! /leaders/move             hands over the Raft leadership of this node
 //! /drain                    hands over the Raft leadership of this node and disconnects its clients
 //! /encryption/rotate        encrypts the files of this node with a new data key
@@ -56,6 +57,8 @@ pub(crate) enum AdminRequest {
     Drain,
     /// Encrypts the files of the node with a new data key.
     RotateDataKey,
+    /// Changes a setting of the log output.
+    SetLogging { name: String, value: String },
     /// Compares the replicas of a table for a few seconds, from this token on.
     CheckTable(TableId, Token),
     /// Checks the rows, indexes and foreign keys of SQL.
@@ -74,6 +77,9 @@ pub(crate) fn parse_path(path: &str, body: &[u8]) -> Option<AdminRequest> {
         ["encryption", "rotate"] => Some(AdminRequest::RotateDataKey),
         ["tables", id, "check", first] => {
             Some(AdminRequest::CheckTable(TableId(id.parse().ok()?), first.parse().ok()?))
+        }
+        ["logging", name, value] => {
+            Some(AdminRequest::SetLogging { name: name.to_owned(), value: value.to_owned() })
         }
         ["sql", "check"] => Some(AdminRequest::CheckSql),
         ["etcd", "restore", id, step] => {
@@ -134,6 +140,7 @@ impl AdminRequest {
                 clients.end_connections();
                 clients.wait_until_drained().await.and(moved).map(done)
             }
+            AdminRequest::SetLogging { name, value } => crate::logging::change(&name, &value).map(done),
             AdminRequest::RotateDataKey => {
                 let why = "this node was started without a master key, so its files are not encrypted";
                 key_rotation.ok_or(Error::invalid(why))?.rotate().await.map(done)

@@ -13,7 +13,7 @@ use crate::{
 
 /// Loaded certificates for the client protocols.
 pub(crate) struct LoadedCertificates {
-    certificates: Arc<Certificates>,
+    pub(super) certificates: Arc<Certificates>,
     period: Duration,
 }
 

@@ -43,7 +43,7 @@ const REQUEST_MS: u64 = 10_000;
 
 /// Certificates, transport and addresses for communication with other nodes.
 pub(crate) struct PeerNetwork {
-    certificates: Arc<Certificates>,
+    pub(super) certificates: Arc<Certificates>,
     /// Certificate authority of the cluster. `None` if the certificates come from files.
     authority: Option<Arc<CertificateAuthority>>,
     clock: Clock,

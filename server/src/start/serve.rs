@@ -21,7 +21,11 @@ use crate::{
     client_drain::ClientDrain,
     exit::{ExitError, ExitReason},
     http_api::{
-        self, HttpContext, backups::BackupApi, cluster_health::ClusterHealth, cluster_status::ClusterStatus,
+        self, HttpContext,
+        backups::BackupApi,
+        cluster_health::ClusterHealth,
+        cluster_status::ClusterStatus,
+        scrape::{Scrape, SizeSurvey},
     },
     protocols::{Protocol, client_protocols, groups},
 };
@@ -136,6 +140,7 @@ fn start_services(
         observe,
         cluster_status,
         health: ClusterHealth::new(node.clone(), backups.clone(), parts.env.clock.clone()),
+        scrape: start_scrape(parts, node, tasks),
         clients: ClientDrain::new(node.clone()),
         key_rotation: parts.key_rotation.clone(),
         backups,
@@ -143,6 +148,21 @@ fn start_services(
         host_names: parts.host_names.clone(),
         run: parts.run.clone(),
     })
+}
+
+/// Starts the task that measures databases and buckets for `/metrics`.
+fn start_scrape(parts: &NodeParts, node: &Arc<Node>, tasks: &mut BackgroundTasks) -> Scrape {
+    let sql = parts.servers.iter().find_map(|server| SqlChecker::of(&**server));
+    let survey = Arc::new(SizeSurvey::new(node.store().clone(), sql, parts.env.clock.clone()));
+    tasks.spawn(until(tasks.shutdown(), survey.clone().run()));
+    let of_clients = parts.certificates.iter().map(|own| ("clients", own.certificates.clone()));
+    let of_nodes = parts.peer_network.iter().map(|own| ("nodes", own.certificates.clone()));
+    Scrape {
+        node: node.clone(),
+        disk: parts.env.disk.clone(),
+        certificates: of_clients.chain(of_nodes).collect(),
+        survey,
+    }
 }
 
 /// Accepts connections on the listener `node`, which the node needs to get registered. Returns the other listeners, which

@@ -59,17 +59,24 @@ impl SqlEngine {
         principal: &Principal,
     ) -> Result<Vec<CheckedSqlTable>, Error> {
         store.authorizer.check(principal, Permission::Read, &resource(KeyInterval::all()))?;
-        let mut transaction =
-            self.client(store, group).begin().await.map_err(sql_error).map_err(incomplete)?;
-        let (variables, database) =
-            (Variables::new("", false, &[]).map_err(incomplete)?, Database::default());
+        self.read_snapshot(store, group, principal, check_all).await.map_err(incomplete)
+    }
+
+    /// Runs `read` on a compute thread, with a snapshot of all databases and without a session.
+    pub(crate) async fn read_snapshot<T: Send + 'static>(
+        &self,
+        store: &Store,
+        group: GroupId,
+        principal: &Principal,
+        read: fn(&mut KvTransaction, &mut SessionState, &Services) -> RunResult<T>,
+    ) -> Result<T, SqlError> {
+        let mut transaction = self.client(store, group).begin().await.map_err(sql_error)?;
+        let (variables, database) = (Variables::new("", false, &[])?, Database::default());
         let (services, mut state) =
             self.session_parts(store, principal.clone(), Default::default(), variables, database);
         let _guard = CloseOnDrop(services.canceller.clone());
-        let check =
-            move || check_all(&mut transaction, &mut state, &services).map_err(Interruption::into_error);
-        let checked = self.threads.run(None, check).await;
-        checked.unwrap_or_else(|| Err(SqlError::internal("its thread has ended"))).map_err(incomplete)
+        let job = move || read(&mut transaction, &mut state, &services).map_err(Interruption::into_error);
+        self.threads.run(None, job).await.unwrap_or_else(|| Err(SqlError::internal("its thread has ended")))
     }
 }
 

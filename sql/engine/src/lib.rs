@@ -23,6 +23,7 @@ mod change_records;
 mod command_names;
 mod consistency;
 mod constraint_modes;
+mod database_sizes;
 mod ddl;
 mod engine;
 mod etcd_table;

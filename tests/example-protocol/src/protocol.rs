@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 use api::{KeyInterval, ResourceName, StateMachine};
 use core_types::GroupId;
 use protocol_common::{
-    BoxFuture, ConnectionLimits, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
-    ProtocolSetup, ProtocolSpec, Shutdown, serve_http, within,
+    BoxFuture, ConnectionLimits, ListenerSetup, OperationMetrics, ProtocolHost, ProtocolServer,
+    ProtocolSettings, ProtocolSetup, ProtocolSpec, Shutdown, serve_http, within,
 };
 use replicated_state::GroupClient;
 use runtime::net::Listener;
@@ -60,7 +60,8 @@ impl NoteServer {
         let (notes, host_names) = (self.notes.clone(), self.setup.host_names.as_slice().into());
         let all_notes = || ResourceName::Data(NAME.to_owned(), KeyInterval::all());
         let group = GroupClient::new(&host.store, GROUP, all_notes);
-        NoteService { host, group, notes, ttl_ms: self.ttl_ms, host_names }
+        let [reads, writes] = ["read", "write"].map(|operation| OperationMetrics::of(NAME, operation));
+        NoteService { host, group, notes, ttl_ms: self.ttl_ms, host_names, reads, writes }
     }
 }
 

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use core_types::{Error, ErrorKind};
 use http::{HeaderMap, Method, StatusCode};
 use protocol_common::{
-    BoxFuture, ClientOrigin, HttpClient, HttpRequest, HttpResponse, HttpService, ProtocolHost, ResponseBody,
+    BoxFuture, ClientOrigin, FailureKind, HttpClient, HttpRequest, HttpResponse, HttpService,
+    OperationMetrics, ProtocolHost, ResponseBody,
 };
 use replicated_state::GroupClient;
 
@@ -26,6 +27,8 @@ pub(crate) struct NoteService {
     pub(crate) notes: Notes,
     pub(crate) ttl_ms: u64,
     pub(crate) host_names: Arc<[String]>,
+    pub(crate) reads: OperationMetrics,
+    pub(crate) writes: OperationMetrics,
 }
 
 impl HttpService for NoteService {
@@ -36,7 +39,11 @@ impl HttpService for NoteService {
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
         let service = self.clone();
         Box::pin(async move {
-            let (status, body) = match service.answer(&client, request).await {
+            let operation = if request.method() == Method::GET { service.reads } else { service.writes };
+            let timer = operation.begin(client.peer.ip());
+            let outcome = service.answer(&client, request).await;
+            timer.finish(outcome.as_ref().err().map(FailureKind::of_error));
+            let (status, body) = match outcome {
                 Ok(text) => (StatusCode::OK, text),
                 Err(error) => (status_of(&error), error.to_string().into()),
             };

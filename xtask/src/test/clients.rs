@@ -2,24 +2,32 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::{go, in_ci, java, node, python, s3};
+use crate::{go, in_ci, java, node, python, run, s3};
 
 /// Finds or installs a tool. Returns its path, or what is missing on the machine.
 type Install = fn(&Path) -> Result<PathBuf, String>;
 
 /// Each tool: its name, the variable that gives its path to the tests, its installation, and whether CI requires it.
-const TOOLS: [(&str, &str, Install, bool); 10] = [
+const TOOLS: [(&str, &str, Install, bool); 11] = [
     ("Python clients", "HOLDFAST_PYTHON", python::environment, true),
     ("Spanner's client", "HOLDFAST_SPANNER_PYTHON", python::spanner_environment, true),
     ("Procrastinate", "HOLDFAST_PROCRASTINATE", python::procrastinate_environment, true),
     ("moto", "HOLDFAST_MOTO", s3::moto, true),
     ("MinIO", "HOLDFAST_MINIO", s3::minio, false),
+    ("promtool", "HOLDFAST_PROMTOOL", promtool, false),
     ("Java clients", "HOLDFAST_JAVA", java::clients, false),
     ("Hadoop's client", "HOLDFAST_HADOOP", java::hadoop_client, false),
     ("Hibernate", "HOLDFAST_HIBERNATE", java::hibernate, false),
     ("Node.js clients", "HOLDFAST_NODE", node::clients, false),
     ("Go clients", "HOLDFAST_GO", go::clients, false),
 ];
+
+/// Finds `promtool` on the `PATH`. The package `prometheus` of Debian has it, but not that of conda-forge.
+fn promtool(_: &Path) -> Result<PathBuf, String> {
+    run::can_run("promtool", "--version")
+        .map(|()| "promtool".into())
+        .map_err(|_| "it is not on the PATH".to_owned())
+}
 
 /// The paths of the installed tools. A test whose tool is missing reports that it is skipped.
 #[derive(Default)]

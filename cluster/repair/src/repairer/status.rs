@@ -53,11 +53,6 @@ impl Repairer {
 
     /// Updates the gauges that are computed only when metrics are requested.
     pub fn update_gauges(&self) {
-        for keyspace in self.context.published.schema().keyspaces.values() {
-            let (copied, moving) = keyspace.ring.copied_ranges();
-            let gauge = metrics::gauge!("holdfast_ranges_to_copy", "keyspace" => keyspace.name.clone());
-            gauge.set((moving - copied) as f64);
-        }
         let cluster = self.context.published.cluster();
         let others = cluster.remaining_nodes().filter(|node| node.id != self.local);
         let mut incomplete: BTreeMap<NodeId, u32> = others.map(|node| (node.id, 0)).collect();
@@ -65,12 +60,6 @@ impl Repairer {
             for node in &table.absent {
                 *incomplete.entry(*node).or_default() += 1;
             }
-            let name = format!("{}.{}", table.keyspace, table.name);
-            if let Some(seconds) = table.compared_seconds_ago {
-                let gauge = metrics::gauge!("holdfast_table_compared_seconds_ago", "table" => name.clone());
-                gauge.set(seconds as f64);
-            }
-            metrics::gauge!("holdfast_table_deletions", "table" => name).set(table.deletions as f64);
         }
         for (node, tables) in incomplete {
             let node = node.to_string();

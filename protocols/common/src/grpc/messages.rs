@@ -60,6 +60,7 @@ impl Responses {
     /// # Errors
     /// If the client has gone.
     pub async fn send(&self, message: Bytes) -> Result<(), Disconnected> {
+        let _wait = (self.0.capacity() == 0).then(runtime::request_waits::IntendedWait::begin);
         self.0.send(message).await.map_err(|_| Disconnected)
     }
 

@@ -63,6 +63,7 @@ impl UploadBody {
     pub async fn next_bytes(&mut self) -> Result<Option<Bytes>, UploadFault> {
         let Some(body) = &mut self.body else { return Ok(None) };
         self.is_sending = true;
+        let _wait = runtime::request_waits::IntendedWait::begin();
         let Some(next) = runtime::time::timeout(IDLE_LIMIT, body.next_uncounted()).await else {
             self.is_sending = false;
             return Err(UploadFault::Idle);

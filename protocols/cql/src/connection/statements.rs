@@ -42,7 +42,7 @@ impl Connection {
         let (connection, mut head) = (self.clone(), *head);
         long_work.spawn(self.principal().unwrap_or(&Principal::Anonymous), async move {
             // `handle` reserves the memory again if the request goes on.
-            connection.release_memory(waiting);
+            connection.release(waiting);
             if let Err(failure) = handle(&connection, &mut head, frame) {
                 connection.reject(head, &failure);
             }
@@ -151,8 +151,15 @@ impl Connection {
         Ok(())
     }
 
+    /// Answers a request that has succeeded without being accepted for the executor.
+    pub(crate) fn respond(&self, head: ResponseHeader, encode: impl FnOnce(&mut Vec<u8>)) {
+        head.finish_timer(None);
+        self.send(encode);
+    }
+
     pub(crate) fn reject(&self, head: ResponseHeader, failure: &ErrorResponse) {
         self.end_trace(head);
+        head.finish_timer(Some(failure));
         self.send(|out| response::error(out, head, failure));
     }
 }

@@ -29,6 +29,6 @@ fn handle(
     head: &mut ResponseHeader,
     _frame: Frame,
 ) -> Result<(), ErrorResponse> {
-    handler.connection().send(|out| response::supported(out, *head, &SUPPORTED));
+    handler.connection().respond(*head, |out| response::supported(out, *head, &SUPPORTED));
     Ok(())
 }

@@ -39,6 +39,7 @@ fn handle(
     let (id, metadata_id) = server.statements.put(keyspace, text, prepared.clone());
     let result = prepared.result().map(AsRef::as_ref);
     connection.end_trace(*head);
-    connection.send(|out| response::prepared(out, *head, &id, &metadata_id, prepared.markers(), result));
+    connection
+        .respond(*head, |out| response::prepared(out, *head, &id, &metadata_id, prepared.markers(), result));
     Ok(())
 }

@@ -33,7 +33,7 @@ fn handle(
         request::register(frame)?.iter().map(event_type).collect::<Result<_, _>>()?;
     handler.connection().require_login()?;
     // Send the response before subscribing, because the first event may follow immediately.
-    handler.connection().send(|out| response::ready(out, *head));
+    handler.connection().respond(*head, |out| response::ready(out, *head));
     handler.subscribe(head.version, event_types);
     Ok(())
 }

@@ -36,7 +36,7 @@ fn handle(
     handler.client().on_startup(head.version, options);
     // The response is never compressed and has no segment.
     let must_log_in = handler.connection().principal().is_none();
-    handler.connection().send(|out| match must_log_in {
+    handler.connection().respond(*head, |out| match must_log_in {
         true => response::authenticate(out, *head, PASSWORD_AUTHENTICATOR),
         false => response::ready(out, *head),
     });

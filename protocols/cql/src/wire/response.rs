@@ -7,6 +7,7 @@ use std::{
 
 use api::Consistency;
 use bytes::Bytes;
+use protocol_common::{FailureKind, RequestTimer};
 
 use super::{
     Version,
@@ -65,12 +66,21 @@ pub(crate) struct ResponseHeader {
     pub(crate) compression: Option<Compression>,
     /// Id of the request's trace, if the client has asked for one.
     pub(crate) trace_id: Option<u128>,
+    /// Timer of the request, once its operation is known.
+    pub(crate) timer: Option<RequestTimer>,
 }
 
 impl ResponseHeader {
     /// Returns the header of a response without compression, to a request without tracing.
     pub(crate) fn uncompressed(version: Version, stream: i16) -> ResponseHeader {
-        ResponseHeader { version, stream, compression: None, trace_id: None }
+        ResponseHeader { version, stream, compression: None, trace_id: None, timer: None }
+    }
+
+    /// Records the end of the request in the metrics.
+    pub(crate) fn finish_timer(self, failure: Option<&ErrorResponse>) {
+        if let Some(timer) = self.timer {
+            timer.finish(failure.map(|failure| failure.error_code.failure_kind()));
+        }
     }
 }
 
@@ -154,6 +164,25 @@ pub(crate) enum ErrorCode {
     Unprepared {
         id: Bytes,
     },
+}
+
+impl ErrorCode {
+    fn failure_kind(&self) -> FailureKind {
+        match self {
+            Self::Unprepared { .. } => FailureKind::NotFound,
+            Self::AlreadyExists { .. } => FailureKind::Conflict,
+            Self::Protocol | Self::Syntax | Self::Invalid | Self::Config | Self::FunctionFailure { .. } => {
+                FailureKind::Invalid
+            }
+            Self::BadCredentials | Self::Unauthorized => FailureKind::Denied,
+            Self::Overloaded => FailureKind::Overloaded,
+            Self::Unavailable { .. } | Self::Truncate => FailureKind::Unavailable,
+            Self::WriteTimeout { .. } | Self::ReadTimeout { .. } | Self::CasWriteUnknown { .. } => {
+                FailureKind::Timeout
+            }
+            Self::Server | Self::ReadFailure { .. } | Self::WriteFailure { .. } => FailureKind::Internal,
+        }
+    }
 }
 
 /// Reason for the failure of a replica. The codes are those of Cassandra.

@@ -38,7 +38,7 @@ fn request(key: i16, version: i16, body: &[u8]) -> Vec<u8> {
 
 fn fields(is_flexible: bool, fields: &[&dyn Encode]) -> Vec<u8> {
     let mut out = Vec::new();
-    fields.iter().for_each(|field| field.encode(&mut Writer { out: &mut out, version: 0, is_flexible }));
+    fields.iter().for_each(|field| field.encode(&mut Writer::new(&mut out, 0, is_flexible)));
     out
 }
 

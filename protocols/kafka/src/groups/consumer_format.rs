@@ -65,9 +65,7 @@ pub(crate) fn write_assignment(partitions: &Partitions, topics: &Topics) -> Byte
     });
     let (fields, mut out): ([&dyn Encode; 3], _) =
         ([&0_i16, &Vec::from_iter(named), &Bytes::new()], Vec::new());
-    fields
-        .iter()
-        .for_each(|field| field.encode(&mut Writer { out: &mut out, version: 0, is_flexible: false }));
+    fields.iter().for_each(|field| field.encode(&mut Writer::new(&mut out, 0, false)));
     out.into()
 }
 

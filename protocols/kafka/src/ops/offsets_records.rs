@@ -95,9 +95,7 @@ fn time_of(record: &LogRecord) -> Option<i64> {
 
 fn fields(values: &[&dyn Encode]) -> Vec<u8> {
     let mut out = Vec::new();
-    values
-        .iter()
-        .for_each(|value| value.encode(&mut Writer { out: &mut out, version: 0, is_flexible: false }));
+    values.iter().for_each(|value| value.encode(&mut Writer::new(&mut out, 0, false)));
     out
 }
 

@@ -31,7 +31,10 @@ pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> 
     let mut reservation = client.budget.pool().reserve(0);
     let (mut rows, mut batch_bytes, mut count, mut is_done) = (Vec::new(), 0, 0, false);
     while !is_done {
-        let message = client.receive().await?;
+        let message = {
+            let _wait = runtime::request_waits::IntendedWait::begin();
+            client.receive().await?
+        };
         let message = message.ok_or_else(|| Failure::violation("the client has left during COPY"))?;
         client.check_cancellation()?;
         client.choose_thread(message.len()).await?;

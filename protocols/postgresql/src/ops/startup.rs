@@ -33,7 +33,21 @@ pub(crate) async fn start_up<'a>(
     input: &'a mut Input,
     output: &'a mut Output,
 ) -> Result<Option<Client<'a>>, Failure> {
-    let Some(request) = read_request(service, input, output).await? else { return Ok(None) };
+    let Some(request) = read_request(service, context, input, output).await? else { return Ok(None) };
+    let timer = service.metrics.startup.begin(context.peer.ip());
+    let outcome = open_session(service, context, request, termination, input, output).await;
+    timer.finish(outcome.as_ref().err().map(Failure::kind));
+    outcome
+}
+
+async fn open_session<'a>(
+    service: &'a Service,
+    context: &'a ConnectionContext,
+    request: Request,
+    termination: Arc<Notify>,
+    input: &'a mut Input,
+    output: &'a mut Output,
+) -> Result<Option<Client<'a>>, Failure> {
     // A CancelRequest does not get here. It needs no TLS, because libpq before version 17 cannot encrypt it.
     if service.requires_tls && !context.is_encrypted {
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, "this server requires TLS");
@@ -65,12 +79,23 @@ pub(crate) async fn start_up<'a>(
     cancel_key.connect(session.canceller());
     backend::backend_key_data(&mut output.buffer, cancel_key.process_id, cancel_key.secret);
     let (budget, portals) = (&context.budget, Portals::default());
-    Ok(Some(Client { service, input, output, budget, session, portals, cancel_key }))
+    Ok(Some(Client {
+        service,
+        input,
+        output,
+        budget,
+        session,
+        portals,
+        cancel_key,
+        address: context.peer.ip(),
+        reported: None,
+    }))
 }
 
 /// Reads messages up to the StartupMessage.
 async fn read_request(
     service: &Service,
+    context: &ConnectionContext,
     input: &mut Input,
     output: &mut Output,
 ) -> Result<Option<Request>, Failure> {
@@ -81,12 +106,12 @@ async fn read_request(
             // A listener with TLS answers these requests before the connection's task begins.
             FirstMessage::EncryptionRequest => output.buffer.push(b'N'),
             FirstMessage::Cancel { process_id, secret } => {
-                service.counters.cancel.increment(1);
+                let timer = service.metrics.cancel.begin(context.peer.ip());
                 service.cancellations.cancel(process_id, secret);
+                timer.finish(None);
                 return Ok(None);
             }
             FirstMessage::Startup { minor_version, parameters } => {
-                service.counters.startup.increment(1);
                 let names = parameters.iter().map(|(name, _)| *name);
                 let extensions: Vec<&str> = names.filter(|name| name.starts_with(EXTENSION_PREFIX)).collect();
                 if minor_version > 0 || !extensions.is_empty() {

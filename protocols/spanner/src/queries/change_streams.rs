@@ -95,6 +95,7 @@ pub(super) async fn follow(
     mut framing: Framing,
     responses: Responses,
 ) -> Outcome<()> {
+    let _wait = runtime::request_waits::IntendedWait::begin();
     let (service, query) = (call.service.clone(), Arc::new(query));
     let now = || service.clock.wall_micros().cast_signed() + UNIX_EPOCH;
     let sent_up_to = framing.resumed_at.map_or(query.start - 1, |point| point.source.cast_signed());

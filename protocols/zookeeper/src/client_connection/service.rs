@@ -5,8 +5,7 @@ use std::sync::Arc;
 use api::{Completion, Principal, Proposal, Store};
 use bytes::Bytes;
 use core_types::{Error, is_injected};
-use metrics::Counter;
-use protocol_common::Authenticator;
+use protocol_common::{Authenticator, OperationMetrics};
 use replicated_state::GroupClient;
 
 use super::ClientConnection;
@@ -27,8 +26,8 @@ pub(crate) struct Service {
     /// Checks the credentials of clients.
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) group: GroupClient,
-    /// Request counters, one for each row of [`crate::ops::OPERATIONS`].
-    pub(crate) counters: Vec<Counter>,
+    /// Metrics of each row of [`crate::ops::OPERATIONS`].
+    pub(crate) metrics: Vec<OperationMetrics>,
 }
 
 impl Service {

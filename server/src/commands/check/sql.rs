@@ -7,8 +7,9 @@ use std::time::Duration;
 use serde::Deserialize;
 
 use crate::{
-    commands::common::{node_args::QueryArgs, node_client::NodeClient, output::table},
+    commands::common::{node_args::NodeArgs, node_client::NodeClient, output::table},
     exit::{ExitError, ExitReason},
+    report,
 };
 
 /// Time limit for the response. The node gives up earlier, when its snapshot has become too old.
@@ -30,16 +31,13 @@ struct TableReport {
 }
 
 /// Asks a node for the check, and prints the result.
-pub(crate) fn check_sql(options: &QueryArgs) -> Result<(), ExitError> {
-    let response = NodeClient::new(&options.node_args)?.post_json_within("/sql/check", LIMIT)?;
+pub(crate) fn check_sql(options: &NodeArgs) -> Result<(), ExitError> {
+    let response = NodeClient::new(options)?.post_json_within("/sql/check", LIMIT)?;
     let report = Report::deserialize(&response).map_err(|error| {
         ExitError::new(ExitReason::Unanswered, format!("the response is no report: {error}"))
     })?;
-    if options.json {
-        println!("{response}");
-    } else {
-        print!("{}", report.describe());
-    }
+    report::record(response);
+    report::show(report.describe());
     report.verdict()
 }
 

@@ -9,11 +9,12 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::common::{
-        node_args::QueryArgs,
+        node_args::NodeArgs,
         node_client::NodeClient,
         output::{list, table, text},
     },
     exit::{ExitError, ExitReason},
+    report,
 };
 
 /// Maximum number of partition keys that are shown for each node.
@@ -26,7 +27,7 @@ pub(crate) struct CheckTablesArgs {
     #[arg(value_name = "KEYSPACE[.TABLE]")]
     names: Vec<String>,
     #[command(flatten)]
-    query_args: QueryArgs,
+    node_args: NodeArgs,
 }
 
 /// Result of the check of one table.
@@ -44,17 +45,14 @@ struct CheckedTable {
 
 /// Compares the replicas of tables, and prints the result.
 pub(crate) fn check_tables(options: &CheckTablesArgs) -> Result<(), ExitError> {
-    let client = NodeClient::new(&options.query_args.node_args)?;
+    let client = NodeClient::new(&options.node_args)?;
     let mut checked = Vec::new();
     for (name, id) in choose(&client.get_json("/tables")?, &options.names)? {
         checked.push(check(&client, name, id)?);
     }
-    if options.query_args.json {
-        let tables: Vec<Value> = checked.iter().map(CheckedTable::to_json).collect();
-        println!("{}", json!({ "tables": tables }));
-    } else {
-        print!("{}", describe(&checked));
-    }
+    let tables: Vec<Value> = checked.iter().map(CheckedTable::to_json).collect();
+    report::record(json!({ "tables": tables }));
+    report::show(describe(&checked));
     verdict(&checked)
 }
 

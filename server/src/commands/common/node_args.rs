@@ -34,16 +34,6 @@ impl NodeArgs {
     }
 }
 
-/// Arguments of commands that query a node.
-#[derive(Debug, clap::Args)]
-pub(crate) struct QueryArgs {
-    #[command(flatten)]
-    pub(crate) node_args: NodeArgs,
-    /// Print JSON.
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
 /// Arguments of commands that remove a node.
 #[derive(Debug, clap::Args)]
 pub(crate) struct TargetNodeArgs {

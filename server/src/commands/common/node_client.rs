@@ -161,10 +161,10 @@ impl NodeClient {
         self.parse_json(&self.get(path)?)
     }
 
-    /// Returns the JSON response to `GET path`. If `is_json` is true, prints the response unchanged and returns `None`.
-    pub(crate) fn get_or_print(&self, path: &str, is_json: bool) -> Result<Option<Value>, ExitError> {
-        if is_json {
-            print!("{}", String::from_utf8_lossy(&self.get(path)?));
+    /// Returns the JSON response to `GET path`. With `--json`, makes the response the output and returns `None`.
+    pub(crate) fn get_or_record(&self, path: &str) -> Result<Option<Value>, ExitError> {
+        if crate::report::is_json() {
+            crate::report::record(self.get_json(path)?);
             return Ok(None);
         }
         self.get_json(path).map(Some)

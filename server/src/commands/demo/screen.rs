@@ -3,7 +3,10 @@
 use std::{collections::BTreeMap, io::Write, mem, net::SocketAddr, time::Duration};
 
 use super::cql_client::Level;
-use crate::commands::common::output::table;
+use crate::{
+    commands::common::output::table,
+    report::{self, say},
+};
 
 /// Consistency levels at which rows are tested.
 pub(super) const LEVELS: [Level; 3] = [Level::One, Level::Quorum, Level::All];
@@ -126,6 +129,10 @@ impl Screen {
     /// Shows the current state.
     pub(super) fn show(&mut self, nodes: &[ObservedNode], selected: usize, now: Duration) {
         let events = self.changes(nodes, now);
+        if report::is_json() {
+            events.iter().for_each(|event| report::say_text(event));
+            return drop(report::flush());
+        }
         let text = if self.is_terminal {
             self.recent_events.extend(events);
             self.recent_events.drain(..self.recent_events.len().saturating_sub(EVENTS_MAX));
@@ -142,7 +149,7 @@ impl Screen {
 
     /// Reports the end of the demo.
     pub(super) fn end(&self) {
-        println!("stopping");
+        say!("stopping");
     }
 
     /// Returns a line for each change since the last call.

@@ -18,6 +18,7 @@ use super::{merge::check_batches, source::RestoreSource, temporary_cluster::Temp
 use crate::{
     commands::common::node_args::NodeArgs,
     exit::{ExitError, ExitReason, system, unusable},
+    report::say,
 };
 
 /// Number of times that a read in the point is repeated after a transient error.
@@ -50,9 +51,9 @@ pub(crate) fn restore_keyspace(
         tracing::warn!("cannot remove the temporary files: {error}");
     }
     let original = copied.map_err(|error| destination.cancel(error))?;
-    println!("restored the keyspace {from} as {to}; permissions that roles had on {from} were not copied");
+    say!("restored the keyspace {from} as {to}; permissions that roles had on {from} were not copied");
     if let Err(error) = run_until_stopped(wait_for_indexes(&original, &destination)) {
-        println!("the nodes may still be building the indexes: {}", error.message);
+        say!("the nodes may still be building the indexes: {}", error.message);
     }
     Ok(())
 }
@@ -103,7 +104,7 @@ async fn copy(
         }
         // A point without some rows is incomplete, so the operator has given `--accept-loss`.
         let loss = if scan.lacks_rows() { ", without those whose nodes were all down" } else { "" };
-        println!("{}.{}: {} rows{loss}", destination.keyspace(), table.name, scan.rows());
+        say!("{}.{}: {} rows{loss}", destination.keyspace(), table.name, scan.rows());
     }
     for step in definitions.after_rows.into_iter().chain([KeyspaceStep::Finish]) {
         destination.execute(step).await?;
@@ -148,10 +149,7 @@ async fn wait_for_indexes(original: &Keyspace, destination: &Destination) -> Res
             outcome = inspect().await?;
         }
         if outcome == KeyspaceStepOutcome::IndexWaitsForNode {
-            println!(
-                "queries can use the index {} only after all nodes are up and have built it",
-                index.name
-            );
+            say!("queries can use the index {} only after all nodes are up and have built it", index.name);
         }
     }
     Ok(())

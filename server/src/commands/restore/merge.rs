@@ -16,6 +16,7 @@ use super::{source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
     exit::{ExitError, ExitReason, unusable},
     protocols::groups,
+    report::{self, say},
 };
 
 /// Cluster-wide setting that makes nodes pause while they copy rows.
@@ -37,9 +38,9 @@ pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path)
     let has_lost_range = cluster.store().catalog.cluster().ranges.iter().any(|range| range.moves.is_lost);
     cluster.keep_main_node(source, &disk).await?;
     directory.finish()?;
-    print!("{}", describe_keyspaces(&before, &after));
+    report::say_text(&describe_keyspaces(&before, &after));
     if has_lost_range {
-        println!(
+        say!(
             "ranges of SQL may have lost rows, so they refuse requests until you run `holdfast repair accept-loss --sql`"
         );
     }

@@ -104,10 +104,14 @@ impl Executor<'_> {
         let Some(database) = self.databases()?.into_iter().find(is_meant) else {
             return name_or_oid.as_str().map_or(Ok(None), |name| Err(undefined_database(name).into()));
         };
-        let schema = load_schema(&self.transaction(), &database, self.tier)?;
+        self.size_of_database(&database).map(Some)
+    }
+
+    pub(crate) fn size_of_database(&self, database: &Database) -> RunResult<i64> {
+        let schema = load_schema(&self.transaction(), database, self.tier)?;
         let sizes =
             schema.tables.values().map(|table| Ok(self.size(table, None)? + self.indexes_size(table)?));
-        Ok(Some(schema.stored_bytes as i64 + sizes.sum::<RunResult<i64>>()?))
+        Ok(schema.stored_bytes as i64 + sizes.sum::<RunResult<i64>>()?)
     }
 
     fn indexes_size(&self, table: &Table) -> RunResult<i64> {

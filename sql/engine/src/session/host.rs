@@ -41,6 +41,7 @@ impl StatementHost<'_> {
     pub(super) async fn wait(&self, transaction: &KvTransaction, wait: &Wait) -> SqlResult<bool> {
         match wait {
             Wait::Sleep(time) => {
+                let _wait = runtime::request_waits::IntendedWait::begin();
                 self.supervisor.wait_for(runtime::time::sleep(*time), None).await.map(|()| true)
             }
             Wait::Topics => {

@@ -33,6 +33,12 @@ fn notes_are_replicated_and_expire_although_the_first_node_has_no_listener() {
     let write = |at: usize, path| (ask(&cluster.nodes[at], "", path, Some("hello")).0 == 200).then_some(());
     eventually("a note is written", LIMIT, || write(2, "/kept"));
     eventually("a note is written", LIMIT, || write(1, "/brief"));
+    assert!(
+        http::metric(
+            cluster.nodes[1].http(),
+            "holdfast_protocol_requests_total{protocol=\"notes\",op=\"write\"}"
+        ) > 0.0
+    );
     eventually("the note expires", LIMIT, || {
         (ask(&cluster.nodes[2], "", "/brief", None).0 == 404).then_some(())
     });

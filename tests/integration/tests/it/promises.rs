@@ -18,6 +18,7 @@ use crate::{
         Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit},
         cluster::{Cluster, LIMIT, await_health, await_problem},
+        http,
         probes::{Probes, SMALL, client_protocols, megabytes, selected_protocols},
         root,
         server::can_mount,
@@ -146,6 +147,39 @@ fn a_dropped_user_loses_its_connections_and_locks() {
     let dropped = Instant::now();
     ann.run(json!(["await_disconnection", DROP_LIMIT.as_secs_f64()]));
     admin.run(json!(["lock", DROP_LIMIT.saturating_sub(dropped.elapsed()).as_secs_f64()]));
+}
+
+#[test]
+fn requests_errors_and_durations_are_in_the_metrics() {
+    need_python!();
+    let nodes = [ServerOptions::new("promise-metrics").requires_login().start()];
+    let (node, protocols) = (&nodes[0], selected_protocols());
+    operate(node, &["user", "add", ADMIN, "--superuser"]);
+    operate(node, &["user", "add", "ann"]);
+    operate(node, &["role", "grant", ADMIN, "ann"]);
+    let [mut admin, mut ann] = [ADMIN, "ann"].map(|user| {
+        add_keys(node, user);
+        Probes::start(&protocols, &nodes, Some(user))
+    });
+    admin.write_megabytes(1);
+    let login = format!("Bearer {}", fs::read_to_string(node.data().join("operator-token")).unwrap().trim());
+    let check = |name: &str, label: &str, is_right: fn(f64) -> bool| {
+        let metrics = http::request(node.http(), "GET", "/metrics", &[("authorization", &login)]).unwrap().1;
+        for protocol in &protocols {
+            let start = format!("holdfast_protocol_{name}{{protocol=\"{protocol}\"");
+            let lines = metrics.lines().filter(|line| line.starts_with(&start) && line.contains(label));
+            let sum = lines.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum();
+            assert!(is_right(sum), "{start} {label} is {sum}");
+        }
+    };
+    check("requests_total", "", |count| count >= 10.0);
+    check("request_duration_seconds_count", "", |count| count >= 10.0);
+    check("request_duration_seconds_sum", "", |seconds| seconds > 0.0);
+    check("errors_total", "denied", |count| count == 0.0);
+    operate(node, &["role", "revoke", ADMIN, "ann"]);
+    ann.run(json!(["start", SMALL]));
+    ann.run(json!(["await_refusal"]));
+    check("errors_total", "denied", |count| count > 0.0);
 }
 
 #[test]
