@@ -33,7 +33,7 @@ impl ManualBrokerSetup {
         entropy: Entropy,
         injected_bug: Option<InjectedKafkaBug>,
     ) -> ManualBrokerSetup {
-        let settings = Settings { injected_bug, ..Settings::default() };
+        let settings = Settings { injected_bug, min_session_timeout_ms: 100, ..Settings::default() };
         ManualBrokerSetup(KafkaServer::new(group, settings, clock, entropy))
     }
 

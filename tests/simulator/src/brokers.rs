@@ -6,7 +6,7 @@
 //! producer         commits, aborts and abandons transactions of version 2
 //! consumer         reads a partition with `read_committed`
 //! checker          checks that consumers see exactly the committed transactions, whole
-//! member           commits offsets as a member of a consumer group
+//! member           commits offsets as a member of a consumer group, with either protocol
 //! share_consumer   acknowledges records as a member of a share group
 //! group_checker    checks both groups
 //! ```

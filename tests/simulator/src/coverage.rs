@@ -74,6 +74,8 @@ probes! {
     KafkaAbortedEarly = "a producer of Kafka gave up a transaction while its batches were on their way",
     KafkaFenced = "a producer of Kafka was fenced when it ended a transaction",
     KafkaCommitRefused = "a consumer group refused the commit of a member that had lost its partition",
+    KafkaClassicGroup = "a classic member assigned the partitions to several members",
+    KafkaMixedGroup = "a classic member joined a group with the consumer protocol",
     KafkaDeliveredAgain = "a share group delivered a record again",
     KafkaBatchSkipped = "a consumer of Kafka skipped a batch of an aborted transaction",
     PointRestored = "a restore point was restored",

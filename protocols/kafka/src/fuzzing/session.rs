@@ -6,7 +6,7 @@ use std::{
 };
 
 use api::{Authorizer, Catalog, Store};
-use bytes::{BufMut, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use core_types::GroupId;
 use futures_util::FutureExt;
 use replicated_state::testing::{MemoryState, NoTables, RoleCatalog, TestGroup};
@@ -15,7 +15,7 @@ use tokio::runtime::Runtime;
 
 use super::memory_logs::MemoryLogs;
 use crate::{
-    ops,
+    offsets_topic, ops,
     simulator_access::ManualBrokerSetup,
     wire::{Encode, Writer},
 };
@@ -42,7 +42,7 @@ fn fields(is_flexible: bool, fields: &[&dyn Encode]) -> Vec<u8> {
     out
 }
 
-/// Returns series of requests for two groups, a transaction and a batch, and one request of each API that accepts a filled body.
+/// Returns series of requests for each kind of group, a transaction and a batch, and one request of each API.
 pub(super) fn samples() -> Vec<Vec<u8>> {
     let (name, empty, null) = (&"a".to_owned(), &String::new(), &None::<String>);
     let (groups, data) = (&vec![name.clone()], &Bytes::from_static(b"data"));
@@ -86,6 +86,18 @@ pub(super) fn samples() -> Vec<Vec<u8>> {
         request(78, 1, &[&limits, topics, &[1, 0]].concat())
     };
     let share_group = [flexible(76, 1, &[name, name, &0, null, groups]), share_fetch(0, &acknowledged(0))];
+    let acknowledge =
+        request(79, 1, &[fields(true, &[&0_i8, name, name, &1]), acknowledged(0), vec![0]].concat());
+    let fetch = |id: i32, epoch: i32, topic: &str| {
+        let session = fields(false, &[&-1, &0, &0, &9000, &0_i8, &id, &epoch]);
+        request(
+            1,
+            7,
+            &[session, fields(false, &[&1, &topic.to_owned(), &1, &0, &0_i64, &0_i64, &9000, &0])].concat(),
+        )
+    };
+    let session_id = (&responses(&fetch(0, 0, name)).0[0][14..]).get_i32();
+    let commit = plain(8, 2, &[name, &-1, empty, &0_i64, &1, name, &1, &0, &0_i64, name]);
     let transaction = [
         plain(22, 0, &[name, &9000]),
         plain(25, 0, &[name, &0_i64, &0_i16, name]),
@@ -100,13 +112,17 @@ pub(super) fn samples() -> Vec<Vec<u8>> {
     // Bytes of the value 2 are a flexible request of any API, with one element in each array.
     let newest = ops::newest_versions().map(|(key, version)| {
         let bodies = (0..400).step_by(20).flat_map(|length| [vec![2; length], vec![0; length]]);
-        bodies.map(|body| request(key, version, &body)).find(|request| execute(request))
+        let valid = bodies.map(|body| request(key, version, &body)).find(|request| execute(request));
+        // SaslHandshake and SaslAuthenticate end the connection after an invalid login.
+        assert!(valid.is_some() || [17, 36].contains(&key), "the API {key} has no sample");
+        valid
     });
     let lives = [
         classic.concat(),
         [heartbeat(0), describe, heartbeat(-1)].concat(),
         mixed.concat(),
-        [&share_group.concat()[..], &records[0], &share_group[1]].concat(),
+        [&share_group.concat()[..], &records[0], &share_group[1], &acknowledge].concat(),
+        [fetch(0, 0, name), commit, fetch(session_id, 1, offsets_topic::NAME)].concat(),
         transaction.concat(),
         records.concat(),
     ];
@@ -118,8 +134,8 @@ pub(super) fn execute(bytes: &[u8]) -> bool {
     responses(bytes).1
 }
 
-/// Sends each request on a connection of its own, so that it can wait for later ones. Returns the responses, and the
-/// result of [`execute`].
+/// Sends the requests on one connection, and opens another one if a request waits or ends its connection. Returns the
+/// responses, and the result of [`execute`].
 fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
     let clock = Clock::simulated(1 << 50);
     let setup = ManualBrokerSetup::new(GroupId(3), clock.clone(), Entropy::seeded(1), None);
@@ -137,11 +153,12 @@ fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
     });
     let (mut waiting, mut responses, mut is_valid) = (Vec::new(), Vec::new(), true);
     RUNTIME.block_on(async {
+        let mut idle = None;
         for _ in 0..MAX_REQUESTS {
             let Some((length, rest)) = bytes.split_first_chunk() else { break };
             let request;
             (request, bytes) = rest.split_at(rest.len().min(u16::from_be_bytes(*length).into()));
-            let client = broker.connect().0;
+            let client = idle.take().unwrap_or_else(|| broker.connect().0);
             let execution = ops::begin(&client, Bytes::copy_from_slice(request), &broker.counters).await;
             waiting.push((client, execution));
             waiting.retain_mut(|(client, execution)| {
@@ -159,6 +176,7 @@ fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
                     responses.push(out);
                 }
                 is_valid &= !client.is_dismissed();
+                idle = (!client.is_dismissed()).then(|| client.clone());
                 false
             });
             clock.advance(PAUSE);

@@ -9,10 +9,12 @@ use bytes::{Buf, BufMut, Bytes};
 use record_batch::{RecordBatchHeader, records};
 
 use super::checker::TransactionNumber;
-use crate::topics::{TOPIC, TOPIC_NAME};
+use crate::topics::{PARTITIONS, TOPIC, TOPIC_NAME};
 
 /// The error codes after which a client repeats its request. A batch that has overtaken an earlier one gets 45.
 pub(super) const RETRIABLE: [i16; 12] = [3, 5, 6, 7, 14, 15, 16, 19, 45, 51, 56, 100];
+/// The error code with which JoinGroup gives a new member its id.
+const MEMBER_ID_REQUIRED: i16 = 79;
 
 /// Time after which the coordinator aborts a transaction, in milliseconds.
 pub(super) const TIMEOUT_MS: u64 = 1_500;
@@ -57,7 +59,24 @@ pub(super) enum Message {
         epoch: i32,
         owned: Vec<usize>,
     },
+    JoinGroup {
+        id: String,
+    },
+    /// Divides the partitions among `members`, which only the leader knows.
+    SyncGroup {
+        id: String,
+        epoch: i32,
+        members: Vec<String>,
+    },
+    ClassicHeartbeat {
+        id: String,
+        epoch: i32,
+    },
+    LeaveGroup {
+        id: String,
+    },
     OffsetCommit {
+        id: String,
         epoch: i32,
         partition: usize,
     },
@@ -85,6 +104,10 @@ pub(super) struct Response {
     /// The epoch of a member, and its partitions if they are new.
     pub(super) epoch: i32,
     pub(super) assigned: Option<Vec<usize>>,
+    /// The other fields of the response to JoinGroup.
+    pub(super) member_id: String,
+    pub(super) has_leader: bool,
+    pub(super) members: Vec<String>,
     /// The offsets that a member of the share group has got, with the number of their deliveries.
     pub(super) acquired: Vec<(RangeInclusive<usize>, i16)>,
 }
@@ -132,6 +155,12 @@ impl Builder {
         self
     }
 
+    /// Adds a subscription or an assignment of the classic protocol for the topic. `add` writes what follows its name.
+    fn embedded(self, add: impl FnOnce(Builder) -> Builder) -> Builder {
+        let named = Builder { out: Vec::new(), is_flexible: false }.int(0, 2).length(1, 4).bytes(TOPIC_NAME);
+        self.bytes(add(named).length(0, 4).out).end(1)
+    }
+
     /// Adds a list.
     fn list<T>(self, items: &[T], add: impl FnMut(Builder, &T) -> Builder) -> Builder {
         items.iter().fold(self.length(items.len() as i64, 4), add)
@@ -158,7 +187,11 @@ impl Message {
     /// Returns the error codes which say that the client has lost its epoch, its session or its records.
     pub(super) fn fenced_codes(&self) -> &'static [i16] {
         match self {
-            Message::Heartbeat { .. } | Message::OffsetCommit { .. } => &[22, 25, 110, 113],
+            Message::Heartbeat { .. } | Message::OffsetCommit { .. } => &[22, 25, 27, 110, 113],
+            Message::JoinGroup { .. }
+            | Message::SyncGroup { .. }
+            | Message::ClassicHeartbeat { .. }
+            | Message::LeaveGroup { .. } => &[22, 25, 27],
             Message::ShareAcknowledge { .. } => &[121, 122, 123],
             _ => &[47, 90],
         }
@@ -213,7 +246,20 @@ impl Message {
                 let subscribed = named.int(SESSION_MS as i64, 4).length(1, 4).bytes(TOPIC_NAME).length(-1, 2);
                 subscribed.topic_id().list(owned, |built, index| built.int(*index as i64, 4)).end(2)
             }
-            Message::OffsetCommit { epoch, partition } => {
+            Message::JoinGroup { ref id } => {
+                let timed = Builder::new(11, 6, true)
+                    .bytes(CONSUMERS)
+                    .int(SESSION_MS as i64, 4)
+                    .int(SESSION_MS as i64, 4);
+                let named = timed.bytes(id).length(-1, 2).bytes("consumer");
+                named.length(1, 4).bytes("roundrobin").embedded(|built| built).end(1)
+            }
+            Message::SyncGroup { ref id, epoch, ref members } => assignments(id, epoch, members),
+            Message::ClassicHeartbeat { ref id, epoch } => {
+                Builder::new(12, 1, false).bytes(CONSUMERS).int(epoch, 4).bytes(id)
+            }
+            Message::LeaveGroup { ref id } => Builder::new(13, 1, false).bytes(CONSUMERS).bytes(id),
+            Message::OffsetCommit { ref id, epoch, partition } => {
                 let named = Builder::new(8, 9, true).bytes(CONSUMERS).int(epoch, 4).bytes(id).length(-1, 2);
                 named.partition(partition).int(0, 8).int(-1, 4).bytes("").end(3)
             }
@@ -257,16 +303,12 @@ impl Message {
         // These are the sizes of the throttle time, and of what `Builder::partition` writes.
         let (throttle, partition, flexible_partition) = (4, TOPIC_NAME.len() + 14, TOPIC_NAME.len() + 7);
         body.advance(match self {
-            Message::InitProducerId | Message::EndTxn { .. } => throttle,
             Message::Produce { .. } => flexible_partition,
             Message::TxnOffsetCommit { .. } | Message::OffsetCommit { .. } => throttle + flexible_partition,
             Message::Configure { .. } => throttle + 4,
-            Message::Heartbeat { .. }
-            | Message::JoinShareGroup
-            | Message::ShareFetch { .. }
-            | Message::ShareAcknowledge { .. } => throttle,
             Message::OffsetFetch => partition,
             Message::Fetch { .. } => throttle + partition,
+            _ => throttle,
         });
         let mut response = Response::default();
         if let Message::OffsetFetch = self {
@@ -283,6 +325,18 @@ impl Message {
                 let _last_stable_offset = body.get_i64();
                 response.aborted = (0..body.get_i32()).map(|_| (body.get_i64(), body.get_i64())).collect();
                 response.batches = body.slice(4..);
+            }
+            Message::JoinGroup { .. } if [0, MEMBER_ID_REQUIRED].contains(&code) => {
+                return (0, take_joined(body));
+            }
+            Message::SyncGroup { .. } if code == 0 => {
+                let mut assignment = take_bytes(&mut body);
+                let (_version, topics) = (assignment.try_get_i16(), assignment.try_get_i32().unwrap_or(0));
+                let owned = response.assigned.insert(Vec::new());
+                if topics > 0 {
+                    assignment.advance(2 + TOPIC_NAME.len());
+                    owned.extend((0..assignment.get_i32()).map(|_| assignment.get_i32() as usize));
+                }
             }
             Message::Heartbeat { .. } if code == 0 => {
                 let (_message, _member_id) = (take_bytes(&mut body), take_bytes(&mut body));
@@ -325,6 +379,27 @@ fn configs(is_share_group: bool) -> Builder {
         if is_share_group { (SHARERS, &of_sharers[..]) } else { (CONSUMERS, &of_consumers[..]) };
     let group = Builder::new(44, 0, false).length(1, 4).int(32, 1).bytes(id);
     group.list(configs, |built, (name, value)| built.bytes(name).int(0, 1).bytes(value)).int(0, 1)
+}
+
+/// Returns a SyncGroup that gives the partitions to the members in turn.
+fn assignments(id: &str, epoch: i32, members: &[String]) -> Builder {
+    let add = |built: Builder, member: &String| {
+        let own = Vec::from_iter((0..PARTITIONS).filter(|index| members[index % members.len()] == *member));
+        built.bytes(member).embedded(|built| built.list(&own, |built, index| built.int(*index as i64, 4)))
+    };
+    Builder::new(14, 4, true).bytes(CONSUMERS).int(epoch, 4).bytes(id).length(-1, 2).list(members, add).end(1)
+}
+
+/// Reads the response to JoinGroup, after its error code.
+fn take_joined(mut body: Bytes) -> Response {
+    let take_texts =
+        |body: &mut Bytes| [(); 3].map(|()| String::from_utf8_lossy(&take_bytes(body)).into_owned());
+    let (epoch, [_protocol, leader, member_id]) = (body.get_i32(), take_texts(&mut body));
+    let members = Vec::from_iter((0..take_length(&mut body)).map(|_| {
+        let ([id, _instance_id, _subscription], _end) = (take_texts(&mut body), body.get_i8());
+        id
+    }));
+    Response { epoch, member_id, has_leader: !leader.is_empty(), members, ..Response::default() }
 }
 
 /// Reads a length of a flexible version. Null counts as 0.
