@@ -64,7 +64,7 @@ pub(crate) struct HttpContext {
     /// Updates the gauges that are computed only when the metrics are requested.
     pub(crate) observe: Box<dyn Fn() + Send + Sync>,
     /// See [`protocol_common::ProtocolServer::render_metrics`].
-    pub(crate) render_protocol_metrics: Box<dyn Fn() -> String + Send + Sync>,
+    pub(crate) render_protocol_metrics: Arc<dyn Fn() -> String + Send + Sync>,
     /// The node's view of the cluster.
     pub(crate) cluster_status: Arc<ClusterStatus>,
     pub(crate) health: ClusterHealth,
@@ -257,10 +257,13 @@ impl HttpContext {
             // ready.
             "/ready" => text(StatusCode::OK, "ready\n"),
             "/metrics" => {
+                // Many partitions and offsets take long, and this thread also serves the other nodes.
+                let render = self.render_protocol_metrics.clone();
+                let of_protocols = runtime::task::spawn_blocking(move || render()).await.unwrap_or_default();
                 let metrics = self.health.render_metric().await
                     + &self.scrape.render().await
                     + &self.render_metrics()
-                    + &(self.render_protocol_metrics)();
+                    + &of_protocols;
                 respond(StatusCode::OK, "text/plain; version=0.0.4", metrics)
             }
             STATUS_PATH => json(format!("{}\n", serde_json::json!(self.health.judge().await))),

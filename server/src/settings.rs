@@ -221,6 +221,11 @@ impl Settings {
         self.encryption_key_file.as_deref()
     }
 
+    /// Lists the listeners for which the user has set `tls`.
+    pub(crate) fn listeners_with_tls(&self) -> impl Iterator<Item = Protocol> {
+        self.listener_tls.keys().copied()
+    }
+
     /// Returns the TLS setting of a protocol, if the user has set it.
     pub(crate) fn tls(&self, protocol: Protocol) -> Option<TlsSetting> {
         self.listener_tls.get(&protocol).copied()

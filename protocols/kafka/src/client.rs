@@ -173,23 +173,17 @@ impl Client {
     /// Fails unless the client has a permission.
     pub(crate) fn check(&self, permission: Permission, target: Target<'_>) -> Result<(), KafkaError> {
         let authorizer = &self.service.store.authorizer;
-        if let Target::Topic(offsets_topic::NAME) = target {
-            return offsets_topic::PERMISSIONS
-                .contains(&permission)
-                .then_some(())
-                .ok_or_else(offsets_topic::unchangeable);
+        let is_internal = matches!(target, Target::Topic(offsets_topic::NAME));
+        if is_internal && !offsets_topic::PERMISSIONS.contains(&permission) {
+            return Err(offsets_topic::unchangeable());
         }
         let code = match target {
             Target::Topic(_) => ErrorCode::TopicAuthorizationFailed,
             Target::Group(_) => ErrorCode::GroupAuthorizationFailed,
             Target::Transaction(_) => ErrorCode::TransactionalIdAuthorizationFailed,
         };
-        if !authorizer.requires_login() {
-            return if self.denied_without_login(target).contains(permission) {
-                Err(code.into())
-            } else {
-                Ok(())
-            };
+        if is_internal || !authorizer.requires_login() {
+            return if self.denied(target).contains(permission) { Err(code.into()) } else { Ok(()) };
         }
         let checked = authorizer.check(&self.principal.lock(), permission, &target.resource());
         checked.map_err(|error| KafkaError::new(code, error.message))
@@ -206,25 +200,20 @@ impl Client {
     /// Each permission on a target includes `Describe`, unless that one is denied.
     fn permissions(&self, target: Option<Target<'_>>) -> Permissions {
         let (store, resource) = (&self.service.store, target.map_or(ResourceName::Cluster, Target::resource));
-        match &*self.principal.lock() {
+        let granted = match &*self.principal.lock() {
             _ if matches!(target, Some(Target::Topic(offsets_topic::NAME))) => {
                 offsets_topic::PERMISSIONS.into_iter().collect()
             }
-            _ if !store.authorizer.requires_login() => resource
-                .applicable()
-                .without(target.map(|target| self.denied_without_login(target)).unwrap_or_default()),
+            _ if !store.authorizer.requires_login() => resource.applicable(),
             Principal::User(login) => {
                 let access = &store.catalog.schema().access;
                 let granted = access.permissions_at(&login.name, login.address, &resource);
                 let implied = (target.is_some() && !granted.is_empty()).then_some(Permission::Describe);
-                granted.union(implied.into_iter().collect()).without(access.denied_at(
-                    &login.name,
-                    login.address,
-                    &resource,
-                ))
+                granted.union(implied.into_iter().collect())
             }
             _ => Permissions::default(),
-        }
+        };
+        granted.without(target.map(|target| self.denied(target)).unwrap_or_default())
     }
 
     /// Returns a bit for each operation that the client may perform on a target, or else on the cluster.
@@ -241,14 +230,14 @@ impl Client {
         )
     }
 
-    /// Returns what ACLs deny while clients need no login. As in Kafka, all clients then have the name `ANONYMOUS`.
-    fn denied_without_login(&self, target: Target<'_>) -> Permissions {
+    /// Returns what ACLs deny to the client. While clients need no login, they all have the name `ANONYMOUS`.
+    fn denied(&self, target: Target<'_>) -> Permissions {
         let access = &self.service.store.catalog.schema().access;
         if access.acl.is_empty() {
-            Permissions::default()
-        } else {
-            access.denied_at("ANONYMOUS", self.address, &target.resource())
+            return Permissions::default();
         }
+        let user = self.user().filter(|_| self.service.store.authorizer.requires_login());
+        access.denied_at(user.as_deref().unwrap_or("ANONYMOUS"), self.address, &target.resource())
     }
 
     pub(crate) fn may_see(&self, target: Target<'_>) -> bool {

@@ -2,6 +2,8 @@
 
 use std::ops::RangeInclusive;
 
+use jiff::{SignedDuration, Span, SpanRelativeTo};
+
 use crate::{
     errors::{ErrorCode, KafkaError},
     settings::Settings,
@@ -11,6 +13,11 @@ use crate::{
 pub(crate) const TOPIC: i8 = 2;
 pub(crate) const BROKER: i8 = 4;
 pub(crate) const GROUP: i8 = 32;
+
+/// The values of [`OFFSET_RESET`] that are no ages.
+pub(crate) const LATEST: i64 = -1;
+pub(crate) const EARLIEST: i64 = -2;
+const BY_DURATION: &str = "by_duration:";
 
 /// A config. Its values are stored as numbers.
 pub(crate) struct DynamicConfig {
@@ -23,6 +30,8 @@ enum Values {
     Numbers(RangeInclusive<i64>),
     /// Each word is stored as its position.
     Words(&'static [&'static str]),
+    /// [`LATEST`], [`EARLIEST`], or the age of the first record in milliseconds.
+    Start,
 }
 
 pub(crate) const HEARTBEAT_INTERVAL: DynamicConfig = DynamicConfig {
@@ -47,11 +56,8 @@ pub(crate) const LOCK_DURATION: DynamicConfig = DynamicConfig {
 };
 pub(crate) const DELIVERY_LIMIT: DynamicConfig =
     DynamicConfig { name: "share.delivery.count.limit", default: |_| 5, values: Values::Numbers(2..=100) };
-pub(crate) const OFFSET_RESET: DynamicConfig = DynamicConfig {
-    name: "share.auto.offset.reset",
-    default: |_| 0,
-    values: Values::Words(&["latest", "earliest"]),
-};
+pub(crate) const OFFSET_RESET: DynamicConfig =
+    DynamicConfig { name: "share.auto.offset.reset", default: |_| LATEST, values: Values::Start };
 pub(crate) const ISOLATION_LEVEL: DynamicConfig = DynamicConfig {
     name: "share.isolation.level",
     default: |_| 0,
@@ -63,6 +69,9 @@ impl DynamicConfig {
     pub(crate) fn show(&self, value: i64) -> (String, i8) {
         match &self.values {
             Values::Words(words) => (words.get(value as usize).copied().unwrap_or_default().to_owned(), 2),
+            Values::Start if value == LATEST => ("latest".to_owned(), 2),
+            Values::Start if value == EARLIEST => ("earliest".to_owned(), 2),
+            Values::Start => (format!("{BY_DURATION}{}", SignedDuration::from_millis(value)), 2),
             Values::Numbers(numbers) => (value.to_string(), if *numbers.end() == i64::MAX { 5 } else { 3 }),
         }
     }
@@ -72,6 +81,7 @@ impl DynamicConfig {
             Values::Words(words) => {
                 (words.iter().position(|word| *word == text).map(|place| place as i64), words.join(" or "))
             }
+            Values::Start => (parse_start(text), format!("latest, earliest or {BY_DURATION}PnDTnHnMn.nS")),
             Values::Numbers(numbers) => (
                 text.parse().ok().filter(|number| numbers.contains(number)),
                 format!("a number from {} to {}", numbers.start(), numbers.end()),
@@ -79,6 +89,19 @@ impl DynamicConfig {
         };
         let why = || format!("Invalid value {text} for configuration {}: expected {rule}", self.name);
         value.ok_or_else(|| KafkaError::new(ErrorCode::InvalidConfig, why()))
+    }
+}
+
+fn parse_start(text: &str) -> Option<i64> {
+    match text {
+        "latest" => Some(LATEST),
+        "earliest" => Some(EARLIEST),
+        _ => {
+            // The parser would also take negative durations, and a format of its own.
+            let span: Span =
+                text.strip_prefix(BY_DURATION).filter(|age| age.starts_with(['P', 'p']))?.parse().ok()?;
+            span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?.as_millis().try_into().ok()
+        }
     }
 }
 

@@ -38,5 +38,5 @@ pub(crate) use self::{
     records::{Change, CommittedOffset, Generation, MemberRecord, PartitionKey},
     store::GroupStore,
     transaction::{Producer, TRANSACTION_STATES, TransactionChange, TransactionStatus},
-    window::{WINDOW_RECORDS, Window},
+    window::{StoredWindow, WINDOW_RECORDS, Window},
 };

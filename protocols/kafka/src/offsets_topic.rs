@@ -1,7 +1,7 @@
 //! Shows the committed offsets and the generations of groups as the topic `__consumer_offsets`, in Kafka's format.
 //!
 //! The topic has one partition, which the coordinator leads. Its records are made for each read, of the groups and topics that
-//! the client may describe. So every user may read it.
+//! the client may describe. So every user may read it, unless an ACL denies that.
 
 use std::sync::Arc;
 

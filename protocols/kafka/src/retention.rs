@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::{Action, Principal, ReplicaSet, Resource, completion};
 
-use crate::{service::Service, topic_settings};
+use crate::{dynamic_configs::DELIVERY_LIMIT, groups::StoredWindow, service::Service, topic_settings};
 
 /// Maximum time to wait until records are removed.
 const TRIM_LIMIT: Duration = Duration::from_secs(5);
@@ -55,14 +55,40 @@ pub(crate) async fn run_retention(service: &Service) {
                 tracing::debug!(%error, "could not remove old records, will try again");
             }
         }
+        // This also begins the compactions that the leaders have decided.
+        logs.free_space();
         if only_compacts {
             continue;
         }
-        logs.free_space();
         service.traffic.remove_deleted(&topics);
-        service.shares.remove_unused(service.clock.time_since_boot());
         service.producers.remove_expired(|id| topics.with_id(id).is_some(), service.clock.wall_millis());
         service.coordinator.remove_expired(&topics, settings.offsets_retention_ms).await;
         service.coordinator.remove_expired_transactions().await;
+        remove_ended_locks(service).await;
+    }
+}
+
+/// Counts the failed deliveries of share groups whose members have stopped fetching, and frees their locks.
+async fn remove_ended_locks(service: &Service) {
+    for ((group_id, key @ (topic_id, index)), locks) in service.shares.remove_unused() {
+        runtime::task::yield_now().await;
+        let Ok(mut led) = locks.try_lock() else { continue };
+        let leader = service
+            .topic_with_id(topic_id)
+            .and_then(|topic| service.leader(topic.partitions.get(index as usize)?.group));
+        let stored = service.coordinator.window(&group_id, key);
+        led.remove_outdated(leader.map(|leader| leader.epoch), stored.as_ref());
+        if let Some(StoredWindow { mut window, version, .. }) = stored {
+            let (limit, now) =
+                (service.group_config(&group_id, &DELIVERY_LIMIT) as u8, service.clock.time_since_boot());
+            let ended = led.locks.expire(&mut window, limit, now);
+            let store =
+                || service.coordinator.replace_window((&group_id, None), (key, Some(version)), &window);
+            if !ended.is_empty() && store().await.is_err() {
+                return;
+            }
+            led.locks.change(ended, now);
+        }
+        led.count_memory();
     }
 }

@@ -85,27 +85,27 @@ type Lags = BTreeMap<(Arc<str>, u128), i64>;
 
 /// Returns the lags in the partitions with these `ends`, and the number of committed offsets that the limits leave out.
 fn lags(coordinator: &GroupCoordinator, ends: &BTreeMap<u128, Vec<Option<i64>>>) -> (Lags, usize) {
-    // An offset that is committed meanwhile comes a second time.
-    let (mut latest, mut from, mut has_ended) = (BTreeMap::new(), 0, false);
+    // An offset that is committed meanwhile comes a second time. The limit ends a read that never catches up.
+    let (mut latest, mut from, mut omitted) = (BTreeMap::new(), 0, 0);
     let limit = 2 * coordinator.offsets_log_end();
-    while !has_ended {
-        let (records, next) = coordinator.read_offsets_log(from);
-        (has_ended, from) = (next >= limit.min(coordinator.offsets_log_end()), next);
+    while from < limit.min(coordinator.offsets_log_end()) {
+        let records;
+        (records, from) = coordinator.read_offsets_log(from);
         for LogRecord { group, value, .. } in records {
-            if let LogValue::Offset((topic, index), offset) = value
-                && let Some(Some(end)) = ends.get(&topic).and_then(|ends| ends.get(index as usize))
-            {
-                latest.insert(
-                    (group, topic, index),
-                    offset.map(|own| end.saturating_sub(own.offset.max(0)).max(0)),
-                );
+            let LogValue::Offset((topic, index), Some(offset)) = value else { continue };
+            let Some(Some(end)) = ends.get(&topic).and_then(|ends| ends.get(index as usize)) else {
+                continue;
+            };
+            if group.len() > MAX_GROUP_BYTES {
+                omitted += 1;
+            } else {
+                latest.insert(((group, topic), index), offset.window().lag(*end));
             }
         }
     }
-    let (mut lags, mut omitted) = (Lags::new(), 0);
-    for ((group, topic, _), lag) in latest {
-        let (Some(lag), key) = (lag, (group, topic)) else { continue };
-        if key.0.len() <= MAX_GROUP_BYTES && (lags.len() < MAX_LAG_LINES || lags.contains_key(&key)) {
+    let mut lags = Lags::new();
+    for ((key, _), lag) in latest {
+        if lags.len() < MAX_LAG_LINES || lags.contains_key(&key) {
             *lags.entry(key).or_default() += lag;
         } else {
             omitted += 1;

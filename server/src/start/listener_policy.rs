@@ -68,6 +68,13 @@ impl ListenerPolicy {
             tls.insert(protocol, needed);
             exposed.insert(protocol, address);
         }
+        if let Some(name) =
+            settings.listeners_with_tls().find(|own| !tls.contains_key(own)).map(Protocol::name)
+        {
+            return Err(invalid_setting(format!(
+                "{name}.tls is set, but --listen {name}=IP:PORT is missing"
+            )));
+        }
         let requires_login = settings.requires_login().unwrap_or(!exposed.is_empty());
         if requires_login && options.in_memory {
             let why = "--in-memory excludes logins, because the first user is created with the help of the data \

@@ -132,7 +132,7 @@ fn start_services(
     });
     let (servers, store) = (parts.servers.clone(), node.store().clone());
     Arc::new(HttpContext {
-        render_protocol_metrics: Box::new(move || {
+        render_protocol_metrics: Arc::new(move || {
             servers.iter().map(|server| server.render_metrics(&store)).collect()
         }),
         client_access,

@@ -2,9 +2,10 @@
 
 import os
 import time
+import urllib.request
 
 from checks import expect
-from common import say  # noqa: F401 (importing the module sets the time limit)
+from common import address, say  # noqa: F401 (importing the module sets the time limit)
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
@@ -27,6 +28,10 @@ def consumer(group, kind=Consumer, protocol="classic", **options):
     defaults = {"auto_offset_reset": "earliest", "enable_auto_commit": False, "group_protocol": protocol, "check_crcs": True}
     defaults |= {"heartbeat_interval_ms": 200} if protocol == "classic" else {}
     return kind(settings(group_id=group, **{**defaults, **options}))
+
+
+def metrics():
+    return urllib.request.urlopen("http://%s:%d/metrics" % address("http")).read().decode()
 
 
 def result(futures):

@@ -1,5 +1,7 @@
-"""Tests compacted topics with librdkafka and kafka-python. The server must look for old records several times a second."""
+"""Tests compacted topics with librdkafka and kafka-python. The server must look for old records several times a second,
+unless the argument is `rarely`."""
 
+import sys
 import time
 
 from checks import expect, say, soon
@@ -95,6 +97,12 @@ def policies():
     produce("late", [{"value": b"no key"}])
 
 
-for check in [keys_and_tombstones, transactions, policies]:
+def between_two_searches():
+    create(client, "early", **EAGER)
+    produce("early", [{"key": b"key", "value": value} for value in (b"old", b"new")])
+    soon("the topic is compacted", lambda: time.sleep(1) or read("early") == [(1, b"key", b"new")], 90)
+
+
+for check in [between_two_searches] if "rarely" in sys.argv else [keys_and_tombstones, transactions, policies]:
     check()
 say("done")

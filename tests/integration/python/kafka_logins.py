@@ -5,7 +5,9 @@ The arguments are the superuser and the password of all users. The user `ann` ha
 import contextlib
 import sys
 
+import psycopg
 from checks import expect, say, wait_for_line
+from common import address
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AclBinding, AclBindingFilter, ScramCredentialInfo, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion
 from kafka import KafkaConsumer
@@ -119,6 +121,17 @@ result(operator.create_acls([acl]))
 produce("ann.orders", [{"value": b"two"}], **bob)
 found = operator.describe_acls(AclBindingFilter("topic", "ann.orders", "match", None, None, "write", "any")).result(20)
 expect(sorted((one.principal, one.name) for one in found), [("User:ann", "ann."), ("User:bob", "ann.")])
+
+
+def may_insert():
+    host, port = address("postgresql")
+    with psycopg.connect(host=host, port=port, user="ann", password=PASSWORD, dbname="postgres", autocommit=True) as database:
+        try:
+            return database.execute("""INSERT INTO kafka."ann.orders" VALUES ('k', 'v')""").rowcount == 1
+        except psycopg.errors.InsufficientPrivilege:
+            return False
+
+
 ANYTHING = AclBindingFilter("any", "ann.orders", "literal", None, None, "any", "any")
 for principal, host, kind, operation, is_ann_allowed in [
         ("User:ann", "*", "deny", "write", False), ("User:*", "127.0.0.1", "deny", "all", False), ("User:ann", "10.0.0.1", "deny", "write", True)]:
@@ -126,6 +139,7 @@ for principal, host, kind, operation, is_ann_allowed in [
     fails(lambda: result(client.create_acls([listed])), "CLUSTER_AUTHORIZATION_FAILED")
     result(operator.create_acls([listed]))
     expect(errors(ann.call("Produce", 9, **requests("ann.orders", b"", "")["Produce"])), set() if is_ann_allowed else {29})
+    expect(may_insert(), is_ann_allowed)
     expect(errors(ann.call("Metadata", 12, Topics=[{"Name": "ann.orders"}])), {29} if operation == "all" else set())
     expect(errors(root.call("Produce", 9, **requests("ann.orders", b"", "")["Produce"])), set())
     expect({(one.principal, one.host) for one in result(operator.delete_acls([ANYTHING]))}, {(principal, host)})

@@ -4,16 +4,15 @@ The program prints `restart` when the node must be restarted, and then waits for
 
 import struct
 import time
-import urllib.request
 
 from checks import expect, expect_in, say, soon, wait_for_line
-from common import address
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
-from kafka_checks import admin, consumer, create, fails, produce, receive, result, settings
+from kafka_checks import admin, consumer, create, fails, metrics, produce, receive, result, settings
 from kafka_wire import Connection, abort, batch, creation, errors, find
 
 OFFSETS = "__consumer_offsets"
+DENIAL = {"ResourceType": 2, "ResourceName": "t", "ResourcePatternType": 3, "Principal": "User:*", "Host": "*", "Operation": 4, "PermissionType": 2}
 wire, operator = Connection(), admin()
 
 
@@ -42,10 +41,6 @@ def offsets_reader(start=0):
     return reader
 
 
-def metrics():
-    return urllib.request.urlopen("http://%s:%d/metrics" % address("http")).read().decode()
-
-
 def the_topic_of_offsets_shows_each_commit():
     global wire
     create(operator, "t", 2)
@@ -61,6 +56,7 @@ def the_topic_of_offsets_shows_each_commit():
     member.close()
     expect([decoded(message) for message in receive(reader, 1)], [('a "group"', 0)])
     result(operator.incremental_alter_configs(group_configs(consumer_heartbeat_interval_ms=700)))
+    expect(errors(wire.call("CreateAcls", 3, Creations=[DENIAL])), set())
 
     say("restart")
     wait_for_line("restarted")
@@ -96,12 +92,12 @@ def groups_and_brokers_have_configs():
 
 
 def an_operator_finds_and_aborts_a_transaction():
-    create(operator, "open")
+    create(operator, "open", 2)
     producer = Producer(settings(transactional_id="slow", transaction_timeout_ms=3_600_000))
     producer.init_transactions(20)
     producer.begin_transaction()
-    for _ in range(3):
-        producer.produce("open", b"v")
+    for partition in 0, 0, 0, 1:
+        producer.produce("open", b"v", partition=partition)
     producer.flush(20)
     [active] = find(wire.call("DescribeProducers", 0, Topics=[{"Name": "open", "PartitionIndexes": [0]}]), "ActiveProducers")[0]
     expect((active["LastSequence"], active["CurrentTxnStartOffset"]), (2, 0))
@@ -113,10 +109,10 @@ def an_operator_finds_and_aborts_a_transaction():
     for filters in {"StateFilters": ["Empty"]}, {"ProducerIdFilters": [1]}, {"DurationFilter": 600_000}, {"TransactionalIdPattern": "s"}:
         expect(listed(**filters), [], filters)
     [described] = wire.call("DescribeTransactions", 0, TransactionalIds=["slow"])["TransactionStates"]
-    expect((described["TransactionTimeoutMs"], described["Topics"]), (3_600_000, [{"Topic": "open", "Partitions": [0]}]))
+    expect((described["TransactionTimeoutMs"], described["Topics"]), (3_600_000, [{"Topic": "open", "Partitions": [0, 1]}]))
     expect(errors(wire.call("DescribeTransactions", 0, TransactionalIds=["none"])), {105})
     expect(errors(wire.call("WriteTxnMarkers", 1, **abort("open", {**active, "ProducerEpoch": 9}))), {47})
-    expect(errors(wire.call("WriteTxnMarkers", 1, **abort("open", active))), set())
+    expect(errors(wire.call("WriteTxnMarkers", 1, **abort("open", active, [0, 1]))), set())
     expect(listed(), [("slow", "CompleteAbort")])
     fails(lambda: producer.commit_transaction(20), "_FENCED")
 
@@ -156,12 +152,11 @@ def retention_goes_by_the_timestamps_of_records():
     soon("the old record is removed", lambda: reader.get_watermark_offsets(TopicPartition("old", 0), 20) == (1, 1))
 
 
-def a_denial_holds_without_logins():
-    wire = Connection()
-    denial = {"ResourceType": 2, "ResourceName": "old", "ResourcePatternType": 3, "Principal": "User:*", "Host": "*", "Operation": 4, "PermissionType": 2}
-    expect(errors(wire.call("CreateAcls", 3, Creations=[denial])), set())
-    fails(lambda: produce("old", [{"value": b"v"}]), "TOPIC_AUTHORIZATION_FAILED")
-    expect(errors(wire.call("ListOffsets", 1, Topics=[{"Name": "old", "Partitions": [{"Timestamp": -1}]}])), set())
+def a_denial_holds_without_logins_and_after_a_restart():
+    expect(errors(wire.call("CreateAcls", 3, Creations=[{**DENIAL, "ResourceName": OFFSETS, "Operation": 3}])), set())
+    expect(errors(wire.call("Fetch", 4, Topics=[{"Topic": OFFSETS, "Partitions": [{}]}])), {29})
+    fails(lambda: produce("t", [{"value": b"v"}]), "TOPIC_AUTHORIZATION_FAILED")
+    expect(errors(wire.call("ListOffsets", 1, Topics=[{"Name": "t", "Partitions": [{"Timestamp": -1}]}])), set())
 
 
 the_topic_of_offsets_shows_each_commit()
@@ -169,5 +164,5 @@ groups_and_brokers_have_configs()
 an_operator_finds_and_aborts_a_transaction()
 a_session_names_only_changes_and_each_partition_gets_its_turn()
 retention_goes_by_the_timestamps_of_records()
-a_denial_holds_without_logins()
+a_denial_holds_without_logins_and_after_a_restart()
 say("done")

@@ -8,7 +8,7 @@ import threading
 
 from checks import expect, say, soon, wait_for_line
 from confluent_kafka import Producer, TopicPartition
-from kafka_checks import admin, consumer, create, receive, settings
+from kafka_checks import admin, consumer, create, produce, receive, settings
 from kafka_wire import Connection, errors, find
 
 wire = Connection()
@@ -52,7 +52,7 @@ def write():
     expect((producer.flush(60), failures), (0, []))
 
 
-for name, replicas in ("t", [1]), ("lonely", [3]), ("pair", [1, 2]):
+for name, replicas in ("t", [1]), ("lonely", [3]), ("pair", [1, 3]):
     [created] = wire.call("CreateTopics", 7, Topics=[{"Name": name, "NumPartitions": -1, "ReplicationFactor": -1,
                                                       "Assignments": [{"BrokerIds": replicas}]}])["Topics"]
     expect((created["ErrorCode"], "two replicas" in (created["ErrorMessage"] or "")), (0, name == "pair"))
@@ -87,6 +87,7 @@ say("kill")
 wait_for_line("killed")
 soon("the partition of the dead node has no leader", lambda: partition("lonely")["LeaderId"] == -1)
 expect((partition("lonely")["IsrNodes"], elect("lonely"), elect("lonely", 1)), ([], {80}, {83}))
+produce("pair", [{"value": b"without the second replica"}])
 expect(reassign([3]), set())
 expect(moves(), [[{"PartitionIndex": 0, "Replicas": [3, 1], "AddingReplicas": [3], "RemovingReplicas": [1]}]])
 count = len(sent)

@@ -5,6 +5,7 @@ The test saves the snapshot after `save`, and starts the fork on the same addres
 from checks import expect, refused, say, soon, wait_for_line
 from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
 from kafka_checks import admin, consumer, create, produce, receive, settings
+from kafka_share_member import ShareMember
 from kafka_wire import Connection, batch, errors, find
 
 OUT_OF_ORDER_SEQUENCE, FENCED_LEADER_EPOCH = 45, 74
@@ -46,8 +47,14 @@ def ask(api, version, **partition):
     return Connection().call(api, version, Topics=[{"Topic": "events", "Partitions": [{"Partition": 0, **partition}]}])
 
 
+def unfinished_jobs():
+    member, answers = ShareMember("jobs"), []
+    soon("the partition has a leader", lambda: answers.append(member.fetch()) or isinstance(answers[-1], dict), 60)
+    return list(answers[-1])
+
+
 client = admin()
-for topic in ["events", "payments", "numbers"]:
+for topic in ["events", "payments", "numbers", "jobs"]:
     create(client, topic)
 write("kept 0", "kept 1")
 soon("the first batch is stored", lambda: not append(0), 60)
@@ -55,9 +62,13 @@ spanning, later = transactional("spanning"), transactional("later")
 begin(later, "committed")
 later.commit_transaction(60)
 begin(spanning, "open")
+produce("jobs", [{"value": b"v"}] * 3)
+worker = ShareMember("jobs")
+expect([worker.reset(0), len(worker.fetch()), worker.acknowledge(1)], [0, 3, 0])
 say("save")
 wait_for_line("saved")
 
+expect(worker.acknowledge(0), 0)
 write("lost 2", "lost 3")
 soon("the second batch is stored", lambda: not append(1), 60)
 spanning.produce("payments", "lost")
@@ -67,6 +78,7 @@ expect(spanning.flush(60), 0, "records without an answer")
 say("restart")
 wait_for_line("restarted")
 write("lost 4")
+expect(unfinished_jobs(), [2])
 rewinding, strict = assigned("events"), assigned("events", auto_offset_reset="error")
 for reader in [rewinding, strict]:
     lost_epoch = receive(reader, 5)[-1].leader_epoch()
@@ -75,6 +87,7 @@ wait_for_line("restored")
 
 new = [f"new {offset}" for offset in range(2, 8)]
 write(*new)
+expect(unfinished_jobs(), [0, 2])
 expect(errors(ask("Fetch", 11, CurrentLeaderEpoch=lost_epoch, FetchOffset=5)), {FENCED_LEADER_EPOCH})
 expect(find(ask("OffsetForLeaderEpoch", 4, LeaderEpoch=lost_epoch), "EndOffset"), [2])
 expect(read(rewinding, len(new)), new, "records after the restore point")

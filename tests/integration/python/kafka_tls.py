@@ -1,7 +1,7 @@
 """librdkafka connects with TLS, and logs in with a certificate or a password. The certificates are in the folder
 HOLDFAST_TLS, and that of `worker` belongs to the superuser `admin`.
 
-Argument: the password of `admin`."""
+Arguments: the password of `admin`, and the addresses of two further listeners, with and without TLS."""
 
 import os
 import sys
@@ -22,4 +22,8 @@ expect([message.value() for message in receive(reader, len(values))], values)
 reader.close()
 for options in ({}, TLS):
     fails(lambda: admin(**options).list_topics(timeout=1), "_TRANSPORT")
+PLAINTEXT = {**SASL, "security_protocol": "sasl_plaintext"}
+for listener, right, wrong in (sys.argv[2], SASL, PLAINTEXT), (sys.argv[3], PLAINTEXT, SASL):
+    produce("secret", [{"value": b"v"}], bootstrap_servers=listener, **right)
+    fails(lambda: admin(bootstrap_servers=listener, **wrong).list_topics(timeout=1), "_TRANSPORT")
 say("done")

@@ -240,10 +240,10 @@ def transaction_requests(topic, group, producer):
     }
 
 
-def abort(topic, producer):
+def abort(topic, producer, partitions=(0,)):
     """Returns the request WriteTxnMarkers with which an operator aborts a transaction."""
     marker = {"ProducerId": producer["ProducerId"], "ProducerEpoch": producer["ProducerEpoch"]}
-    return {"Markers": [{**marker, "Topics": [{"Name": topic, "PartitionIndexes": [0]}]}]}
+    return {"Markers": [{**marker, "Topics": [{"Name": topic, "PartitionIndexes": partitions}]}]}
 
 
 def creation(topic):
@@ -255,14 +255,20 @@ def join(group, member=""):
             "ProtocolType": "test", "Protocols": [{"Name": "p", "Metadata": b"m"}]}
 
 
+def text(value):
+    return varint(len(value) + 1) + value.encode()
+
+
+def array(items):
+    return varint(len(items) + 1) + b"".join(items)
+
+
+def flexible_request(key, version, body):
+    return struct.pack(">hhihb", key, version, 7, 0, 0) + body + b"\0"
+
+
 def share_requests(group, topic, topic_id, partitions=1):
     """Returns a request of each API of share groups, in an order in which all are valid. The first three name a member."""
-    def text(value):
-        return varint(len(value) + 1) + value.encode()
-
-    def array(items):
-        return varint(len(items) + 1) + b"".join(items)
-
     member, indexes = text(group) + text("m"), [struct.pack(">i", index) for index in range(partitions)]
     # Each partition has one acceptance of its first 2,000 records. A zero byte ends a structure.
     accepted = array([topic_id + array([index + array([struct.pack(">qq", 0, 1999) + b"\2\1\0"]) + b"\0" for index in indexes]) + b"\0"])
@@ -275,4 +281,4 @@ def share_requests(group, topic, topic_id, partitions=1):
         (91, 0): text(group) + array([text(topic) + array([index + bytes(9) for index in indexes]) + b"\0"]),
         (92, 0): text(group) + array([text(topic) + b"\0"]),
     }
-    return [struct.pack(">hhihb", key, version, 7, 0, 0) + body + b"\0" for (key, version), body in bodies.items()]
+    return [flexible_request(key, version, body) for (key, version), body in bodies.items()]

@@ -1,4 +1,6 @@
 //! A consumer group of either protocol. It has the consumer protocol as long as one member has it.
+//!
+//! A share group keeps its kind until it is deleted.
 
 use std::collections::BTreeSet;
 
@@ -48,6 +50,9 @@ impl Group {
 
     /// Returns the group for a member of the classic protocol.
     pub(crate) fn classic(&mut self) -> Result<&mut ClassicGroup, ErrorCode> {
+        if self.as_share().is_some() {
+            return Err(ErrorCode::InconsistentGroupProtocol);
+        }
         if let Group::Consumer(group) = self
             && group.is_idle()
         {
@@ -96,13 +101,12 @@ impl Group {
         if let Group::Classic(group) = self
             && group.is_idle()
         {
-            *self = Group::Consumer(ConsumerGroup::new(group.generation(), [].into(), 0));
+            let mut converted = ConsumerGroup::new(group.generation(), [].into(), 0);
+            converted.kind = kind;
+            *self = Group::Consumer(converted);
         }
         match self {
-            Group::Consumer(group) if group.kind == kind || group.is_idle() => {
-                group.kind = kind;
-                Ok(group)
-            }
+            Group::Consumer(group) if group.kind == kind => Ok(group),
             Group::Consumer(_) => Err(ErrorCode::GroupIdNotFound),
             Group::Classic(group) if group.is_empty() => Err(ErrorCode::CoordinatorLoadInProgress),
             Group::Classic(_) => Err(ErrorCode::GroupIdNotFound),

@@ -5,14 +5,14 @@
 use std::{collections::BTreeMap, ops::Bound};
 
 use super::{
-    consumer::SHARE,
     coordinator::GroupCoordinator,
     offsets_log::{LogRecord, LogValue},
     records::{CommittedOffset, Generation, ITEM_BYTES, PartitionKey},
     stored_group::StoredGroup,
     transaction::{Producer, Stage, TransactionSummary},
-    window::Window,
+    window::StoredWindow,
 };
+use crate::errors::ErrorCode;
 
 /// Memory of the records that one call reads from the log of offsets, unless the first one is larger.
 const READ_BYTES: usize = 512 << 10;
@@ -76,17 +76,25 @@ impl GroupCoordinator {
     }
 
     pub(crate) fn is_share_group(&self, id: &str) -> bool {
-        self.store.lock().groups.get(id).is_some_and(|group| group.generation.protocol_type == SHARE)
+        self.store.lock().groups.get(id).is_some_and(StoredGroup::is_share_group)
     }
 
-    /// Returns the window of a share group in a partition, and its version.
-    pub(crate) fn window(&self, id: &str, key: PartitionKey) -> Option<(Window, i64)> {
+    /// Fails if a group of another kind has this id. A share group would take over its committed offsets.
+    pub(crate) fn check_free_for_sharing(&self, id: &str) -> Result<(), ErrorCode> {
+        let is_free = self.store.lock().groups.get(id).is_none_or(StoredGroup::is_share_group);
+        is_free.then_some(()).ok_or(ErrorCode::GroupIdNotFound)
+    }
+
+    /// Returns the window of a share group in a partition.
+    pub(crate) fn window(&self, id: &str, key: PartitionKey) -> Option<StoredWindow> {
         let stored = self.store.lock();
-        let CommittedOffset { offset, states, position, .. } = stored.groups.get(id)?.offsets.get(&key)?;
-        Some((
-            Window { start: (*offset).max(0), states: states.as_deref().unwrap_or_default().to_vec() },
-            *position,
-        ))
+        let group = stored.groups.get(id).filter(|group| group.is_share_group())?;
+        let offset = group.offsets.get(&key)?;
+        Some(StoredWindow {
+            window: offset.window(),
+            version: offset.position,
+            is_reset: offset.states.is_none(),
+        })
     }
 
     /// Returns the configs that were set for a group or a broker.

@@ -31,6 +31,14 @@ pub(crate) struct CommittedOffset {
 }
 
 impl CommittedOffset {
+    /// Returns the progress of the group. Only a share group finishes records after its offset.
+    pub(crate) fn window(&self) -> super::Window {
+        super::Window {
+            start: self.offset.max(0),
+            states: self.states.as_deref().unwrap_or_default().to_vec(),
+        }
+    }
+
     pub(super) fn memory_bytes(&self) -> usize {
         // A whole window counts, so that an acknowledgement never needs further memory.
         3 * ITEM_BYTES / 4 + self.metadata.len() + self.states.as_ref().map_or(0, |_| super::WINDOW_RECORDS)

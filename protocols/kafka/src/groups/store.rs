@@ -31,7 +31,6 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::{
-    consumer::SHARE,
     offsets_log::OffsetsLog,
     records::{Change, CommittedOffset, ITEM_BYTES, PartitionKey, decode, encode},
     stored_group::{GroupLoader, StoredGroup},
@@ -192,6 +191,11 @@ impl StoredGroups {
         changes: &mut StateChanges,
     ) -> Result<TransactionStatus, ErrorCode> {
         let added = match &change {
+            TransactionChange::AddOffsets { group_id, .. }
+                if self.groups.get(group_id).is_some_and(StoredGroup::is_share_group) =>
+            {
+                return Err(ErrorCode::GroupIdNotFound);
+            }
             TransactionChange::AddOffsets { group_id, generation: Some(generation), .. }
                 if self.is_outdated(group_id, *generation) =>
             {
@@ -365,7 +369,7 @@ impl StateMachine for GroupStore {
                 Bytes::new()
             }
             Entry::Window { id, user, key, position, window } => {
-                let group = state.groups.get(&id).filter(|group| group.generation.protocol_type == SHARE);
+                let group = state.groups.get(&id).filter(|group| group.is_share_group());
                 if group.is_none_or(|group| group.offsets.get(&key).map(|stored| stored.position) != position)
                 {
                     return Ok(Bytes::from_static(b"outdated"));

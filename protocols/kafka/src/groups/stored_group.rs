@@ -12,6 +12,7 @@ use sha2::{Digest, Sha256};
 
 use super::{
     account::Account,
+    consumer::SHARE,
     offsets_log::{LogKey, LogValue, OffsetsLog},
     records::{Change, CommittedOffset, GROUP_BYTES, Generation, PartitionKey, decode, encode},
 };
@@ -56,6 +57,11 @@ impl StoredGroup {
     /// Returns the memory of a group without its offsets and its generation.
     pub(super) fn base_bytes(id: &str) -> usize {
         GROUP_BYTES + 2 * id.len()
+    }
+
+    pub(super) fn is_share_group(&self) -> bool {
+        // A classic member may choose any protocol type.
+        self.generation.consumers.is_some() && self.generation.protocol_type == SHARE
     }
 
     pub(super) fn bytes_without_offsets(&self, id: &str) -> usize {

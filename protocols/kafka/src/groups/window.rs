@@ -15,6 +15,15 @@ pub(crate) struct Window {
     pub(crate) states: Vec<u8>,
 }
 
+/// A window as the coordinator's Raft group has it.
+pub(crate) struct StoredWindow {
+    pub(crate) window: Window,
+    /// Changes whenever the window is stored.
+    pub(crate) version: i64,
+    /// `true` if an operator has chosen the start, and no member has used the window since.
+    pub(crate) is_reset: bool,
+}
+
 impl Window {
     pub(crate) fn offsets(&self) -> Range<i64> {
         self.start..self.start.saturating_add(WINDOW_RECORDS as i64)

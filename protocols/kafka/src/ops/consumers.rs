@@ -126,12 +126,21 @@ async fn subscription_of(
     let mut topics: BTreeSet<_> = names.iter().filter_map(|name| Some(all.named(name)?.id)).collect();
     if !regex.is_empty() {
         let (client, regex) = (call.client.clone(), regex.clone());
-        let search =
-            async move { within_memory(&client, pin!(matching_topics(&client, &regex, &all))).await };
-        let matching = call.service.pattern_threads.run_future(call.user().as_deref(), search).await;
-        topics.extend(matching.and_then(Result::ok).ok_or(ErrorCode::CoordinatorNotAvailable)??);
+        let search = async move { matching_topics(&client, &regex, &all).await };
+        topics.extend(on_pattern_threads(call, search).await??);
     }
     Ok(Subscription { names, regex, assignor: request.server_assignor.clone().or(known.assignor), topics })
+}
+
+/// Runs a search with a client's pattern on compute threads, because a single match may take long.
+pub(super) async fn on_pattern_threads<F>(call: &Call, search: F) -> Result<F::Output, ErrorCode>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    let client = call.client.clone();
+    let search = async move { within_memory(&client, pin!(search)).await };
+    let found = call.service.pattern_threads.run_future(call.user().as_deref(), search).await;
+    found.and_then(Result::ok).ok_or(ErrorCode::CoordinatorNotAvailable)
 }
 
 /// Compiles a pattern that must match a whole name.

@@ -238,7 +238,11 @@ impl<'a> Pass<'a> {
         };
         let is_known = wanted.current_leader_epoch < 0 || wanted.current_leader_epoch == leader.epoch;
         let may_follow = is_known && cluster.is_live(leader.node) && !is_near(&leader.node);
-        leader.in_sync.into_iter().filter(|node| may_follow && is_near(node)).collect()
+        leader
+            .in_sync
+            .into_iter()
+            .filter(|node| may_follow && cluster.is_live(*node) && is_near(node))
+            .collect()
     }
 
     fn serves_as_follower(&self, group: GroupId, wanted: &FetchPartition) -> bool {

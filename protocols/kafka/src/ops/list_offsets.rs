@@ -83,7 +83,7 @@ pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Res
                 };
                 Ok((
                     bounds.leader_epoch,
-                    searched(partition).find(bounds.offsets.start..end, partition).await?,
+                    searched(partition).find(bounds.offsets.start..end, partition.timestamp).await?,
                 ))
             };
             match found.await {
@@ -138,12 +138,12 @@ impl Searched<'_> {
     }
 
     /// Returns one of the `offsets` or their end, and its timestamp.
-    async fn find(
+    pub(super) async fn find(
         self,
         offsets: Range<i64>,
-        wanted: &ListOffsetsPartition,
+        wanted: i64,
     ) -> Result<Option<(i64, i64)>, KafkaError> {
-        let timestamp = match wanted.timestamp {
+        let timestamp = match wanted {
             LATEST => return Ok(Some((offsets.end, -1))),
             EARLIEST | EARLIEST_LOCAL => return Ok(Some((offsets.start, -1))),
             MAX_TIMESTAMP => {

@@ -44,13 +44,14 @@ pub(super) async fn find_time(client: &Client, timestamp: i64) -> Option<(i64, i
 }
 
 /// Returns one batch from `offset` on. It covers the hidden records too, so that the client gets past them.
+/// A negative offset reads only the bounds.
 pub(super) async fn read(client: &Client, offset: i64, max_bytes: usize) -> Result<FoundBatches, KafkaError> {
     let coordinator = &client.service.coordinator;
     coordinator.check_leading().map_err(|_| ErrorCode::NotLeaderOrFollower)?;
     if offset > coordinator.offsets_log_end() {
         confirmed_end(&client.service).await?;
     }
-    let (found, mut next) = coordinator.read_offsets_log(offset.max(0));
+    let (found, mut next) = coordinator.read_offsets_log(if offset < 0 { i64::MAX } else { offset });
     let base_offset = found.first().map_or(next - 1, |first| first.position);
     next = next.min(base_offset + i64::from(i32::MAX));
     let base_timestamp =

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     errors::{ErrorCode, KafkaError},
-    groups::{Change, CommittedOffset, Group},
+    groups::{Change, CommittedOffset, Group, StoredWindow},
     messages::*,
     shares::MAX_GROUP_BYTES,
     target::Target,
@@ -52,7 +52,7 @@ async fn describe(
             call.pause().await;
             let mut described = SharePartitionOffset { partition_index, ..Default::default() };
             match partition_key(&topic, partition_index).map(|key| coordinator.window(group_id, key)) {
-                Ok(Some((window, _))) => {
+                Ok(Some(StoredWindow { window, .. })) => {
                     described.start_offset = window.start;
                     described.lag =
                         local_end(call, &topic, partition_index).await.map_or(-1, |end| window.lag(end));
@@ -129,6 +129,7 @@ async fn alter(
         });
     }
     let leadership = call.service.coordinator.confirm_leadership().await?;
+    call.service.coordinator.check_free_for_sharing(group_id)?;
     leadership.enlarge_group((group_id, user.as_deref()), |group, _, admit| {
         admit(0)?;
         group.share().map(|group| group.store_if_empty())

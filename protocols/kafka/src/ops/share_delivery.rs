@@ -5,39 +5,44 @@
 
 use std::{collections::BTreeSet, sync::Weak, time::Duration};
 
-use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Permit};
-use bytes::Bytes;
+use api::{Action, BatchSelection, PartitionBounds, Permission, Permit};
 use core_types::{GroupId, MemoryReservation, is_injected};
-use record_batch::RecordBatchHeader;
 use tokio::sync::{Notify, OwnedMutexGuard};
 
-use super::counted_read::CountedBatches;
+use super::{call::Call, counted_read::CountedBatches, list_offsets::Searched};
 use crate::{
-    client::Client,
-    dynamic_configs::{DELIVERY_LIMIT, ISOLATION_LEVEL, LOCK_DURATION, OFFSET_RESET},
+    dynamic_configs::{
+        DELIVERY_LIMIT, DynamicConfig, EARLIEST, ISOLATION_LEVEL, LATEST, LOCK_DURATION, OFFSET_RESET,
+    },
     errors::{ErrorCode, KafkaError},
-    groups::{PartitionKey, WINDOW_RECORDS, Window},
-    messages::{AcknowledgementBatch, AcquiredRecords},
+    groups::{PartitionKey, StoredWindow, WINDOW_RECORDS, Window},
+    messages::AcknowledgementBatch,
     settings::InjectedKafkaBug,
-    shares::{Holder, LOCK_BYTES, PartitionLocks},
+    shares::{Holder, LOCK_BYTES, PartitionLocks, Room, Selection},
 };
+
+/// Maximum size of one read. The number of records usually limits a response, so a larger read would mostly be in vain.
+const READ_BYTES: usize = 1 << 20;
+/// Time after which a request looks again for records that others have released.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// The leader epoch of a request that names none.
+const ANY_EPOCH: i32 = -1;
 
 /// A member of a share group in one request.
 pub(super) struct Member<'a> {
-    pub(super) client: &'a Client,
-    pub(super) group_id: &'a str,
-    pub(super) holder: Holder,
+    pub(super) call: &'a Call,
+    group_id: &'a str,
+    holder: Holder,
+    /// The error for all partitions, if this node cannot serve the group.
+    refusal: Option<ErrorCode>,
 }
 
-/// The records that a member has got of one partition.
+/// The result of an attempt to acquire records in one partition.
 #[derive(Default)]
 pub(super) struct Acquired {
-    /// The batches that contain the records.
-    pub(super) batches: Vec<Bytes>,
-    pub(super) records: Vec<AcquiredRecords>,
-    pub(super) count: usize,
-    /// `true` if records may become available although the partition gets no batch.
-    pub(super) may_change: bool,
+    pub(super) selection: Selection,
+    /// Time after which another attempt may find records, although the partition gets no batch.
+    pub(super) retry_after: Duration,
     _memory: Option<MemoryReservation>,
 }
 
@@ -46,64 +51,83 @@ struct Step {
     led: OwnedMutexGuard<PartitionLocks>,
     key: PartitionKey,
     partition: (Permit, GroupId),
-    bounds: PartitionBounds,
-    /// The stored window with its version, if the group has one.
-    stored: Option<(Window, i64)>,
+    end_offset: i64,
+    stored: Option<StoredWindow>,
     window: Window,
 }
 
-impl Member<'_> {
-    pub(super) fn lock_duration(&self) -> Duration {
-        Duration::from_millis(self.client.service.group_config(self.group_id, &LOCK_DURATION) as u64)
+impl<'a> Member<'a> {
+    /// Waits until this node knows all confirmed acknowledgements, also those that another leader has taken.
+    pub(super) async fn new(call: &'a Call, group_id: &'a str, holder: Holder) -> Member<'a> {
+        let coordinator = &call.service.coordinator;
+        let refusal = match coordinator.barrier().await {
+            Ok(()) => (!coordinator.is_share_group(group_id)).then_some(ErrorCode::GroupIdNotFound),
+            Err(_) => Some(ErrorCode::NotLeaderOrFollower),
+        };
+        Member { call, group_id, holder, refusal }
     }
 
-    fn delivery_limit(&self) -> u8 {
-        self.client.service.group_config(self.group_id, &DELIVERY_LIMIT) as u8
+    fn config(&self, config: &DynamicConfig) -> i64 {
+        self.call.service.group_config(self.group_id, config)
+    }
+
+    pub(super) fn lock_duration(&self) -> Duration {
+        Duration::from_millis(self.config(&LOCK_DURATION) as u64)
     }
 
     fn now(&self) -> Duration {
-        self.client.service.clock.time_since_boot()
+        self.call.service.clock.time_since_boot()
     }
 
     async fn begin(&self, key @ (topic_id, index): PartitionKey) -> Result<Step, KafkaError> {
-        let (client, service) = (self.client, &self.client.service);
+        let (call, service) = (self.call, &self.call.service);
         let topic = if topic_id == 0 {
             Err(ErrorCode::UnknownTopicId.into())
         } else {
-            client.topic("", topic_id, Some(Permission::Read))
+            call.topic("", topic_id, Some(Permission::Read))
         };
-        let partition @ (permit, group) = client.partition(&topic, index, Action::Read)?;
-        let bounds = || service.store.logs.bounds(permit, group).map_err(KafkaError::of_partition);
-        bounds()?;
-        let mut led = service.shares.lock(self.group_id, key).await;
-        let bounds = bounds()?;
-        if led.epoch != Some(bounds.leader_epoch) || !service.coordinator.is_share_group(self.group_id) {
-            // This node must know all acknowledgements that earlier leaders have confirmed.
-            service.coordinator.barrier().await.map_err(|_| ErrorCode::NotLeaderOrFollower)?;
-            *led = PartitionLocks::of_epoch(bounds.leader_epoch);
+        let (partition, searched) =
+            (call.partition(&topic, index, Action::Read)?, Searched { call, topic: &topic, index });
+        self.refusal.map_or(Ok(()), Err)?;
+        let locks = service.shares.get(self.group_id, key, call.budget.pool());
+        let mut led = locks.ok_or(ErrorCode::KafkaStorageError)?.lock_owned().await;
+        let (stored, mut bounds) =
+            (service.coordinator.window(self.group_id, key), searched.bounds(ANY_EPOCH)?);
+        if stored.as_ref().is_none_or(|stored| stored.window.start > bounds.offsets.end) {
+            // A former leader must not choose a start.
+            bounds = searched.bounds_after(searched.barrier(), ANY_EPOCH).await?;
         }
-        if !service.coordinator.is_share_group(self.group_id) {
-            return Err(KafkaError::new(ErrorCode::GroupIdNotFound, "there is no share group with this id"));
-        }
-        let stored = service.coordinator.window(self.group_id, key);
-        let mut window = stored.as_ref().map(|(window, _)| window.clone()).unwrap_or_else(|| {
-            let is_earliest = service.group_config(self.group_id, &OFFSET_RESET) != 0;
-            Window {
-                start: if is_earliest { bounds.offsets.start } else { bounds.offsets.end },
-                states: Vec::new(),
-            }
-        });
+        led.remove_outdated(Some(bounds.leader_epoch), stored.as_ref());
+        let mut window = match &stored {
+            Some(stored) if stored.window.start <= bounds.offsets.end => stored.window.clone(),
+            // The group would skip the next records. An operator or an unclean election can cause this.
+            Some(_) => Window { start: bounds.offsets.end, states: Vec::new() },
+            None => Window { start: self.first_start(searched, &bounds).await?, states: Vec::new() },
+        };
         window.finish(0..bounds.offsets.start);
-        Ok(Step { led, key, partition, bounds, stored, window })
+        Ok(Step { led, key, partition, end_offset: bounds.offsets.end, stored, window })
+    }
+
+    /// Returns the offset at which the group begins to read a partition.
+    async fn first_start(&self, searched: Searched<'_>, bounds: &PartitionBounds) -> Result<i64, KafkaError> {
+        Ok(match self.config(&OFFSET_RESET) {
+            LATEST => bounds.offsets.end,
+            EARLIEST => bounds.offsets.start,
+            age_ms => {
+                let time_ms = self.call.service.clock.wall_millis().saturating_sub(age_ms as u64);
+                let found = searched.find(bounds.offsets.clone(), time_ms as i64).await?;
+                found.map_or(bounds.offsets.end, |(offset, _)| offset)
+            }
+        })
     }
 
     /// Stores the window if it has changed.
     async fn store(&self, step: &Step) -> Result<(), KafkaError> {
-        if step.stored.as_ref().is_some_and(|(stored, _)| *stored == step.window) {
+        if step.stored.as_ref().is_some_and(|stored| !stored.is_reset && stored.window == step.window) {
             return Ok(());
         }
-        let (coordinator, user) = (&self.client.service.coordinator, self.client.user());
-        let version = step.stored.as_ref().map(|(_, version)| *version);
+        let (coordinator, user) = (&self.call.service.coordinator, self.call.user());
+        let version = step.stored.as_ref().map(|stored| stored.version);
         Ok(coordinator
             .replace_window((self.group_id, user.as_deref()), (step.key, version), &step.window)
             .await?)
@@ -115,102 +139,53 @@ impl Member<'_> {
         key: PartitionKey,
         batches: &[AcknowledgementBatch],
     ) -> Result<(), KafkaError> {
-        let mut step = self.begin(key).await?;
-        let changes = step.led.locks.acknowledge(
-            &mut step.window,
-            batches,
-            (&self.holder, self.delivery_limit(), self.now()),
-        )?;
-        if !is_injected!(self.client.service.settings.injected_bug, InjectedKafkaBug::SkipAcknowledgement) {
+        let (mut step, limit) = (self.begin(key).await?, self.config(&DELIVERY_LIMIT) as u8);
+        let changes =
+            step.led.locks.acknowledge(&mut step.window, batches, (&self.holder, limit, self.now()))?;
+        if !is_injected!(self.call.service.settings.injected_bug, InjectedKafkaBug::SkipAcknowledgement) {
             self.store(&step).await?;
         }
         step.led.locks.change(changes, self.now() + self.lock_duration());
-        step.led.count_memory(self.client.budget.pool());
+        step.led.count_memory();
         Ok(())
     }
 
-    /// Acquires the first available records, within a number and a size. `waiter` is notified of the next batch.
+    /// Acquires the first available records that fit into `room`. `waiter` is notified of the next batch.
     pub(super) async fn acquire(
         &self,
         key: PartitionKey,
-        (max_records, max_bytes): (usize, usize),
+        room: &mut Room,
         waiter: Weak<Notify>,
     ) -> Result<Acquired, KafkaError> {
-        let (mut step, service, pool) =
-            (self.begin(key).await?, &self.client.service, self.client.budget.pool());
-        service.store.logs.notify_on_append(step.partition.1, waiter);
-        let expired = step.led.locks.expire(&mut step.window, self.delivery_limit(), self.now());
+        let (mut step, limit) = (self.begin(key).await?, self.config(&DELIVERY_LIMIT) as u8);
+        let (logs, pool, start) =
+            (&*self.call.service.store.logs, self.call.budget.pool(), step.window.start);
+        logs.notify_on_append(step.partition.1, waiter);
+        let expired = step.led.locks.expire(&mut step.window, limit, self.now());
         let freed = BTreeSet::from_iter(expired.iter().map(|(offset, _)| *offset));
         let is_free = |offset: i64| freed.contains(&offset) || !step.led.locks.contains(offset);
         let mut acquired = Acquired::default();
         let first =
             step.window.offsets().find(|offset| step.window.failures(*offset).is_some() && is_free(*offset));
         if let Some(offset) = first.filter(|_| pool.has_room(LOCK_BYTES * WINDOW_RECORDS)) {
-            let is_stable = service.group_config(self.group_id, &ISOLATION_LEVEL) != 0;
-            let selection = BatchSelection::From { offset, max_bytes, is_stable };
-            let read = CountedBatches::read(&*service.store.logs, step.partition, selection, pool.clone());
+            let (max_bytes, is_stable) = (room.bytes.min(READ_BYTES), self.config(&ISOLATION_LEVEL) != 0);
+            let wanted = BatchSelection::From { offset, max_bytes, is_stable };
+            let read = CountedBatches::read(logs, step.partition, wanted, pool.clone());
             let CountedBatches { found, memory, .. } = read.await.map_err(KafkaError::of_partition)?;
-            acquired = Acquired {
-                _memory: memory,
-                ..take_records(&mut step.window, (offset, found), max_records, is_free)
-            };
+            let selection = Selection::new((&mut step.window, limit), (offset, found), room, is_free);
+            acquired = Acquired { selection, _memory: memory, ..acquired };
         }
         self.store(&step).await?;
         let until = self.now() + self.lock_duration();
         step.led.locks.change(expired, until);
-        let offsets = acquired.records.iter().flat_map(|own| own.first_offset..=own.last_offset);
+        let offsets = acquired.selection.records.iter().flat_map(|own| own.first_offset..=own.last_offset);
         offsets.for_each(|offset| step.led.locks.acquire(offset, &self.holder, until));
-        step.led.count_memory(pool);
-        Ok(Acquired { may_change: step.window.start < step.bounds.offsets.end, ..acquired })
+        step.led.count_memory();
+        acquired.retry_after = match step.window.start {
+            reached if reached >= step.end_offset => Duration::MAX,
+            reached if reached > start => Duration::ZERO,
+            _ => RETRY_AFTER,
+        };
+        Ok(acquired)
     }
-}
-
-/// Chooses up to `max_records` free records among the batches that were read from `first` on. Finishes the offsets that have
-/// nothing to deliver: gaps, markers, and aborted records.
-fn take_records(
-    window: &mut Window,
-    (first, found): (i64, FoundBatches),
-    max_records: usize,
-    is_free: impl Fn(i64) -> bool,
-) -> Acquired {
-    let (mut acquired, mut next, mut aborted) = (Acquired::default(), first, found.aborted);
-    for (header, batch) in found.pieces.into_iter().flat_map(RecordBatchHeader::split) {
-        window.finish(next..header.base_offset);
-        next = header.end_offset();
-        let has_begun = |(producer, offset): &(i64, i64)| *producer == header.producer_id && *offset < next;
-        let is_marker = header.attributes & RecordBatchHeader::CONTROL != 0;
-        let is_aborted =
-            header.attributes & RecordBatchHeader::TRANSACTIONAL != 0 && aborted.iter().any(has_begun);
-        if is_marker {
-            aborted.retain(|transaction| !has_begun(transaction));
-        }
-        if is_marker || is_aborted || header.records == 0 {
-            window.finish(header.base_offset..next);
-            continue;
-        }
-        let (before, offsets) =
-            (acquired.count, header.base_offset.max(first)..next.min(window.offsets().end));
-        let available = offsets
-            .filter(|offset| is_free(*offset))
-            .filter_map(|offset| Some((offset, window.failures(offset)?)));
-        for (offset, failures) in available.take(max_records - before) {
-            let delivery_count = i16::from(failures) + 1;
-            match acquired.records.last_mut() {
-                Some(last) if (last.last_offset + 1, last.delivery_count) == (offset, delivery_count) => {
-                    last.last_offset = offset
-                }
-                _ => acquired.records.push(AcquiredRecords {
-                    first_offset: offset,
-                    last_offset: offset,
-                    delivery_count,
-                }),
-            }
-            acquired.count += 1;
-        }
-        acquired.batches.extend((acquired.count > before).then_some(batch));
-        if acquired.count == max_records || next >= window.offsets().end {
-            break;
-        }
-    }
-    acquired
 }

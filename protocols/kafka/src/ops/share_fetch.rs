@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use api::Permission;
-use bytes::Bytes;
+use futures_util::future::join_all;
 use tokio::sync::Notify;
 
 use super::{
@@ -16,16 +16,16 @@ use crate::{
     groups::{PartitionKey, WINDOW_RECORDS},
     messages::*,
     quotas::Direction,
-    shares::{MAX_GROUP_BYTES, ShareSession},
+    shares::{MAX_GROUP_BYTES, Room, ShareSession},
     target::Target,
     wire::Pieces,
 };
 
-/// Time after which a request looks again for records that others have released.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// Maximum number of partitions whose acknowledgements a request stores together.
+const CONCURRENT_PARTITIONS: usize = 32;
 
 /// Checks the sender of a request, and advances its session.
-fn member_of<'a>(
+async fn member_of<'a>(
     call: &'a Call,
     (group_id, member_id): (&'a str, &str),
     epoch: i32,
@@ -42,7 +42,7 @@ fn member_of<'a>(
         epoch,
         call.budget.pool(),
     )?;
-    Ok(Member { client: call, group_id, holder })
+    Ok(Member::new(call, group_id, holder).await)
 }
 
 fn partitions_of(
@@ -62,9 +62,17 @@ async fn acknowledge(
     topics: &[AcknowledgedTopic],
 ) -> BTreeMap<PartitionKey, KafkaError> {
     let mut results = BTreeMap::new();
-    for (key, batches) in Vec::from_iter(partitions_of(topics).filter(|(_, batches)| !batches.is_empty())) {
-        member.client.pause().await;
-        results.insert(key, member.acknowledge(key, batches).await.err().unwrap_or_default());
+    let named = Vec::from_iter(partitions_of(topics).filter(|(_, batches)| !batches.is_empty()));
+    for chunk in named.chunks(CONCURRENT_PARTITIONS) {
+        member.call.pause().await;
+        let steps = Vec::from_iter(chunk.iter().map(|(key, batches)| member.acknowledge(*key, batches)));
+        for (result, (key, _)) in join_all(steps).await.into_iter().zip(chunk) {
+            // A request may name a partition twice. A success must not hide an error then.
+            let answer = results.entry(*key).or_default();
+            if let Err(error) = result {
+                *answer = error;
+            }
+        }
     }
     results
 }
@@ -79,7 +87,7 @@ fn by_topic<T>(partitions: impl Iterator<Item = (PartitionKey, T)>) -> impl Iter
 pub(super) async fn share_acknowledge(call: Call, request: ShareAcknowledgeRequest) -> Response {
     let member = match ShareSession::is_opened_by(request.share_session_epoch) {
         true => Err(ErrorCode::InvalidShareSessionEpoch.into()),
-        false => member_of(&call, (&request.group_id, &request.member_id), request.share_session_epoch),
+        false => member_of(&call, (&request.group_id, &request.member_id), request.share_session_epoch).await,
     };
     let member = match member {
         Ok(member) => member,
@@ -122,7 +130,8 @@ pub(super) async fn share_fetch(call: Call, request: ShareFetchRequest) -> Respo
 }
 
 async fn fetch(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchResponse, KafkaError> {
-    let member = member_of(call, (&request.group_id, &request.member_id), request.share_session_epoch)?;
+    let member =
+        member_of(call, (&request.group_id, &request.member_id), request.share_session_epoch).await?;
     let partitions = {
         let (mut session, forgotten) = (call.share_session.lock(), &request.forgotten_topics_data);
         let removed =
@@ -142,8 +151,8 @@ async fn fetch(call: &Call, request: &ShareFetchRequest) -> Result<ShareFetchRes
     for (key, acquired) in acquire(call, &member, request, &partitions).await {
         let answer = answers.entry(key).or_default();
         match acquired {
-            Ok(acquired) => {
-                (answer.records, answer.acquired_records) = (Pieces(acquired.batches), acquired.records)
+            Ok(Acquired { selection, .. }) => {
+                (answer.records, answer.acquired_records) = (Pieces(selection.batches), selection.records)
             }
             Err(KafkaError { code, message }) => (answer.error_code, answer.error_message) = (code, message),
         }
@@ -176,24 +185,20 @@ async fn acquire(
         (&call.service.clock, call.service.shutdown.clone(), Arc::new(Notify::new()));
     let deadline =
         clock.time_since_boot() + Duration::from_millis(request.max_wait_ms.try_into().unwrap_or(0));
-    let mut records = usize::try_from(request.max_records).unwrap_or(0).min(WINDOW_RECORDS);
-    let (mut bytes, mut results) = (max_response_bytes(call, request.max_bytes), Vec::new());
-    while records > 0 && !request.is_renew_ack && !partitions.is_empty() {
+    let records = usize::try_from(request.max_records).unwrap_or(0).min(WINDOW_RECORDS);
+    let mut room = Room { records, bytes: max_response_bytes(call, request.max_bytes), is_used: false };
+    let mut results = Vec::new();
+    while !room.is_full() && !request.is_renew_ack && !partitions.is_empty() {
         let mut retry_after = Duration::MAX;
         for key in partitions {
             call.pause().await;
-            match member.acquire(*key, (records, bytes), Arc::downgrade(&appended)).await {
-                Ok(Acquired { count: 0, may_change, .. }) => {
-                    retry_after = if may_change { RETRY_AFTER } else { retry_after }
+            match member.acquire(*key, &mut room, Arc::downgrade(&appended)).await {
+                Ok(acquired) if acquired.selection.records.is_empty() => {
+                    retry_after = retry_after.min(acquired.retry_after)
                 }
-                Ok(acquired) => {
-                    records -= acquired.count;
-                    bytes = bytes.saturating_sub(acquired.batches.iter().map(Bytes::len).sum());
-                    results.push((*key, Ok(acquired)));
-                }
-                Err(error) => results.push((*key, Err(error))),
+                result => results.push((*key, result)),
             }
-            if records == 0 || (bytes == 0 && !results.is_empty()) {
+            if room.is_full() {
                 break;
             }
         }

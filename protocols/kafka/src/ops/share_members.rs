@@ -52,6 +52,7 @@ async fn heartbeat(
         return Err(KafkaError::invalid(why));
     }
     let (leadership, topics) = (service.coordinator.confirm_leadership().await?, service.store.logs.topics());
+    service.coordinator.check_free_for_sharing(&group_id)?;
     let known = leadership.with_group(&group_id, |group, _| {
         Ok(group.as_share().and_then(|own| own.subscription_of(&member_id)))
     })?;

@@ -6,7 +6,7 @@ use api::{Action, Permission, ProducerState};
 
 use super::{
     call::{Call, Response, distinct, respond},
-    consumers::whole_name_pattern,
+    consumers::{on_pattern_threads, whole_name_pattern},
     offsets::partition_key,
 };
 use crate::{
@@ -56,12 +56,16 @@ pub(super) async fn describe_producers(call: Call, request: DescribeProducersReq
 
 /// Lists the transactions that this node coordinates. Clients ask all brokers.
 pub(super) async fn list_transactions(call: Call, request: ListTransactionsRequest) -> Response {
-    let (transaction_states, error_code) = match list(&call, &request).await {
+    let (caller, mut unknown_state_filters) = (call.clone(), request.state_filters.clone());
+    unknown_state_filters.retain(|state| !TRANSACTION_STATES.contains(&state.as_str()));
+    let listed = match request.transactional_id_pattern {
+        Some(_) => on_pattern_threads(&call, async move { list(&caller, &request).await }).await.flatten(),
+        None => list(&call, &request).await,
+    };
+    let (transaction_states, error_code) = match listed {
         Ok(listed) => (listed, ErrorCode::None),
         Err(code) => (Vec::new(), code),
     };
-    let mut unknown_state_filters = request.state_filters;
-    unknown_state_filters.retain(|state| !TRANSACTION_STATES.contains(&state.as_str()));
     respond(ListTransactionsResponse {
         error_code,
         unknown_state_filters,
@@ -141,15 +145,20 @@ pub(super) async fn write_txn_markers(call: Call, request: WriteTxnMarkersReques
     for marker in request.markers {
         call.pause().await;
         let (allowed, mut topics) = (call.check_cluster(Permission::Alter), Vec::new());
+        let mut is_aborted = false;
         for wanted in &marker.topics {
             let (topic, mut partitions) =
                 (allowed.clone().and_then(|()| call.topic(&wanted.name, 0, None)), Vec::new());
             for &partition_index in &wanted.partitions {
                 call.pause().await;
-                let aborted = async { abort(&call, &marker, partition_key(&topic, partition_index)?).await };
+                let aborted = match partition_key(&topic, partition_index) {
+                    Ok(key) if !is_aborted => abort(&call, &marker, key).await,
+                    known => known.map(drop),
+                };
+                is_aborted |= aborted.is_ok();
                 partitions.push(OffsetCommitResponsePartition {
                     partition_index,
-                    error_code: ErrorCode::of(aborted.await),
+                    error_code: ErrorCode::of(aborted),
                 });
             }
             topics.push(TransactionTopicResult { name: wanted.name.clone(), partitions });

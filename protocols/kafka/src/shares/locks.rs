@@ -38,17 +38,12 @@ pub(crate) struct Locks(BTreeMap<i64, Lock>);
 pub(crate) type LockChanges = Vec<(i64, bool)>;
 
 impl Locks {
-    pub(crate) fn len(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.0.len()
     }
 
     pub(crate) fn contains(&self, offset: i64) -> bool {
         self.0.contains_key(&offset)
-    }
-
-    /// Returns whether all locks have ended by their time before `time`.
-    pub(crate) fn ended_before(&self, time: Duration) -> bool {
-        self.0.values().all(|lock| lock.until < time)
     }
 
     pub(crate) fn acquire(&mut self, offset: i64, holder: &Holder, until: Duration) {

@@ -1,57 +1,64 @@
 //! Keeps the locks of each share group in each partition that this node leads.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    sync::Arc,
+};
 
 use core_types::{MemoryPool, MemoryReservation};
 use runtime::sync::Mutex;
-use tokio::sync::OwnedMutexGuard;
 
 use super::locks::Locks;
-use crate::groups::PartitionKey;
+use crate::groups::{PartitionKey, StoredWindow};
 
-/// Memory of a lock.
+/// Memory of a lock, and of a partition without locks.
 pub(crate) const LOCK_BYTES: usize = 64;
-/// Time after the end of its last lock at which a partition is forgotten. The deliveries of these locks then do not count.
-const FORGET_AFTER: Duration = Duration::from_secs(600);
+const PARTITION_BYTES: usize = 512;
 
-type Shared = Arc<tokio::sync::Mutex<PartitionLocks>>;
+/// A request holds this mutex until it has stored its window.
+type SharedLocks = Arc<tokio::sync::Mutex<PartitionLocks>>;
 
 /// The locks of all share groups in the partitions that this node leads.
 #[derive(Default)]
-pub(crate) struct SharePartitions(Mutex<BTreeMap<(String, PartitionKey), Shared>>);
+pub(crate) struct SharePartitions(Mutex<BTreeMap<(String, PartitionKey), SharedLocks>>);
 
 /// The locks of one share group in one partition.
-#[derive(Default)]
 pub(crate) struct PartitionLocks {
-    /// The leader epoch of the locks.
-    pub(crate) epoch: Option<i32>,
+    leader_epoch: Option<i32>,
     pub(crate) locks: Locks,
-    memory: Option<MemoryReservation>,
+    memory: MemoryReservation,
 }
 
 impl SharePartitions {
-    /// Waits until no other request uses the locks of a group in a partition.
-    pub(crate) async fn lock(&self, group_id: &str, key: PartitionKey) -> OwnedMutexGuard<PartitionLocks> {
-        let shared = self.0.lock().entry((group_id.to_owned(), key)).or_default().clone();
-        shared.lock_owned().await
+    /// Returns the locks of a group in a partition. Returns `None` if they are new, and `pool` has no room.
+    pub(crate) fn get(&self, group_id: &str, key: PartitionKey, pool: &MemoryPool) -> Option<SharedLocks> {
+        match self.0.lock().entry((group_id.to_owned(), key)) {
+            Entry::Occupied(known) => Some(known.get().clone()),
+            Entry::Vacant(place) => {
+                let memory = pool.try_reserve(PARTITION_BYTES)?;
+                let new = PartitionLocks { leader_epoch: None, locks: Locks::default(), memory };
+                Some(place.insert(Arc::new(new.into())).clone())
+            }
+        }
     }
 
-    /// Forgets the partitions that have had no lock for long. `now` is the time since the boot.
-    pub(crate) fn remove_unused(&self, now: Duration) {
-        let is_unused = |led: &mut Shared| {
-            Arc::get_mut(led)
-                .is_some_and(|led| led.get_mut().locks.ended_before(now.saturating_sub(FORGET_AFTER)))
-        };
-        self.0.lock().retain(|_, led| !is_unused(led));
+    /// Forgets the partitions that have neither locks nor requests. Returns the others, with the ids of their groups.
+    pub(crate) fn remove_unused(&self) -> BTreeMap<(String, PartitionKey), SharedLocks> {
+        let mut all = self.0.lock();
+        all.retain(|_, led| Arc::get_mut(led).is_none_or(|led| led.get_mut().locks.count() > 0));
+        all.clone()
     }
 }
 
 impl PartitionLocks {
-    pub(crate) fn of_epoch(epoch: i32) -> PartitionLocks {
-        PartitionLocks { epoch: Some(epoch), ..PartitionLocks::default() }
+    /// Removes all locks if they belong to another leader epoch, or if an operator has reset or deleted their window.
+    pub(crate) fn remove_outdated(&mut self, leader_epoch: Option<i32>, stored: Option<&StoredWindow>) {
+        if self.leader_epoch != leader_epoch || stored.is_none_or(|stored| stored.is_reset) {
+            (self.leader_epoch, self.locks) = (leader_epoch, Locks::default());
+        }
     }
 
-    pub(crate) fn count_memory(&mut self, pool: &MemoryPool) {
-        self.memory.get_or_insert_with(|| pool.reserve(0)).resize(self.locks.len() * LOCK_BYTES);
+    pub(crate) fn count_memory(&mut self) {
+        self.memory.resize(PARTITION_BYTES + self.locks.count() * LOCK_BYTES);
     }
 }

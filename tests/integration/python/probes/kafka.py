@@ -1,8 +1,11 @@
-"""Stores items as records in three partitions, with librdkafka."""
+"""Stores items as records in three partitions, with librdkafka. The lock is that of a record in a share group."""
 
 import kafka_checks
+from checks import expect
 from confluent_kafka import KafkaException, Producer, TopicPartition
-from probes import MARKER, TIMEOUT_S
+from kafka_share_member import ShareMember
+from kafka_wire import Connection, find
+from probes import MARKER, TIMEOUT_S, patiently, split
 
 PARTITIONS = 3
 
@@ -10,6 +13,7 @@ PARTITIONS = 3
 class Probe:
     def __init__(self, addresses, login, topic=MARKER):
         self.topic, self.options = topic, {"bootstrap_servers": ",".join(addresses)}
+        self.address, self.login = split(addresses[0]), login
         if login:
             self.options |= {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN",
                              "sasl_username": login[0], "sasl_password": login[1]}
@@ -36,6 +40,26 @@ class Probe:
                 yield from ((int(record.key()), record.value().decode()) for record in kafka_checks.receive(consumer, end))
         finally:
             consumer.close()
+
+    def connect(self, address):
+        wire = Connection(address)
+        if self.login:
+            expect(wire.log_in(*self.login), set())
+        return wire
+
+    def acquire(self):
+        wire = self.connect(self.address)
+        metadata = wire.call("Metadata", 12, Topics=[{"Name": self.topic}])
+        brokers = {broker["NodeId"]: (broker["Host"], broker["Port"]) for broker in metadata["Brokers"]}
+        configs = [{"Name": "share.auto.offset.reset", "Value": "earliest"}, {"Name": "share.record.lock.duration.ms", "Value": "600000"}]
+        wire.call("IncrementalAlterConfigs", 1, Resources=[{"ResourceType": 32, "ResourceName": self.topic, "Configs": configs}])
+        coordinator = wire.call("FindCoordinator", 3, Key=self.topic)["NodeId"]
+        expect(ShareMember(self.topic, self.connect(brokers[coordinator])).join(), 0)
+        self.member = ShareMember(self.topic, self.connect(brokers[find(metadata, "LeaderId")[0]]))
+        return list(self.member.fetch())
+
+    def try_lock(self):
+        return 0 in patiently(self.acquire)
 
     def close(self):
         del self.producer

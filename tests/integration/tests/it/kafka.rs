@@ -55,6 +55,13 @@ fn compaction_keeps_the_last_committed_record_of_each_key() {
 }
 
 #[test]
+fn compaction_does_not_wait_for_the_search_for_old_records() {
+    need_python!();
+    let server = options("kafka-early-compaction", &["kafka.retention_check_ms=3600000"]).start();
+    assert_eq!(Program::run(&server, "kafka_compaction.py", &["rarely"]), ["done"]);
+}
+
+#[test]
 fn operators_see_offsets_transactions_and_configs() {
     need_python!();
     let settings = ["kafka.retention_check_ms=200", "kafka.max_transaction_timeout_ms=3600000"];
@@ -91,6 +98,7 @@ fn wrong_options_for_listeners_get_a_clear_error() {
             "--listen=kafka.a=127.0.0.1:9 --listen=kafka.b=127.0.0.1:9",
             "kafka.a and kafka.b both have the address",
         ),
+        ("--set=kafka.a.tls=off", "kafka.a.tls is set, but"),
         ("--listen=cql.a=127.0.0.1:0", "only one listener"),
         ("--advertise=kafka.a=localhost:9", "--listen kafka.a=IP:PORT is missing"),
         ("--listen=kafka.a=0.0.0.0:0 --set=kafka.a.tls=off", "set kafka.a.tls to `required`"),
@@ -151,6 +159,11 @@ fn share_consumers_split_a_partition_and_get_unfinished_records_again() {
     cluster.nodes[leader - 1].kill();
     program.tell("killed");
     assert_eq!(program.finish().last().unwrap(), "done");
+}
+
+#[test]
+fn share_groups_handle_poison_records_resets_and_other_kinds_of_groups() {
+    passes("kafka_share_groups.py", &["kafka.retention_check_ms=200"]);
 }
 
 #[test]

@@ -109,14 +109,18 @@ fn the_cassandra_driver_and_an_http_client_connect_with_tls() {
 fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate() {
     need_python!();
     let protocols = "[cql]\ntls = \"required\"\n[etcd]\ntls = \"required\"\n[kafka]\ntls = \"required\"\n";
-    let settings = format!("client_ca = \"ca.pem\"\nclient_auth = \"want\"\n{protocols}");
+    let settings = format!(
+        "client_ca = \"ca.pem\"\nclient_auth = \"want\"\n{protocols}[kafka.secure]\ntls = \"required\"\n"
+    );
     let (launch, _) = launch("tls-login", &settings);
+    let launch = launch.listen("kafka.secure", "127.0.0.1:0").listen("kafka.plain", "127.0.0.1:0");
     let server = launch.requires_login().start();
     operate(&server, &["user", "add", ADMIN, "--superuser"]);
     operate(&server, &["user", "certificate", ADMIN, "CN=worker,O=Example"]);
     run(&server, "cql_certificate.py", &[PASSWORD]);
     run(&server, "etcd_tls.py", &[PASSWORD]);
-    run(&server, "kafka_tls.py", &[PASSWORD]);
+    let [secure, plain] = ["kafka.secure", "kafka.plain"].map(|name| server.address(name).to_string());
+    run(&server, "kafka_tls.py", &[PASSWORD, &secure, &plain]);
 }
 
 #[test]
