@@ -52,7 +52,7 @@ use std::{
     cell::{Cell, Ref, RefCell, RefMut},
     collections::{BTreeMap, BTreeSet},
     rc::Rc,
-    sync::Arc,
+    sync::{Arc, Weak},
     time::Duration,
 };
 
@@ -239,6 +239,8 @@ pub(crate) struct Attempts {
     pub(crate) precedes_batch: bool,
     /// `true` if the statement is `CALL` or `DO`, and the only one of its transaction.
     pub(crate) may_end_transaction: bool,
+    /// The checks that earlier statements of the transaction have deferred.
+    pub(crate) earlier_checks: Weak<Vec<DeferredCheck>>,
     /// The procedure that goes on instead of the statement.
     pub(crate) resumed: Option<Box<Suspended>>,
     /// `true` if the statement has explicitly asked for a lock that it did not have when its snapshot was taken.
@@ -443,7 +445,13 @@ impl<'a> Executor<'a> {
             attempts,
             host,
             parameters: &attempts.parameters,
-            nesting: Nesting { locals: None, trigger_depth: 0, read_view: None, start: StackLimit::here() },
+            nesting: Nesting {
+                locals: None,
+                trigger_depth: 0,
+                read_view: None,
+                may_end_transaction: attempts.may_end_transaction,
+                start: StackLimit::here(),
+            },
             allows_changes: Cell::new(false),
             seen_changes: 0,
             acting_owner: Cell::new(None),

@@ -189,6 +189,10 @@ fn scripts() -> Vec<Vec<u8>> {
          SELECT sum(a) OVER (ORDER BY a RANGE 1 PRECEDING EXCLUDE TIES) FROM p GROUP BY CUBE (a, r)",
         "DO $$ DECLARE a int[]; r record; BEGIN FOR r IN SELECT 2 AS n LOOP a[r.n] := 1 / 0; END LOOP; \
          EXCEPTION WHEN others THEN EXECUTE 'SELECT $1' INTO r USING SQLERRM; RAISE NOTICE '%', r; END $$",
+        "CREATE TABLE t (a int); CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.a := 1; NOTIFY c; RETURN NEW; END'\n\
+         CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.a > 1) EXECUTE FUNCTION f()\n\
+         CREATE PROCEDURE p(INOUT n int) LANGUAGE plpgsql AS 'BEGIN INSERT INTO t VALUES (n); COMMIT; n := n - 1; IF n > 0 THEN CALL p(n); END IF; END'\n\
+         CALL p(2)",
         "SELECT jsonb_path_query('{\"a\":{\"b\":2}}', '$.** ? (@.b > 1 || @ starts with \"x\").keyvalue().value + 1')\n\
          SELECT range_agg(r) * '{[2,5),[7,)}' - int4multirange(int4range(3, 4)) FROM (VALUES ('[1,9)'::int4range)) v (r)",
         "CREATE AGGREGATE g(int) (SFUNC = array_append, STYPE = int[]); DECLARE s SCROLL CURSOR WITH HOLD FOR SELECT g(1)\n\

@@ -209,7 +209,7 @@ impl Drop for CloseOnDrop {
     }
 }
 
-fn stack_error() -> SqlError {
+pub(crate) fn stack_error() -> SqlError {
     SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
 }
 

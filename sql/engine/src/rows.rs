@@ -118,3 +118,10 @@ pub(crate) fn decode_into(
     }
     Ok(())
 }
+
+/// Returns the stored form of some columns of a row, which also differs for equal values such as 1.0 and 1.00.
+pub(crate) fn stored_form(columns: impl Iterator<Item = usize>, row: &[Datum]) -> Vec<u8> {
+    let mut stored = Vec::new();
+    columns.for_each(|position| write_stored(&row[position], &mut stored));
+    stored
+}

@@ -46,6 +46,11 @@ pub(crate) enum Piece {
     OwnTable,
     /// The whole text in GoogleSQL. It is the first piece, and the others only name what it depends on.
     Written(String),
+    /// An operator of an extension. Without its namespace, PostgreSQL would restore it as another operator.
+    Operator {
+        extension: String,
+        symbol: String,
+    },
 }
 
 impl StoredExpression {

@@ -65,7 +65,8 @@ pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
 pub use collations::{Collation, text_of_key_function};
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
-    extension_of_function, function_names, is_aggregate, is_set_returning, operator_symbols, resolve_defined,
-    resolve_function, resolve_operator, resolve_variadic,
+    extension_of_function, extension_of_overload, function_names, is_aggregate, is_set_returning,
+    operator_symbols, overloading_extension, resolve_defined, resolve_function, resolve_operator,
+    resolve_variadic,
 };
 pub use signature::Declared;

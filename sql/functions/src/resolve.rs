@@ -6,7 +6,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType, cast, cast_context};
 
 use crate::call::{FunctionBody, ResolvedFunction};
 use crate::overloads::{Choice, choose, find_exact, instantiate};
-use crate::signature::{Declared, Signature, Signatures, Volatility};
+use crate::signature::{CITEXT, Declared, Signature, Signatures, Volatility};
 
 /// PostgreSQL's limit for the arguments of one call.
 const MAX_ARGUMENTS: usize = 100;
@@ -221,6 +221,25 @@ pub fn is_set_returning(name: &str) -> bool {
 /// Returns the extension that has the functions with this name in PostgreSQL.
 pub fn extension_of_function(name: &str) -> Option<&'static str> {
     SIGNATURES.extensions.get(name).copied()
+}
+
+/// Returns the extension that adds overloads to a function or an operator of `pg_catalog`.
+pub fn overloading_extension(name: &str) -> Option<&'static str> {
+    let overloads = SIGNATURES.operators.get(name).map_or(function_overloads(name), Vec::as_slice);
+    match name {
+        "gen_random_uuid" => Some("pgcrypto"),
+        "=" | "<>" | "<" | "<=" | ">" | ">=" => Some("citext"),
+        _ => overloads.iter().any(|own| own.parameters.contains(&CITEXT)).then_some("citext"),
+    }
+}
+
+/// Returns the extension that has a function or an operator for these types, if the name alone does not show that.
+pub fn extension_of_overload(name: &str, arguments: &[SqlType]) -> Option<&'static str> {
+    match arguments {
+        [SqlType::CITEXT, ..] => overloading_extension(name),
+        [SqlType::TEXT, SqlType::TEXT] if crate::trigrams::compares_texts(name) => Some("pg_trgm"),
+        _ => None,
+    }
 }
 
 /// Lists the names of all functions and aggregates in alphabetical order.

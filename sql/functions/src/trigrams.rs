@@ -53,6 +53,11 @@ pub(crate) fn declare(table: &mut Signatures) {
     });
 }
 
+/// Returns whether the extension has this function or operator for two texts.
+pub(crate) fn compares_texts(name: &str) -> bool {
+    MEASURES.iter().chain(&TESTS).any(|(own, _)| *own == name)
+}
+
 fn real(number: f32) -> Datum {
     Datum::Float(number.into())
 }

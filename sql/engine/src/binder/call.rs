@@ -2,7 +2,7 @@
 
 use sql_functions::{
     ResolvedFunction, comparison_type, extension_of_function, is_aggregate, is_set_returning,
-    resolve_function, resolve_variadic,
+    overloading_extension, resolve_function, resolve_variadic,
 };
 use sql_syntax::ast::CallExpr;
 use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType};
@@ -14,12 +14,14 @@ use super::{
     defined_calls::DefinedCall,
     error_at,
     from::column_in_slot,
+    select::SORT_KEYS,
     spanner::{is_shared_function, refuse_commit_timestamp},
     types_of,
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
 use crate::{
     plan::{AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SpecialFunction, StoredFunction},
+    schema::DatabaseSchema,
     system::{CATALOG_SETS, find_function},
 };
 
@@ -143,12 +145,13 @@ impl Binder<'_> {
                     self.add_set_call(at, |_| Ok((call, modifier)))
                 }
                 Some(DefinedCall { call, modifier, .. }) => Ok(call_value(call, modifier, at)),
-                None => check_form(call, at).and_then(|()| self.built_in_call(call, arguments, at)),
+                None => check_form(&self.state.schema, call, at)
+                    .and_then(|()| self.built_in_call(call, arguments, at)),
             };
         }
         let is_defined_aggregate = !self.defined_aggregates(call).is_empty();
         if !is_defined_aggregate {
-            check_form(call, at)?;
+            check_form(&self.state.schema, call, at)?;
         }
         if is_window_call(call) {
             return self.window_call(call, at);
@@ -278,6 +281,7 @@ impl Binder<'_> {
         values: Vec<Typed>,
         at: usize,
     ) -> SqlResult<Typed> {
+        self.note_overload(function.name, &function.arguments, at);
         self.bind_arguments(function, values).map(|(call, modifier)| call_value(call, modifier, at))
     }
 
@@ -319,6 +323,7 @@ impl Binder<'_> {
         if call.is_distinct {
             arguments.iter().try_for_each(|value| self.require_comparable(value))?;
         }
+        self.note_overload(function.name, &function.arguments, at);
         let (mut bound, modifier) = self.bind_arguments(function, arguments)?;
         if let Some(rows) = CATALOG_SETS.iter().find(|set| set.name == bound.function.name) {
             bound.arguments = vec![Scalar::System(CatalogFunction(rows), bound.arguments)];
@@ -387,7 +392,10 @@ impl Binder<'_> {
             (&other.call, other.is_distinct, &other.order, &other.filter)
                 == (&aggregate.call, aggregate.is_distinct, &aggregate.order, &aggregate.filter)
         };
-        let slot = match aggregates.iter().find(is_same) {
+        // Each aggregate makes its own volatile calls, but a sort key stands for the equal output.
+        let is_shared = outer.0 == SORT_KEYS
+            || !aggregate.call.arguments.iter().chain(&aggregate.filter).any(Scalar::is_volatile);
+        let slot = match aggregates.iter().find(is_same).filter(|_| is_shared) {
             Some(same) => same.slot,
             None => {
                 let slot = self.allocate(1)?.start;
@@ -483,7 +491,7 @@ pub(super) fn call_value(call: Call, modifier: i32, at: usize) -> Typed {
 }
 
 /// Fails if a call names the wrong schema, or has a clause that its function does not accept.
-pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
+pub(super) fn check_form(schema: &DatabaseSchema, call: &CallExpr, at: usize) -> SqlResult<()> {
     refuse_commit_timestamp(call, at)?;
     let name = &call.name.name;
     let home = match name.as_str() {
@@ -492,12 +500,14 @@ pub(super) fn check_form(call: &CallExpr, at: usize) -> SqlResult<()> {
         _ => "pg_catalog",
     };
     // The functions of an extension are in whichever namespace has the extension.
-    if let Some(namespace) = call
-        .name
-        .schema
-        .as_ref()
-        .filter(|namespace| *namespace != home && extension_of_function(name).is_none())
-    {
+    let has_overloads = |namespace: &str| {
+        overloading_extension(name)
+            .and_then(|own| schema.extension(own))
+            .is_some_and(|oid| schema.namespace_name(oid) == namespace)
+    };
+    if let Some(namespace) = call.name.schema.as_ref().filter(|namespace| {
+        *namespace != home && extension_of_function(name).is_none() && !has_overloads(namespace)
+    }) {
         return Err(error_at(
             SqlState::UNDEFINED_FUNCTION,
             format!("function {namespace}.{name} does not exist"),

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::plan::{Call, Comparison, ElementTest, Quantified, Rows, Scalar, SpecialFunction, SubqueryKind};
 
-fn is_row(expr: &Expr) -> bool {
+pub(super) fn is_row(expr: &Expr) -> bool {
     matches!(expr.kind, ExprKind::Row(_))
 }
 
@@ -130,6 +130,7 @@ impl Binder<'_> {
             return self.comparable_in_googlesql(left, right).map(|pair| pair.map(|value| value.scalar));
         }
         let to = comparison_type(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
+        self.note_overload(symbol, &[to, to], at);
         self.require_similar_rows([&left, &right])?;
         let collation = Derivation::of([&left, &right]).map_err(|error| error.at(at))?;
         let mut convert = |value: Typed| match comparison_cast(value.sql_type, to) {
@@ -249,6 +250,7 @@ impl Binder<'_> {
                 Ok(if each.len() == 1 { each.remove(0) } else { Scalar::Or(each) })
             });
         };
+        self.note_overload("=", &[to, to], at);
         // A literal is the name of an object, although OIDs are compared.
         let is_name = |value: &Typed| value.sql_type == SqlType::UNKNOWN && to == SqlType::OID;
         let convert = |value: Typed| {
@@ -314,6 +316,7 @@ impl Binder<'_> {
         };
         let (test, left_type, element_type) =
             Self::element_test(symbol, left.sql_type, element).map_err(|error| error.at(at))?;
+        self.note_overload(symbol, &[left_type, element_type], at);
         if element_type.is_array {
             let message = format!("could not find array type for data type {element_type}");
             return Err(error_at(SqlState::UNDEFINED_OBJECT, message, at));
@@ -363,6 +366,7 @@ impl Binder<'_> {
         check_quantified(symbol, [&left, &right], at)?;
         let (mut test, left_type, element_type) =
             Self::element_test(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
+        self.note_overload(symbol, &[left_type, element_type], at);
         if !is_all && test == ElementTest::Compare(Comparison::Equal) {
             test = ElementTest::Search;
         }

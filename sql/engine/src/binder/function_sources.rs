@@ -62,7 +62,8 @@ impl Binder<'_> {
                     }
                     call_value(call, modifier, at)
                 }
-                None => check_form(call, at).and_then(|()| self.built_in_call(call, arguments, at))?,
+                None => check_form(&self.state.schema, call, at)
+                    .and_then(|()| self.built_in_call(call, arguments, at))?,
             }
         } else if let Some(filler) = row_filler(item.name) {
             let (bound, modifier) = self.filling_call(&filler, call, item)?;
@@ -98,7 +99,7 @@ impl Binder<'_> {
         call: &CallExpr,
         item: FunctionItem<'_>,
     ) -> SqlResult<(Call, i32)> {
-        check_form(call, item.position)?;
+        check_form(&self.state.schema, call, item.position)?;
         let alias = item
             .alias
             .filter(|alias| !alias.types.is_empty())
@@ -111,7 +112,7 @@ impl Binder<'_> {
     }
 
     fn built_in_set_calls(&mut self, call: &CallExpr, at: usize) -> SqlResult<Vec<(Call, i32)>> {
-        check_form(call, at)?;
+        check_form(&self.state.schema, call, at)?;
         if call.over.is_some() {
             return Err(error_at(
                 SqlState::WINDOWING_ERROR,

@@ -4,9 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use sql_functions::extension_of_overload;
 use sql_types::{MAX_NAME_BYTES, SqlType, quote_identifier, write_stored};
 
-use super::{Output, Typed, scope::NamedRelation};
+use super::{Binder, Output, Typed, scope::NamedRelation};
 use crate::{
     plan::Scalar,
     stored_expression::{Piece, StoredExpression},
@@ -35,6 +36,8 @@ pub(super) struct Notes {
     pub(super) sequences: BTreeSet<u32>,
     /// The OID of the user's function that each call names.
     pub(super) functions: BTreeMap<usize, u32>,
+    /// The extension of each operator or function that has one for its types. The key also has the symbol or the name.
+    extensions: BTreeMap<(usize, String), &'static str>,
     aliases: BTreeSet<String>,
 }
 
@@ -55,7 +58,22 @@ pub(super) struct NotedColumn {
     pub(super) sql_type: SqlType,
 }
 
+impl Binder<'_> {
+    /// Records the extension that has an operator or a function for these types, if there is one.
+    pub(super) fn note_overload(&mut self, name: &str, arguments: &[SqlType], at: usize) {
+        if let Some(notes) = &mut self.notes
+            && let Some(extension) = extension_of_overload(name, arguments)
+        {
+            notes.extensions.insert((at, name.to_owned()), extension);
+        }
+    }
+}
+
 impl Notes {
+    pub(super) fn extension(&self, name: &str, at: usize) -> Option<&'static str> {
+        self.extensions.get(&(at, name.to_owned())).copied()
+    }
+
     /// Returns the stored form of a text of GoogleSQL that has read these slots. With `is_of_table`, they are columns of its table.
     pub(super) fn written(&self, text: &str, slots: &[usize], is_of_table: bool) -> StoredExpression {
         let columns = BTreeSet::from_iter(slots).into_iter().filter_map(|slot| match self.slots.get(slot) {

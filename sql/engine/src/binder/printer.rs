@@ -10,6 +10,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlType, cast, count_steps, quote_id
 
 use super::{
     Binder, Typed,
+    comparison::is_row,
     definitions::TRIGGER_ROWS,
     notes::{NotedRelation, Notes, POLICY_ROW},
     resolve_type,
@@ -270,9 +271,8 @@ impl Printer<'_> {
         self.binder.stack.check()?;
         count_steps(32)?;
         match &expr.kind {
-            kind if has_operator(kind) => {
-                self.enclosed(needs_parentheses(kind, place), |printer| printer.operation(kind))?
-            }
+            kind if has_operator(kind) => self
+                .enclosed(needs_parentheses(kind, place), |printer| printer.operation(kind, expr.position))?,
             ExprKind::Literal(literal) => self.literal(literal, expr.position)?,
             ExprKind::Column(_) | ExprKind::Star(_) => self.reference(expr.position)?,
             ExprKind::Array(elements) => self.arguments("ARRAY[", elements, "]")?,
@@ -349,16 +349,35 @@ impl Printer<'_> {
         self.pieces.push(Piece::Value(sql_type, stored));
     }
 
-    fn infix(&mut self, left: &Expr, symbol: &str, right: &Expr) -> SqlResult<()> {
+    /// Prints an operator between spaces.
+    fn symbol(&mut self, symbol: &str, extension: Option<&str>) {
+        self.text(" ");
+        match extension {
+            Some(name) => {
+                self.pieces.push(Piece::Operator { extension: name.to_owned(), symbol: symbol.to_owned() })
+            }
+            None => self.text(symbol),
+        }
+        self.text(" ");
+    }
+
+    /// Returns the extension of the operator at a position. The fields of a row may need operators of several namespaces.
+    fn extension(&self, left: &Expr, symbol: &str, at: usize) -> Option<&'static str> {
+        self.notes.extension(symbol, at).filter(|_| !is_row(left))
+    }
+
+    fn infix(&mut self, left: &Expr, symbol: &str, extension: Option<&str>, right: &Expr) -> SqlResult<()> {
         self.operand(left, Place::Operand(symbol, true))?;
-        self.text(&format!(" {symbol} "));
+        self.symbol(symbol, extension);
         self.operand(right, Place::Operand(symbol, false))
     }
 
-    fn operation(&mut self, kind: &ExprKind) -> SqlResult<()> {
+    fn operation(&mut self, kind: &ExprKind, at: usize) -> SqlResult<()> {
         let not = |is_negated: &bool| if *is_negated { "NOT " } else { "" };
         match kind {
-            ExprKind::Operator { symbol, left: Some(left), right } => self.infix(left, symbol, right),
+            ExprKind::Operator { symbol, left: Some(left), right } => {
+                self.infix(left, symbol, self.extension(left, symbol, at), right)
+            }
             ExprKind::Operator { symbol, right, .. } => {
                 self.text(&format!("{symbol} "));
                 self.operand(right, Place::Other)
@@ -366,7 +385,7 @@ impl Printer<'_> {
             ExprKind::Chain { first, links } => {
                 self.operand(first, Place::Other)?;
                 links.iter().try_for_each(|link| {
-                    self.text(&format!(" {} ", link.symbol));
+                    self.symbol(&link.symbol, self.notes.extension(&link.symbol, link.position));
                     self.operand(&link.right, Place::Other)
                 })
             }
@@ -387,46 +406,57 @@ impl Printer<'_> {
                     .map(|()| self.text(&format!(" IS {}{word}", not(is_negated))))
             }
             ExprKind::IsDistinct { left, right, is_negated } => {
-                self.infix(left, &format!("IS {}DISTINCT FROM", not(is_negated)), right)
+                self.infix(left, &format!("IS {}DISTINCT FROM", not(is_negated)), None, right)
             }
             ExprKind::Between { operand, low, high, is_negated: false, is_symmetric: false }
                 if matches!(operand.kind, ExprKind::Column(_)) =>
             {
-                self.enclosed(false, |printer| printer.infix(operand, ">=", low))?;
+                self.enclosed(false, |printer| {
+                    printer.infix(operand, ">=", printer.notes.extension(">=", at), low)
+                })?;
                 self.text(" AND ");
-                self.enclosed(false, |printer| printer.infix(operand, "<=", high))
+                self.enclosed(false, |printer| {
+                    printer.infix(operand, "<=", printer.notes.extension("<=", at), high)
+                })
             }
             ExprKind::Between { operand, low, high, is_negated, is_symmetric } => {
                 self.infix(
                     operand,
                     &format!("{}BETWEEN{}", not(is_negated), if *is_symmetric { " SYMMETRIC" } else { "" }),
+                    None,
                     low,
                 )?;
                 self.text(" AND ");
                 self.operand(high, Place::Other)
             }
-            ExprKind::InList { operand, list, is_negated } => self.in_list(operand, list, *is_negated),
+            ExprKind::InList { operand, list, is_negated } => self.in_list(operand, list, *is_negated, at),
             ExprKind::QuantifiedArray { left, symbol, quantifier, array } => {
                 self.operand(left, Place::Other)?;
-                let word = if *quantifier == Quantifier::All { "ALL" } else { "ANY" };
-                self.arguments(&format!(" {symbol} {word} ("), std::slice::from_ref(array), ")")
+                self.symbol(symbol, self.extension(left, symbol, at));
+                self.arguments(
+                    if *quantifier == Quantifier::All { "ALL (" } else { "ANY (" },
+                    std::slice::from_ref(array),
+                    ")",
+                )
             }
             ExprKind::QuantifiedQuery { left, symbol, quantifier, query } => {
                 self.operand(left, Place::Other)?;
-                match (symbol.as_str(), quantifier) {
-                    ("=", Quantifier::Any) => self.subquery(" IN (", query),
-                    (_, Quantifier::Any) => self.subquery(&format!(" {symbol} ANY ("), query),
-                    (_, Quantifier::All) => self.subquery(&format!(" {symbol} ALL ("), query),
+                let extension = self.extension(left, symbol, at);
+                if (symbol.as_str(), *quantifier, extension) == ("=", Quantifier::Any, None) {
+                    return self.subquery(" IN (", query);
                 }
+                self.symbol(symbol, extension);
+                self.subquery(if *quantifier == Quantifier::All { "ALL (" } else { "ANY (" }, query)
             }
             _ => Err(SqlError::internal("the expression has no operator")),
         }
     }
 
-    fn in_list(&mut self, operand: &Expr, list: &[Expr], is_negated: bool) -> SqlResult<()> {
+    fn in_list(&mut self, operand: &Expr, list: &[Expr], is_negated: bool, at: usize) -> SqlResult<()> {
+        let extension = self.extension(operand, "=", at);
         let symbol = if is_negated { "<>" } else { "=" };
         if let [only] = list {
-            return self.infix(operand, symbol, only);
+            return self.infix(operand, symbol, extension, only);
         }
         self.operand(operand, Place::Other)?;
         // An array cannot have rows or arrays as its elements, and all need one type.
@@ -436,11 +466,11 @@ impl Printer<'_> {
             }
             _ => false,
         };
-        match (list.iter().all(is_element), is_negated) {
-            (true, false) => self.arguments(" = ANY (ARRAY[", list, "])"),
-            (true, true) => self.arguments(" <> ALL (ARRAY[", list, "])"),
-            (false, _) => self.arguments(if is_negated { " NOT IN (" } else { " IN (" }, list, ")"),
+        if extension.is_none() && !list.iter().all(is_element) {
+            return self.arguments(if is_negated { " NOT IN (" } else { " IN (" }, list, ")");
         }
+        self.symbol(symbol, extension);
+        self.arguments(if is_negated { "ALL (ARRAY[" } else { "ANY (ARRAY[" }, list, "])")
     }
 
     fn call(&mut self, call: &CallExpr) -> SqlResult<()> {
@@ -462,9 +492,9 @@ impl Printer<'_> {
                 self.arguments(&format!("{}(", name.to_uppercase()), list, ")")
             }
             (name, _) => {
-                self.pieces.extend(
-                    extension_of_function(name).map(|extension| Piece::Extension(extension.to_owned())),
-                );
+                let extension =
+                    extension_of_function(name).or(self.notes.extension(name, call.name.position));
+                self.pieces.extend(extension.map(|extension| Piece::Extension(extension.to_owned())));
                 let schema = if super::spanner::is_shared_function(call) { "spanner." } else { "" };
                 self.text(&format!("{schema}{}", quote_identifier(name)));
                 self.call_arguments(call)

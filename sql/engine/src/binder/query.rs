@@ -94,8 +94,16 @@ impl Binder<'_> {
             }
             bound.node = self.first_with_ties(bound.node, offset.as_ref(), count)?;
         }
+        // The rows before an offset make their volatile calls too.
+        let mut values = Vec::new();
+        for output in
+            bound.outputs.iter_mut().filter(|output| offset.is_some() && output.value.scalar.is_volatile())
+        {
+            let slot = self.allocate(1)?.start;
+            values.push((slot, std::mem::replace(&mut output.value.scalar, Scalar::Slot(slot))));
+        }
         Ok(BoundQuery {
-            node: NodeKind::Limit { input: Box::new(bound.node), offset, count }.into(),
+            node: NodeKind::Limit { input: Box::new(bound.node.computing(values)), offset, count }.into(),
             ..bound
         })
     }

@@ -20,6 +20,9 @@ use crate::{
 /// Maximum number of columns of a result, as in PostgreSQL.
 pub(super) const MAX_OUTPUTS: usize = 1664;
 
+/// Names the clauses whose keys may repeat an output.
+pub(super) const SORT_KEYS: &str = "ORDER BY or DISTINCT ON";
+
 /// The bound clauses of a `SELECT` after `WHERE`.
 struct Clauses {
     outputs: Vec<Output>,
@@ -174,6 +177,7 @@ impl Binder<'_> {
         if self.is_googlesql() && (select.having.is_some() || !query.order_by.is_empty()) {
             self.level().aliases.clone_from(&outputs);
         }
+        self.level().clause = SORT_KEYS;
         // Each key is compared with the outputs, and with the keys of the other clauses.
         let comparisons = outputs.len() + query.order_by.len() + select.group_by.len();
         let mut key = |expr: &Expr, clause| {

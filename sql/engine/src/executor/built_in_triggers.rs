@@ -1,20 +1,14 @@
 //! Runs the trigger functions that PostgreSQL has built in.
 
 use sql_functions::resolve_function;
-use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, parse_text, write_stored};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, parse_text};
 
 use super::Executor;
 use crate::{
     interruption::RunResult,
+    rows::stored_form,
     schema::{SKIP_REDUNDANT_UPDATES, Table, Trigger, UPDATE_VECTOR},
 };
-
-/// Returns the stored form of a row, which also differs for equal values such as 1.0 and 1.00.
-fn stored_form(table: &Table, row: &[Datum]) -> Vec<u8> {
-    let mut stored = Vec::new();
-    table.live_columns().for_each(|(position, _)| write_stored(&row[position], &mut stored));
-    stored
-}
 
 /// Returns the position of a column whose type passes a test.
 fn column_of_type(table: &Table, name: &str, fits: impl Fn(SqlType) -> bool) -> SqlResult<usize> {
@@ -41,7 +35,8 @@ impl Executor<'_> {
         if trigger.function == SKIP_REDUNDANT_UPDATES {
             let old =
                 old.ok_or_else(|| misused("suppress_redundant_updates_trigger: must be called on update"))?;
-            return Ok(stored_form(table, old) != stored_form(table, new));
+            let columns = || table.live_columns().map(|(position, _)| position);
+            return Ok(stored_form(columns(), old) != stored_form(columns(), new));
         }
         let [target, config, sources @ ..] = &trigger.arguments[..] else {
             return Err(misused(

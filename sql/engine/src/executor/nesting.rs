@@ -44,6 +44,8 @@ pub(super) struct Nesting<'a> {
     pub(super) trigger_depth: usize,
     /// The position of the [`RunningStatement`] whose start decides which rows this statement sees.
     pub(super) read_view: Option<usize>,
+    /// `true` if the statement is `CALL` or `DO`, and all its callers may end the transaction.
+    pub(super) may_end_transaction: bool,
     /// Measures the stack that was used since the client's statement began.
     pub(super) start: StackLimit,
 }

@@ -16,7 +16,7 @@ use crate::{
     interruption::RunResult,
     keys::{prefix_range, reference_key, storage_prefix},
     plan::{Layout, TableRules},
-    rows::StoredRow,
+    rows::{StoredRow, stored_form},
     schema::{DatabaseSchema, ForeignKey, ForeignKeyAction, Index, Table},
 };
 
@@ -41,6 +41,15 @@ enum Event {
 
 fn differ(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
     columns.iter().any(|position| old[*position] != new[*position])
+}
+
+/// Returns whether the update of a parent concerns its children. A cascade also copies an equal value, such as a `citext` in another case.
+fn changes_parent_key(key: &ForeignKey, old: &[Datum], new: &[Datum]) -> bool {
+    let stored = |row| stored_form(key.parent_columns.iter().copied(), row);
+    match key.on_update {
+        ForeignKeyAction::Cascade => stored(old) != stored(new),
+        _ => differ(&key.parent_columns, old, new),
+    }
 }
 
 /// Returns whether a NULL among the `columns` keeps a row from having a parent or children. In an interleaved table, NULL matches NULL.
@@ -97,9 +106,7 @@ impl Executor<'_> {
         self.queue_after_row(rules, [old.as_ref().map(|old| &old.values[..]), Some(&new.values)], assigned)?;
         for (child, position) in &rules.children {
             let key = &child.foreign_keys[*position];
-            if let Some(old) =
-                old.as_ref().filter(|old| differ(&key.parent_columns, &old.values, &new.values))
-            {
+            if let Some(old) = old.as_ref().filter(|old| changes_parent_key(key, &old.values, &new.values)) {
                 self.enqueue(
                     ReferenceTask {
                         child,

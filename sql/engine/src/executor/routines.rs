@@ -7,6 +7,7 @@ mod cursors;
 mod errors;
 mod interpreter;
 mod loops;
+mod procedures;
 mod session;
 mod statements;
 
@@ -21,7 +22,7 @@ use self::{
 };
 pub(crate) use self::{
     compiled::{RoutineCache, compile_function},
-    interpreter::Suspended,
+    procedures::Suspended,
 };
 use super::{Executor, triggers::TriggerCall};
 use crate::{
@@ -94,12 +95,6 @@ impl Executor<'_> {
     pub(super) fn run_block(&self, body: &str) -> RunResult<Datum> {
         let routine = Arc::new(Routine::of_block(body, self)?);
         Interpreter::new(self, RoutineFrame::new(routine, Vec::new(), SqlType::VOID.into(), None)).run()
-    }
-
-    /// Goes on with a procedure or a block after it has ended its transaction. Returns the values of its outputs.
-    pub(super) fn resume(&self, suspended: &Suspended) -> RunResult<Vec<Datum>> {
-        let result = Interpreter::new(self, suspended.frame.clone()).run()?;
-        Ok(if let Datum::Record(outputs) = result { outputs.values().to_vec() } else { Vec::new() })
     }
 
     /// Calls the function of a trigger, and returns its row or NULL.

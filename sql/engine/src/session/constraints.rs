@@ -1,5 +1,7 @@
 //! Keeps the deferred checks of a transaction, and runs them for `SET CONSTRAINTS` and before the commit.
 
+use std::sync::{Arc, Weak};
+
 use sql_syntax::ast::QualifiedName;
 use sql_types::SqlResult;
 
@@ -11,14 +13,14 @@ use crate::{
 
 /// The checks that wait for the commit, in the order of their causes.
 pub(super) struct DeferredChecks {
-    list: Vec<DeferredCheck>,
+    list: Arc<Vec<DeferredCheck>>,
     bytes: usize,
     memory: Reservation,
 }
 
 impl DeferredChecks {
     pub(super) fn new(memory: &QueryMemory) -> DeferredChecks {
-        DeferredChecks { list: Vec::new(), bytes: 0, memory: memory.reservation() }
+        DeferredChecks { list: Arc::default(), bytes: 0, memory: memory.reservation() }
     }
 
     /// Returns the position for [`DeferredChecks::roll_back_to`].
@@ -26,9 +28,14 @@ impl DeferredChecks {
         self.list.len()
     }
 
+    /// Lets a statement read the checks until they change. A strong reference would make each change copy them.
+    pub(super) fn share(&self) -> Weak<Vec<DeferredCheck>> {
+        Arc::downgrade(&self.list)
+    }
+
     pub(super) fn add(&mut self, checks: Vec<DeferredCheck>) -> SqlResult<()> {
         self.bytes += checks.iter().map(DeferredCheck::memory_bytes).sum::<usize>();
-        self.list.extend(checks);
+        Arc::make_mut(&mut self.list).extend(checks);
         self.memory.resize(self.bytes)
     }
 
@@ -38,7 +45,7 @@ impl DeferredChecks {
 
     /// Removes and returns the checks from `first` on that pass `test`. The next addition returns their memory to the pool.
     fn take(&mut self, first: usize, test: impl Fn(&DeferredCheck) -> bool) -> Vec<DeferredCheck> {
-        let taken: Vec<_> = self.list.extract_if(first.., |check| test(check)).collect();
+        let taken: Vec<_> = Arc::make_mut(&mut self.list).extract_if(first.., |check| test(check)).collect();
         self.bytes -= taken.iter().map(DeferredCheck::memory_bytes).sum::<usize>();
         taken
     }

@@ -171,6 +171,7 @@ impl SqlSession {
         attempts.may_end_transaction =
             may_retry && matches!(prepared.statement(), Some(Statement::Call(_) | Statement::Do(_)));
         attempts.sequence_values = self.sequence_values.clone();
+        attempts.earlier_checks = self.block().deferred_checks.share();
         loop {
             let result = self.run_until_valid(Work::Statement(prepared), &mut attempts).await;
             let block = self.block();

@@ -1,5 +1,6 @@
 //! Spells defaults, indexes and constraints as SQL.
 
+use sql_functions::extension_of_overload;
 use sql_types::{quote_identifier, quote_literal};
 
 use super::{names::Names, session_state::SessionState};
@@ -152,7 +153,15 @@ pub(super) fn constraint_text(state: &SessionState, constraint: Constraint<'_>, 
 
 fn exclusion_text(state: &SessionState, table: &Table, index: &Index, is_pretty: bool) -> String {
     let part = |(place, operator): &(usize, String)| {
-        format!("{} WITH {operator}", key_text(state, table, &index.columns[*place], is_pretty))
+        let column = &index.columns[*place];
+        // The other methods have no operator class for `citext`, and use that of `text`.
+        let extension = extension_of_overload(operator, &[column.sql_type(table); 2])
+            .filter(|_| matches!(index.method.as_deref(), None | Some("hash")));
+        format!(
+            "{} WITH {}",
+            key_text(state, table, column, is_pretty),
+            state.operator_text(extension, operator)
+        )
     };
     let (method, parts) =
         (index.method.as_deref().unwrap_or("btree"), Vec::from_iter(index.operators.iter().map(part)));

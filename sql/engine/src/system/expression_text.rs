@@ -60,6 +60,7 @@ impl SessionState {
                 }
                 Piece::Function(oid) if constants.is_some() => format!("{FUNCTION_BY_OID}.\"{oid}\""),
                 Piece::OwnTable if constants.is_some() => quote_identifier(OWN_TABLE),
+                Piece::Operator { symbol, .. } if constants.is_some() => symbol.clone(),
                 Piece::Alias(name) if self.piece_text(table, name) == text[last_start..] => continue,
                 _ => self.piece_text(table, piece),
             };
@@ -82,6 +83,7 @@ impl SessionState {
                 self.names().function_name(*oid).unwrap_or_else(|| format!("\"{oid} (dropped)\""))
             }
             Piece::Extension(name) => self.extension_prefix(name),
+            Piece::Operator { extension, symbol } => self.operator_text(Some(extension), symbol),
             Piece::OwnTable => quote_identifier(&table.name),
             Piece::Value(..) => String::new(),
             Piece::Alias(name) => format!(" AS {}", self.piece_text(table, name)),
@@ -115,6 +117,12 @@ impl SessionState {
         hidden.map_or(String::new(), |namespace| {
             format!("{}.", quote_identifier(self.schema.namespace_name(namespace)))
         })
+    }
+
+    /// Spells an operator, with the namespace of its extension unless the search path has that namespace.
+    pub(super) fn operator_text(&self, extension: Option<&str>, symbol: &str) -> String {
+        let prefix = extension.map_or(String::new(), |name| self.extension_prefix(name));
+        if prefix.is_empty() { symbol.to_owned() } else { format!("OPERATOR({prefix}{symbol})") }
     }
 
     /// Spells a type after `::`, where `character` and `bit` alone would have the length 1.

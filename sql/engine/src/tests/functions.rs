@@ -134,3 +134,14 @@ async fn a_row_is_never_read_with_the_columns_of_a_later_definition() {
         "42804"
     );
 }
+
+#[tokio::test]
+async fn other_languages_and_extensions_are_refused_with_their_names() {
+    let mut session = super::TestEngine::new(crate::Settings::default()).session().await;
+    for (start, name) in
+        [("CREATE FUNCTION f() RETURNS int AS '1' LANGUAGE", "plv8"), ("CREATE EXTENSION", "postgis")]
+    {
+        let error = execute(&mut session, &format!("{start} {name}")).await.unwrap_err();
+        assert!(error.code.to_string() == "0A000" && error.message.contains(name), "{error}");
+    }
+}

@@ -658,6 +658,7 @@ pub struct GrantStatement {
     pub kind: ObjectKind,
     pub target: GrantTarget,
     pub grantees: Vec<RoleName>,
+    pub has_grant_option: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]

@@ -81,12 +81,20 @@ impl Parser<'_> {
             parser.eat("group");
             parser.parse_role_name()
         })?;
-        self.refuse_any(&format!("{command} .. "), &["with grant option", "granted by"])?;
+        let has_grant_option = !is_revoke && self.eat_phrase("with grant option");
+        self.refuse_any(&format!("{command} .. "), &["granted by"])?;
         // No grant depends on another, so `CASCADE` and `RESTRICT` mean the same.
         if is_revoke {
             self.parse_cascade();
         }
-        Ok(SchemaStatement::Grant(GrantStatement { is_revoke, privileges, kind, target, grantees }))
+        Ok(SchemaStatement::Grant(GrantStatement {
+            is_revoke,
+            privileges,
+            kind,
+            target,
+            grantees,
+            has_grant_option,
+        }))
     }
 
     fn parse_privilege(&mut self) -> SqlResult<String> {

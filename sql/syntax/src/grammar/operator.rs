@@ -1,6 +1,6 @@
 //! Parses operators by their precedence.
 
-use sql_types::{SqlError, SqlResult};
+use sql_types::SqlResult;
 
 use super::build::{build_binary, build_call, build_cast};
 use crate::ast::{ChainLink, Expr, ExprKind, IsTest, Literal, Quantifier};
@@ -189,16 +189,12 @@ impl Parser<'_> {
         Ok(Expr { kind: ExprKind::Operator { symbol, left: None, right: Box::new(right) }, position })
     }
 
-    /// Parses an operator's symbol, alone or as `OPERATOR(pg_catalog.symbol)`.
-    fn parse_symbol(&mut self) -> SqlResult<String> {
+    /// Parses an operator's symbol, alone or as `OPERATOR(schema.symbol)`. Users cannot define operators, so the schema has no effect.
+    pub(super) fn parse_symbol(&mut self) -> SqlResult<String> {
         let is_enclosed = self.eat_clause("operator", "(")?;
         if is_enclosed && self.is_name_at(0) {
-            let position = self.position();
-            let schema = self.parse_name()?;
+            self.parse_name()?;
             self.expect(".")?;
-            if schema != "pg_catalog" {
-                return Err(SqlError::unsupported("an operator outside pg_catalog").at(position));
-            }
         }
         if self.kind() != TokenKind::Operator {
             return Err(self.syntax_error());
@@ -247,7 +243,7 @@ impl Parser<'_> {
     }
 
     /// Parses `COLLATE name`. All collations are in `pg_catalog`, so another namespace stays a part of the name.
-    pub(super) fn parse_collation(&mut self) -> SqlResult<String> {
+    pub(crate) fn parse_collation(&mut self) -> SqlResult<String> {
         self.expect("collate")?;
         let name = self.parse_object_name()?;
         Ok(match name.schema.filter(|schema| schema != "pg_catalog") {

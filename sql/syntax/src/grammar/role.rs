@@ -51,7 +51,9 @@ impl Parser<'_> {
         let (is_member, roles) = (self.advance() == "grant", self.parse_list(Self::parse_name)?);
         self.expect(if is_member { "to" } else { "from" })?;
         let members = self.parse_list(Self::parse_role_name)?;
-        self.refuse_any("a membership ", &["with admin option", "granted by"])?;
+        self.refuse_any("a membership ", &["with admin option"])?;
+        // `pg_dumpall` names the grantor, which has no effect in PostgreSQL 15.
+        self.eat_phrase("granted by").then(|| self.parse_role_name()).transpose()?;
         Ok(Statement::Role { name: None, action: RoleAction::SetMembers { roles, members, is_member } })
     }
 

@@ -265,9 +265,10 @@ impl Parser<'_> {
         let columns = self.parse_enclosed_list(|parser| {
             let column = parser.parse_indexed_column()?;
             parser.expect("with")?;
-            match parser.peek() {
-                "=" | "<>" | "&&" | "-|-" => Ok((column, parser.advance().to_owned())),
-                _ => Err(parser.unsupported("this operator in an exclusion constraint")),
+            let (position, symbol) = (parser.position(), parser.parse_symbol()?);
+            match symbol.as_str() {
+                "=" | "<>" | "&&" | "-|-" => Ok((column, symbol)),
+                _ => Err(SqlError::unsupported("this operator in an exclusion constraint").at(position)),
             }
         })?;
         let included = self.parse_included()?;

@@ -45,7 +45,11 @@ impl Compiler<'_, '_> {
         }
         let is_constant = self.parser.eat("constant");
         let source = Some(self.parser.parse_type_source()?);
-        self.parser.refuse("collate", "a variable with COLLATE")?;
+        if self.parser.peek() == "collate"
+            && !matches!(&*self.parser.parse_collation()?, "C" | "POSIX" | "default")
+        {
+            return Err(self.parser.unsupported("a variable with the collation of a locale"));
+        }
         let is_not_null = self.parser.eat_clause("not", "null")?;
         let has_value = [":=", "=", "default"].iter().any(|word| self.parser.eat(word));
         let value = has_value.then(|| self.expression(&[])).transpose()?;

@@ -40,7 +40,7 @@ fn a_missing_feature_is_refused_by_name() {
         ("create or replace rule r", "CREATE RULE"),
         ("create temp recursive view v (a) as select 1", "CREATE TEMPORARY RECURSIVE VIEW"),
         ("grant select (a) on t to u", "a privilege on single columns"),
-        ("grant all on t to u with grant option", "GRANT .. WITH GRANT OPTION"),
+        ("grant all on t to u granted by v", "GRANT .. GRANTED BY"),
         ("revoke grant option for all on t from u", "REVOKE GRANT OPTION FOR"),
         ("create table t (a int primary key deferrable)", "a deferrable primary key"),
         ("create table t (a money)", "type money"),

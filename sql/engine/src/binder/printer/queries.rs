@@ -3,6 +3,7 @@
 //! The stored form does not depend on names that may change. It qualifies each column, expands each `*`, names outputs by
 //! their numbers, and has `ON` in place of `USING` and `NATURAL`.
 
+use sql_functions::{comparison_type, extension_of_overload};
 use sql_syntax::ast::{
     CallExpr, Distinct, Expr, ExprKind, FrameClause, FromItem, GroupingKind, Join, JoinCondition, JoinKind,
     OrderItem, Query, QueryBody, Select, SetOperation, WindowSpec, WithClause,
@@ -341,12 +342,12 @@ impl<'a> Printer<'a> {
             }
             (_, None) => self.text(" ON true"),
             (_, Some(pairs)) => {
-                for (place, pair) in pairs.iter().enumerate() {
-                    for (value, start) in pair.iter().zip([if place == 0 { " ON " } else { " AND " }, " = "])
-                    {
-                        self.text(start);
-                        self.column(&value.scalar, value.sql_type)?;
-                    }
+                for (place, [left, right]) in pairs.iter().enumerate() {
+                    self.text(if place == 0 { " ON " } else { " AND " });
+                    self.column(&left.scalar, left.sql_type)?;
+                    let compared = comparison_type("=", left.sql_type, right.sql_type)?;
+                    self.symbol("=", extension_of_overload("=", &[compared; 2]));
+                    self.column(&right.scalar, right.sql_type)?;
                 }
             }
         }

@@ -2,7 +2,7 @@
 
 use core_types::ReadTier;
 use sql_syntax::ast::{QualifiedName, SchemaStatement, Statement};
-use sql_types::{SqlError, SqlResult, SqlState, count_long_work};
+use sql_types::{SqlError, SqlResult, SqlState, count_long_work, count_steps};
 
 use crate::{
     command_names::{command_name, must_run_alone},
@@ -54,7 +54,7 @@ impl Executor<'_> {
             .map(|()| self.effects.borrow_mut().subscriptions.push((is_listen, channel.cloned())))
     }
 
-    /// Changes the modes, and runs the checks of the client's current statement that are no longer deferred.
+    /// Changes the modes, and runs the checks that are no longer deferred.
     fn set_constraints(&self, names: &[QualifiedName], are_deferred: bool) -> RunResult<()> {
         let state = SessionState {
             constraint_modes: self.state.constraint_modes.after(
@@ -64,12 +64,13 @@ impl Executor<'_> {
             )?,
             ..self.state.copy()
         };
+        let earlier = self.attempts.earlier_checks.upgrade().unwrap_or_default();
+        count_steps(earlier.len())?;
         // The checks stay in the list, because a handler may undo what lets them pass now.
         let due = Vec::from_iter(
-            self.effects
-                .borrow()
-                .deferred_checks
+            earlier
                 .iter()
+                .chain(&self.effects.borrow().deferred_checks)
                 .filter(|check| !are_deferred && check.is_due(&state))
                 .cloned(),
         );

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use sql_syntax::{
     ast::Statement,
-    plpgsql::{AssignedPlace, PlacePart, Source, Sql, Step},
+    plpgsql::{AssignedPlace, Source, Sql, Step},
 };
 use sql_types::{Datum, RecordField, SqlError, SqlState, SqlType, count_steps};
 
@@ -67,13 +67,6 @@ impl RoutineFrame {
             caught,
         }
     }
-}
-
-/// A procedure or a block that waits until the session has ended its transaction.
-pub(crate) struct Suspended {
-    pub(super) frame: RoutineFrame,
-    /// `false` for `ROLLBACK`.
-    pub(crate) is_commit: bool,
 }
 
 pub(super) struct Interpreter<'r, 'e> {
@@ -147,6 +140,7 @@ impl<'r, 'e> Interpreter<'r, 'e> {
                 self.assign(target, value, sql_type)?;
             }
             Step::Perform(source) => self.run_counted(source).map(drop)?,
+            Step::Run { source, .. } if self.call_scope().is_some() => return self.run_call(source),
             Step::Run { source, targets, is_strict } => self.run_into(source, targets, *is_strict)?,
             Step::Jump(next) => self.frame.next = *next,
             Step::JumpUnless(condition, next) => {
@@ -193,7 +187,9 @@ impl<'r, 'e> Interpreter<'r, 'e> {
                 self.add_to_set(value)?;
             }
             Step::ReturnQuery(source) => return self.return_query(source),
-            Step::EndTransaction(is_commit) => return self.suspend(*is_commit).map(|()| Some(Datum::Null)),
+            Step::EndTransaction(is_commit) => {
+                return self.end_transaction(*is_commit).map(|()| Some(Datum::Null));
+            }
         }
         Ok(None)
     }
@@ -206,7 +202,7 @@ impl<'r, 'e> Interpreter<'r, 'e> {
         }
     }
 
-    fn run_counted(&mut self, source: &Source) -> RunResult<StatementResult> {
+    pub(super) fn run_counted(&mut self, source: &Source) -> RunResult<StatementResult> {
         let result = self.run_source(source)?;
         self.count(result.count.unwrap_or(0), result.count.is_some() && matches!(source, Source::Static(_)));
         Ok(result)
@@ -215,11 +211,6 @@ impl<'r, 'e> Interpreter<'r, 'e> {
     fn run_into(&mut self, source: &Source, targets: &[AssignedPlace], is_strict: bool) -> RunResult<()> {
         let mut result = self.run_counted(source)?;
         let fail = |code, message: &str| Err(SqlError::new(code, message).into());
-        let statement = if let Source::Static(Sql { statement: Ok(statement), scope, .. }) = source {
-            Some((&**statement, *scope))
-        } else {
-            None
-        };
         let Some(fields) = result.fields() else {
             return if targets.is_empty() {
                 Ok(())
@@ -228,31 +219,14 @@ impl<'r, 'e> Interpreter<'r, 'e> {
             };
         };
         let (count, row) = (result.rows.count, result.rows.drain().next().transpose()?);
-        let is_change = statement.is_some_and(|(statement, _)| {
-            statement.is_query_or_change() && !matches!(statement, Statement::Query(_))
-        });
-        match statement {
-            Some((Statement::Call(_), scope)) if targets.is_empty() => {
-                // Each column has the dotted name of the variable that was its argument.
-                for (field, value) in fields.iter().zip(row.unwrap_or_default()) {
-                    let path = Vec::from_iter(field.name.split('.').map(str::to_owned));
-                    let Some((variable, rest)) = self.routine.program.find(scope, &path)? else { continue };
-                    self.assign(
-                        &AssignedPlace {
-                            variable,
-                            path: rest.iter().cloned().map(PlacePart::Field).collect(),
-                        },
-                        value,
-                        field.sql_type,
-                    )?;
-                }
-                Ok(())
-            }
+        let is_change = matches!(source, Source::Static(Sql { statement: Ok(statement), .. })
+            if statement.is_query_or_change() && !matches!(**statement, Statement::Query(_)));
+        match count {
             _ if targets.is_empty() => {
                 fail(SqlState::SYNTAX_ERROR, "query has no destination for result data")
             }
-            _ if count == 0 && is_strict => fail(SqlState::NO_DATA_FOUND, "query returned no rows"),
-            _ if count > 1 && (is_strict || is_change) => {
+            0 if is_strict => fail(SqlState::NO_DATA_FOUND, "query returned no rows"),
+            2.. if is_strict || is_change => {
                 fail(SqlState::TOO_MANY_ROWS, "query returned more than one row")
             }
             _ => self.assign_row(targets, fields, row),
@@ -320,33 +294,5 @@ impl<'r, 'e> Interpreter<'r, 'e> {
             self.add_to_set(value)?;
         }
         is_single.then(|| self.result_of_value(Datum::Null, SqlType::TEXT)).transpose()
-    }
-
-    /// Asks the session to end the transaction, and then to go on with the next instruction.
-    fn suspend(&mut self, is_commit: bool) -> RunResult<()> {
-        let is_plain = self
-            .routine
-            .function
-            .as_ref()
-            .is_none_or(|own| own.is_procedure && !own.is_security_definer && own.settings.is_empty());
-        let message = if !self.executor.attempts.may_end_transaction || !is_plain {
-            "invalid transaction termination"
-        } else if self.executor.locals().is_some() {
-            "only the procedure that the client has called can end the transaction"
-        } else if self
-            .routine
-            .program
-            .handlers
-            .iter()
-            .any(|handler| handler.instructions.contains(&(self.frame.next - 1)))
-        {
-            "cannot end the transaction while a subtransaction is active"
-        } else {
-            self.frame.block_starts.clear();
-            self.executor.effects.borrow_mut().suspended =
-                Some(Box::new(Suspended { frame: self.frame.clone(), is_commit }));
-            return Ok(());
-        };
-        Err(SqlError::new(SqlState::INVALID_TRANSACTION_TERMINATION, message).into())
     }
 }

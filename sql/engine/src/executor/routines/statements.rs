@@ -81,9 +81,16 @@ impl Interpreter<'_, '_> {
         // Only a volatile function sees what the statement that calls it has changed.
         let read_view = outer.read_view.filter(|_| !self.is_volatile());
         let trigger_depth = outer.trigger_depth + usize::from(self.table.is_some());
+        let may_end_transaction = self.call_scope().is_some() && self.may_end_transaction();
         self.executor.nested(
             self.state(),
-            Nesting { locals: Some(locals), read_view, trigger_depth, start: outer.start },
+            Nesting {
+                locals: Some(locals),
+                read_view,
+                trigger_depth,
+                may_end_transaction,
+                start: outer.start,
+            },
             body,
         )
     }
