@@ -14,8 +14,8 @@ mod s3_tools;
 mod several_protocols;
 mod spanner_clients;
 mod spark;
+mod sql_comparisons;
 mod sql_frameworks;
-mod sql_regression;
 mod sql_speed;
 mod zipkin;
 
@@ -89,7 +89,10 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         ["spark"] => return exit_code(spark::run(root, None)),
         ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
         ["sql-frameworks", rest @ ..] => return exit_code(sql_frameworks::run(root, rest)),
-        ["sql-regression", rest @ ..] => return exit_code(sql_regression::run(root, rest)),
+        ["sql-regression", rest @ ..] => return exit_code(sql_comparisons::run_regression(root, rest)),
+        ["sql-dump", rest @ ..] => {
+            return exit_code(sql_comparisons::run(root, "postgresql_large_dump.py", rest));
+        }
         ["sql-speed", rest @ ..] => return exit_code(sql_speed::run(root, rest)),
         _ => {}
     }

@@ -50,6 +50,7 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask application gcs-go|hdfs-differential|hdfs-spark|hdfs-speed [--nodes 3]
        cargo xtask application sql-speed [plans|orders|tpch|copy|keys] [--binary FILE] [--only NAMES] [--help]
        cargo xtask application sql-frameworks [NAMES] [--binary FILE | --postgresql HOST:PORT]
+       cargo xtask application sql-dump [--megabytes N] [--binary FILE]
        cargo xtask application sql-regression --source FOLDER [SCRIPTS] [--binary FILE] [--record]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
        cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
@@ -79,7 +80,7 @@ application
         Cassandra, or MirrorMaker 2 from Kafka to Holdfast, or eight tools for S3, on one node or three; --etcd, --cql,
         --kafka and --s3 use another server; sql-speed measures the CPU time of statements next to PostgreSQL 15;
         sql-frameworks runs Rails, Airflow, dbt and other programs that use PostgreSQL; sql-regression compares the
-        results of PostgreSQL's regression scripts
+        results of PostgreSQL's regression scripts; sql-dump moves a table of 2 GB from PostgreSQL and back
 sim     runs whole nodes under random faults; --table searches seeds for each injected bug and writes docs/sim.md;
         --servers runs whole servers with simulated sockets, and --commits the model of two-phase commit";
 

@@ -9,7 +9,6 @@ import itertools
 import signal
 import statistics
 import sys
-import tempfile
 import time
 from pathlib import Path
 from typing import NamedTuple
@@ -17,7 +16,7 @@ from typing import NamedTuple
 import psycopg
 
 import postgresql_workloads as workloads
-from postgresql_servers import started_holdfast, started_postgresql
+from postgresql_servers import server_folder, started_holdfast, started_postgresql
 
 # A transaction of Holdfast changes at most 15 MiB of an existing table.
 BATCH_ROWS = 20_000
@@ -358,9 +357,7 @@ def main():
             folder = OPTIONS.folder.resolve()
             folder.mkdir(parents=True, exist_ok=True)
         else:
-            # The user `postgres` may have no access to the workspace.
-            folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="sql-speed-")))
-            folder.chmod(0o755)
+            folder = stack.enter_context(server_folder("sql-speed"))
         their_dsn = OPTIONS.postgresql or stack.enter_context(started_postgresql(folder / "postgresql"))
         node = (OPTIONS.holdfast, OPTIONS.holdfast_pid)
         if not OPTIONS.holdfast:

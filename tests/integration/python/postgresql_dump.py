@@ -1,18 +1,24 @@
-"""Moves a database with `pg_dump`, `psql` and `pg_restore`, by the commands of the page for people who come from PostgreSQL."""
+"""Moves a database with `pg_dump`, `psql` and `pg_restore`, by the commands of the page for people who come from PostgreSQL.
 
+With the argument `postgresql`, it starts a real PostgreSQL 15 as the source and the destination."""
+
+import difflib
 import os
 import re
 import subprocess
+import sys
 import tempfile
 import threading
 from pathlib import Path
 
 from checks import expect, output_of
 from postgresql_checks import HOST, PORT, connect, rows, run_checks, value
+from postgresql_servers import server_folder, started_postgresql
 
 HERE = Path(__file__).parent
 RECORDED = HERE / "observed" / "postgresql_shop.sql"
 PAGE = HERE.parents[2] / "docs" / "postgresql" / "coming-from-postgresql.md"
+ROLES = "CREATE ROLE dump_owner; CREATE ROLE dump_reader"
 db = connect()
 
 
@@ -34,13 +40,43 @@ def content(dump):
     return [line for line in dump.splitlines() if line and not re.match(r"--|SET |\\(un)?restrict", line)]
 
 
-def check_the_commands_of_the_page_keep_the_dump_of_postgresql():
-    db.execute("CREATE ROLE dump_owner; CREATE ROLE dump_reader")
-    urls = {name.upper(): create(name) for name in ["old", "new", "other"]}
-    output_of("psql", "--no-psqlrc", "--set=ON_ERROR_STOP=1", f"--file={RECORDED}", urls["OLD"])
+def run_commands_of_page(urls):
+    """Moves the database `OLD` to `NEW`, and from there to `OTHER`."""
     section = PAGE.read_text().split("## Moving data")[1].split("\n## ")[0]
     for script in re.findall(r"```sh\n(.*?)```", section, re.DOTALL):
         shell(script, **urls)
+
+
+def move_from_postgresql_and_back():
+    with server_folder("pg-dump") as folder, started_postgresql(folder / "data") as server:
+        urls = {"OLD": f"{server} dbname=old", "NEW": create("new"), "OTHER": f"{server} dbname=other"}
+        psql = ["psql", "--no-psqlrc", "--set=ON_ERROR_STOP=1"]
+        db.execute(ROLES)
+        output_of(*psql, "-c", ROLES, "-c", "CREATE DATABASE old", "-c", "CREATE DATABASE other", server)
+        output_of(*psql, f"--file={HERE / 'postgresql_hotel.sql'}", f"--file={RECORDED}", urls["OLD"])
+        run_commands_of_page(urls)
+        dumps = [content(output_of("pg_dump", urls[name])) for name in ["OLD", "OTHER"]]
+        expect(list(difflib.unified_diff(*dumps, n=0)), [])
+
+
+def check_pg_dumpall_restores_roles_and_databases():
+    url = create("whole")
+    db.execute("CREATE ROLE staff; CREATE ROLE ann LOGIN IN ROLE staff")
+    output_of("psql", "--no-psqlrc", "-c", "CREATE TABLE t AS SELECT 7 n; GRANT SELECT ON t TO staff", url)
+    dump = output_of("pg_dumpall", "--no-role-passwords", "--no-security-labels", f"--dbname={url}")
+    for statement in ["DROP DATABASE whole", "DROP ROLE ann", "DROP ROLE staff"]:
+        db.execute(statement)
+    # The dump creates the role of the session too, which is not in the store.
+    shell('grep -v "ROLE postgres" <<< "$DUMP" | psql --no-psqlrc "$URL"', DUMP=dump, URL=url.replace("/whole", "/postgres"))
+    with connect(dbname="whole") as whole:
+        expect(rows(whole, "SELECT n, has_table_privilege('ann', 't', 'SELECT') FROM t"), [(7, True)])
+
+
+def check_the_commands_of_the_page_keep_the_dump_of_postgresql():
+    db.execute(ROLES)
+    urls = {name.upper(): create(name) for name in ["old", "new", "other"]}
+    output_of("psql", "--no-psqlrc", "--set=ON_ERROR_STOP=1", f"--file={RECORDED}", urls["OLD"])
+    run_commands_of_page(urls)
     wanted = content(RECORDED.read_text())
     for name, url in urls.items():
         dumped = content(output_of("pg_dump", url))
@@ -88,4 +124,4 @@ def check_a_copy_in_batches_fires_its_triggers_once():
     expect(rows(db, "SELECT * FROM calls ORDER BY size"), [("BEFORE", 0), ("AFTER", 12000)])
 
 
-run_checks(globals())
+run_checks({"check_postgresql": move_from_postgresql_and_back} if sys.argv[1:] == ["postgresql"] else globals())

@@ -48,9 +48,12 @@ def only_commits_notify():
 def a_listener_that_takes_nothing_is_disconnected():
     session, _ = listener(NODES[1], "flood")
     session.execute("BEGIN")
-    for _ in range(5):
+    # This one is outside a transaction, but never reads its socket.
+    idle, _ = listener(NODES[1], "flood")
+    for _ in range(7):
         db.execute("SELECT pg_notify('flood', n || repeat('x', 7900)) FROM generate_series(1, 900) n")
     fails(lambda: soon("the session ends", lambda: not session.execute("SELECT")), "57P01")
+    soon("the idle session ends", lambda: not rows(db, "SELECT 1 FROM pg_stat_activity WHERE pid = %s", [idle.info.backend_pid]), 60)
 
 
 def each_commit_notifies_once_and_in_order():

@@ -8,13 +8,12 @@ import collections
 import contextlib
 import re
 import sys
-import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
 from psycopg import pq
 
-from postgresql_servers import started_holdfast, started_postgresql
+from postgresql_servers import server_folder, started_holdfast, started_postgresql
 from psql_scripts import statements
 
 RECORDS = Path(__file__).resolve().parents[2] / "applications/sql-regression"
@@ -190,9 +189,7 @@ def main():
     scripts = {name: script_statements(name) for name in (["test_setup", *OPTIONS.scripts] if OPTIONS.scripts else listed)}
     heading = "| script | " + " | ".join(OUTCOMES) + " |\n|---|" + "--:|" * len(OUTCOMES)
     with contextlib.ExitStack() as stack:
-        # The user `postgres` may have no access to the workspace.
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="sql-regression-")))
-        folder.chmod(0o755)
+        folder = stack.enter_context(server_folder("sql-regression"))
         with started_postgresql(folder / "alone") as dsn:
             codes = expected_codes(dsn, scripts)
         our_dsn, _ = stack.enter_context(started_holdfast(OPTIONS.binary, folder / "holdfast"))

@@ -7,11 +7,21 @@ import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import time
+from pathlib import Path
 
 DEBIAN_PROGRAMS = "/usr/lib/postgresql/15/bin"
 POSTGRESQL_SETTINGS = "max_parallel_workers_per_gather=0 max_parallel_maintenance_workers=0 jit=off autovacuum=off"
 OTHER_PROTOCOLS = "cql zookeeper etcd kafka spanner s3 gcs hdfs webhdfs".split()
+
+
+@contextlib.contextmanager
+def server_folder(name):
+    """Yields a temporary folder that the user `postgres` can reach. That user may have no access to the workspace."""
+    with tempfile.TemporaryDirectory(prefix=f"{name}-") as folder:
+        os.chmod(folder, 0o755)
+        yield Path(folder)
 
 
 @contextlib.contextmanager

@@ -196,7 +196,7 @@ fn listeners_get_each_notification_once_and_in_order_while_the_leader_is_killed(
     program.expect("kill", 3 * LIMIT);
     let metric = |name| http::metric(cluster.nodes[(leader + 1) % 3].http(), &format!("holdfast_sql_{name}"));
     assert!(metric("listeners") >= 1.0 && metric("notifications_delivered_total") >= 50.0);
-    assert_eq!(metric("listeners_disconnected_total"), 1.0);
+    assert!(metric("listeners_disconnected_total") >= 1.0);
     cluster.nodes[leader].kill();
     program.tell("done");
     assert_eq!(program.finish().last().unwrap(), "done");
@@ -226,6 +226,15 @@ fn procrastinate_runs_each_job_once_while_the_leader_is_killed() {
 fn a_database_moves_in_and_out_with_pg_dump() {
     if is_installed("pg_dump") {
         passes("postgresql_dump.py");
+    }
+}
+
+#[test]
+fn pg_dump_moves_a_database_from_postgresql_and_back_unchanged() {
+    need_python!();
+    if is_installed("/usr/lib/postgresql/15/bin/initdb") {
+        let server = Server::start("postgresql-round-trip");
+        assert_eq!(Program::run(&server, "postgresql_dump.py", &["postgresql"]), ["done"]);
     }
 }
 
