@@ -1,10 +1,7 @@
-//! Serves the HTTP API: `/health`, `/ready`, `/metrics`, the data for `holdfast status`, `nodes`, `groups`, `settings`,
-//! `encryption status` and `catalog backup`, the admin commands ([`admin`]), the roles
-//! ([`access`]), and backups ([`backups`]).
+//! Serves the [`console`] and the HTTP API, which [`openapi`] describes: health, metrics, the state of the cluster, the
+//! admin commands ([`admin`]), the roles ([`access`]), [`backups`], and the [`data`] of all protocols.
 //!
-//! Supports `GET`, `HEAD` and `POST`. Only restorations, changes of roles and the start of backups have a body.
-//!
-//! If clients must log in, each request needs credentials ([`HttpCredentials`]). Load balancers have none, so the paths
+//! If clients must log in, each request needs credentials ([`session`]). Load balancers have none, so the paths
 //! in [`PUBLIC_PATHS`] are exempt.
 
 pub(crate) mod access;
@@ -13,22 +10,23 @@ pub(crate) mod backup_problems;
 pub(crate) mod backups;
 pub(crate) mod cluster_health;
 pub(crate) mod cluster_status;
+pub(crate) mod console;
+pub(crate) mod data;
+mod openapi;
+pub(crate) mod responses;
 pub(crate) mod scrape;
+mod session;
 
 use std::{net::IpAddr, sync::Arc};
 
 use api::{Permission, Principal, ResourceName};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind};
-use http::{
-    HeaderMap, Method, StatusCode, Uri,
-    header::{AUTHORIZATION, CONTENT_TYPE, HeaderName, HeaderValue, WWW_AUTHENTICATE},
-    request::Parts,
-};
+use core_types::Error;
+use http::{HeaderMap, Method, StatusCode, Uri, header::HeaderName, request::Parts};
 use metrics_exporter_prometheus::PrometheusHandle;
 use protocol_common::{
-    BodyError, BoxFuture, ClientOrigin, ConnectionLimits, HttpClient, HttpCredentials, HttpRequest,
-    HttpResponse, HttpService, ListenerSetup, LoginRefused, ResponseBody, Shutdown, TlsPolicy, serve_http,
+    BoxFuture, ConnectionLimits, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
+    ResponseHead, Shutdown, TlsPolicy, serve_http,
 };
 
 use self::{
@@ -36,6 +34,9 @@ use self::{
     backups::{BACKUP_PATH, BackupApi, BackupRequest, SNAPSHOTS_PATH},
     cluster_health::{ClusterHealth, STATUS_PATH},
     cluster_status::ClusterStatus,
+    data::{DATA_PATH, DOWNLOADS_PATH, DataApi},
+    responses::{DONE, describe_body_error, describe_error, failure, json, json_of, panicked, respond, text},
+    session::{LOGIN_PATH, SESSION_PATH},
 };
 use crate::{
     client_access::ClientAccess,
@@ -44,18 +45,15 @@ use crate::{
 };
 
 /// Paths that need no login. They reveal only whether the node can serve clients, and whether the cluster is healthy.
-const PUBLIC_PATHS: [&str; 2] = ["/health", "/ready"];
+const PUBLIC_PATHS: [&str; 4] = ["/health", "/ready", openapi::PATH, LOGIN_PATH];
 /// Path of the roles and their permissions.
 const ACCESS_PATH: &str = "/access";
+const PASSWORD_PATH: &str = "/access/password";
 /// Path of the backup of the catalog, which contains the verifiers of all users.
 const CATALOG_PATH: &str = "/catalog";
 /// Header with which an operator's command asks the node to prove that it uses a data directory. Its value is a random
 /// text. The response has the same header with a [`proof_of_run`].
 pub(crate) static RUN_HEADER: HeaderName = HeaderName::from_static("x-holdfast-run");
-/// Response to a request whose task has failed.
-const BUG: &str = "the request failed because of a bug in Holdfast; the log output of the node has details\n";
-/// Values of the header that tells clients how to log in.
-const CHALLENGES: [&str; 2] = ["Basic realm=\"holdfast\", charset=\"UTF-8\"", "Bearer"];
 
 /// Data and functions that all connections of the HTTP API share.
 pub(crate) struct HttpContext {
@@ -91,60 +89,103 @@ pub(crate) fn proof_of_run(run: &str, question: &str) -> String {
 pub(crate) async fn serve(
     listener: runtime::net::Listener,
     http_context: Arc<HttpContext>,
+    data: DataApi,
     limits: ConnectionLimits,
     tls: TlsPolicy,
     shutdown: Shutdown,
 ) {
     let authorizer = http_context.client_access.authenticator.authorizer().clone();
     let setup = ListenerSetup { protocol: "http", listener, limits, tls, authorizer, shutdown };
-    serve_http(setup, Arc::new(HttpApi(http_context))).await;
+    serve_http(setup, Arc::new(HttpApi { context: http_context, data: Arc::new(data) })).await;
 }
 
 /// Answers the requests of all connections.
-struct HttpApi(Arc<HttpContext>);
+#[derive(Clone)]
+struct HttpApi {
+    context: Arc<HttpContext>,
+    data: Arc<DataApi>,
+}
 
 impl HttpService for HttpApi {
     fn host_names(&self) -> &[String] {
-        &self.0.host_names
+        &self.context.host_names
     }
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
-        let http_context = self.0.clone();
+        let api = self.clone();
         Box::pin(async move {
-            let (head, body) = request.into_parts();
-            let max_bytes = body_bytes_max(&head.method, head.uri.path());
-            let question = head.headers.get(&RUN_HEADER).and_then(|question| question.to_str().ok());
-            let proof = question.map(|question| proof_of_run(&http_context.run, question));
-            let mut response = match body.read_all(max_bytes).await {
-                Ok(body) => {
-                    // A task of its own completes a command even if the client disconnects.
-                    let answered = runtime::task::spawn_for_client(async move {
-                        http_context.answer(&client, &head, body).await
-                    });
-                    answered.await.unwrap_or_else(|_| text(StatusCode::INTERNAL_SERVER_ERROR, BUG))
-                }
-                Err(error) => {
-                    let status = match error {
-                        BodyError::TooLong => StatusCode::PAYLOAD_TOO_LARGE,
-                        BodyError::Overloaded => StatusCode::SERVICE_UNAVAILABLE,
-                        BodyError::Broken => StatusCode::BAD_REQUEST,
-                    };
-                    text(status, format!("{error}\n"))
-                }
-            };
-            if let Some(proof) = proof.and_then(|proof| HeaderValue::try_from(proof).ok()) {
-                response.headers_mut().insert(&RUN_HEADER, proof);
-            }
-            response
+            let question = request.headers().get(&RUN_HEADER).and_then(|question| question.to_str().ok());
+            let proof = question.map(|question| proof_of_run(&api.context.run, question));
+            let response = api.route(client, request).await.unwrap_or_else(|error| describe_error(&error));
+            console::protect(response).with_header_if(RUN_HEADER.as_str(), proof)
         })
     }
+}
+
+impl HttpApi {
+    /// Checks the path and the login of a request, and passes the request on.
+    async fn route(self, client: Arc<HttpClient>, request: HttpRequest) -> Result<HttpResponse, Error> {
+        let (method, path, headers) = (request.method(), request.uri().path(), request.headers());
+        let file = console::file(path).filter(|_| [Method::GET, Method::HEAD].contains(method));
+        if let Some(response) = file.or_else(|| openapi::refuse_undescribed(method, path)) {
+            return Ok(response);
+        }
+        if method == Method::POST && !headers.contains_key(ADMIN_HEADER) {
+            return Ok(failure(StatusCode::FORBIDDEN, &format!("a command needs the header {ADMIN_HEADER}")));
+        }
+        if let Some(ticket) = path.strip_prefix(DOWNLOADS_PATH) {
+            return self.data.download(client, ticket).await;
+        }
+        let principal = match PUBLIC_PATHS.contains(&path) {
+            true => Some(Principal::Anonymous),
+            false => self.identify(client.clone(), headers.clone()).await?,
+        };
+        let Some(principal) = principal else { return Ok(session::demand_login(headers)) };
+        if path == SESSION_PATH {
+            return Ok(session::describe(self.context.cluster_status.store(), &self.data, &principal));
+        }
+        if path.starts_with(DATA_PATH) {
+            return self.data.answer(principal, client, request).await;
+        }
+        let (head, body) = request.into_parts();
+        match body.read_all(body_bytes_max(&head.method, head.uri.path())).await {
+            Ok(body) => {
+                to_the_end(async move { self.context.answer(&principal, &client, &head, body).await }).await?
+            }
+            Err(error) => Ok(describe_body_error(error)),
+        }
+    }
+
+    /// Returns `None` if the credentials are missing or wrong. Takes long if the client logs in with a password.
+    async fn identify(
+        &self,
+        client: Arc<HttpClient>,
+        headers: HeaderMap,
+    ) -> Result<Option<Principal>, Error> {
+        let authenticator = self.context.client_access.authenticator.clone();
+        to_the_end(async move {
+            session::identify(&authenticator, &client, &headers)
+                .await
+                .ok()
+                .inspect(|it| client.confirm_login(it))
+        })
+        .await
+    }
+}
+
+/// Completes a command or a login even if the client disconnects.
+fn to_the_end<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> impl Future<Output = Result<T, Error>> {
+    let task = runtime::task::spawn_for_client(work);
+    async { task.await.map_err(|_| panicked()) }
 }
 
 /// Returns the maximum size of a request's body, in bytes. Most requests have none.
 fn body_bytes_max(method: &Method, path: &str) -> usize {
     match path {
         _ if method != Method::POST => 0,
-        ACCESS_PATH => access::BODY_BYTES_MAX,
+        ACCESS_PATH | PASSWORD_PATH | LOGIN_PATH => access::BODY_BYTES_MAX,
         backups::START_PATH => backups::BODY_BYTES_MAX,
         _ if path.starts_with(RESTORE_PATH) => etcd::MAX_SNAPSHOT_PART_BYTES,
         _ if path.starts_with(KEYSPACE_RESTORE_PATH) => cql::MAX_KEYSPACE_STEP_BYTES,
@@ -152,78 +193,23 @@ fn body_bytes_max(method: &Method, path: &str) -> usize {
     }
 }
 
-fn respond(status: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> HttpResponse {
-    let mut response = HttpResponse::new(ResponseBody::full(body));
-    *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    response
-}
-
-fn text(status: StatusCode, body: impl Into<Bytes>) -> HttpResponse {
-    respond(status, "text/plain", body)
-}
-
-fn json(body: String) -> HttpResponse {
-    respond(StatusCode::OK, "application/json", body)
-}
-
-fn describe_error(error: &Error) -> HttpResponse {
-    let status = match error.kind {
-        ErrorKind::NotFound => StatusCode::NOT_FOUND,
-        ErrorKind::Invalid | ErrorKind::Unsupported => StatusCode::BAD_REQUEST,
-        ErrorKind::AlreadyExists | ErrorKind::Conflict => StatusCode::CONFLICT,
-        ErrorKind::PermissionDenied => StatusCode::FORBIDDEN,
-        _ => StatusCode::SERVICE_UNAVAILABLE,
-    };
-    text(status, format!("{error}\n"))
-}
-
-/// Returns the response to a request without a login.
-fn demand_login() -> HttpResponse {
-    let why = "this node answers only users: log in with a name and a password, or with a token\n";
-    let mut response = text(StatusCode::UNAUTHORIZED, why);
-    for challenge in CHALLENGES {
-        response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
-    }
-    response
-}
-
 impl HttpContext {
-    /// Answers a request. Takes long if the client logs in with a password, or if the request is a command.
-    async fn answer(&self, client: &HttpClient, head: &Parts, body: Bytes) -> HttpResponse {
-        let (path, address) = (head.uri.path(), client.peer.ip().to_canonical());
-        let is_command = head.method == Method::POST;
-        if !is_command && ![Method::GET, Method::HEAD].contains(&head.method) {
-            return text(StatusCode::METHOD_NOT_ALLOWED, "only GET, HEAD and POST are allowed\n");
+    async fn answer(
+        &self,
+        principal: &Principal,
+        client: &HttpClient,
+        head: &Parts,
+        body: Bytes,
+    ) -> Result<HttpResponse, Error> {
+        let (authenticator, store) = (&self.client_access.authenticator, self.cluster_status.store());
+        match head.uri.path() {
+            _ if head.method != Method::POST => self.get(&head.uri, principal).await,
+            LOGIN_PATH => session::log_in(authenticator, client, &body).await,
+            PASSWORD_PATH => {
+                access::set_password(store, authenticator, principal, &body).await.map(|()| json(DONE))
+            }
+            path => self.execute(principal, client.peer.ip().to_canonical(), path, &body).await,
         }
-        if is_command && !head.headers.contains_key(ADMIN_HEADER) {
-            return text(StatusCode::FORBIDDEN, format!("a command needs the header {ADMIN_HEADER}\n"));
-        }
-        let principal = match PUBLIC_PATHS.contains(&path) {
-            true => Principal::Anonymous,
-            false => match self.log_in(address, &head.headers).await {
-                Ok(principal) => {
-                    client.confirm_login(&principal);
-                    principal
-                }
-                Err(LoginRefused) => return demand_login(),
-            },
-        };
-        let answer = match is_command {
-            true => self.execute(&principal, address, path, &body).await,
-            false => self.get(&head.uri, &principal).await,
-        };
-        answer.unwrap_or_else(|error| describe_error(&error))
-    }
-
-    async fn log_in(&self, address: IpAddr, headers: &HeaderMap) -> Result<Principal, LoginRefused> {
-        let authenticator = &self.client_access.authenticator;
-        if !authenticator.is_required() {
-            return Ok(Principal::Anonymous);
-        }
-        let credentials = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-        let credentials = credentials.and_then(HttpCredentials::parse).ok_or(LoginRefused)?;
-        credentials.log_in(authenticator, ClientOrigin { protocol: "http", address }).await
     }
 
     /// Answers a `GET` request.
@@ -240,7 +226,7 @@ impl HttpContext {
         let status = &self.cluster_status;
         Ok(match path {
             "/health" => text(StatusCode::OK, "ok\n"),
-            "/ready" if uri.query() == Some("copies") => {
+            "/ready" if uri.query().is_some_and(|query| query.split('=').next() == Some("copies")) => {
                 match self.health.is_healthy_for_anyone().await {
                     true => text(StatusCode::OK, "ready\n"),
                     // The problems name tables and topics, and this path needs no login.
@@ -266,25 +252,21 @@ impl HttpContext {
                     + &of_protocols;
                 respond(StatusCode::OK, "text/plain; version=0.0.4", metrics)
             }
-            STATUS_PATH => json(format!("{}\n", serde_json::json!(self.health.judge().await))),
+            STATUS_PATH => json_of(&self.health.judge().await),
+            openapi::PATH => json(openapi::DESCRIPTION),
             "/nodes" => json(status.nodes()),
             "/groups" => json(status.groups()),
             "/tables" => json(status.tables()),
             "/topics" => json(status.topics()),
             "/settings" => json(status.settings()),
-            crate::logging::LOGGING_PATH => {
-                json(format!("{}\n", serde_json::json!(crate::logging::current())))
-            }
+            crate::logging::LOGGING_PATH => json_of(&crate::logging::current()),
             "/encryption" => json(key_rotation::describe(self.key_rotation.as_deref())),
-            BACKUP_PATH => json(format!("{}\n", serde_json::json!(self.backups.report().await))),
-            SNAPSHOTS_PATH => json(format!("{}\n", self.backups.list_snapshots().await?)),
+            BACKUP_PATH => json_of(&self.backups.report().await),
+            backups::POINTS_PATH => json_of(&self.backups.list_points().await?),
+            SNAPSHOTS_PATH => json_of(&self.backups.list_snapshots().await?),
             ACCESS_PATH => json(access::list(status.store(), principal)),
             CATALOG_PATH => respond(StatusCode::OK, "application/octet-stream", status.backup()),
-            _ => {
-                let paths = "valid paths are /health, /ready, /metrics, /status, /nodes, /groups, /tables, \
-                             /topics, /settings, /logging, /encryption, /backup, /snapshots, /access and /catalog\n";
-                text(StatusCode::NOT_FOUND, paths)
-            }
+            _ => return Err(Error::bug("a described path is not implemented")),
         })
     }
 
@@ -304,13 +286,13 @@ impl HttpContext {
     ) -> Result<HttpResponse, Error> {
         if path == ACCESS_PATH {
             access::change(self.cluster_status.store(), principal, body).await?;
-            return Ok(text(StatusCode::OK, "done\n"));
+            return Ok(json(DONE));
         }
         if let Some(request) = BackupRequest::parse(path, body)? {
             return self.execute_for_backups(principal, address, path, request).await;
         }
         let Some(command) = admin::parse_path(path, body) else {
-            return Ok(text(StatusCode::NOT_FOUND, "unknown command\n"));
+            return Err(Error::not_found("unknown command"));
         };
         let authorizer = self.client_access.authenticator.authorizer();
         authorizer.check(principal, Permission::Alter, &ResourceName::Cluster)?;
@@ -329,7 +311,7 @@ impl HttpContext {
         let body = command
             .execute(principal, &self.cluster_status, &self.clients, key_rotation, sql_checker)
             .await?;
-        Ok(text(StatusCode::OK, body))
+        Ok(json(body))
     }
 
     async fn execute_for_backups(
@@ -356,6 +338,6 @@ impl HttpContext {
                 &format!("POST {path}{}", details.unwrap_or_default()),
             );
         };
-        Ok(json(format!("{}\n", self.backups.execute(request, record).await?)))
+        Ok(json_of(&self.backups.execute(request, record).await?))
     }
 }

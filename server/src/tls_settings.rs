@@ -63,7 +63,7 @@ impl PeerCertificates {
 }
 
 /// The setting `tls` of a client protocol.
-#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, serde::Serialize, PartialEq, Eq)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum TlsSetting {
     /// Plaintext only.

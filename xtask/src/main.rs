@@ -4,6 +4,7 @@
 mod application;
 mod check;
 mod cluster;
+mod console;
 mod fuzz;
 mod go;
 mod java;
@@ -23,11 +24,12 @@ use std::{
     process::ExitCode,
 };
 
-const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy | tidy | unit|sim|it [FILTERS]]
+const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy | tidy | console | unit|sim|it [FILTERS]]
        cargo xtask check [COMMIT]
        cargo xtask promises [PROTOCOLS]
        cargo xtask fuzz [FILTER] [--seconds N]
        cargo xtask tidy
+       cargo xtask console
        cargo xtask python
        cargo xtask java|node|go
        cargo xtask moto|minio
@@ -64,6 +66,7 @@ promises
         repeats the tests of the promises with each protocol alone and 100 MB of its data, on a release build
 fuzz    runs each fuzz target whose name contains FILTER, by default for 120 seconds; see fuzz/README.md
 tidy    checks project rules that the compiler does not check
+console formats the sources of the web console and builds console/dist; needs Node.js
 python  creates the Python environment of the tests and prints the path of its interpreter
 java|node|go
         downloads the clients of the tests for the language and prints their folder
@@ -97,6 +100,7 @@ fn main() -> ExitCode {
             println!("{count}");
             count.exit_code()
         }
+        ["console"] => print_path(console::update(&root())),
         ["python"] => print_path(python::environment(&root())),
         ["java"] => print_path(java::clients(&root())),
         ["node"] => print_path(node::clients(&root())),

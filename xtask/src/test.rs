@@ -25,7 +25,7 @@ use self::{
     report::Report,
     slow_tests::SlowTests,
 };
-use crate::{run, target, tidy};
+use crate::{console, run, target, tidy};
 
 /// The beginnings of the names of tests that need about three minutes of CPU time each, and have shorter relatives. They run only
 /// with `--long` or `--record`, with their part, or in `cargo xtask check`.
@@ -58,6 +58,7 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         ["--long"] => run_long(root, &mut report),
         ["fmt"] => report.step("fmt", || fmt(root)),
         ["tidy"] => report.step("tidy", || tidy::run(root)),
+        ["console"] => report.step("console", || console::check(root)),
         ["clippy"] => report.step("clippy", || clippy(root, ALL_CODE)),
         [name, filters @ ..] => {
             let Some(part) = Part::ALL.into_iter().find(|part| part.name() == *name) else {
@@ -101,6 +102,7 @@ const ALL_CODE: &[&str] = &["--workspace", "--all-targets"];
 pub(crate) fn check_sources(root: &Path, report: &mut Report) {
     report.step("fmt", || fmt(root));
     report.step("tidy", || tidy::run(root));
+    report.step("console", || console::check(root));
     report.step("clippy", || clippy(root, SHIPPED_CODE));
 }
 

@@ -89,7 +89,7 @@ pub(crate) fn assemble<L>(
         RaftTransport::new(transport, node_start.clone(), identity.node, known, peers)
     });
     let state_machines = Arc::new(StateMachinesHandle::new(context.clone()));
-    let reporter = Reporter { context: context.clone(), log: log.clone() };
+    let reporter = Reporter { context: context.clone(), log: log.clone(), disk: env.disk.clone() };
     let catalog = Arc::new(CatalogHandle::new(reporter.clone(), state_machines.clone()));
     let logs = LogsContext::new(
         env,

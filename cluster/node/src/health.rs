@@ -13,12 +13,12 @@ pub(crate) mod tests;
 mod volumes;
 
 use catalog::removal_guard::losses_with;
-use core_types::Error;
+use core_types::{Error, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Node,
-    census::{self, Census},
+    census::{self, Census, report::DiskReport},
 };
 
 /// The health of a cluster, in sentences for its operator.
@@ -28,6 +28,20 @@ pub struct Health {
     pub problems: Vec<String>,
     /// The nodes whose loss even the healthy cluster does not survive, for example with a replication factor of 1.
     pub warnings: Vec<String>,
+    /// The steps against those problems that name no remedy themselves.
+    #[serde(default)]
+    pub advice: Vec<String>,
+    /// The nodes that have reported.
+    #[serde(default)]
+    pub nodes: Vec<NodeUsage>,
+}
+
+/// Says how many Raft groups a node leads, and how full its disk is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeUsage {
+    id: NodeId,
+    leaders: usize,
+    disk: Option<DiskReport>,
 }
 
 impl Node {
@@ -38,8 +52,19 @@ impl Node {
     pub async fn health(&self) -> Result<Health, Error> {
         let (completion, census) = api::completion();
         census::take(&self.node_core.catalog.reporter, completion);
-        Ok(judge(&census.await?))
+        let census = census.await?;
+        Ok(Health { nodes: usage(&census, &*self.store().logs), ..judge(&census) })
     }
+}
+
+fn usage(census: &Census, logs: &dyn api::Logs) -> Vec<NodeUsage> {
+    let partitions = census.topics.iter().flat_map(|topic| &topic.partitions);
+    let leaders = Vec::from_iter(partitions.filter_map(|partition| Some(logs.leader(partition.group)?.node)));
+    let led_by = |id| leaders.iter().filter(|leader| **leader == id).count();
+    let reports = census.reports.iter();
+    reports
+        .map(|(&id, report)| NodeUsage { id, leaders: report.leaders + led_by(id), disk: report.disk })
+        .collect()
 }
 
 fn judge(census: &Census) -> Health {
@@ -57,7 +82,7 @@ fn judge(census: &Census) -> Health {
         problems.push("the leader of the catalog has not answered in time".to_owned());
     }
     let warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
-    Health { problems, warnings }
+    Health { problems, warnings, advice: nodes::advice(census), nodes: Vec::new() }
 }
 
 fn warnings(census: &Census) -> Vec<String> {

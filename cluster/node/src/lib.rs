@@ -124,7 +124,7 @@ pub use chunks::{ChunkFolder, FOLDER as CHUNK_FOLDER};
 pub use cluster_secret::{load_secret, save_secret};
 #[cfg(any(test, feature = "simulator-access"))]
 pub use explain::{explain, grants_vote};
-pub use health::Health;
+pub use health::{Health, NodeUsage};
 pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};
 pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};

@@ -24,6 +24,16 @@ pub struct RecordView<'a> {
     pub value: Option<&'a [u8]>,
     /// The whole record as it is encoded, without its length.
     encoded: &'a [u8],
+    /// The end of `encoded`, after the number of headers.
+    headers: &'a [u8],
+}
+
+impl<'a> RecordView<'a> {
+    /// Returns the name and the value of each header.
+    pub fn headers(&self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
+        let mut reader = Decoder::new(self.headers);
+        std::iter::from_fn(move || Some((field(&mut reader).ok()??, field(&mut reader).ok()?)))
+    }
 }
 
 /// What [`filter`] leaves of a batch.
@@ -136,14 +146,18 @@ pub fn visit<'a>(
         }
         next_delta = delta + 1;
         let (key, value) = (field(&mut record)?, field(&mut record)?);
-        for _ in 0..u64::try_from(short_signed(&mut record)?).map_err(|_| DecodeError("number of headers"))? {
+        let count =
+            u64::try_from(short_signed(&mut record)?).map_err(|_| DecodeError("number of headers"))?;
+        let headers = record.rest();
+        for _ in 0..count {
             field(&mut record)?.ok_or(DecodeError("key of a header"))?;
             field(&mut record)?;
         }
         record.end("end of a record")?;
         let has_append_time = header.attributes & RecordBatchHeader::APPEND_TIME != 0;
         let timestamp = if has_append_time { header.max_timestamp } else { own_timestamp };
-        visit(RecordView { offset: header.base_offset.wrapping_add(delta), timestamp, key, value, encoded });
+        let offset = header.base_offset.wrapping_add(delta);
+        visit(RecordView { offset, timestamp, key, value, encoded, headers });
     }
     records.end("number of records")
 }

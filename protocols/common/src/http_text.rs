@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use jiff::Timestamp;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode, utf8_percent_encode};
 
 /// The bytes that are escaped in a parameter, and in a path. Signatures of S3 depend on these sets.
 const IN_PARAMETER: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -22,6 +22,19 @@ pub fn escape_path(text: &str) -> String {
 /// Decodes the escapes in a part of a URL. Returns `None` unless the result is UTF-8.
 pub fn unescape(text: &str) -> Option<String> {
     percent_decode_str(text).decode_utf8().ok().map(String::from)
+}
+
+/// Turns any bytes into a text. Escapes only `%` and the bytes that are not UTF-8.
+pub fn escape_bytes(bytes: &[u8]) -> String {
+    let chunks = bytes.utf8_chunks();
+    chunks
+        .map(|it| it.valid().replace('%', "%25") + &percent_encode(it.invalid(), IN_PATH).to_string())
+        .collect()
+}
+
+/// Reverses [`escape_bytes`].
+pub fn unescape_bytes(text: &str) -> Vec<u8> {
+    percent_decode_str(text).collect()
 }
 
 /// Decodes `NAME=VALUE&…`. A plus stands for a space. Returns `None` unless the result is UTF-8.

@@ -38,6 +38,7 @@ mod authenticator;
 mod connection;
 mod connection_quota;
 mod counters;
+mod data_browser;
 mod distinguished_name;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
@@ -67,6 +68,7 @@ mod xml_api;
 pub use crate::tls_policy::{TlsPolicy, TlsUpgrade};
 pub use authenticator::{Authenticator, ClientOrigin, LoginRefused, SignatureRefused};
 pub use connection_quota::ConnectionQuota;
+pub use data_browser::{DataBrowser, DataCell, DataFuture, DataPage, DataRequest, DataRow, NameList};
 pub use distinguished_name::{certificate_expiry, certificate_subject, is_distinguished_name};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{

@@ -8,6 +8,7 @@ use runtime::{compute::ComputeQueue, net::Listener};
 
 use crate::{
     authenticator::{Authenticator, LoginRefused},
+    data_browser::DataBrowser,
     http_server::{BoxFuture, HttpClient, HttpService},
     limits::ConnectionLimits,
     protocol::{ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup},
@@ -42,8 +43,26 @@ impl ObjectServer {
         name: &'static str,
         service: fn(ObjectServer) -> Arc<dyn HttpService>,
     ) -> Result<Box<dyn ProtocolSettings>, Error> {
-        let mut settings =
-            Settings { name, service, transfer_bytes: 256 << 20, connections: ConnectionLimits::default() };
+        ObjectServer::configure_with_browser(section, name, service, |_| None)
+    }
+
+    /// Works like [`ObjectServer::configure`]. `browser` will create what shows the objects to the console.
+    ///
+    /// # Errors
+    /// `Invalid` if a setting is out of its range.
+    pub fn configure_with_browser(
+        section: &mut SettingsSection,
+        name: &'static str,
+        service: fn(ObjectServer) -> Arc<dyn HttpService>,
+        browser: fn(ObjectServer) -> Option<Arc<dyn DataBrowser>>,
+    ) -> Result<Box<dyn ProtocolSettings>, Error> {
+        let mut settings = Settings {
+            name,
+            service,
+            browser,
+            transfer_bytes: 256 << 20,
+            connections: ConnectionLimits::default(),
+        };
         section.read("transfer_memory_bytes", &mut settings.transfer_bytes, within(64 << 20, usize::MAX))?;
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         Ok(Box::new(settings))
@@ -65,35 +84,48 @@ impl ObjectServer {
 struct Settings {
     name: &'static str,
     service: fn(ObjectServer) -> Arc<dyn HttpService>,
+    browser: fn(ObjectServer) -> Option<Arc<dyn DataBrowser>>,
     transfer_bytes: usize,
     connections: ConnectionLimits,
 }
 
 impl ProtocolSettings for Settings {
     fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        Arc::new(Configured(*self, setup))
+        let memory = MemoryShares::new(MemoryPool::new(self.transfer_bytes));
+        Arc::new(Configured(*self, setup, memory))
     }
 }
 
-struct Configured(Settings, ProtocolSetup);
+struct Configured(Settings, ProtocolSetup, MemoryShares);
+
+impl Configured {
+    fn server(&self, host: ProtocolHost) -> ObjectServer {
+        let Configured(settings, setup, memory) = self;
+        ObjectServer {
+            protocol: settings.name,
+            store: host.store,
+            authenticator: host.authenticator,
+            setup: setup.clone(),
+            memory: memory.clone(),
+            threads: ComputeQueue::new(2 * runtime::task::cores()),
+        }
+    }
+}
 
 impl ProtocolServer for Configured {
+    fn data_browser(&self, host: ProtocolHost, _: Shutdown) -> Option<Arc<dyn DataBrowser>> {
+        (self.0.browser)(self.server(host))
+    }
+
     fn run_background(self: Arc<Self>, _: ProtocolHost, _: Shutdown) -> BoxFuture<()> {
         Box::pin(async {})
     }
 
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
-        let Configured(settings, setup) = &*self;
+        let Configured(settings, setup, _) = &*self;
         let limits = ConnectionLimits { quota: setup.quota.clone(), ..settings.connections.clone() };
         let (tls, authorizer) = (setup.tls.clone(), host.store.authorizer.clone());
-        let service = (settings.service)(ObjectServer {
-            protocol: settings.name,
-            store: host.store,
-            authenticator: host.authenticator,
-            setup: setup.clone(),
-            memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes)),
-            threads: ComputeQueue::new(2 * runtime::task::cores()),
-        });
+        let service = (settings.service)(self.server(host));
         Box::pin(serve_http(
             ListenerSetup { protocol: settings.name, listener, limits, tls, authorizer, shutdown },
             service,

@@ -13,7 +13,7 @@ use api::{DecidingKeys, IndexEntryBuilder, StateMachine, Store};
 use core_types::{Error, GroupId};
 use runtime::{Clock, Disk, Entropy, net::Listener};
 
-use crate::{Authenticator, BoxFuture, ConnectionQuota, SettingsSection, Shutdown, TlsPolicy};
+use crate::{Authenticator, BoxFuture, ConnectionQuota, DataBrowser, SettingsSection, Shutdown, TlsPolicy};
 
 /// Constant properties of a client protocol.
 #[derive(Debug)]
@@ -109,6 +109,11 @@ pub trait ProtocolServer: Any + Send + Sync {
 
     /// Offers the [shared service](Self::shared_service) of a protocol. Called for each one, before the server runs.
     fn use_service(&self, _service: &dyn Any) {}
+
+    /// Returns what shows the protocol's data to the console. Called once, if the protocol and the HTTP API have listeners.
+    fn data_browser(&self, _host: ProtocolHost, _shutdown: Shutdown) -> Option<Arc<dyn DataBrowser>> {
+        None
+    }
 
     /// Does the work that no client has requested, until `shutdown`. Every node calls this method, even without a
     /// listener, because it may lead the protocol's Raft groups.

@@ -12,6 +12,7 @@
 //! [`system_tables`] answers the queries that drivers send when they connect. `docs/cql/compatibility.md` lists the
 //! supported versions and statements, and what is missing.
 
+mod browser;
 mod clients;
 mod connection;
 mod cql_error;

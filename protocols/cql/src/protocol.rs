@@ -1,10 +1,10 @@
 //! Describes the protocol to the server, and starts the tasks that serve clients.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use api::IndexEntryBuilder;
 use protocol_common::{
-    BoxFuture, ConnectionHandler, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
+    BoxFuture, ConnectionHandler, DataBrowser, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
     ProtocolSetup, ProtocolSpec, Shutdown,
 };
 use runtime::{Clock, Entropy, net::Listener};
@@ -33,12 +33,28 @@ struct CqlProtocol {
     settings: Settings,
     clock: Clock,
     entropy: Entropy,
+    server: OnceLock<Arc<CqlServer>>,
+}
+
+impl CqlProtocol {
+    /// Returns the server that the listener and the console share.
+    fn server(&self, ProtocolHost { store, authenticator, .. }: ProtocolHost) -> Arc<CqlServer> {
+        let (clock, entropy) = (self.clock.clone(), self.entropy.clone());
+        self.server
+            .get_or_init(|| Arc::new(CqlServer::new(store, authenticator, clock, entropy, &self.settings)))
+            .clone()
+    }
 }
 
 impl ProtocolSettings for Settings {
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
         (self.tls, self.limits.quota) = (setup.tls, setup.quota);
-        Arc::new(CqlProtocol { settings: *self, clock: setup.clock, entropy: setup.entropy })
+        Arc::new(CqlProtocol {
+            settings: *self,
+            clock: setup.clock,
+            entropy: setup.entropy,
+            server: OnceLock::new(),
+        })
     }
 }
 
@@ -47,17 +63,19 @@ impl ProtocolServer for CqlProtocol {
         Some(executor::index_entry_builder(self.clock.clone()))
     }
 
+    fn data_browser(&self, host: ProtocolHost, _: Shutdown) -> Option<Arc<dyn DataBrowser>> {
+        Some(self.server(host))
+    }
+
     /// Builds new indexes for the rows of this node.
     fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
         Box::pin(executor::build_indexes(host.store, shutdown))
     }
 
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
-        let ProtocolHost { store, authenticator, .. } = host;
-        let (settings, clock, entropy) = (&self.settings, self.clock.clone(), self.entropy.clone());
-        let (limits, tls) = (settings.limits.clone(), settings.tls.clone());
-        let (events, node_watcher) = (store.catalog.events(), NodeWatcher::new(&*store.catalog));
-        let server = Arc::new(CqlServer::new(store, authenticator, clock, entropy, settings));
+        let (limits, tls) = (self.settings.limits.clone(), self.settings.tls.clone());
+        let (events, node_watcher) = (host.store.catalog.events(), NodeWatcher::new(&*host.store.catalog));
+        let server = self.server(host);
         let notifier = schema_events::notify_subscribers(
             server.subscribers.clone(),
             server.statements.clone(),

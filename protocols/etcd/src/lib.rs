@@ -3,6 +3,7 @@
 //! The keys are a replicated state machine in a Raft group of its own.
 
 mod bbolt;
+mod browser;
 mod call_counters;
 mod calls;
 mod deciding_keys;

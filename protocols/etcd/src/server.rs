@@ -11,7 +11,7 @@ use bytes::Bytes;
 use core_types::{MemoryPool, MemoryShares};
 use prost::Message;
 use protocol_common::{
-    Authenticator, BoxFuture, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
+    Authenticator, BoxFuture, DataBrowser, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
     ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, ResponseBody, Shutdown,
     grpc::{self, Call, GrpcService, MethodKind, Requests, Responses, Status},
     serve_http,
@@ -99,6 +99,10 @@ impl ProtocolServer for EtcdServer {
 
     fn deciding_keys(&self, host: &ProtocolHost, shutdown: Shutdown) -> Option<Arc<dyn DecidingKeys>> {
         Some(self.service(host.store.clone(), host.authenticator.clone(), shutdown))
+    }
+
+    fn data_browser(&self, host: ProtocolHost, shutdown: Shutdown) -> Option<Arc<dyn DataBrowser>> {
+        Some(self.service(host.store, host.authenticator, shutdown))
     }
 
     /// Revokes expired leases and those of dropped users, and removes old history.

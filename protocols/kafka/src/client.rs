@@ -69,11 +69,20 @@ impl Client {
         let login = certificate
             .and_then(certificate_subject)
             .and_then(|subject| authenticator.log_in_with_certificate(origin, &subject));
+        Client::with_login(service, address, context.budget.clone(), login.unwrap_or(Principal::Anonymous))
+    }
+
+    pub(crate) fn with_login(
+        service: Arc<Service>,
+        address: IpAddr,
+        budget: Arc<MemoryBudget>,
+        principal: Principal,
+    ) -> Client {
         Client {
-            principal: ConnectionMutex::new(login.unwrap_or(Principal::Anonymous)),
+            principal: ConnectionMutex::new(principal),
             service,
             address,
-            budget: context.budget.clone(),
+            budget,
             added_partitions: AddedPartitions::default(),
             first_batches: FirstBatches::default(),
             fetches: ConnectionMutex::default(),
@@ -211,7 +220,8 @@ impl Client {
                 let implied = (target.is_some() && !granted.is_empty()).then_some(Permission::Describe);
                 granted.union(implied.into_iter().collect())
             }
-            _ => Permissions::default(),
+            Principal::Node => return resource.applicable(),
+            Principal::Anonymous => Permissions::default(),
         };
         granted.without(target.map(|target| self.denied(target)).unwrap_or_default())
     }

@@ -14,6 +14,7 @@ mod wire;
 mod acl;
 mod added_partitions;
 mod batch_check;
+mod browser;
 mod client;
 mod codec_threads;
 mod connection;

@@ -7,7 +7,7 @@ mod admin;
 mod call;
 mod cluster_admin;
 mod consumers;
-mod counted_read;
+pub(crate) mod counted_read;
 mod fetch;
 mod group_admin;
 mod implicit_add;

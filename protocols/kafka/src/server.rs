@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use api::{StateMachine, Store};
 use core_types::GroupId;
 use protocol_common::{
-    BoxFuture, ListenerSetup, NamedListener, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
-    ProtocolSpec, Shutdown,
+    BoxFuture, DataBrowser, ListenerSetup, NamedListener, ProtocolHost, ProtocolServer, ProtocolSettings,
+    ProtocolSetup, ProtocolSpec, Shutdown,
 };
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, compute::ComputeQueue, net::Listener, task::cores};
@@ -120,6 +120,10 @@ impl KafkaServer {
 impl ProtocolServer for KafkaServer {
     fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
         vec![Box::new(self.groups.clone())]
+    }
+
+    fn data_browser(&self, host: ProtocolHost, shutdown: Shutdown) -> Option<Arc<dyn DataBrowser>> {
+        Some(Arc::new(self.service(host, shutdown)))
     }
 
     /// Removes old records and offsets, and ends the sessions of silent members and the transactions of silent producers.

@@ -161,7 +161,7 @@ impl Client<'_> {
 }
 
 /// Returns the error for a result that cannot be sent after its commit. Clients take other codes for a rollback.
-fn lost_result(cause: &SqlError) -> SqlError {
+pub(crate) fn lost_result(cause: &SqlError) -> SqlError {
     let message = "the statement has committed, but its result cannot be sent";
     SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, message).with_detail(&cause.message)
 }

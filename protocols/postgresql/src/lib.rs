@@ -4,9 +4,10 @@
 //! - `frontend` decodes the messages of clients, and `backend` encodes those of the server.
 //! - `ops` executes the messages: the startup, simple queries, extended queries and COPY.
 //! - `copy_format` reads and writes the three formats of COPY.
-//! - `checker` serves `holdfast check sql`.
+//! - `checker` serves `holdfast check sql`, and `browser` the console.
 
 mod backend;
+mod browser;
 mod cancellation;
 mod checker;
 mod client;

@@ -4,7 +4,7 @@ use std::{any::Any, sync::Arc};
 
 use api::StateMachine;
 use protocol_common::{
-    BoxFuture, ConnectionLimits, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
+    BoxFuture, ConnectionLimits, DataBrowser, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
     ProtocolSetup, ProtocolSpec, Shutdown, TlsPolicy, TlsUpgrade, serve_with_tls_upgrade,
 };
 use runtime::{Entropy, net::Listener};
@@ -12,6 +12,7 @@ use sql::{GROUP, SqlEngine};
 
 use crate::{
     NAME,
+    browser::SqlBrowser,
     cancellation::Cancellations,
     connection,
     frontend::{GSS_REQUEST, TLS_REQUEST},
@@ -75,6 +76,16 @@ impl ProtocolServer for PostgresqlServer {
 
     fn shared_service(&self) -> Option<&dyn Any> {
         Some(&self.engine)
+    }
+
+    fn data_browser(&self, host: ProtocolHost, _: Shutdown) -> Option<Arc<dyn DataBrowser>> {
+        let ProtocolHost { store, authenticator, .. } = host;
+        Some(Arc::new(SqlBrowser {
+            engine: self.engine.clone(),
+            store,
+            authenticator,
+            entropy: self.entropy.clone(),
+        }))
     }
 
     fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {

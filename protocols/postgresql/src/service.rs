@@ -5,9 +5,17 @@ use std::sync::Arc;
 use api::Store;
 use protocol_common::{Authenticator, OperationMetrics, Shutdown};
 use runtime::Entropy;
-use sql::SqlEngine;
+use sql::{PasswordHasher, SqlEngine};
 
 use crate::{NAME, cancellation::Cancellations, frontend::MESSAGE_KINDS};
+
+/// Returns the function with which a session hashes new passwords.
+pub(crate) fn password_hasher(authenticator: Arc<Authenticator>, entropy: Entropy) -> PasswordHasher {
+    Arc::new(move |name, password| {
+        let (authenticator, random) = (authenticator.clone(), entropy.bytes());
+        Box::pin(async move { authenticator.hash_password(&name, &password, random).await })
+    })
+}
 
 pub(crate) struct Service {
     pub(crate) engine: SqlEngine,

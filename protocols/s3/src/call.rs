@@ -50,11 +50,11 @@ impl Call {
         server: Arc<ObjectServer>,
         client: Arc<HttpClient>,
         request: Request,
-        body: RequestBody,
+        body: impl Into<Option<RequestBody>>,
     ) -> Outcome<Call> {
         Ok(Call {
             objects: server.store.object_client(server.authenticator.is_required().then_some(ANONYMOUS))?,
-            body: UploadBody::new(body, &request.sent_headers),
+            body: body.into().map(|body| UploadBody::new(body, &request.sent_headers)).unwrap_or_default(),
             principal: Principal::Anonymous,
             signer: None,
             reservations: Vec::new(),

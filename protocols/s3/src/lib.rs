@@ -12,6 +12,7 @@
 //!
 //! The listener `gcs` uses the same service for Google's XML API. `google` translates that dialect.
 
+mod browser;
 mod call;
 mod checksum;
 mod conditions;

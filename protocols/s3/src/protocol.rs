@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use protocol_common::{ObjectServer, ProtocolSpec, XmlApi};
 
-use crate::{NAME, service::S3Service};
+use crate::{NAME, browser::S3Browser, service::S3Service};
 
 /// The protocol, as the server sees it. The node itself runs the Raft group of the objects.
 pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
@@ -18,6 +18,11 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     has_tls: true,
     example: |address| format!("aws --endpoint-url http://{address} --no-sign-request s3 ls"),
     configure: |section, _| {
-        ObjectServer::configure(section, NAME, |server| Arc::new(S3Service::new(Arc::new(server))))
+        ObjectServer::configure_with_browser(
+            section,
+            NAME,
+            |server| Arc::new(S3Service::new(Arc::new(server))),
+            |server| Some(Arc::new(S3Browser(Arc::new(server)))),
+        )
     },
 };

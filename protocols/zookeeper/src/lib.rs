@@ -15,6 +15,7 @@
 mod access;
 mod acl;
 mod auth;
+mod browser;
 mod client_connection;
 mod ephemeral_type;
 mod errors;

@@ -7,8 +7,8 @@ use bytes::Bytes;
 use core_types::{Error, GroupId};
 use metrics::{Gauge, gauge};
 use protocol_common::{
-    Authenticator, BoxFuture, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup,
-    ProtocolSpec, Shutdown,
+    Authenticator, BoxFuture, DataBrowser, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
+    ProtocolSetup, ProtocolSpec, Shutdown,
 };
 use replicated_state::{GroupClient, jump_ahead};
 use runtime::{Clock, Entropy, net::Listener};
@@ -79,6 +79,10 @@ pub(crate) struct ZooKeeperServer {
 impl ProtocolServer for ZooKeeperServer {
     fn state_machines(&self) -> Vec<Box<dyn StateMachine>> {
         vec![self.state_machine()]
+    }
+
+    fn data_browser(&self, host: ProtocolHost, _: Shutdown) -> Option<Arc<dyn DataBrowser>> {
+        Some(Arc::new(self.service(host.store, host.authenticator)))
     }
 
     /// Closes expired sessions and those of dropped users, and deletes expired znodes.

@@ -16,6 +16,7 @@ mod expiring_znodes;
 mod lookup;
 mod operation_error;
 mod prefetch;
+mod scan;
 mod subtree_count;
 mod undo_log;
 mod znode;

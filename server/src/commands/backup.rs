@@ -2,9 +2,7 @@
 
 use std::{future::Future, time::Duration};
 
-use backup::{
-    BackupFault, ListedPoint, PointHistory, ScheduleChange, Target, Trust, format_duration, format_time,
-};
+use backup::{BackupFault, ScheduleChange, Target, format_duration, format_time};
 use clap::Subcommand;
 use core_types::{Error, ErrorKind};
 use serde_json::json;
@@ -20,7 +18,7 @@ use crate::{
     exit::{ExitError, ExitReason, system},
     http_api::{
         backup_problems,
-        backups::{START_PATH, STOP_PATH, StartedBackups},
+        backups::{START_PATH, STOP_PATH, StartedBackups, read_points},
     },
     report::{self, say},
     units::size_text,
@@ -176,35 +174,16 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
 }
 
 async fn list(url: &str) -> Result<(), Error> {
-    let target = Target::open(url).await?;
-    let trust = Trust::default();
-    let PointHistory { cluster, listed: mut points, lost_ms, .. } =
-        PointHistory::read(&target, &trust).await?;
+    let (cluster, points) = read_points(url).await?;
     let cluster = format!("{cluster:032x}");
-    points.extend(lost_ms.iter().map(|&time_ms| ListedPoint { time_ms, ..ListedPoint::default() }));
-    points.sort_by_key(|point| point.time_ms);
-    points.dedup_by_key(|point| point.time_ms);
-    let state = |point: &ListedPoint| match (point.is_uploaded(), point.is_complete) {
-        _ if lost_ms.contains(&point.time_ms) => "lost",
-        (false, _) => "unfinished",
-        (true, false) => "incomplete",
-        (true, true) => "complete",
-    };
-    let nodes = |point: &ListedPoint| point.parts.keys().copied().collect::<Vec<_>>();
     if report::is_json() {
-        let describe = |point: &ListedPoint| {
-            let time = format_time(point.time_ms);
-            json!({ "time": time, "nodes": nodes(point), "bytes": point.bytes, "state": state(point) })
-        };
-        report::record(
-            json!({ "cluster": cluster, "points": points.iter().map(describe).collect::<Vec<_>>() }),
-        );
+        report::record(json!({ "cluster": cluster, "points": points }));
         return Ok(());
     }
     let mut rows = vec![["time", "nodes", "size", "state"].map(str::to_owned)];
-    for point in &points {
-        let nodes = nodes(point).iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-        rows.push([format_time(point.time_ms), nodes, size_text(point.bytes), state(point).to_owned()]);
+    for point in points {
+        let nodes = point.nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        rows.push([point.time, nodes, size_text(point.bytes), point.state.to_owned()]);
     }
     report::show(format!("restore points of cluster {cluster}\n\n{}", table(&rows)));
     Ok(())

@@ -1,14 +1,19 @@
 //! Implements `holdfast demo`: a cluster on one machine, whose nodes can be killed, paused and isolated.
 //!
 //! Each node is a process of its own. Like an orchestrator, the demo starts all nodes with the same `--join` and the
-//! same token. For each node, a ZooKeeper client ([`prober`]) and CQL clients ([`row_prober`]) use this node all the
-//! time, so that users see what works. The faults are real: nodes are killed with SIGKILL, paused with SIGSTOP, or
-//! isolated from the other nodes.
+//! same token. Clients of ZooKeeper ([`prober`]), CQL ([`row_prober`]) and other protocols ([`protocol_prober`]) use
+//! each node all the time. The terminal ([`screen`]) and a web page ([`web`]) show what works. The faults are real:
+//! nodes are killed with SIGKILL, paused with SIGSTOP, or isolated from the other nodes.
 
 mod cql_client;
+mod frames;
+mod kafka_client;
 mod prober;
+mod protocol_prober;
 mod row_prober;
 mod screen;
+mod sql_client;
+mod web;
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -27,8 +32,10 @@ use runtime::{
 use tls::JoinToken;
 
 use self::{
+    protocol_prober::ProtocolProber,
     row_prober::RowProber,
-    screen::{NodeCondition, ObservedNode, Screen},
+    screen::{NodeCondition, ObservedNode, Probe, Screen},
+    web::WebPage,
 };
 use crate::{
     exit::{ExitError, ExitReason, system},
@@ -98,7 +105,9 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
     };
     // This thread ends only with the process, because nothing can wake it while it waits for a key.
     drop(runtime::task::spawn_thread("holdfast-keys", read_keys).map_err(system)?);
-    let mut screen = Screen::new(terminal::is_terminal(), clock.time_since_boot());
+    let web_page = WebPage::start(options.from).await?;
+    let mut screen = Screen::new(terminal::is_terminal(), web_page.address, clock.time_since_boot());
+    screen.begin();
     let mut selected = 0;
     loop {
         let stop = runtime::time::timeout(FRAME, signals.recv()).await;
@@ -109,10 +118,13 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
         for key in keys {
             match key {
                 b'1'..=b'9' if usize::from(key - b'1') < nodes.len() => selected = usize::from(key - b'1'),
-                b'k' => nodes[selected].kill_or_start()?,
-                b'p' => nodes[selected].pause_or_resume(),
-                b'c' => nodes[selected].isolate_or_reconnect(),
-                _ => {}
+                _ => nodes[selected].press(key)?,
+            }
+        }
+        for (index, action) in web_page.clicks.try_iter() {
+            // The second of two quick clicks must not undo the first.
+            if let Some(key) = web::actions(&nodes[index].observed()).get(&*action) {
+                nodes[index].press(*key)?;
             }
         }
         for node in &mut nodes {
@@ -120,6 +132,7 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
         }
         let observed_nodes: Vec<ObservedNode> = nodes.iter().map(Node::observed).collect();
         screen.show(&observed_nodes, selected, clock.time_since_boot());
+        web_page.show(&observed_nodes, &screen, clock.time_since_boot());
     }
     drop(keyboard);
     screen.end();
@@ -208,12 +221,14 @@ impl Node {
         let program = ChildProcess::start_self(&arguments, &log).map_err(system)?;
         let (zookeeper, cql) =
             (addresses.of(Protocol::of(&zookeeper::PROTOCOL)), addresses.of(Protocol::of(&cql::PROTOCOL)));
-        let observed = Arc::new(Mutex::new(ObservedNode::new(number, zookeeper, cql)));
-        drop(runtime::task::spawn(prober::watch(
-            addresses.of(Protocol::Http),
-            observed.clone(),
-            clock.clone(),
-        )));
+        let http = addresses.of(Protocol::Http);
+        let observed = Arc::new(Mutex::new(ObservedNode::new(number, zookeeper, cql, http)));
+        drop(runtime::task::spawn(prober::watch(http, observed.clone(), clock.clone())));
+        for probe in Probe::ALL {
+            let (observed_node, clock) = (observed.clone(), clock.clone());
+            let prober = ProtocolProber { probe, node: number, addresses, observed_node, clock };
+            drop(runtime::task::spawn(prober.run()));
+        }
         Ok(Node {
             node_addresses: addresses,
             arguments,
@@ -229,12 +244,24 @@ impl Node {
         ObservedNode { node_condition: self.node_condition, ..self.observed_node.lock().clone() }
     }
 
+    /// Causes or ends the fault that belongs to `key`.
+    fn press(&mut self, key: u8) -> Result<(), ExitError> {
+        match key {
+            b'k' => self.kill_or_start()?,
+            b'p' => self.pause_or_resume(),
+            b'c' => self.isolate_or_reconnect(),
+            _ => {}
+        }
+        Ok(())
+    }
+
     fn kill_or_start(&mut self) -> Result<(), ExitError> {
         if self.node_condition == NodeCondition::Killed {
             self.program = ChildProcess::start_self(&self.arguments, &self.log).map_err(system)?;
             self.node_condition = NodeCondition::Runs;
         } else {
             self.program.kill();
+            self.observed_node.lock().leaders.clear();
             (self.node_condition, self.is_isolated) = (NodeCondition::Killed, false);
         }
         Ok(())

@@ -42,7 +42,7 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
     let runtime = runtime::task::runtime(1).map_err(system)?;
     let clock = Clock::real();
     let end = clock.time_since_boot() + Duration::from_secs(options.wait);
-    let Health { mut problems, mut warnings } = loop {
+    let Health { mut problems, mut warnings, .. } = loop {
         let health = client.get_as::<Health>(STATUS_PATH);
         if health.as_ref().is_ok_and(|health| health.problems.is_empty()) || clock.time_since_boot() >= end {
             break health?;

@@ -2,15 +2,21 @@
 //! roles and their permissions.
 //!
 //! `GET` returns the roles without their verifiers. `POST` makes one change, which the body contains as JSON
-//! ([`AccessRequest`]). The command computes the verifiers of a new password, so the password itself is never sent.
+//! ([`AccessRequest`]). The command computes the verifiers of a new password, and never sends the password itself.
 
 use std::collections::BTreeMap;
 
-use api::{AccessChange, Authorizer, Permission, Permissions, Principal, ResourceName, Role, Store};
+use api::{
+    AccessChange, Authorizer, Permission, Permissions, Principal, ResourceName, Role, SchemaChange, Store,
+};
 use core_types::{Error, ErrorKind};
+use credentials::MAX_PASSWORD_BYTES;
+use protocol_common::Authenticator;
+use runtime::Entropy;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::responses::parse_body;
 use crate::protocols::client_protocols;
 
 /// Maximum size of a request's body, in bytes. Verifiers have less than 200 bytes each.
@@ -141,9 +147,38 @@ impl GrantRequest {
 
 /// Makes the change in the body of a request. Returns when all live nodes know it.
 pub(crate) async fn change(store: &Store, principal: &Principal, body: &[u8]) -> Result<(), Error> {
-    let request: AccessRequest = serde_json::from_slice(body)
-        .map_err(|error| Error::invalid(format!("the request has no valid body: {error}")))?;
-    store.change_access(principal, request.into_change()?).await
+    store.change_access(principal, parse_body::<AccessRequest>(body)?.into_change()?).await
+}
+
+/// The body of a login, and of a request that sets a password.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct UserPassword {
+    pub(super) name: String,
+    pub(super) password: String,
+}
+
+/// Sets a password for a client that cannot compute the verifiers, such as the console.
+pub(super) async fn set_password(
+    store: &Store,
+    authenticator: &Authenticator,
+    principal: &Principal,
+    body: &[u8],
+) -> Result<(), Error> {
+    let UserPassword { name, password } = parse_body(body)?;
+    if !(1..=MAX_PASSWORD_BYTES).contains(&password.len()) {
+        return Err(Error::invalid(format!("a password must have 1 to {MAX_PASSWORD_BYTES} bytes")));
+    }
+    let change = |verifiers| AccessChange::AlterRole {
+        name: name.clone(),
+        is_superuser: None,
+        can_login: None,
+        verifiers,
+    };
+    // Hashing takes long, so the permission is checked first.
+    store.authorizer.check_change(principal, &SchemaChange::ChangeAccess(change(BTreeMap::new())))?;
+    let verifiers = authenticator.hash_password(&name, &password, Entropy::real().bytes()).await?;
+    store.change_access(principal, change(verifiers)).await
 }
 
 /// Returns the roles that `principal` may see, as JSON. Users see themselves, the roles of which they are members, and

@@ -38,7 +38,7 @@ use node::{AcceptedLosses, AdminCommand};
 use postgresql::SqlChecker;
 use runtime::Entropy;
 
-use super::cluster_status::ClusterStatus;
+use super::{cluster_status::ClusterStatus, responses::DONE};
 use crate::{client_drain::ClientDrain, data_directory::key_rotation::KeyRotation};
 
 /// Name of the HTTP header that every admin command must have.
@@ -130,7 +130,7 @@ impl AdminRequest {
         key_rotation: Option<&Arc<KeyRotation>>,
         sql_checker: Option<&SqlChecker>,
     ) -> Result<String, Error> {
-        let done = |()| "done\n".to_owned();
+        let done = |()| DONE.to_owned();
         match self {
             AdminRequest::Command(command) => cluster_status.execute(principal, command).await.map(done),
             AdminRequest::Drain => {

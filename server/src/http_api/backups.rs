@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! GET  /backup                    the schedule, and how the uploads of all live nodes are doing
+//! GET  /backup/points             the restore points in the target of the schedule
 //! POST /backup/start              changes the schedule: {"url", "every_s", "keep_s", "plaintext", "yes"}; needs only "url"
 //! POST /backup/stop
 //! GET  /snapshots
@@ -15,7 +16,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use api::{BackupSchedule, Cluster, NodeDescriptor};
 use backup::{
-    BackupService, ScheduleChange,
+    BackupService, ListedPoint, PointHistory, ScheduleChange, Target, Trust,
     snapshot::{self, SavedSnapshot},
 };
 use core_types::{Error, ErrorKind, NodeId};
@@ -25,11 +26,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 pub(crate) const BACKUP_PATH: &str = "/backup";
+pub(crate) const POINTS_PATH: &str = "/backup/points";
 pub(crate) const START_PATH: &str = "/backup/start";
 pub(crate) const STOP_PATH: &str = "/backup/stop";
 pub(crate) const SNAPSHOTS_PATH: &str = "/snapshots";
 /// Maximum size of the body of [`START_PATH`], in bytes.
 pub(crate) const BODY_BYTES_MAX: usize = 4 << 10;
+/// Maximum number of simultaneous requests for [`POINTS_PATH`].
+const LISTINGS_MAX: usize = 4;
 /// Number of attempts to capture the files for a snapshot, and the time between two of them.
 const CAPTURE_ATTEMPTS: u32 = 50;
 const CAPTURE_DELAY: Duration = Duration::from_millis(20);
@@ -51,6 +55,37 @@ pub(crate) struct BackupReport {
     /// `None` if backups are off.
     pub(crate) schedule: Option<BackupSchedule>,
     pub(crate) nodes: BTreeMap<NodeId, UploadStatus>,
+}
+
+/// A restore point, as operators see it.
+#[derive(Serialize)]
+pub(crate) struct PointSummary {
+    pub(crate) time: String,
+    pub(crate) nodes: Vec<NodeId>,
+    pub(crate) bytes: u64,
+    pub(crate) state: &'static str,
+}
+
+/// Returns the id of the cluster whose backups a target has, and its restore points from the oldest one on.
+pub(crate) async fn read_points(url: &str) -> Result<(u128, Vec<PointSummary>), Error> {
+    let (target, trust) = (Target::open(url).await?, Trust::default());
+    let PointHistory { cluster, listed: mut points, lost_ms, .. } =
+        PointHistory::read(&target, &trust).await?;
+    points.extend(lost_ms.iter().map(|&time_ms| ListedPoint { time_ms, ..ListedPoint::default() }));
+    points.sort_by_key(|point| point.time_ms);
+    points.dedup_by_key(|point| point.time_ms);
+    let summarize = |point: &ListedPoint| PointSummary {
+        time: backup::format_time(point.time_ms),
+        nodes: point.parts.keys().copied().collect(),
+        bytes: point.bytes,
+        state: match (point.is_uploaded(), point.is_complete) {
+            _ if lost_ms.contains(&point.time_ms) => "lost",
+            (false, _) => "unfinished",
+            (true, false) => "incomplete",
+            (true, true) => "complete",
+        },
+    };
+    Ok((cluster, points.iter().map(summarize).collect()))
 }
 
 /// A command for backups or snapshots.
@@ -102,6 +137,8 @@ pub(crate) struct BackupApi {
     env: Env,
     /// Held while a snapshot is saved or deleted.
     snapshots: tokio::sync::Mutex<()>,
+    /// Limits the requests that read the target. They continue after their clients have left.
+    listings: tokio::sync::Semaphore,
 }
 
 impl BackupApi {
@@ -109,7 +146,13 @@ impl BackupApi {
         if let Err(error) = snapshot::remove_unfinished(&env.disk) {
             tracing::warn!("cannot remove the files of an unfinished snapshot: {error}");
         }
-        BackupApi { service: BackupService::new(node.clone(), env.clone()), node, env, snapshots: ().into() }
+        BackupApi {
+            service: BackupService::new(node.clone(), env.clone()),
+            node,
+            env,
+            snapshots: ().into(),
+            listings: tokio::sync::Semaphore::new(LISTINGS_MAX),
+        }
     }
 
     /// Returns the response to [`BACKUP_PATH`].
@@ -119,6 +162,15 @@ impl BackupApi {
             nodes = self.service.statuses(schedule).await;
         }
         BackupReport { now_ms: self.env.clock.wall_millis(), schedule, nodes }
+    }
+
+    /// Returns the response to [`POINTS_PATH`].
+    pub(crate) async fn list_points(&self) -> Result<Value, Error> {
+        let Some(schedule) = self.service.schedule() else { return Ok(json!({ "points": [] })) };
+        let _permit =
+            self.listings.try_acquire().map_err(|_| Error::busy("too many requests read the backups"))?;
+        let (_, points) = read_points(&schedule.url).await.map_err(|cause| Error::busy(cause.message))?;
+        Ok(json!({ "points": points }))
     }
 
     /// Returns the response to [`SNAPSHOTS_PATH`].

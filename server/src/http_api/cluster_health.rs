@@ -70,7 +70,12 @@ impl ClusterHealth {
                 .problems
                 .extend(silent.map(|node| format!("node {} has not reported its backups", node.id)));
         }
-        health.problems.extend(backup_problems::problems(&report));
+        let of_backups = backup_problems::problems(&report);
+        let failing = report.schedule.iter().filter(|_| !of_backups.is_empty());
+        health
+            .advice
+            .extend(failing.map(|schedule| format!("check that every node can write to {}", schedule.url)));
+        health.problems.extend(of_backups);
         health
     }
 

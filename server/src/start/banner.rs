@@ -21,8 +21,12 @@ pub(super) fn banner(
     } else {
         options.data_dir.display().to_string()
     };
+    let http = open.iter().find(|(protocol, _)| *protocol == Protocol::Http);
+    let scheme = if policy.tls(Protocol::Http) == TlsSetting::Required { "https" } else { "http" };
+    let console =
+        http.map(|(_, address)| format!("console     {scheme}://{address}/\n\n")).unwrap_or_default();
     let mut text = format!(
-        "holdfast {} ready in {} ms, data in {location}\n\n{:<11} {:<22} try it\n",
+        "holdfast {} ready in {} ms, data in {location}\n\n{console}{:<11} {:<22} try it\n",
         env!("CARGO_PKG_VERSION"),
         took.as_millis(),
         "protocol",
@@ -43,7 +47,6 @@ pub(super) fn banner(
         };
         text += &format!("{:<11} {:<22} {try_it}\n", protocol.name(), address.to_string());
     }
-    let http = open.iter().find(|(protocol, _)| *protocol == Protocol::Http);
     if let Some((_, http)) = http.filter(|_| needs_user) {
         text += &format!(
             "\nClients must log in, and there are no users yet. Create the first one:\n\n    \

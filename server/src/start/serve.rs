@@ -25,6 +25,7 @@ use crate::{
         backups::BackupApi,
         cluster_health::ClusterHealth,
         cluster_status::ClusterStatus,
+        data::{DataApi, DataModel},
         scrape::{Scrape, SizeSurvey},
     },
     protocols::{Protocol, client_protocols, groups},
@@ -208,6 +209,7 @@ fn serve_clients(
         });
     }
     let clients = &http_context.clients;
+    let served = Vec::from_iter(open.iter().map(|open| open.protocol));
     for OpenListener { protocol, listener, .. } in open {
         match protocol {
             Protocol::Client(index) => {
@@ -228,12 +230,32 @@ fn serve_clients(
             }
             Protocol::Http => {
                 let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
-                tasks.spawn(http_api::serve(listener, http_context.clone(), limits, tls, tasks.shutdown()));
+                let data = data_api(parts, &host, &served, tasks);
+                tasks.spawn(http_api::serve(
+                    listener,
+                    http_context.clone(),
+                    data,
+                    limits,
+                    tls,
+                    tasks.shutdown(),
+                ));
             }
             // `serve_peers` has taken this listener.
             Protocol::Node => {}
         }
     }
+}
+
+/// Collects the data models of the protocols that have listeners.
+fn data_api(parts: &NodeParts, host: &ProtocolHost, served: &[Protocol], tasks: &BackgroundTasks) -> DataApi {
+    let models = served.iter().filter_map(|protocol| {
+        let Protocol::Client(index) = *protocol else { return None };
+        let threads = parts.protocol_runtimes.get(index)?;
+        let browser = threads.enter(|| parts.servers[index].data_browser(host.clone(), tasks.shutdown()))?;
+        Some(DataModel::new(protocol.name(), browser, threads.clone()))
+    });
+    let listeners = served.iter().map(|protocol| (protocol.name(), parts.policy.tls(*protocol)));
+    DataApi::new(models.collect(), listeners.collect(), parts.env.clone())
 }
 
 /// Runs `work`, and drops it at the shutdown.

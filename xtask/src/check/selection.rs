@@ -6,6 +6,7 @@
 //! | a package that the server uses only through protocols | also the tests of these protocols, and the quick tests of all |
 //! | any other package of the server | also all integration tests and simulations |
 //! | an integration test, a client program or a document | the tests that contain or name it |
+//! | the console | its tests in a browser |
 //! | the settings of the workspace | all |
 
 use std::collections::BTreeSet;
@@ -52,6 +53,8 @@ impl Selection {
             self.prefixes.insert(String::new());
         } else if file.ends_with(".md") {
             // Only its readers depend on a document.
+        } else if file.starts_with("console/") {
+            self.prefixes.insert("it::console::".to_owned());
         } else if !file.starts_with("tests/integration/") {
             self.add_users_of(file);
         } else if file.ends_with(".rs") || !readers.iter().any(|reader| reader.starts_with(INTEGRATION_TESTS))

@@ -10,6 +10,7 @@ use api::{Cluster, Completion, Placement, ReplicaSet, on_completion};
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsEvent, ReplicaFault};
 use rpc::{Responder, Service};
+use runtime::Disk;
 use serde::{Deserialize, Serialize};
 use transport::IncomingMessage;
 use wal::LogWriter;
@@ -37,6 +38,19 @@ pub(crate) struct NodeReport {
     /// Chunks of objects that this node lacks.
     #[serde(default)]
     pub(crate) chunks: objects::ChunkStatus,
+    /// Number of the state machines and ranges that this node leads.
+    #[serde(default)]
+    pub(crate) leaders: usize,
+    /// `None` if the node keeps its data in memory.
+    #[serde(default)]
+    pub(crate) disk: Option<DiskReport>,
+}
+
+/// The size of the device with a node's data directory: see [`runtime::DiskSpace`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct DiskReport {
+    total_bytes: u64,
+    free_bytes: u64,
 }
 
 /// Time by which the clocks of another node are ahead: see [`PeerStatus::clock_ahead_us`].
@@ -67,6 +81,7 @@ pub(crate) struct ReplicaReport {
 pub(crate) struct Reporter {
     pub(crate) context: Arc<NodeContext>,
     pub(crate) log: LogWriter,
+    pub(crate) disk: Disk,
 }
 
 impl Service for Reporter {
@@ -105,14 +120,19 @@ impl Reporter {
         self.await_replicas(|_| true, move |current| own.report_now(current, own.adding_chunks(completion)));
     }
 
-    /// Returns a completion that adds the status of the chunks to a report, and passes it on.
+    /// Returns a completion that adds the status of the chunks and of the disk to a report, and passes it on.
     fn adding_chunks(&self, completion: Completion<NodeReport>) -> Completion<NodeReport> {
         let Some(local) = self.context.objects.clone() else { return completion };
         let (read_pool, node) = (self.context.read_pool.clone(), self.context.published.local);
+        let disk = Some(self.disk.clone()).filter(Disk::is_real);
         on_completion(move |report: Result<NodeReport, Error>| {
             read_pool.submit(Box::new(move |ready| {
                 let chunks = ready.and_then(|()| local.status(node));
-                completion.complete(report.and_then(|report| Ok(NodeReport { chunks: chunks?, ..report })));
+                let space = disk.and_then(|disk| disk.space().ok());
+                let disk =
+                    space.map(|it| DiskReport { total_bytes: it.total_bytes, free_bytes: it.free_bytes });
+                completion
+                    .complete(report.and_then(|report| Ok(NodeReport { chunks: chunks?, disk, ..report })));
             }));
         })
     }
@@ -165,7 +185,10 @@ impl Reporter {
         let clocks = |peer: &PeerStatus| {
             (peer.node, ClockDifference { hybrid_us: peer.clock_ahead_us, wall_us: peer.wall_clock_ahead_us })
         };
+        let is_led = |replica: &&ReplicaStatus| replica.leader == Some(self.context.published.local);
         NodeReport {
+            leaders: status.groups.iter().chain(&status.ranges).filter(is_led).count(),
+            disk: None,
             is_disk_full: self.context.lacks_space(&self.log),
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),
             replicas: status.groups.into_iter().map(replica).collect(),

@@ -28,6 +28,17 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     problems
 }
 
+/// Says what to do about the nodes that no other node hears from.
+pub(super) fn advice(census: &Census) -> Vec<String> {
+    let ids = census.cluster.remaining_nodes().map(|node| node.id);
+    let silent = ids.filter(|id| !census.reports.contains_key(id) && !census.is_heard(*id));
+    silent
+        .map(|id| {
+            format!("start node {id}, or check its network; if it never returns, run `holdfast forget {id}`")
+        })
+        .collect()
+}
+
 fn reported_problems(census: &Census, id: NodeId, report: &NodeReport) -> Vec<String> {
     let mut problems = Vec::new();
     if report.is_disk_full {

@@ -85,7 +85,7 @@ fn a_healthy_cluster_names_the_nodes_that_it_cannot_lose() {
         assert_eq!(judge(&healthy(nodes)), Health::default());
     }
     let warning = "without node 1, the cluster would lose the majority of the Raft group catalog, sql";
-    assert_eq!(judge(&healthy(2)), Health { problems: Vec::new(), warnings: vec![warning.to_owned()] });
+    assert_eq!(judge(&healthy(2)), Health { warnings: vec![warning.to_owned()], ..Health::default() });
 }
 
 #[test]

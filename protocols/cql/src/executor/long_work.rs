@@ -42,12 +42,22 @@ impl LongWork {
         self.runtime.is_some() && !is_compute_thread()
     }
 
+    /// Runs `work` until it ends, or until the returned future is dropped. Returns `None` after a panic.
+    pub(crate) fn run<F>(
+        &self,
+        principal: Principal,
+        work: F,
+    ) -> impl Future<Output = Option<F::Output>> + use<F>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        let (queue, meter) = (self.queue.clone(), RequestMeter::new(&self.memory.of(principal.user_name())));
+        async move { meter.measure_future(queue.run_future(principal.user_name(), work)).await }
+    }
+
     /// Starts `work` as a task of a client. Any thread may call this method.
     pub(crate) fn spawn(&self, principal: &Principal, work: impl Future<Output = ()> + Send + 'static) {
-        let (queue, principal) = (self.queue.clone(), principal.clone());
-        let meter = RequestMeter::new(&self.memory.of(principal.user_name()));
-        let measured =
-            async move { meter.measure_future(queue.run_future(principal.user_name(), work)).await };
+        let measured = self.run(principal.clone(), work);
         super::on_runtime(self.runtime.as_ref(), || task::spawn_for_client(measured));
     }
 

@@ -47,6 +47,18 @@ impl GroupCoordinator {
         (records, stored.log.end)
     }
 
+    /// Returns the first group from the id `from` on, and the number of members in its stored generation.
+    pub(crate) fn group_from(&self, from: &str) -> Option<(String, usize)> {
+        let stored = self.store.lock();
+        let (id, group) = stored.groups.range::<str, _>((Bound::Included(from), Bound::Unbounded)).next()?;
+        let Generation { members, consumers, .. } = &group.generation;
+        Some((id.clone(), consumers.as_ref().map_or(members.len(), BTreeMap::len)))
+    }
+
+    pub(crate) fn committed_offsets(&self, id: &str) -> Option<Vec<(PartitionKey, i64)>> {
+        Some(self.store.lock().groups.get(id)?.offsets.iter().map(|(key, own)| (*key, own.offset)).collect())
+    }
+
     /// Returns the transactional id that follows `after`, or the first one.
     pub(crate) fn transaction_after(&self, after: Option<&str>) -> Option<(String, TransactionSummary)> {
         let (stored, later) =

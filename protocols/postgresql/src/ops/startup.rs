@@ -17,7 +17,7 @@ use crate::{
     input::Input,
     output::Output,
     portal::Portals,
-    service::Service,
+    service::{Service, password_hasher},
 };
 
 /// A client may ask for GSSAPI and then for TLS.
@@ -60,12 +60,8 @@ async fn open_session<'a>(
     backend::authentication(&mut output.buffer, Authentication::Ok, &[]);
 
     let cancel_key = service.cancellations.register();
-    let (authenticator, entropy) = (service.authenticator.clone(), service.entropy.clone());
     let start = SessionStart {
-        password_hasher: Some(Arc::new(move |name, password| {
-            let (authenticator, random) = (authenticator.clone(), entropy.bytes());
-            Box::pin(async move { authenticator.hash_password(&name, &password, random).await })
-        })),
+        password_hasher: Some(password_hasher(service.authenticator.clone(), service.entropy.clone())),
         dialect: Dialect::Postgresql,
         principal,
         user,

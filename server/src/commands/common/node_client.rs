@@ -354,8 +354,10 @@ impl Response {
                 false => Err(client.unanswered("the response is incomplete")),
             };
         }
-        let why = String::from_utf8_lossy(body);
-        let why = why.trim_end();
+        // Only proxies, and the checks of `Host` and `Origin`, answer without JSON.
+        let (parsed, text) =
+            (serde_json::from_slice::<Value>(body).unwrap_or_default(), String::from_utf8_lossy(body));
+        let why = parsed["error"].as_str().unwrap_or(text.trim_end());
         Err(match code {
             401 if client.authorization.is_none() => {
                 let hint = "add --user NAME, or --data-dir DIR on the machine of the node";
@@ -395,8 +397,18 @@ fn default_address(
 /// Returns the JSON response of a node to `GET path`, for callers with an async runtime and a time limit of their own.
 /// The node must be on this machine, and require neither a login nor TLS.
 pub(crate) async fn get_json_async(address: SocketAddr, path: &str) -> Result<Value, ExitError> {
+    NodeClient::anonymous(address).parse_json(&exchange_async(address, "GET", path, &[]).await?)
+}
+
+/// Works like [`get_json_async`] for any request, and returns the body of a successful response.
+pub(crate) async fn exchange_async(
+    address: SocketAddr,
+    method: &str,
+    path: &str,
+    body: &[u8],
+) -> Result<Vec<u8>, ExitError> {
     let client = NodeClient::anonymous(address);
-    client.parse_json(&client.exchange_now("GET", path, &[]).await?.body_for(&client)?)
+    client.exchange_now(method, path, body).await?.body_for(&client)
 }
 
 /// Sends the encrypted bytes that wait in the channel.
@@ -457,7 +469,11 @@ mod tests {
         assert_eq!(parse("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok").ok(), Some(b"ok".to_vec()));
         for (response, exit, message) in [
             ("HTTP/1.1 200 OK\r\ncontent-length: 3\r\n\r\nok", ExitReason::Unanswered, "incomplete"),
-            ("HTTP/1.1 401 Unauthorized\r\n\r\nlog in\n", ExitReason::Data, "log in (add --user"),
+            (
+                "HTTP/1.1 401 Unauthorized\r\n\r\n{\"error\":\"log in\"}",
+                ExitReason::Data,
+                "log in (add --user",
+            ),
             ("HTTP/1.1 409 Conflict\r\n\r\nthe role exists\n", ExitReason::Data, "the role exists"),
             ("HTTP/1.1 503 Busy\r\n\r\nlater\n", ExitReason::Unanswered, "503 later"),
             ("SSH-2.0", ExitReason::Unanswered, "no HTTP response"),

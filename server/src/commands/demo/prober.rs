@@ -7,9 +7,8 @@
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use runtime::{Clock, net::Stream, sync::Mutex};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::screen::ObservedNode;
+use super::{frames::exchange, screen::ObservedNode};
 use crate::commands::common::node_client::get_json_async;
 
 /// Interval between two writes.
@@ -18,8 +17,6 @@ const WRITE_EVERY: Duration = Duration::from_millis(100);
 const STATUS_EVERY: Duration = Duration::from_millis(500);
 /// Time limit for a write. A node that needs longer is shown as not serving clients.
 const LIMIT: Duration = Duration::from_secs(1);
-/// Maximum size of a response, in bytes.
-const ANSWER_MAX: usize = 4096;
 const SESSION_MS: i32 = 4000;
 
 const CREATE: i32 = 1;
@@ -83,8 +80,7 @@ impl Client {
         let mut client = Client { stream: runtime::net::connect(address).await?, last: 0 };
         // The fields are: protocol version, last zxid, timeout, session id, password.
         let new = [&[0; 12][..], &SESSION_MS.to_be_bytes(), &[0; 8], &16i32.to_be_bytes(), &[0; 16]].concat();
-        client.send(&new).await?;
-        client.receive().await?;
+        exchange(&mut client.stream, &new).await?;
         let anyone =
             [&1i32.to_be_bytes()[..], &31i32.to_be_bytes(), &string("world"), &string("anyone")].concat();
         let create = [&string(PATH)[..], &string(""), &anyone, &0i32.to_be_bytes()].concat();
@@ -97,26 +93,11 @@ impl Client {
     /// Sends a request and returns the error code of the response.
     async fn request_code(&mut self, operation: i32, body: &[u8]) -> io::Result<i32> {
         self.last += 1;
-        self.send(&[&self.last.to_be_bytes()[..], &operation.to_be_bytes(), body].concat()).await?;
-        let response = self.receive().await?;
+        let request = [&self.last.to_be_bytes()[..], &operation.to_be_bytes(), body].concat();
+        let response = exchange(&mut self.stream, &request).await?;
         // The error code follows the request number and the zxid.
         let code = response.get(12..16).and_then(|code| code.try_into().ok());
         code.map(i32::from_be_bytes).ok_or_else(|| io::Error::other("the response is too short"))
-    }
-
-    async fn send(&mut self, frame: &[u8]) -> io::Result<()> {
-        self.stream.write_all(&[&(frame.len() as u32).to_be_bytes()[..], frame].concat()).await
-    }
-
-    async fn receive(&mut self) -> io::Result<Vec<u8>> {
-        let length =
-            self.stream.read_u32().await.map_err(|_| io::Error::other("the node closed the connection"))?;
-        if length as usize > ANSWER_MAX {
-            return Err(io::Error::other("the response is too long"));
-        }
-        let mut frame = vec![0; length as usize];
-        self.stream.read_exact(&mut frame).await?;
-        Ok(frame)
     }
 }
 

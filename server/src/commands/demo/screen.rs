@@ -30,7 +30,7 @@ pub(super) enum NodeCondition {
 }
 
 impl NodeCondition {
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             NodeCondition::Runs => "runs",
             NodeCondition::Killed => "killed",
@@ -38,6 +38,48 @@ impl NodeCondition {
             NodeCondition::Isolated => "isolated",
         }
     }
+}
+
+/// A request whose outcome only the web page shows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Probe {
+    EtcdWrite,
+    EtcdRead,
+    EtcdLocalRead,
+    SqlWrite,
+    KafkaWrite,
+    S3Write,
+}
+
+impl Probe {
+    pub(super) const ALL: [Probe; 6] = [
+        Probe::EtcdWrite,
+        Probe::EtcdRead,
+        Probe::EtcdLocalRead,
+        Probe::SqlWrite,
+        Probe::KafkaWrite,
+        Probe::S3Write,
+    ];
+
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Probe::EtcdWrite => "etcd_write",
+            Probe::EtcdRead => "etcd_read",
+            Probe::EtcdLocalRead => "etcd_local_read",
+            Probe::SqlWrite => "sql_write",
+            Probe::KafkaWrite => "kafka_write",
+            Probe::S3Write => "s3_write",
+        }
+    }
+}
+
+/// Result of the latest request of a [`Probe`].
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Outcome {
+    Answers(Duration),
+    /// The node tells the client to look for the leader of the partition.
+    NotLeader,
+    Fails,
 }
 
 /// State of a node, as seen from outside.
@@ -48,6 +90,7 @@ pub(super) struct ObservedNode {
     pub(super) zookeeper: SocketAddr,
     /// Address of the node's CQL listener, which receives the test requests for rows.
     pub(super) cql: SocketAddr,
+    pub(super) http: SocketAddr,
     pub(super) node_condition: NodeCondition,
     /// Id of the node in the cluster.
     pub(super) id: Option<u64>,
@@ -59,26 +102,34 @@ pub(super) struct ObservedNode {
     pub(super) rows: BTreeMap<Level, Option<Duration>>,
     /// Number of rows that the node lacks although a majority of the nodes has them.
     pub(super) missing_rows: u64,
+    pub(super) outcomes: BTreeMap<Probe, Outcome>,
 }
 
 impl ObservedNode {
-    pub(super) fn new(number: u64, zookeeper: SocketAddr, cql: SocketAddr) -> ObservedNode {
+    pub(super) fn new(number: u64, zookeeper: SocketAddr, cql: SocketAddr, http: SocketAddr) -> ObservedNode {
         ObservedNode {
             number,
             zookeeper,
             cql,
+            http,
             node_condition: NodeCondition::Runs,
             id: None,
             leaders: BTreeMap::new(),
             last: None,
             rows: BTreeMap::new(),
             missing_rows: 0,
+            outcomes: BTreeMap::new(),
         }
     }
 
     fn serves(&self, now: Duration) -> bool {
         self.node_condition != NodeCondition::Killed
             && self.last.is_some_and(|(when, _)| now.saturating_sub(when) < RECENT)
+    }
+
+    /// Returns the duration of a recent write of a znode, if there is one. The outer `None` stands for no write yet.
+    pub(super) fn znode_write(&self, now: Duration) -> Option<Option<Duration>> {
+        self.last.map(|(_, took)| Some(took).filter(|_| self.serves(now)))
     }
 
     /// Returns the consistency levels at which rows can be used through this node.
@@ -103,9 +154,10 @@ struct RowState {
 /// Output of the demo: the whole screen on a terminal, otherwise lines of text.
 pub(super) struct Screen {
     is_terminal: bool,
+    web_page: SocketAddr,
     began: Duration,
     /// Recent events, the oldest first.
-    recent_events: Vec<String>,
+    pub(super) recent_events: Vec<String>,
     /// Last reported state of each node, by number: its condition, and whether it accepts writes of znodes.
     conditions: BTreeMap<u64, (NodeCondition, bool)>,
     row_states: BTreeMap<u64, RowState>,
@@ -115,9 +167,10 @@ pub(super) struct Screen {
 
 impl Screen {
     /// Creates the screen. `is_terminal` is false if the output is not a terminal.
-    pub(super) fn new(is_terminal: bool, now: Duration) -> Screen {
+    pub(super) fn new(is_terminal: bool, web_page: SocketAddr, now: Duration) -> Screen {
         Screen {
             is_terminal,
+            web_page,
             began: now,
             recent_events: Vec::new(),
             conditions: BTreeMap::new(),
@@ -126,16 +179,21 @@ impl Screen {
         }
     }
 
+    /// Reports the address of the web page.
+    pub(super) fn begin(&self) {
+        say!("console: http://{}/", self.web_page);
+    }
+
     /// Shows the current state.
     pub(super) fn show(&mut self, nodes: &[ObservedNode], selected: usize, now: Duration) {
         let events = self.changes(nodes, now);
+        self.recent_events.extend_from_slice(&events);
+        self.recent_events.drain(..self.recent_events.len().saturating_sub(EVENTS_MAX));
         if report::is_json() {
             events.iter().for_each(|event| report::say_text(event));
             return drop(report::flush());
         }
         let text = if self.is_terminal {
-            self.recent_events.extend(events);
-            self.recent_events.drain(..self.recent_events.len().saturating_sub(EVENTS_MAX));
             // Moves the cursor to the top left, prints the text, and clears the rest of each line and of the screen.
             let frame = self.draw(nodes, selected, now).replace('\n', "\x1b[K\n");
             format!("\x1b[H{frame}\x1b[J")
@@ -212,20 +270,23 @@ impl Screen {
         events
     }
 
+    pub(super) fn groups_led_by(&self, node: &ObservedNode) -> Vec<&str> {
+        let led = self.leaders.iter().filter(|(_, (_, leader))| Some(*leader) == node.id);
+        led.map(|(group, _)| &**group).collect()
+    }
+
     fn draw(&self, nodes: &[ObservedNode], selected: usize, now: Duration) -> String {
         let titles = ["", "node", "state", "leads", "znode", "ONE", "QUORUM", "ALL", "missing"];
         let mut rows = vec![titles.map(str::to_owned)];
         for (at, node) in nodes.iter().enumerate() {
-            let leads = self.leaders.iter().filter(|(_, (_, leader))| Some(*leader) == node.id);
-            let leads: Vec<&str> = leads.map(|(group, _)| &**group).collect();
-            let znode = node.last.map(|(_, took)| Some(took).filter(|_| node.serves(now)));
+            let leads = self.groups_led_by(node);
             let [one, quorum, all] = LEVELS.map(|level| outcome(node, node.rows.get(&level).copied()));
             rows.push([
                 if at == selected { ">" } else { "" }.to_owned(),
                 node.number.to_string(),
                 node.node_condition.name().to_owned(),
                 if leads.is_empty() { "-".to_owned() } else { leads.join(", ") },
-                outcome(node, znode),
+                outcome(node, node.znode_write(now)),
                 one,
                 quorum,
                 all,
@@ -235,12 +296,13 @@ impl Screen {
         let addresses: Vec<String> = nodes.iter().map(|node| node.zookeeper.to_string()).collect();
         let cql = nodes[selected].cql;
         format!(
-            "holdfast demo: {} nodes\n\n{}\n\
+            "holdfast demo: {} nodes, console at http://{}/\n\n{}\n\
              znode: time for writing a znode   ONE, QUORUM, ALL: for writing and reading a row\n\
              missing: rows that the node does not have yet\n\n{}\n\n\
              1-{} select a node   k kill or restart it   p pause or resume it   c isolate or reconnect it   q quit\n\
              try it: zkCli.sh -server {}\n        cqlsh {} {}\n",
             nodes.len(),
+            self.web_page,
             table(&rows),
             self.recent_events.join("\n"),
             nodes.len(),
@@ -273,14 +335,18 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
+    fn address(port: u16) -> SocketAddr {
+        ([127, 0, 0, 1], port).into()
+    }
+
     fn node(number: u64) -> ObservedNode {
-        ObservedNode::new(number, ([127, 0, 0, 1], 2181).into(), ([127, 0, 0, 1], 9042).into())
+        ObservedNode::new(number, address(2181), address(9042), address(7070))
     }
 
     #[test]
     fn each_change_is_reported_once() {
         let mut nodes = [node(1), node(2)];
-        let mut screen = Screen::new(false, Duration::ZERO);
+        let mut screen = Screen::new(false, address(7069), Duration::ZERO);
         assert_eq!(screen.changes(&nodes, SECOND), ["   1.0 s  node 1: runs", "   1.0 s  node 2: runs"]);
         // Node 2 has joined first, so its id in the cluster is 1.
         (nodes[0].id, nodes[1].id) = (Some(2), Some(1));
@@ -301,7 +367,7 @@ mod tests {
     #[test]
     fn the_working_levels_and_the_missed_rows_are_reported() {
         let mut nodes = [node(1)];
-        let mut screen = Screen::new(false, Duration::ZERO);
+        let mut screen = Screen::new(false, address(7069), Duration::ZERO);
         screen.changes(&nodes, Duration::ZERO);
         nodes[0].rows = LEVELS.map(|level| (level, Some(SECOND / 100))).into();
         assert!(screen.changes(&nodes, SECOND).is_empty());

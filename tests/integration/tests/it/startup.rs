@@ -44,6 +44,7 @@ fn a_server_starts_on_an_empty_directory_and_prints_its_addresses() {
         server.listeners().values().map(|address| address.port()).collect();
     assert_eq!(ports.len(), open.len());
     let output = server.banner();
+    assert_eq!(output.lines().nth(2), Some(&*format!("console     http://{}/", server.http())), "{output}");
     for (listener, address) in server.listeners() {
         let row = output.lines().find(|line| line.starts_with(listener.as_str()));
         assert!(

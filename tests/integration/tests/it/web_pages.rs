@@ -31,6 +31,8 @@ fn a_foreign_website_gets_no_answers() {
         (server.etcd(), "GET /health HTTP/1.1\r\n", "", 200),
         (server.http(), "GET /nodes HTTP/1.1\r\n", "", 200),
         (server.http(), "GET /catalog HTTP/1.1\r\n", "", 200),
+        (server.http(), "GET / HTTP/1.1\r\n", "", 200),
+        (server.http(), "GET /data/etcd HTTP/1.1\r\n", "", 200),
         (server.http(), command, "", 200),
     ] {
         for (host, origin, is_own) in [

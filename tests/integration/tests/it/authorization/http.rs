@@ -12,7 +12,7 @@ const UNAUTHORIZED: u16 = 401;
 const FORBIDDEN: u16 = 403;
 
 /// Paths that need no login.
-const PUBLIC: [&str; 2] = ["/health", "/ready"];
+const PUBLIC: [&str; 3] = ["/health", "/ready", "/openapi.json"];
 /// Path that returns the permissions of the user who sends the request.
 const OWN: &str = "/access";
 /// Path that only superusers may use.
@@ -30,14 +30,12 @@ fn status(address: SocketAddr, (method, path): (&str, &str), token: &str) -> u16
     http::request_with_body(address, (method, path), &headers, body).unwrap().0
 }
 
-/// Returns all paths for GET requests. The server lists them in the response for an unknown path.
-fn pages(address: SocketAddr, token: &str) -> Vec<String> {
-    let authorization = format!("Bearer {token}");
-    let answer = http::request(address, "GET", "/nothing", &[("authorization", &authorization)]);
-    let (code, body) = answer.unwrap();
-    assert_eq!(code, 404);
-    let words = body.split([' ', ',', '\n']).filter(|word| word.starts_with('/'));
-    words.map(str::to_owned).collect()
+/// Returns all described paths for GET requests, except those of data, which `http_api.rs` tests.
+fn pages(address: SocketAddr) -> Vec<String> {
+    let description: serde_json::Value = http::get(address, "/openapi.json").unwrap().1.parse().unwrap();
+    let paths = description["paths"].as_object().unwrap().iter();
+    let pages = paths.filter(|(path, operations)| !path.contains('{') && operations.get("get").is_some());
+    pages.map(|(path, _)| path.clone()).collect()
 }
 
 /// Returns the paths of all commands. Each has its own match arm in the source code, such as `["nodes", id, "forget"]`.
@@ -64,10 +62,9 @@ fn backup_commands() -> Vec<String> {
 fn no_path_is_answered_without_a_permission() {
     let server = Server::start_with_users("walk-http");
     let address = server.http();
-    let token_of = |name: &str| operate(&server, &["user", "token", name]).trim().to_owned();
     operate(&server, &["user", "add", "ann"]);
-    let (admin, ann) = (token_of(ADMIN), token_of("ann"));
-    let (pages, commands) = (pages(address, &admin), commands());
+    let ann = operate(&server, &["user", "token", "ann"]).trim().to_owned();
+    let (pages, commands) = (pages(address), commands());
     assert!(pages.len() >= 9 && commands.contains(&"/nodes/1/forget".to_owned()), "{pages:?} {commands:?}");
     let requests = || {
         let pages = pages.iter().flat_map(|path| [("GET", &**path), ("HEAD", &**path)]);
@@ -79,7 +76,9 @@ fn no_path_is_answered_without_a_permission() {
         let expected = if PUBLIC.contains(&request.1) { 200 } else { UNAUTHORIZED };
         assert_eq!(code, expected, "{request:?} without a login");
     }
-    let is_open = |(method, path): (&str, &str)| method != "POST" && (PUBLIC.contains(&path) || path == OWN);
+    let is_open = |(method, path): (&str, &str)| {
+        method != "POST" && (PUBLIC.contains(&path) || [OWN, "/session"].contains(&path))
+    };
     for request in requests() {
         let expected = if is_open(request) { 200 } else { FORBIDDEN };
         // The body of a change of roles is checked first. This request has none.
