@@ -23,7 +23,7 @@ use crate::{cluster_secret, saved_peers};
 
 /// Version of all file formats in a data directory. Before version 0.1 of Holdfast, the formats may change without a
 /// way to convert old data.
-pub const DISK_FORMAT: u32 = 20;
+pub const DISK_FORMAT: u32 = 21;
 
 pub(crate) const FILE: &str = "IDENTITY";
 const JOINING: &str = "JOINING";

@@ -12,6 +12,7 @@ use runtime::request_memory::RequestMeter;
 use crate::{
     client::Client,
     errors::{ErrorCode, KafkaError},
+    groups::Window,
     ops::counted_read::CountedBatches,
     service::Service,
     target::Target,
@@ -130,8 +131,8 @@ impl Reader {
     /// Returns `None` unless this node knows the ends of all partitions.
     async fn total_lag(&self, id: &str) -> Option<i64> {
         let mut total = 0_i64;
-        for (topic, index, offset) in self.visible_offsets(id)? {
-            total = total.saturating_add(lag(offset, self.bounds(&topic, index).await.ok()?.offsets.end));
+        for (topic, index, window) in self.visible_offsets(id)? {
+            total = total.saturating_add(window.lag(self.bounds(&topic, index).await.ok()?.offsets.end));
         }
         Some(total)
     }
@@ -143,11 +144,12 @@ impl Reader {
         let mut list = NameList::new(&self.request, &[&[("topic", "text")], &numbers[..]].concat())?;
         let mut offsets = self.visible_offsets(id).ok_or_else(DataRequest::unknown_path)?;
         offsets.sort_by(|one, other| one.0.name.cmp(&other.0.name));
-        for (topic, index, offset) in offsets {
+        for (topic, index, window) in offsets {
             if list.admit(format!("{} {index:010}", topic.name)) {
                 let end = self.bounds(&topic, index).await.ok().map(|found| found.offsets.end);
-                let mut cells = vec![DataCell::text(&topic.name), DataCell::of(index), DataCell::of(offset)];
-                cells.extend([end, end.map(|end| lag(offset, end))].map(number));
+                let mut cells =
+                    vec![DataCell::text(&topic.name), DataCell::of(index), DataCell::of(window.start)];
+                cells.extend([end, end.map(|end| window.lag(end))].map(number));
                 list.page.push(cells, &[TOPICS, &topic.name, &index.to_string()]);
             }
         }
@@ -155,7 +157,7 @@ impl Reader {
     }
 
     /// Returns the topic, the partition and the value of a group's offsets, in the topics that the user may see.
-    fn visible_offsets(&self, id: &str) -> Option<Vec<(Arc<Topic>, i32, i64)>> {
+    fn visible_offsets(&self, id: &str) -> Option<Vec<(Arc<Topic>, i32, Window)>> {
         let (service, topics) = (&self.client.service, self.client.service.store.logs.topics());
         let offsets = service.coordinator.committed_offsets(id)?.into_iter();
         let named = offsets
@@ -193,10 +195,6 @@ impl Reader {
 
 fn number(value: Option<impl ToString>) -> DataCell {
     value.map_or(DataCell::Null, DataCell::of)
-}
-
-fn lag(offset: i64, end: i64) -> i64 {
-    (end - offset.max(0)).max(0)
 }
 
 fn store_error(KafkaError { code, message }: KafkaError) -> Error {

@@ -19,6 +19,7 @@ mod client;
 mod codec_threads;
 mod connection;
 mod cut_off;
+mod deliverable;
 mod dynamic_configs;
 mod epoch_end;
 mod errors;

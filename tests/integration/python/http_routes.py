@@ -22,7 +22,8 @@ soon("the table", lambda: api.get("/tables")["tables"])
 
 VALUES = {"id": 99, "index": 1, "step": 0, "token": 0, "name": "k", "model": "s3", "value": "default",
           "ticket": api.call("post", "/data/s3/tickets", params=OBJECT).json()["ticket"]}
-OWN_VALUES = {"/settings/{name}/{value}": {"name": "groups.voters"}, "/data/{model}/statements": {"model": "postgresql"},
+OWN_VALUES = {"/logging/{name}/{value}": {"name": "level", "value": "warn"},
+              "/settings/{name}/{value}": {"name": "groups.voters"}, "/data/{model}/statements": {"model": "postgresql"},
               "/tables/{id}/check/{token}": {"id": api.get("/tables")["tables"][0]["id"]}}
 BODIES = {"/login": {"name": "ann", "password": "a"}, "/access/password": {"name": "ann", "password": "a"},
           "/access": {"create_role": {"name": "bob"}}, "/backup/start": SCHEDULE,

@@ -13,6 +13,7 @@ use record_batch::{
 use super::{Reader, store_error};
 use crate::{
     codec_threads::Allowance,
+    deliverable::is_deliverable,
     errors::{ErrorCode, KafkaError},
 };
 
@@ -38,14 +39,9 @@ fn page_of(
     limit: usize,
     allowance: &mut Allowance,
 ) -> Result<DataPage, KafkaError> {
-    let (mut page, mut aborted) = (DataPage::new(limit, COLUMNS), found.aborted.clone());
+    let (mut page, mut aborted) = (DataPage::new(limit, COLUMNS), found.aborted.iter().copied().collect());
     for (header, batch) in found.pieces.iter().cloned().flat_map(RecordBatchHeader::split) {
-        let has_batch =
-            |(producer, first): &(i64, i64)| *producer == header.producer_id && *first <= header.base_offset;
-        if header.attributes & RecordBatchHeader::CONTROL != 0 {
-            aborted.retain(|transaction| !has_batch(transaction));
-        } else if header.attributes & RecordBatchHeader::TRANSACTIONAL == 0 || !aborted.iter().any(has_batch)
-        {
+        if is_deliverable(&header, &mut aborted) {
             let opened = allowance.open(&header, &batch)?;
             let add = |record: RecordView<'_>| {
                 if record.offset >= next && !page.is_full() {

@@ -10,7 +10,7 @@ use super::{
     records::{CommittedOffset, Generation, ITEM_BYTES, PartitionKey},
     stored_group::StoredGroup,
     transaction::{Producer, Stage, TransactionSummary},
-    window::StoredWindow,
+    window::{StoredWindow, Window},
 };
 use crate::errors::ErrorCode;
 
@@ -55,8 +55,10 @@ impl GroupCoordinator {
         Some((id.clone(), consumers.as_ref().map_or(members.len(), BTreeMap::len)))
     }
 
-    pub(crate) fn committed_offsets(&self, id: &str) -> Option<Vec<(PartitionKey, i64)>> {
-        Some(self.store.lock().groups.get(id)?.offsets.iter().map(|(key, own)| (*key, own.offset)).collect())
+    pub(crate) fn committed_offsets(&self, id: &str) -> Option<Vec<(PartitionKey, Window)>> {
+        Some(
+            self.store.lock().groups.get(id)?.offsets.iter().map(|(key, own)| (*key, own.window())).collect(),
+        )
     }
 
     /// Returns the transactional id that follows `after`, or the first one.

@@ -6,7 +6,7 @@ use api::FoundBatches;
 use bytes::Bytes;
 use record_batch::RecordBatchHeader;
 
-use crate::{groups::Window, messages::AcquiredRecords};
+use crate::{deliverable::is_deliverable, groups::Window, messages::AcquiredRecords};
 
 /// Says what a response may still get.
 pub(crate) struct Room {
@@ -86,16 +86,4 @@ impl Selection {
             }),
         }
     }
-}
-
-/// Returns whether a batch has records for consumers. `aborted` has the producer and the first offset of each aborted
-/// transaction whose marker is still to come.
-fn is_deliverable(header: &RecordBatchHeader, aborted: &mut BTreeSet<(i64, i64)>) -> bool {
-    let begun = (header.producer_id, i64::MIN)..(header.producer_id, header.end_offset());
-    if header.attributes & RecordBatchHeader::CONTROL != 0 {
-        aborted.extract_if(begun, |_| true).for_each(drop);
-        return false;
-    }
-    let is_transactional = header.attributes & RecordBatchHeader::TRANSACTIONAL != 0;
-    header.records > 0 && !(is_transactional && aborted.range(begun).next().is_some())
 }
