@@ -4,10 +4,14 @@ import kafka_checks
 from checks import expect
 from confluent_kafka import KafkaException, Producer, TopicPartition
 from kafka_share_member import ShareMember
-from kafka_wire import Connection, find
+from kafka_wire import Connection, errors, requests
 from probes import MARKER, TIMEOUT_S, patiently, split
 
 PARTITIONS = 3
+# The topic and the share group of the lock. A new leader would end the lock, so the topic has one fixed replica.
+LOCK = f"{MARKER}_lock"
+LOCK_TOPIC = {"Name": LOCK, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": [{"BrokerIds": [2]}]}
+LOCK_CONFIGS = [{"Name": "share.auto.offset.reset", "Value": "earliest"}, {"Name": "share.record.lock.duration.ms", "Value": "3600000"}]
 
 
 class Probe:
@@ -49,13 +53,14 @@ class Probe:
 
     def acquire(self):
         wire = self.connect(self.address)
-        metadata = wire.call("Metadata", 12, Topics=[{"Name": self.topic}])
-        brokers = {broker["NodeId"]: (broker["Host"], broker["Port"]) for broker in metadata["Brokers"]}
-        configs = [{"Name": "share.auto.offset.reset", "Value": "earliest"}, {"Name": "share.record.lock.duration.ms", "Value": "600000"}]
-        wire.call("IncrementalAlterConfigs", 1, Resources=[{"ResourceType": 32, "ResourceName": self.topic, "Configs": configs}])
-        coordinator = wire.call("FindCoordinator", 3, Key=self.topic)["NodeId"]
-        expect(ShareMember(self.topic, self.connect(brokers[coordinator])).join(), 0)
-        self.member = ShareMember(self.topic, self.connect(brokers[find(metadata, "LeaderId")[0]]))
+        wire.call("CreateTopics", 7, Topics=[LOCK_TOPIC])
+        group = {"ResourceType": 32, "ResourceName": LOCK, "Configs": LOCK_CONFIGS}
+        expect(errors(wire.call("IncrementalAlterConfigs", 1, Resources=[group])), set())
+        brokers = {broker["NodeId"]: (broker["Host"], broker["Port"]) for broker in wire.call("Metadata", 12, Topics=[])["Brokers"]}
+        coordinator = wire.call("FindCoordinator", 3, Key=LOCK)["NodeId"]
+        expect(ShareMember(LOCK, self.connect(brokers[coordinator])).join(), 0)
+        self.member = ShareMember(LOCK, self.connect(brokers[2]))
+        expect(errors(self.member.wire.call("Produce", 9, **requests(LOCK, b"", "")["Produce"])), set())
         return list(self.member.fetch())
 
     def try_lock(self):
