@@ -29,7 +29,6 @@ type Outcome = number | "fails" | "not the leader";
 
 interface DemoNode {
   number: number;
-  id: number | null;
   http: string;
   condition: string;
   actions: string[];
@@ -82,8 +81,7 @@ function NodeCard({ node }: { node: DemoNode }) {
         <dd>
           <a href={`http://${node.http}/`} target="_blank">
             {node.http}
-          </a>{" "}
-          {node.id && <small>id {node.id} in the cluster</small>}
+          </a>
         </dd>
         <dt>Leads</dt>
         <dd class="clipped">{node.leads.join(", ") || "–"}</dd>

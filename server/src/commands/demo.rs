@@ -1,9 +1,8 @@
 //! Implements `holdfast demo`: a cluster on one machine, whose nodes can be killed, paused and isolated.
 //!
-//! Each node is a process of its own. Like an orchestrator, the demo starts all nodes with the same `--join` and the
-//! same token. Clients of ZooKeeper ([`prober`]), CQL ([`row_prober`]) and other protocols ([`protocol_prober`]) use
-//! each node all the time. The terminal ([`screen`]) and a web page ([`web`]) show what works. The faults are real:
-//! nodes are killed with SIGKILL, paused with SIGSTOP, or isolated from the other nodes.
+//! Each node is a process of its own. Clients of ZooKeeper ([`prober`]), CQL ([`row_prober`]) and other protocols
+//! ([`protocol_prober`]) use each node all the time. The terminal ([`screen`]) and a web page ([`web`]) show what works.
+//! The faults are real: nodes are killed with SIGKILL, paused with SIGSTOP, or isolated from the other nodes.
 
 mod cql_client;
 mod frames;
@@ -75,12 +74,21 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
     let secret = Entropy::real().bytes();
     let addresses = addresses(options.from, options.nodes).await;
     let peers: Vec<String> = addresses.iter().map(|node| node.of(Protocol::Node).to_string()).collect();
-    let (peers, token) = (peers.join(","), JoinToken::Bootstrap { secret }.to_string());
+    let token = JoinToken::Bootstrap { secret }.to_string();
     let clock = Clock::real();
     let written_rows: Arc<[AtomicU64]> = addresses.iter().map(|_| AtomicU64::new(0)).collect();
+    let mut signals = StopSignals::watch().map_err(system)?;
     let mut nodes = Vec::new();
     for (number, node_addresses) in (1..).zip(&addresses) {
-        let node = Node::start(number, *node_addresses, temp_dir.path(), &peers, &token, &clock)?;
+        let peers = peers[..=nodes.len()].join(",");
+        let mut node = Node::start(number, *node_addresses, temp_dir.path(), &peers, &token, &clock)?;
+        // The nodes join one after the other, so the id of each node in the cluster is its number.
+        while node.observed().leaders.is_empty() {
+            if runtime::time::timeout(FRAME, signals.recv()).await.is_some() {
+                return Ok(());
+            }
+            node.check_process().await?;
+        }
         let row_prober = RowProber {
             node: number,
             cql: node_addresses.of(Protocol::of(&cql::PROTOCOL)),
@@ -93,7 +101,6 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
         nodes.push(node);
     }
 
-    let mut signals = StopSignals::watch().map_err(system)?;
     let keyboard = RawTerminal::enable();
     let (key_sender, key_receiver) = mpsc::channel();
     let read_keys = move || {

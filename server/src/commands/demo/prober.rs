@@ -51,9 +51,8 @@ async fn update_status(http: SocketAddr, observed_node: &Mutex<ObservedNode>) {
     let leader = |group: &serde_json::Value| {
         Some((group["name"].as_str()?.to_owned(), (group["term"].as_u64()?, group["leader"].as_u64()?)))
     };
-    let mut observed = observed_node.lock();
-    observed.id = response["seen_by"].as_u64();
-    observed.leaders = response["groups"].as_array().into_iter().flatten().filter_map(leader).collect();
+    observed_node.lock().leaders =
+        response["groups"].as_array().into_iter().flatten().filter_map(leader).collect();
 }
 
 /// Writes to the znode. Opens a new connection if there is none.

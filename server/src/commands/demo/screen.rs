@@ -92,8 +92,6 @@ pub(super) struct ObservedNode {
     pub(super) cql: SocketAddr,
     pub(super) http: SocketAddr,
     pub(super) node_condition: NodeCondition,
-    /// Id of the node in the cluster.
-    pub(super) id: Option<u64>,
     /// Term and leader of each Raft group, according to this node.
     pub(super) leaders: BTreeMap<String, (u64, u64)>,
     /// Time of the last acknowledged write of a znode, and how long this write took.
@@ -113,7 +111,6 @@ impl ObservedNode {
             cql,
             http,
             node_condition: NodeCondition::Runs,
-            id: None,
             leaders: BTreeMap::new(),
             last: None,
             rows: BTreeMap::new(),
@@ -237,7 +234,7 @@ impl Screen {
         for (group, (term, leader)) in nodes.iter().flat_map(|node| &node.leaders) {
             let known = self.leaders.get(group);
             if known.is_none_or(|(last, _)| term > last) {
-                events.push(format!("{group}: node {} leads, in term {term}", number_of(nodes, *leader)));
+                events.push(format!("{group}: node {leader} leads, in term {term}"));
                 self.leaders.insert(group.clone(), (*term, *leader));
             }
         }
@@ -271,7 +268,7 @@ impl Screen {
     }
 
     pub(super) fn groups_led_by(&self, node: &ObservedNode) -> Vec<&str> {
-        let led = self.leaders.iter().filter(|(_, (_, leader))| Some(*leader) == node.id);
+        let led = self.leaders.iter().filter(|(_, (_, leader))| *leader == node.number);
         led.map(|(group, _)| &**group).collect()
     }
 
@@ -323,12 +320,6 @@ fn outcome(node: &ObservedNode, tested: Option<Option<Duration>>) -> String {
     }
 }
 
-/// Converts a node's id in the cluster to the number that the demo shows. The two can differ, because ids follow the
-/// order in which the nodes joined.
-fn number_of(nodes: &[ObservedNode], id: u64) -> u64 {
-    nodes.iter().find(|node| node.id == Some(id)).map_or(id, |node| node.number)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -348,9 +339,7 @@ mod tests {
         let mut nodes = [node(1), node(2)];
         let mut screen = Screen::new(false, address(7069), Duration::ZERO);
         assert_eq!(screen.changes(&nodes, SECOND), ["   1.0 s  node 1: runs", "   1.0 s  node 2: runs"]);
-        // Node 2 has joined first, so its id in the cluster is 1.
-        (nodes[0].id, nodes[1].id) = (Some(2), Some(1));
-        nodes[0].leaders = [("catalog".to_owned(), (3, 1))].into();
+        nodes[0].leaders = [("catalog".to_owned(), (3, 2))].into();
         nodes[0].last = Some((SECOND, SECOND / 100));
         let events =
             ["   1.5 s  node 1 takes writes of znodes", "   1.5 s  catalog: node 2 leads, in term 3"];
@@ -358,7 +347,7 @@ mod tests {
         assert!(screen.draw(&nodes, 0, SECOND).contains("10.0 ms"));
         nodes[0].node_condition = NodeCondition::Isolated;
         // Node 2 reports a leader of an older term. The screen must ignore it.
-        nodes[1].leaders = [("catalog".to_owned(), (2, 2))].into();
+        nodes[1].leaders = [("catalog".to_owned(), (2, 1))].into();
         let events = screen.changes(&nodes, SECOND * 3);
         assert!(events.len() == 2 && events[1].contains("refuses writes"), "{events:?}");
         assert!(screen.changes(&nodes, SECOND * 4).is_empty());

@@ -93,7 +93,6 @@ fn describe(node: &ObservedNode, screen: &Screen, now: Duration) -> Value {
     });
     json!({
         "number": node.number,
-        "id": node.id,
         "http": node.http,
         "condition": node.node_condition.name(),
         "actions": Vec::from_iter(actions(node).into_keys()),

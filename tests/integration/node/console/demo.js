@@ -45,7 +45,7 @@ inBrowser(async ({ page, role, see, press, screenshot }) => {
   await answersOnly(1, []);
   await othersContinue();
   await page.goto(secondConsole);
-  for (const text of [/^The cluster is not healthy: node \d does not respond/, "What to do", "2 of 3", "down"])
+  for (const text of [/^The cluster is not healthy: node 1 does not respond/, "What to do", "2 of 3", "down"])
     await see(text);
   await press("Switch theme");
   await screenshot("overview-node-killed", 20_000);
