@@ -53,6 +53,20 @@ fn the_cassandra_program_finds_its_earlier_rows_after_a_server_crash() {
 }
 
 #[test]
+fn the_shop_prints_what_its_page_shows() {
+    need_python!();
+    let server = Server::start("shop");
+    let page = include_str!("../../../../examples/shop/README.md");
+    let steps = Vec::from_iter(page.split("```").nth(1).unwrap().split("$ python examples/").skip(1));
+    assert_eq!(steps.len(), 6);
+    for step in steps {
+        let (command, output) = step.split_once('\n').unwrap();
+        let words = Vec::from_iter(command.split(' '));
+        assert_eq!(Program::run(&server, words[0], &words[1..]), Vec::from_iter(output.lines()), "{command}");
+    }
+}
+
+#[test]
 fn the_zookeeper_program_takes_its_lock() {
     need_python!();
     let (_turn, server) = at_default_ports("lock-program");
