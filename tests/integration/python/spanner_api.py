@@ -142,9 +142,15 @@ def sessions():
     expect({found.name for found in api.list_sessions(database=database.name)}, {created[1].name, created[2].name})
     for name in created[0].name, f"{database.name}/sessions/forged":
         expect(missing_type(lambda: api.execute_sql(request={"session": name, "sql": "SELECT 1"})), "Session")
-    transactions = [begin() for _ in range(1_000)]
-    execute(transactions[0], "INSERT INTO counters VALUES (99, 1)")
-    commit(transactions[0])
+    first, used = begin(), time.monotonic()
+    for _ in range(999):
+        begin()
+        # On a busy machine, this loop outlasts the ten seconds for which a transaction may be idle.
+        if time.monotonic() > used + 4:
+            execute(first, "SELECT 1")
+            used = time.monotonic()
+    execute(first, "INSERT INTO counters VALUES (99, 1)")
+    commit(first)
     expect(counter(99), [[1]], "the first of many open transactions")
 
 

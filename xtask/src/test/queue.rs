@@ -10,6 +10,9 @@ const JOB_LIMIT: Duration = Duration::from_secs(25 * 60);
 /// Maximum number of cores that the queue uses. Each integration test needs memory for its servers and clients.
 const CORES_MAX: usize = 8;
 
+/// Average number of runnable threads for each core, above which fewer integration tests run at once.
+const OVERLOAD: f64 = 4.0;
+
 /// Each of these tests runs without others. Two saturate all cores themselves, and check that nodes still keep their timeouts.
 /// An upload of S3 passes each piece through several threads, so beside other tests it mostly waits for a core.
 const ALONE: [&str; 3] = [
@@ -38,9 +41,16 @@ fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from).min(CORES_MAX)
 }
 
-/// Returns the number of integration tests that run at once. They wait for most of their time.
+/// Returns the highest number of integration tests that run at once. They wait for most of their time.
 pub(crate) fn integration_slots() -> usize {
     2 * cores() + 1
+}
+
+/// Returns whether a further test would only take time from the running ones, which could then miss their time limits.
+fn is_overloaded() -> bool {
+    let loads = fs::read_to_string("/proc/loadavg").unwrap_or_default();
+    let of_last_minute = loads.split(' ').next().and_then(|load| load.parse::<f64>().ok());
+    of_last_minute.is_some_and(|load| load > OVERLOAD * cores() as f64)
 }
 
 /// Runs all `jobs`, and prints the result of each. The folder `logs` holds the output of the running jobs.
@@ -59,11 +69,12 @@ pub(crate) fn run(jobs: Vec<Job>, logs: &Path) -> Vec<JobOutcome> {
 }
 
 fn run_together(jobs: Vec<Job>, logs: &Path, mut on_outcome: impl FnMut(JobOutcome)) {
-    let (cores, waiting_slots) = (cores(), integration_slots());
+    let cores = cores();
     let (waiting, computing) = jobs.into_iter().partition(|job| job.part == Part::Integration);
     let [mut waiting, mut computing] = [waiting, computing].map(|queued| Lane { queued, used_slots: 0 });
     let (sender, receiver) = mpsc::channel();
     for step in 0.. {
+        let waiting_slots = if is_overloaded() { cores + 1 } else { integration_slots() };
         let computing_slots = if waiting.queued.is_empty() { cores } else { cores.div_ceil(2) };
         if let Some((job, slots)) = waiting.next(waiting_slots).or_else(|| computing.next(computing_slots)) {
             let (sender, log) = (sender.clone(), logs.join(format!("job-{}-{step}", std::process::id())));
