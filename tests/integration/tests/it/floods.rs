@@ -7,7 +7,7 @@
 use std::{
     io::{Read, Write},
     net::{SocketAddr, TcpStream},
-    sync::atomic::{AtomicBool, AtomicU64, Ordering},
+    sync::atomic::{AtomicU64, Ordering},
     thread,
     time::{Duration, Instant},
 };
@@ -149,7 +149,7 @@ fn has_ended(client: &mut TcpStream) -> bool {
 
 /// Opens a connection, and does something on it that takes memory or time and does not end. Returns when the server has
 /// closed the connection, or after some seconds.
-fn annoy(server: &[SocketAddr], numbers: &mut SeededRng, is_over: &AtomicBool) -> std::io::Result<()> {
+fn annoy(server: &[SocketAddr], numbers: &mut SeededRng, end: Instant) -> std::io::Result<()> {
     let mut pick = |count: u64| numbers.next() % count;
     let address = server[pick(server.len() as u64) as usize];
     let mut client = TcpStream::connect_timeout(&address, Duration::from_secs(1))?;
@@ -161,7 +161,7 @@ fn annoy(server: &[SocketAddr], numbers: &mut SeededRng, is_over: &AtomicBool) -
         client.write_all(HTTP2)?;
     }
     let mut stream = 1;
-    while Instant::now() < until && !is_over.load(Ordering::Relaxed) {
+    while Instant::now() < until.min(end) {
         let mut bytes = Vec::new();
         for _ in 0..100 {
             match kind {
@@ -197,22 +197,22 @@ fn other_clients_are_served_during_a_flood() {
     let chosen_s = std::env::var("HOLDFAST_FLOOD_S").ok().map(|text| text.parse().unwrap());
     let seconds = chosen_s.unwrap_or(5);
     let mut server = Server::start("flood");
-    let (is_over, connections) = (AtomicBool::new(false), AtomicU64::new(0));
+    let (end, connections) = (Instant::now() + Duration::from_secs(seconds), AtomicU64::new(0));
     let ports = [server.etcd(), server.http(), server.cql(), server.zookeeper(), server.postgresql()];
     let (etcd, mut latencies) = (server.etcd(), Vec::new());
     let resident = thread::scope(|scope| {
         for seed in 0..4 {
-            let (is_over, connections, ports) = (&is_over, &connections, &ports);
+            let (connections, ports) = (&connections, &ports);
             scope.spawn(move || {
                 let mut numbers = SeededRng(seed + 1);
-                while !is_over.load(Ordering::Relaxed) {
-                    let _ = annoy(ports, &mut numbers, is_over);
+                while Instant::now() < end {
+                    let _ = annoy(ports, &mut numbers, end);
                     connections.fetch_add(1, Ordering::Relaxed);
                 }
             });
         }
-        let (started, mut client, mut resident) = (Instant::now(), connect(etcd), 0);
-        while started.elapsed() < Duration::from_secs(seconds) {
+        let (mut client, mut resident) = (connect(etcd), 0);
+        while latencies.is_empty() || Instant::now() < end {
             let asked = Instant::now();
             assert_eq!(post(&mut client, "/v3/kv/range", r#"{"key":"YQ=="}"#), 200);
             latencies.push(asked.elapsed());
@@ -222,7 +222,6 @@ fn other_clients_are_served_during_a_flood() {
             }
             thread::sleep(Duration::from_millis(1));
         }
-        is_over.store(true, Ordering::Relaxed);
         resident
     });
     latencies.sort();

@@ -96,7 +96,8 @@ fn sessions_ephemerals_and_data_outlive_the_server() {
 fn a_session_whose_client_died_with_the_server_expires_after_the_restart() {
     need_python!();
     let mut server = Server::start("zk-both-die");
-    let (mut client, _) = session(&server, "4");
+    // The session must outlast the start of the second client, also on a busy machine.
+    let (mut client, _) = session(&server, "15");
     ask(&mut client, "ephemeral /mine", "made");
     client.kill();
     server.kill();
