@@ -19,7 +19,7 @@ pub fn collect<T>(step: impl FnOnce() -> T) -> (T, Duration) {
     (step(), WAITED.replace(outer).unwrap_or_default())
 }
 
-/// Marks the time until it is dropped as a wait on purpose.
+/// Leaves the lifetime of this value out of the duration of the current request.
 #[must_use]
 #[derive(Debug)]
 pub struct IntendedWait {

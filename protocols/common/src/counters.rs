@@ -3,6 +3,11 @@
 
 use metrics::{Counter, Gauge, counter, gauge};
 
+/// Escapes the value of a label for the text format of Prometheus.
+pub fn escape_label(value: &str) -> String {
+    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+}
+
 /// Metrics of the connections of one protocol.
 pub(crate) struct ConnectionMetrics {
     protocol: &'static str,

@@ -68,6 +68,7 @@ mod xml_api;
 pub use crate::tls_policy::{TlsPolicy, TlsUpgrade};
 pub use authenticator::{Authenticator, ClientOrigin, LoginRefused, SignatureRefused};
 pub use connection_quota::ConnectionQuota;
+pub use counters::escape_label;
 pub use data_browser::{DataBrowser, DataCell, DataFuture, DataPage, DataRequest, DataRow, NameList};
 pub use distinguished_name::{certificate_expiry, certificate_subject, is_distinguished_name};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};

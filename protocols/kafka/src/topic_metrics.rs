@@ -73,7 +73,7 @@ pub(crate) fn render(store: &Store, traffic: &Traffic, coordinator: Option<&Grou
     );
     text.push_str(if lags.is_empty() { "" } else { "# TYPE holdfast_kafka_group_lag gauge\n" });
     for ((group, topic), lag) in lags {
-        let group = group.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+        let group = protocol_common::escape_label(&group);
         let topic = topics.with_id(topic).map_or("", |topic| &topic.name);
         let _ = writeln!(text, "holdfast_kafka_group_lag{{group=\"{group}\",topic=\"{topic}\"}} {lag}");
     }

@@ -66,7 +66,7 @@ pub(crate) struct PointSummary {
     pub(crate) state: &'static str,
 }
 
-/// Returns the id of the cluster whose backups a target has, and its restore points from the oldest one on.
+/// Reads the backups at `url`. Returns the id of their cluster, and the restore points, oldest first.
 pub(crate) async fn read_points(url: &str) -> Result<(u128, Vec<PointSummary>), Error> {
     let (target, trust) = (Target::open(url).await?, Trust::default());
     let PointHistory { cluster, listed: mut points, lost_ms, .. } =

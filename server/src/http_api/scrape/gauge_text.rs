@@ -11,7 +11,7 @@ type Series = (String, u64);
 pub(super) fn largest<N: Display>(labels: &str, values: impl IntoIterator<Item = (N, u64)>) -> Vec<Series> {
     let mut values = Vec::from_iter(values);
     values.sort_by_key(|(_, value)| Reverse(*value));
-    let escape = |name: N| name.to_string().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    let escape = |name: N| protocol_common::escape_label(&name.to_string());
     values
         .into_iter()
         .take(MAX_SERIES)
