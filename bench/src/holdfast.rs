@@ -23,11 +23,11 @@ pub fn build_bench(name: &str) -> BenchResult<()> {
     cargo(&["--package", "bench", "--bin", name])
 }
 
-/// Builds binaries with the profile `dist`. If Cargo has not started this program, the existing binaries are used.
+/// Builds binaries with the profile `release`. If Cargo has not started this program, the existing binaries are used.
 fn cargo(what: &[&str]) -> BenchResult<()> {
     let Some(cargo) = std::env::var_os("CARGO") else { return Ok(()) };
     let mut command = Command::new(cargo);
-    command.current_dir(paths::root()).args(["build", "--quiet", "--profile", "dist"]).args(what);
+    command.current_dir(paths::root()).args(["build", "--quiet", "--release"]).args(what);
     if command.status()?.success() { Ok(()) } else { Err(format!("cargo could not build {what:?}").into()) }
 }
 

@@ -196,7 +196,7 @@ usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none
                     cql-three, etcd, zookeeper and zookeeper-three (90; bench/src/cpu_share.rs explains why)
   --pin             pin servers to core 0 and the client to core 1
   --record NAME     store the results in bench/results/DATE-NAME and in bench/README.md
-  --no-build        use the existing binaries, as target/dist/bench-run does without cargo";
+  --no-build        use the existing binaries, as target/release/bench-run does without cargo";
 
 impl Options {
     /// Parses `arguments`, which exclude the program's name.

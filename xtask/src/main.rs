@@ -72,7 +72,7 @@ java|node|go
         downloads the clients of the tests for the language and prints their folder
 moto|minio
         installs this S3 server for the tests and prints the program that runs it
-bench   measures Holdfast, built with the profile dist, next to its peers; see bench/README.md
+bench   measures the release build next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
         ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
 suite   runs the public tests of a client of Cassandra, etcd, Kafka, PostgreSQL, S3, GCS or HDFS, those of etcd for
@@ -109,9 +109,7 @@ fn main() -> ExitCode {
         ["minio"] => print_path(s3::minio(&root())),
         ["bench", rest @ ..] => {
             let mut cargo = run::cargo(&root());
-            cargo
-                .args(["run", "--profile", "dist", "--package", "bench", "--bin", "bench-run", "--"])
-                .args(rest);
+            cargo.args(["run", "--release", "--package", "bench", "--bin", "bench-run", "--"]).args(rest);
             if run::succeeds(&mut cargo) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
         ["diff", "zookeeper" | "cql" | "etcd" | "postgresql", ..] => {

@@ -21,8 +21,8 @@ use runtime::{Disk, DiskError, Entropy};
 
 use crate::{cluster_secret, saved_peers};
 
-/// Version of all file formats in a data directory. Before version 0.1 of Holdfast, the formats may change without a
-/// way to convert old data.
+/// Version of all file formats in a data directory. Holdfast 0.1 has 21. A build with a higher one must convert the data
+/// of the previous version, which the tests in `upgrade.rs` check. See ADR 68.
 pub const DISK_FORMAT: u32 = 21;
 
 pub(crate) const FILE: &str = "IDENTITY";
@@ -170,7 +170,7 @@ fn lines_of(bytes: &[u8]) -> Result<std::str::Lines<'_>, Error> {
     if format != DISK_FORMAT {
         return Err(Error::invalid(format!(
             "the data has disk format {format}, but this build reads only disk format {DISK_FORMAT}; \
-             before version 0.1, data cannot be converted"
+             use the version of Holdfast that has written the data"
         )));
     }
     Ok(lines)

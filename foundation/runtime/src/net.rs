@@ -79,6 +79,20 @@ pub async fn resolve(name: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     Ok(found)
 }
 
+/// Makes [`resolve`] use only `/etc/hosts` and DNS. A static program must call this before it starts a thread.
+///
+/// For other sources in `/etc/nsswitch.conf`, glibc loads the machine's libraries, which crash with another version of it.
+#[cfg(target_env = "gnu")]
+#[allow(unsafe_code, reason = "std cannot choose the sources of host names")]
+pub fn use_built_in_resolver() {
+    unsafe extern "C" {
+        fn __nss_configure_lookup(database: *const libc::c_char, sources: *const libc::c_char)
+        -> libc::c_int;
+    }
+    // SAFETY: both strings end with a zero byte, and are never freed.
+    unsafe { __nss_configure_lookup(c"hosts".as_ptr(), c"files dns".as_ptr()) };
+}
+
 /// Connects to `address`.
 pub async fn connect(address: SocketAddr) -> io::Result<Stream> {
     #[cfg(feature = "simulation")]
