@@ -16,7 +16,6 @@ import time
 
 SECONDS = 4
 ROWS = 20_000
-OFF = ["cql", "zookeeper", "kafka", "spanner", "s3", "gcs", "hdfs", "webhdfs"]
 KEY = f"\\set id random(1, {ROWS // 2})\n"
 # The table `split` has two ranges of its own, and `whole` is in the first range.
 CASES = {
@@ -42,7 +41,7 @@ class Node:
     def __init__(self, binary, folder, number, options=()):
         self.binary, self.data, self.host = binary, folder / str(number), f"127.0.0.{number}"
         ports = {"postgresql": 5432, "etcd": 2379, "http": 7070, "node": 7071}
-        self.options = [*options, *(f"--listen={name}=off" for name in OFF)]
+        self.options = [*options, "--listen=all=off"]
         self.options += [f"--listen={name}={self.host}:{port}" for name, port in ports.items()]
         self.start()
 

@@ -63,25 +63,7 @@ pub(crate) async fn start_with(
 ) -> BenchResult<Server> {
     let mut command = Command::new(binary);
     command.arg("start").arg("--data-dir").arg(&data);
-    for protocol in [
-        "cql",
-        "zookeeper",
-        "etcd",
-        "kafka",
-        "postgresql",
-        "spanner",
-        "s3",
-        "gcs",
-        "hdfs",
-        "webhdfs",
-        "http",
-        "node",
-    ] {
-        if !arguments.iter().any(|argument| argument.starts_with(&format!("{protocol}="))) {
-            command.arg("--listen").arg(format!("{protocol}=127.0.0.1:0"));
-        }
-    }
-    command.args(arguments);
+    command.arg("--listen=all=127.0.0.1:0").args(arguments);
     let listen = data.join("listen.json");
     // If the previous process was killed, its file is still there, with old addresses.
     if let Err(error) = fs::remove_file(&listen)

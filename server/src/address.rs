@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    net::{IpAddr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     str::FromStr,
 };
 
@@ -71,7 +71,59 @@ impl fmt::Display for PeerAddress {
     }
 }
 
-/// Address of a protocol, written as `PROTOCOL=IP:PORT` or `PROTOCOL=off`.
+/// Value of `--listen` or `--advertise`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum AddressOption<T> {
+    One(T),
+    /// `all=…`, with an address for each protocol to which it applies.
+    All(Vec<T>),
+}
+
+impl<T> AddressOption<T> {
+    /// Returns the address if the option names its protocol.
+    pub(crate) fn named(&self) -> Option<&T> {
+        match self {
+            AddressOption::One(address) => Some(address),
+            AddressOption::All(_) => None,
+        }
+    }
+
+    /// Returns the addresses of all options. For each protocol, the first of them applies.
+    pub(crate) fn by_precedence(options: &[AddressOption<T>]) -> impl Iterator<Item = &T> {
+        let for_all = options.iter().rev().flat_map(|option| match option {
+            AddressOption::One(_) => &[][..],
+            AddressOption::All(addresses) => addresses,
+        });
+        options.iter().rev().filter_map(AddressOption::named).chain(for_all)
+    }
+}
+
+impl FromStr for AddressOption<ListenAddress> {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let Some(address) = text.strip_prefix("all=") else { return text.parse().map(AddressOption::One) };
+        let addresses = Protocol::all().map(|protocol| ListenAddress::parse(protocol, address));
+        addresses.collect::<Result<_, _>>().map(AddressOption::All)
+    }
+}
+
+impl FromStr for AddressOption<AdvertisedAddress> {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let Some(address) = text.strip_prefix("all=") else { return text.parse().map(AddressOption::One) };
+        let PeerAddress { host, port: 0 } = PeerAddress::parse(address, 0)? else {
+            return Err("`all` takes a host without a port".to_owned());
+        };
+        let host = AdvertisedHost::parse(host)?;
+        let protocols = Protocol::all().filter(|protocol| host.suits(*protocol));
+        let addresses = protocols.map(|protocol| AdvertisedAddress { protocol, host: host.clone(), port: 0 });
+        Ok(AddressOption::All(addresses.collect()))
+    }
+}
+
+/// Address of a protocol, written as `PROTOCOL=IP[:PORT]` or `PROTOCOL=off`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ListenAddress {
     pub(crate) protocol: Protocol,
@@ -79,20 +131,27 @@ pub(crate) struct ListenAddress {
     pub(crate) address: Option<SocketAddr>,
 }
 
-impl FromStr for ListenAddress {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<ListenAddress, String> {
-        let (protocol, address) = Protocol::parse_with_address(text)?;
-        let address = match address {
-            "off" => None,
-            _ => Some(parse_ip_and_port(address)?),
+impl ListenAddress {
+    fn parse(protocol: Protocol, address: &str) -> Result<ListenAddress, String> {
+        let address = match address.trim_matches(['[', ']']).parse() {
+            Ok(ip) => Some(SocketAddr::new(ip, protocol.standard_port())),
+            Err(_) if address == "off" => None,
+            Err(_) => Some(parse_ip_and_port(address)?),
         };
         Ok(ListenAddress { protocol, address })
     }
 }
 
-/// Address at which clients or other nodes reach a protocol, written as `PROTOCOL=HOST:PORT`.
+impl FromStr for ListenAddress {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<ListenAddress, String> {
+        let (protocol, address) = Protocol::parse_with_address(text)?;
+        ListenAddress::parse(protocol, address)
+    }
+}
+
+/// Address at which clients or other nodes reach a protocol, written as `PROTOCOL=HOST[:PORT]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct AdvertisedAddress {
     pub(crate) protocol: Protocol,
@@ -108,25 +167,39 @@ pub(crate) enum AdvertisedHost {
     Name(String),
 }
 
+impl AdvertisedHost {
+    fn parse(host: String) -> Result<AdvertisedHost, String> {
+        let is_valid = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
+        match host.parse() {
+            Ok(ip) => Ok(AdvertisedHost::Ip(ip)),
+            Err(_) if host == "localhost" => Ok(AdvertisedHost::Ip(Ipv4Addr::LOCALHOST.into())),
+            Err(_) if host.len() <= 253 && host.chars().all(is_valid) => Ok(AdvertisedHost::Name(host)),
+            Err(_) => Err(format!("{host:?} is not a host name")),
+        }
+    }
+
+    fn suits(&self, protocol: Protocol) -> bool {
+        matches!(self, AdvertisedHost::Ip(_)) || protocol.sends_urls()
+    }
+}
+
 impl FromStr for AdvertisedAddress {
     type Err = String;
 
     fn from_str(text: &str) -> Result<AdvertisedAddress, String> {
         let (protocol, address) = Protocol::parse_with_address(text)?;
-        let (host, port) = match parse_ip_and_port(address) {
-            Ok(address) => (AdvertisedHost::Ip(address.ip()), address.port()),
-            Err(reason) if !protocol.sends_urls() => return Err(reason),
-            Err(_) => {
-                let PeerAddress { host, port } = PeerAddress::parse(address, protocol.standard_port())?;
-                let is_valid = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
-                if host.len() > 253 || !host.chars().all(is_valid) {
-                    return Err(format!("{host:?} is not a host name"));
-                }
-                (AdvertisedHost::Name(host), port)
-            }
-        };
+        let PeerAddress { host, port } = PeerAddress::parse(address, protocol.standard_port())?;
+        let host = AdvertisedHost::parse(host)?;
+        if !host.suits(protocol) {
+            return Err(format!("{} needs an IP address, not a host name", protocol.name()));
+        }
         Ok(AdvertisedAddress { protocol, host, port })
     }
+}
+
+/// Returns the address at which programs on this machine reach a listener.
+pub(crate) fn from_this_machine(listening: SocketAddr) -> SocketAddr {
+    if listening.ip().is_unspecified() { (Ipv4Addr::LOCALHOST, listening.port()).into() } else { listening }
 }
 
 pub(crate) fn parse_ip_and_port(text: &str) -> Result<SocketAddr, String> {

@@ -23,6 +23,7 @@ mod join_token_exchange;
 mod listener_policy;
 mod listeners;
 pub(crate) mod metrics_recorder;
+mod moved_peers;
 mod peer_network;
 pub(crate) mod prepare;
 mod process_metrics;
@@ -33,6 +34,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use node::Node;
 use protocol_common::ProtocolSpec;
 use runtime::{Clock, Disk, Entropy, task::ProtocolRuntime};
+use serde_json::json;
 
 use self::{args::StartArgs, listeners::OpenListener, prepare::PreparedNode};
 use crate::{
@@ -110,7 +112,9 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         report::show(banner::banner(&options, &addresses, &policy, needs_user, took) + "\n");
         let listeners =
             BTreeMap::from_iter(addresses.iter().map(|(protocol, address)| (protocol.name(), address)));
-        report::record(serde_json::json!({ "listeners": listeners, "needs_user": needs_user }));
+        let in_use =
+            Vec::from_iter(listeners::left_out(&options, &addresses).into_iter().map(Protocol::name));
+        report::record(json!({ "listeners": listeners, "port_in_use": in_use, "needs_user": needs_user }));
         // The node serves its clients even if nobody reads its output.
         let _ = report::flush();
     };

@@ -173,20 +173,7 @@ struct Server {
 impl Server {
     /// Prepares a server whose client protocols are all off.
     fn new(binary: &Path, data: PathBuf, options: Vec<String>) -> Server {
-        let listeners = [
-            ("cql", "off"),
-            ("zookeeper", "off"),
-            ("etcd", "off"),
-            ("kafka", "off"),
-            ("postgresql", "off"),
-            ("spanner", "off"),
-            ("s3", "off"),
-            ("hdfs", "off"),
-            ("gcs", "off"),
-            ("webhdfs", "off"),
-            ("http", "127.0.0.1:0"),
-            ("node", "127.0.0.1:0"),
-        ];
+        let listeners = [("all", "off"), ("http", "127.0.0.1:0"), ("node", "127.0.0.1:0")];
         let listeners =
             BTreeMap::from(listeners.map(|(name, address)| (name.to_owned(), address.to_owned())));
         Server { binary: binary.to_owned(), data, options, listeners, process: None }

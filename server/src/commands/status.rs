@@ -28,7 +28,7 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct StatusArgs {
     #[command(flatten)]
     node_args: NodeArgs,
-    /// Wait until the cluster is healthy, for at most this number of seconds.
+    /// Wait until the node runs and the cluster is healthy, for at most this number of seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     wait: u64,
     /// Fail also after a warning that the cluster would not survive the loss of some node.
@@ -38,14 +38,22 @@ pub(crate) struct StatusArgs {
 
 /// Reports whether the cluster is healthy, and what is wrong if not. Waits until it is healthy, if the options say so.
 pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
-    let client = NodeClient::new(&options.node_args)?;
     let runtime = runtime::task::runtime(1).map_err(system)?;
     let clock = Clock::real();
-    let end = clock.time_since_boot() + Duration::from_secs(options.wait);
-    let Health { mut problems, mut warnings, .. } = loop {
-        let health = client.get_as::<Health>(STATUS_PATH);
-        if health.as_ref().is_ok_and(|health| health.problems.is_empty()) || clock.time_since_boot() >= end {
-            break health?;
+    let end = clock.time_since_boot().saturating_add(Duration::from_secs(options.wait));
+    let mut known = None;
+    let (client, Health { mut problems, mut warnings, .. }) = loop {
+        let is_last = || clock.time_since_boot() >= end;
+        match known.take().map_or_else(|| NodeClient::new(&options.node_args), Ok) {
+            Ok(client) => match client.get_as::<Health>(STATUS_PATH) {
+                Ok(health) if health.problems.is_empty() || is_last() => break (client, health),
+                Err(error) if is_last() => return Err(error),
+                // A restarted node has a new token for its operator. A user's password stays valid.
+                _ => known = Some(client).filter(|_| options.node_args.user.is_some()),
+            },
+            // The node may still be starting.
+            Err(error) if error.exit == ExitReason::Unanswered && !is_last() => {}
+            Err(error) => return Err(error),
         }
         runtime.block_on(runtime::time::sleep(STATUS_INTERVAL));
     };

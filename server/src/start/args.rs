@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use tls::JoinToken;
 
 use crate::{
-    address::{AdvertisedAddress, ListenAddress, PeerAddress},
+    address::{AddressOption, AdvertisedAddress, ListenAddress, PeerAddress},
     exit::{ExitError, invalid_setting},
 };
 
@@ -22,14 +22,18 @@ pub(crate) struct StartArgs {
     ///
     /// The banner names the protocols. `node` is that for communication between nodes.
     /// Port 0 selects a free port. `PROTOCOL=off` disables a protocol. `kafka.NAME=IP:PORT` adds a further listener.
-    #[arg(long, value_name = "PROTOCOL=IP:PORT")]
-    pub(crate) listen: Vec<ListenAddress>,
+    /// `all` stands for the protocols that no other option names, as in `all=10.0.0.1`, `all=127.0.0.1:0` or `all=off`.
+    ///
+    /// Without this option, a protocol has its standard port on 127.0.0.1, and stays off if this port is in use.
+    #[arg(long, value_name = "PROTOCOL=IP[:PORT]")]
+    pub(crate) listen: Vec<AddressOption<ListenAddress>>,
     /// Address at which clients or other nodes reach a protocol, if it differs from the listen address.
     ///
-    /// `etcd`, `kafka` and `http` may have a host name, and the other protocols need an IP address. Without TLS,
-    /// clients of HTTP can use only these names, `localhost` and IP addresses.
-    #[arg(long, value_name = "PROTOCOL=HOST:PORT")]
-    pub(crate) advertise: Vec<AdvertisedAddress>,
+    /// `cql`, `zookeeper`, `postgresql`, `spanner` and `node` need an IP address, and the others may have a host name.
+    /// `all=HOST` applies to each protocol that can use HOST. Without TLS, clients of HTTP can use only the names of
+    /// these options, `localhost` and IP addresses.
+    #[arg(long, value_name = "PROTOCOL=HOST[:PORT]")]
+    pub(crate) advertise: Vec<AddressOption<AdvertisedAddress>>,
     /// Join a cluster through any of these nodes. Takes the addresses of their listeners `node`, separated by commas.
     ///
     /// The node tries the addresses one after the other. Without this option, a node with an empty data directory

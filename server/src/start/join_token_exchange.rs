@@ -20,15 +20,19 @@ use runtime::Clock;
 use tls::{CertificateAuthority, JoinToken};
 use transport::{HandshakeRejection, Hello, OneShotResponder, PeerAuthorizer};
 
+use super::moved_peers;
+
 const ACCEPTED: u8 = 0;
 const REJECTED: u8 = 1;
 
-/// Checks join tokens, and passes all other requests to the authorizer of the node.
+/// Checks join tokens, says who this node is, and passes all other requests to the authorizer of the node.
 pub(crate) struct JoinTokenAuthorizer {
     pub(crate) inner: Arc<dyn PeerAuthorizer>,
     /// Certificate authority of the cluster. `None` if the cluster uses certificates from files. Join tokens are then
     /// rejected.
     pub(crate) authority: Option<Arc<CertificateAuthority>>,
+    /// Response to [`moved_peers::REQUEST`].
+    pub(crate) location: Bytes,
     pub(crate) clock: Clock,
     /// True if this node is isolated from its peers for a test.
     pub(crate) is_isolated: Arc<AtomicBool>,
@@ -47,8 +51,10 @@ impl PeerAuthorizer for JoinTokenAuthorizer {
     }
 
     fn on_request(&self, request: Bytes, responder: OneShotResponder) {
-        if !self.is_isolated.load(Ordering::Relaxed) {
-            self.inner.on_request(request, responder);
+        match &request[..] {
+            _ if self.is_isolated.load(Ordering::Relaxed) => {}
+            moved_peers::REQUEST => responder.send(self.location.clone()),
+            _ => self.inner.on_request(request, responder),
         }
     }
 
@@ -113,6 +119,7 @@ mod tests {
         let authorizer = |authority| JoinTokenAuthorizer {
             inner: Arc::new(AcceptAll),
             authority,
+            location: Bytes::new(),
             clock: Clock::simulated(1_000_000_000),
             is_isolated: Arc::default(),
         };

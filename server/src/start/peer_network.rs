@@ -22,6 +22,7 @@ use super::{
     args::StartArgs,
     join::{self, JoinAttempt},
     join_token_exchange::JoinTokenAuthorizer,
+    moved_peers::{MovedPeers, PeerLocation},
 };
 use crate::{
     exit::{ExitError, ExitReason},
@@ -53,6 +54,7 @@ pub(crate) struct PeerNetwork {
     /// Addresses of the peers that were known when this node started. These addresses are used until the catalog has
     /// arrived.
     known_peers: BTreeMap<NodeId, SocketAddr>,
+    moved_peers: MovedPeers,
     /// True if a peer has said during the start that this node was removed.
     was_removed: bool,
 }
@@ -98,6 +100,7 @@ impl PeerNetwork {
             transport,
             is_isolated: Arc::default(),
             known_peers: BTreeMap::new(),
+            moved_peers: MovedPeers::default(),
             was_removed: false,
         }
     }
@@ -126,12 +129,13 @@ impl PeerNetwork {
             JoinAttempt { options, disk, clock, entropy, certificates, may_create_cluster, join_request };
         let peers = attempt.run(&self.transport, listener).await?;
         (self.was_removed, self.known_peers) = (peers.is_none(), peers.unwrap_or_default());
+        self.moved_peers = MovedPeers::new(options.join.clone());
         Ok(())
     }
 
     /// Returns the latest known addresses of the peers.
     pub(crate) fn peer_addresses(&self, node: &Node) -> BTreeMap<NodeId, SocketAddr> {
-        node.peer_addresses(&self.known_peers)
+        self.moved_peers.correct(node.peer_addresses(&self.known_peers))
     }
 
     /// Sends a one-shot request to the node at `address`. Returns its response, or the reason why there is none.
@@ -148,8 +152,9 @@ impl PeerNetwork {
         node: &Node,
         peers: BTreeMap<NodeId, SocketAddr>,
     ) -> Result<BTreeMap<NodeId, SocketAddr>, ExitError> {
-        let join_request = node.join_request();
-        for address in peers.values() {
+        let (join_request, own) = (node.join_request(), PeerLocation::of(node));
+        // This node may have got the former address of a peer.
+        for address in peers.values().filter(|address| **address != own.address) {
             match join::send_join_request(*address, &self.certificates, &join_request, join::BRIEF_ANSWER_MS)
                 .await
             {
@@ -246,15 +251,19 @@ impl PeerNetwork {
         let certificates = self.certificates.clone();
         runtime::task::spawn(certificates.run_renewal(RELOAD, async move { end.wait().await }));
         let (certificates, handler) = (self.certificates.clone(), node.message_handler());
+        let own = PeerLocation::of(node);
         let authorizer = Arc::new(JoinTokenAuthorizer {
+            location: own.encode().into(),
             inner: node.peer_authorizer(),
             authority: self.authority.clone(),
             clock: self.clock.clone(),
             is_isolated: self.is_isolated.clone(),
         });
-        self.transport
-            .run(&listener, certificates, authorizer, handler, async move { shutdown.wait().await })
-            .await;
+        let end = async move { shutdown.wait().await };
+        runtime::select! {
+            () = self.transport.run(&listener, certificates, authorizer, handler, end) => {}
+            () = self.moved_peers.run(own, &self.certificates, || node.peer_addresses(&self.known_peers)) => {}
+        }
     }
 }
 
@@ -293,7 +302,7 @@ pub(crate) async fn run_reconciliation(
                     Err(rejection) => tracing::warn!("{}", rejection.message),
                 }
             }
-            let mut peers = node.peer_addresses(&learned);
+            let mut peers = peer_network.moved_peers.correct(node.peer_addresses(&learned));
             if is_isolated {
                 peers.clear();
             }

@@ -113,7 +113,7 @@ pub(crate) async fn prepare(
         true => None,
         false => data_directory::open_or_create_keys(&disk, settings, &entropy).await?,
     };
-    let open = listeners::open_all(options, may_have_peers).await?;
+    let open = listeners::open_all(options).await?;
     let disk = data_directory::decrypted(disk, keys.clone());
     let key_rotation = keys.map(|keys| KeyRotation::new(keys, disk.clone(), clock.clone()));
     let (peer_clock, peer_entropy) = (clock.clone(), entropy.clone());

@@ -6,6 +6,7 @@ use runtime::{Clock, process};
 /// Reports that the process has started.
 pub(crate) fn report_start(clock: &Clock) {
     gauge!("process_start_time_seconds").set(clock.wall_micros() as f64 / 1e6);
+    gauge!("holdfast_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1);
 }
 
 /// Updates the metrics that change while the process runs.

@@ -20,7 +20,6 @@ from checks import free_port, output_of, say, soon
 from spanner_checks import Proxy
 
 PROGRAMS = ["go", "java", "jdbc", "jdbc-postgresql"]
-UNUSED_LISTENERS = ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3", "hdfs", "gcs", "webhdfs"]
 
 
 class Node:
@@ -32,7 +31,7 @@ class Node:
         self.start()
 
     def start(self):
-        listeners = dict.fromkeys(UNUSED_LISTENERS, "off") | self.listeners
+        listeners = {"all": "off"} | self.listeners
         command = [self.binary, "start", "--data-dir", self.data, *self.options]
         command += [f"--listen={name}={address}" for name, address in listeners.items()]
         with open(f"{self.data}.log", "a") as log:

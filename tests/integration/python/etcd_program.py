@@ -52,11 +52,7 @@ def start(options):
         f"--advertise=etcd=localhost:{client}",
         f"--listen=node=127.0.0.1:{peer}",
         "--listen=http=127.0.0.1:0",
-        "--listen=cql=off",
-        "--listen=kafka=off",
-        "--listen=postgresql=off",
-        *(f"--listen={name}=off" for name in ["spanner", "s3", "gcs", "hdfs", "webhdfs"]),
-        "--listen=zookeeper=off",
+        "--listen=all=off",
     ]
     if options.cert_file:
         command += [f"--set=tls.certificate={options.cert_file}", f"--set=tls.key={options.key_file}"]

@@ -75,9 +75,7 @@ class Holdfast(common.ManagedZooKeeper):
         data = os.path.join(self.working_path, "data")
         os.makedirs(data, exist_ok=True)
         command = [os.environ["HOLDFAST_BIN"], "start", "--data-dir", data]
-        listeners = {"zookeeper": f"{self.host}:{self.port}", "cql": "off", "etcd": "off", "kafka": "off",
-                     "postgresql": "off", "spanner": "off", "s3": "off", "gcs": "off", "hdfs": "off", "webhdfs": "off",
-                     "http": "127.0.0.1:0", "node": self.node}
+        listeners = {"zookeeper": f"{self.host}:{self.port}", "all": "off", "http": "127.0.0.1:0", "node": self.node}
         if NODES > 1:
             others = [server.node for server in self.cluster if server.running]
             command += ["--join", others[0]] if others else []

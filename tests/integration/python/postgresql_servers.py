@@ -13,7 +13,6 @@ from pathlib import Path
 
 DEBIAN_PROGRAMS = "/usr/lib/postgresql/15/bin"
 POSTGRESQL_SETTINGS = "max_parallel_workers_per_gather=0 max_parallel_maintenance_workers=0 jit=off autovacuum=off"
-OTHER_PROTOCOLS = "cql zookeeper etcd kafka spanner s3 gcs hdfs webhdfs".split()
 
 
 @contextlib.contextmanager
@@ -53,8 +52,7 @@ def started_postgresql(data):
 @contextlib.contextmanager
 def started_holdfast(binary, data, settings=()):
     """Yields the connection string and the process id of a node that keeps its files in `data`."""
-    command = [binary, "start", "--data-dir", data, *(f"--set={setting}" for setting in settings)]
-    command += [f"--listen={name}=off" for name in OTHER_PROTOCOLS]
+    command = [binary, "start", "--data-dir", data, "--listen=all=off", *(f"--set={setting}" for setting in settings)]
     command += [f"--listen={name}=127.0.0.1:0" for name in ["postgresql", "http", "node"]]
     log = data.with_suffix(".log")
     with log.open("w") as output:

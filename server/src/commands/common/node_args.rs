@@ -23,7 +23,7 @@ pub(crate) struct NodeArgs {
     pub(crate) user_password_file: Option<PathBuf>,
     /// Certificate authorities that may have signed the node's certificate, in PEM. The default is the authority that
     /// `holdfast certificate` has created in the data directory.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "HOLDFAST_CA")]
     pub(crate) ca: Option<PathBuf>,
 }
 

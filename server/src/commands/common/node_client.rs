@@ -23,7 +23,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::{node_args::NodeArgs, passwords};
 use crate::{
-    address::PeerAddress,
+    address::{PeerAddress, from_this_machine},
     data_directory::{
         certificate_files,
         listen_json::{self, RunningNode},
@@ -378,11 +378,7 @@ fn default_address(
     running: Option<&RunningNode>,
 ) -> Result<PeerAddress, ExitError> {
     if let Some(running) = running {
-        let mut address = running.http;
-        if address.ip().is_unspecified() {
-            address.set_ip(IpAddr::V4(Ipv4Addr::LOCALHOST));
-        }
-        return Ok(PeerAddress::from(address));
+        return Ok(from_this_machine(running.http).into());
     }
     if has_directory || options.data_dir.is_some() {
         let why = format!(

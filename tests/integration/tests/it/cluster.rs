@@ -4,8 +4,9 @@ use std::{net::TcpStream, path::Path, process::Command};
 
 use crate::harness::{
     Server, ServerOptions,
-    cluster::{LIMIT, certificates, groups, launch, tool},
+    cluster::{LIMIT, await_health, certificates, groups, launch, tool},
     eventually,
+    ports::free_address,
     raw_cql::RawCqlConnection,
     server::binary,
 };
@@ -91,6 +92,24 @@ fn a_node_finds_its_cluster_again_after_an_early_crash_and_at_a_new_address() {
     second.restart();
     make(&second, "behind");
     assert!(knows(&first, "behind") && knows(&second, "before"));
+}
+
+#[test]
+fn nodes_find_each_other_after_all_have_got_new_addresses_or_exchanged_them() {
+    let certificates = certificates("all-move-certificates");
+    let mut nodes = three("all-move", certificates.path());
+    let [a, b, c] = [(); 3].map(|()| free_address());
+    for (keyspace, addresses) in [("moved", [a, b, c]), ("exchanged", [b, c, a])] {
+        nodes.iter_mut().for_each(Server::kill);
+        for (node, address) in nodes.iter_mut().zip(addresses) {
+            node.move_to(address);
+            node.set_flag("--join", &format!("{a},{b},{c}"));
+            node.begin_restart();
+        }
+        nodes.iter_mut().for_each(Server::wait_until_ready);
+        await_health(&nodes[0]);
+        make(&nodes[1], keyspace);
+    }
 }
 
 #[test]

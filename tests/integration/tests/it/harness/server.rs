@@ -160,6 +160,12 @@ impl ServerOptions {
         self
     }
 
+    /// Runs another build of `holdfast`.
+    pub(crate) fn build(mut self, binary: &Path) -> ServerOptions {
+        self.program = binary.to_owned();
+        self
+    }
+
     /// Returns the folder for all files of the test other than the server's data.
     pub(crate) fn scratch(&self) -> &Path {
         self.test_dir.path()
@@ -299,6 +305,11 @@ impl Server {
         }
     }
 
+    /// Uses another build of `holdfast` for the following starts.
+    pub(crate) fn use_build(&mut self, binary: &Path) {
+        self.server_options.program = binary.to_owned();
+    }
+
     /// Uses the debug build for the following starts. Only this build has the flags for tests.
     pub(crate) fn use_debug_build(&mut self) {
         self.server_options.program = built_with_tests("holdfast");
@@ -380,6 +391,11 @@ impl Server {
     pub(crate) fn refused(&self) -> (i32, String) {
         assert!(self.process.is_none(), "stop it first");
         self.server_options.refused()
+    }
+
+    /// Gives the listener `node` this address from the next start on.
+    pub(crate) fn move_to(&mut self, address: SocketAddr) {
+        self.listeners.insert(NODE.to_owned(), address);
     }
 
     /// Uses other ports from the next start on.
