@@ -29,7 +29,7 @@ use std::{
 
 use crate::{
     cluster::{ClientProtocol, Cluster},
-    run, target,
+    exit_code, run, target,
     test::programs,
 };
 
@@ -109,16 +109,6 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         _ => return crate::usage(),
     };
     exit_code(use_application(root, application, &servers))
-}
-
-fn exit_code(result: Result<(), Box<dyn Error>>) -> ExitCode {
-    match result {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(why) => {
-            eprintln!("xtask: {why}");
-            ExitCode::FAILURE
-        }
-    }
 }
 
 fn use_application(

@@ -1,10 +1,11 @@
 //! Runs the project's automation: `cargo xtask test`, `check`, `tidy`, `bench`, `diff`, `suite`, `application`, `sim`,
-//! `fuzz`. Developers and CI use the same commands.
+//! `fuzz`, `dist`, `upgrade`. Developers and CI use the same commands.
 
 mod application;
 mod check;
 mod cluster;
 mod console;
+mod dist;
 mod fuzz;
 mod go;
 mod java;
@@ -17,8 +18,10 @@ mod simulator;
 mod suite;
 mod test;
 mod tidy;
+mod upgrade;
 
 use std::{
+    error::Error,
     fs, io,
     path::{Path, PathBuf},
     process::ExitCode,
@@ -28,6 +31,8 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask check [COMMIT]
        cargo xtask promises [PROTOCOLS]
        cargo xtask fuzz [FILTER] [--seconds N]
+       cargo xtask dist [--check [archive] [wheel] [debian] [image] [compose] [helm]]
+       cargo xtask upgrade COMMIT|FILE
        cargo xtask tidy
        cargo xtask console
        cargo xtask python
@@ -59,12 +64,14 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask sim --commits [--seeds N | --omissions | --without RULE | --lesson]
 
 test    builds everything and runs all tests, or those of one part; the last line counts them; --long also
-        runs five long ones, checks the tests with clippy, gives the release build to the clients,
+        runs the long ones, checks the tests with clippy, gives the release build to the clients,
         and tries new seeds and bugs; --record writes the list of the slow tests, which start first
 check   runs the tests that the changes since COMMIT can have broken; by default, the changes that are not pushed
 promises
         repeats the tests of the promises with each protocol alone and 100 MB of its data, on a release build
 fuzz    runs each fuzz target whose name contains FILTER, by default for 120 seconds; see fuzz/README.md
+dist    builds a static binary and its packages in target/dist; --check installs and starts them; see deploy/README.md
+upgrade upgrades a cluster under load, node by node, from the build of COMMIT or the binary FILE to the release build
 tidy    checks project rules that the compiler does not check
 console formats the sources of the web console and builds console/dist; needs Node.js
 python  creates the Python environment of the tests and prints the path of its interpreter
@@ -95,6 +102,9 @@ fn main() -> ExitCode {
         ["check", rest @ ..] => check::run(&root(), rest),
         ["promises", rest @ ..] => promises::run(&root(), rest),
         ["fuzz", rest @ ..] => fuzz::run(&root(), rest),
+        ["dist"] => exit_code(dist::build(&root())),
+        ["dist", "--check", names @ ..] => exit_code(dist::check(&root(), names)),
+        ["upgrade", earlier] => upgrade::run(&root(), earlier),
         ["tidy"] => {
             let count = tidy::run(&root());
             println!("{count}");
@@ -137,11 +147,13 @@ fn usage() -> ExitCode {
 
 /// Prints the path of something that was installed, or why it could not be installed.
 fn print_path(installed: Result<PathBuf, String>) -> ExitCode {
-    match installed {
-        Ok(path) => {
-            println!("{}", path.display());
-            ExitCode::SUCCESS
-        }
+    exit_code(installed.map(|path| println!("{}", path.display())).map_err(Into::into))
+}
+
+/// Prints the error, if there is one, and returns the exit code.
+fn exit_code(result: Result<(), Box<dyn Error>>) -> ExitCode {
+    match result {
+        Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             eprintln!("xtask: {why}");
             ExitCode::FAILURE

@@ -9,6 +9,8 @@ use std::{
     process::Command,
 };
 
+use crate::run;
+
 /// Folder with the Python programs of the tests, and with the requirements.
 pub(crate) const PROGRAMS: &str = "tests/integration/python";
 
@@ -51,8 +53,8 @@ pub(crate) fn environment_with(root: &Path, requirements: &str, name: &str) -> R
         return Ok(python);
     }
     eprintln!("xtask: making {} with {base} ({version})", home.display());
-    must(Command::new(base).args(["-m", "venv", "--clear"]).arg(&home))?;
-    must(
+    run::require(Command::new(base).args(["-m", "venv", "--clear"]).arg(&home))?;
+    run::require(
         Command::new(&python)
             .args([
                 "-m",
@@ -74,7 +76,7 @@ pub(crate) fn environment_with(root: &Path, requirements: &str, name: &str) -> R
 pub(crate) fn interpreter() -> Result<(&'static str, String), String> {
     const PROBE: &str = "import sys, venv, ensurepip; print('%d.%d' % sys.version_info[:2])";
     for name in INTERPRETERS {
-        let Ok(version) = crate::run::output(Command::new(name).args(["-c", PROBE])) else { continue };
+        let Ok(version) = run::output(Command::new(name).args(["-c", PROBE])) else { continue };
         if VERSIONS.contains(&version.trim()) {
             return Ok((name, version.trim().to_owned()));
         }
@@ -83,8 +85,4 @@ pub(crate) fn interpreter() -> Result<(&'static str, String), String> {
         "no Python {} with venv and pip; on Debian: apt-get install python3-venv",
         VERSIONS.join(" or ")
     ))
-}
-
-fn must(command: &mut Command) -> Result<(), String> {
-    if crate::run::succeeds(command) { Ok(()) } else { Err(format!("{command:?} failed")) }
 }

@@ -47,6 +47,11 @@ pub(crate) fn succeeds(command: &mut Command) -> bool {
     }
 }
 
+/// Works like [`succeeds`], but returns a failure as an error.
+pub(crate) fn require(command: &mut Command) -> Result<(), String> {
+    if succeeds(command) { Ok(()) } else { Err(format!("{command:?} failed")) }
+}
+
 /// Runs `command` to its end and returns its standard output.
 ///
 /// Errors: the command with its standard error, if it does not start or fails.

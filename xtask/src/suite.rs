@@ -413,9 +413,7 @@ impl Suite {
             Some(folder) => fs::canonicalize(folder)?,
             None => self.checkout(root)?,
         };
-        if !run::succeeds(run::cargo(root).args(["build", "--package", "server"])) {
-            return Err("the server does not compile".into());
-        }
+        let binary = crate::test::programs::build_release(root)?;
         let run_name = format!(
             "{}-{}-{}",
             self.list.trim_end_matches("_not_passing.tsv"),
@@ -424,7 +422,6 @@ impl Suite {
         );
         let folder = target(root).join("suites").join(run_name);
         crate::empty_folder(&folder)?;
-        let binary = target(root).join("debug/holdfast");
         let start = || Cluster::start(&binary, &folder, &self.protocol, self.nodes);
         let found = match &self.tests {
             Tests::Pytest(pytest) => {

@@ -29,7 +29,8 @@ use crate::{console, run, target, tidy};
 
 /// The beginnings of the names of tests that need about three minutes of CPU time each, and have shorter relatives. They run only
 /// with `--long` or `--record`, with their part, or in `cargo xtask check`.
-const LONG: [&str; 7] = [
+const LONG: [&str; 8] = [
+    "it::upgrade::a_cluster_under_load",
     "it::zookeeper::kazoo_test_suite::",
     "simulated-servers --files",
     "simulated-servers --objects",

@@ -9,7 +9,7 @@ from common import address, say  # noqa: F401 (importing the module sets the tim
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
-BROKER = os.environ["HOLDFAST_KAFKA"]
+BROKER = os.environ.get("HOLDFAST_KAFKA")
 
 
 def settings(**options):

@@ -62,6 +62,16 @@ class ProbeRunner:
         self.probe.write(number, value_of(number, size))
         self.acknowledged.add(number)
 
+    def expect_items(self, sizes):
+        """Notes that an earlier run has written items of these sizes."""
+        self.sizes |= {next(self.numbers): size for size in sizes}
+        self.acknowledged |= self.sizes.keys()
+
+    def summarize(self, path):
+        with open(path, "a", encoding="utf-8") as file:
+            file.write(f"{self.protocol:10} {len(self.acknowledged)} writes acknowledged, {len(self.errors)} failed, "
+                       f"the slowest in {self.slowest_s:.1f} s {' '.join(self.errors[-1:])[:100]}\n")
+
     def begin_write(self, value):
         """Sends one item, and does not wait for the answer."""
         threading.Thread(target=self.probe.write, args=(1_000_000, value), daemon=True).start()

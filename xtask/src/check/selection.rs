@@ -6,6 +6,7 @@
 //! | a package that the server uses only through protocols | also the tests of these protocols, and the quick tests of all |
 //! | any other package of the server | also all integration tests and simulations |
 //! | an integration test, a client program or a document | the tests that contain or name it |
+//! | a package for users, or a page whose commands a client program runs | these commands, and the examples |
 //! | the console | its tests in a browser |
 //! | the settings of the workspace | all |
 
@@ -51,6 +52,11 @@ impl Selection {
         readers.iter().for_each(|reader| self.add_tests_in(reader));
         if WORKSPACE_FILES.contains(&file) {
             self.prefixes.insert(String::new());
+        } else if ["README", "deploy/", "docs/production", "docs/security"]
+            .iter()
+            .any(|start| file.starts_with(start))
+        {
+            self.prefixes.extend(["it::network::the_commands", "it::example_programs::"].map(str::to_owned));
         } else if file.ends_with(".md") {
             // Only its readers depend on a document.
         } else if file.starts_with("console/") {

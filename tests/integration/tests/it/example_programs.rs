@@ -5,11 +5,12 @@
 
 use std::{
     net::{TcpListener, UdpSocket},
+    process::Command,
     time::Duration,
 };
 
 use crate::{
-    harness::{Program, Server, ServerOptions, eventually, ports},
+    harness::{Program, Server, ServerOptions, TestDir, eventually, ports, program, root, server::binary},
     need_python,
 };
 
@@ -111,4 +112,15 @@ fn the_kafka_program_continues_after_its_earlier_event() {
     for offset in 0..2 {
         assert_eq!(Program::run(&server, "events.py", &[]), [format!("{offset} alice signed up")]);
     }
+}
+
+#[test]
+fn the_fixtures_for_pytest_give_each_test_its_own_node() {
+    let Some(python) = program::interpreter() else { return };
+    let (programs, scratch) = (root().join("tests/integration/python"), TestDir::new("fixtures"));
+    let mut command = Command::new(python);
+    command.args(["-B", "-m", "pytest", "-p", "no:cacheprovider", "-p", "holdfast.fixtures"]);
+    command.arg(programs.join("python_package.py")).env("PYTHONPATH", root().join("deploy/python"));
+    command.env("HOLDFAST_BIN", binary()).env("TMPDIR", scratch.path()).env("PYTHONDONTWRITEBYTECODE", "1");
+    Program::start_command("pytest", command).finish();
 }

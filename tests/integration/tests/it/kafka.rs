@@ -411,3 +411,12 @@ fn a_busy_producer_causes_no_election_and_ends_no_session() {
     cluster.settle();
     assert_eq!(Program::run(&cluster.nodes[0], "kafka_isolation.py", &[]).last().unwrap(), "done");
 }
+
+#[test]
+fn burrow_shows_the_lag_of_a_group() {
+    need_python!();
+    let Ok(burrow) = std::env::var("HOLDFAST_BURROW") else {
+        return crate::harness::skip("HOLDFAST_BURROW names no binary of Burrow");
+    };
+    Program::run(&Server::start("kafka-burrow"), "kafka_burrow.py", &[&burrow]);
+}

@@ -40,6 +40,7 @@ mod s3;
 mod spanner;
 mod startup;
 mod tls;
+mod upgrade;
 mod verify;
 mod web_pages;
 mod zookeeper;

@@ -1,6 +1,6 @@
 //! Tests three nodes, each in its own network namespace, as if on three machines.
 
-use std::{path::Path, process::Command};
+use std::process::Command;
 
 use crate::{
     harness::{TestDir, program, root, server::binary, skip},
@@ -24,9 +24,9 @@ fn in_namespaces() -> Command {
     command
 }
 
-/// Runs a Python program in new namespaces, with the path of the server's binary and `arguments`. The program must
+/// Runs a Python program in new namespaces, with the path of the server's binary. The program must
 /// print `done` at its end.
-fn passes(name: &str, program: &str, arguments: &[&Path]) {
+fn passes(name: &str, program: &str) {
     let output = in_namespaces().args(["ip", "link", "add", "tried", "type", "veth"]).output();
     if !output.is_ok_and(|output| output.status.success()) {
         return skip("a test cannot create a network: user namespaces are disabled, or `ip` is missing");
@@ -35,9 +35,8 @@ fn passes(name: &str, program: &str, arguments: &[&Path]) {
     let python = root().join("tests/integration/python");
     let mut command = in_namespaces();
     command.arg(program::interpreter().expect("the test calls `need_python!` first")).args(["-W", "ignore"]);
-    command.arg(python.join(program)).arg(binary()).args(arguments).current_dir(test_dir.path());
+    command.arg(python.join(program)).arg(binary()).current_dir(test_dir.path());
     command.env("PYTHONPATH", &python).env("PYTHONDONTWRITEBYTECODE", "1").env("TMPDIR", test_dir.path());
-    // Raises the time limit that every test program sets for itself.
     let output = command.output().unwrap();
     let [text, errors] =
         [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
@@ -48,11 +47,23 @@ fn passes(name: &str, program: &str, arguments: &[&Path]) {
 #[test]
 fn no_session_and_no_write_is_lost_when_a_machine_loses_its_network() {
     need_python!();
-    passes("network", "netns.py", &[]);
+    passes("network", "netns.py");
 }
 
 #[test]
 fn the_commands_of_the_security_page_create_a_cluster_with_tls_and_users() {
     need_python!();
-    passes("security-page", "security_page.py", &[&root().join("docs/security.md")]);
+    passes("security-page", "security_page.py");
+}
+
+#[test]
+fn the_commands_and_programs_of_the_readme_work_also_if_ports_are_in_use() {
+    need_python!();
+    passes("readme", "readme_page.py");
+}
+
+#[test]
+fn the_commands_of_the_checklist_for_production_work() {
+    need_python!();
+    passes("production-page", "production_page.py");
 }

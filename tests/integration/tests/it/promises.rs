@@ -34,7 +34,7 @@ const DROP_LIMIT: Duration = Duration::from_secs(5);
 const CUT: Duration = Duration::from_secs(60);
 
 /// Starts a healthy cluster of three nodes.
-fn three_nodes(name: &str, customize: impl Fn(ServerOptions) -> ServerOptions) -> Cluster {
+pub(crate) fn three_nodes(name: &str, customize: impl Fn(ServerOptions) -> ServerOptions) -> Cluster {
     let mut cluster = Cluster::plan(name, &["a", "b", "c"]);
     (0..3).for_each(|_| cluster.grow(|options| customize(options.files_for(megabytes()))));
     await_health(&cluster.nodes[0]);
