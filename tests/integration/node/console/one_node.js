@@ -1,15 +1,17 @@
 // Uses every page on one node with the data of `console_sample.py`. Asks the caller to kill and restart the node.
+// Arguments: URL, and the folder with the programs of the Python environment.
 
 const assert = require("node:assert/strict");
-const { execSync } = require("node:child_process");
+const { execSync, spawnSync } = require("node:child_process");
 const { randomBytes } = require("node:crypto");
-const { readFileSync } = require("node:fs");
+const { mkdtempSync, readFileSync, rmSync } = require("node:fs");
+const { tmpdir } = require("node:os");
 const { inBrowser } = require("./browser");
 
 const MARKUP = "<img src=x onerror=alert('x')>";
 
 inBrowser(async (controls) => {
-  for (const step of [overview, hostileValues, sql, kafka, objects, settings, backups, appearance, outage])
+  for (const step of [overview, hostileValues, sql, kafka, objects, clients, settings, backups, appearance, outage])
     await step(controls);
 });
 
@@ -112,6 +114,29 @@ async function objects({ page, role, see, follow, press, submit, screenshot }) {
   const command = await role("region", "Connect").locator("pre").innerText();
   assert.equal(execSync(`printf '\\n%s' ${command}`).toString().split("\n").at(-1), `s3://files/${MARKUP}/`);
   await screenshot("bucket");
+}
+
+/** Runs the commands under "Connect". The Python environment has cqlsh and etcdctl; the other clients are optional. */
+async function clients({ page, role, see }) {
+  const commands = [
+    ["sql/postgres", "psql", "-c 'TABLE orders'", /customer-120/],
+    ["cql/shop", "cqlsh", "-e 'SELECT photo FROM reviews'", /0x00fffe/],
+    ["topics/orders/0", "kcat", "-c 1", /"order": 0/],
+    ["buckets/files", "aws", "", /PRE <img/],
+    ["znodes/%2Fshop", "zkCli.sh", "", /binary, long/],
+    ["etcd/shop%2F", "etcdctl", "| head -c 1000", /shop\/binary/],
+  ];
+  // cqlsh keeps its history in the home folder.
+  const env = { PATH: `${process.argv[3]}:${process.env.PATH}`, HOME: mkdtempSync(`${tmpdir()}/console-`) };
+  for (const [route, client, more, expected] of commands) {
+    await page.goto(`${process.argv[2]}#/${route}`);
+    await see(new RegExp(`^${client} `));
+    const command = `${await role("region", "Connect").locator("pre").innerText()} ${more}`;
+    const { status, stdout, stderr } = spawnSync(command, { shell: true, env, encoding: "utf8", timeout: 90_000 });
+    if (status === 127 && client !== "cqlsh") console.error(`${client} is not installed, so its command is not checked`);
+    else assert.match(stdout, expected, `${command}\n${stdout}${stderr}`);
+  }
+  rmSync(env.HOME, { recursive: true });
 }
 
 async function settings({ role, see, follow, submit, screenshot }) {

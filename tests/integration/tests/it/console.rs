@@ -4,7 +4,9 @@ use std::{env, process::Command, time::Duration};
 
 use crate::{
     harness::{
-        Program, Server, TestDir, http, optional_clients, root,
+        Program, Server, TestDir, http, optional_clients,
+        program::interpreter,
+        root,
         server::binary,
         skip,
         users::{ADMIN, PASSWORD, operate},
@@ -38,7 +40,7 @@ fn the_pages_show_all_data_safely_and_report_a_dead_node() {
     Program::run(&server, "console_sample.py", &[]);
     let backups = server.scratch().join("backups");
     operate(&server, &["backup", "start", backups.to_str().unwrap(), "--plaintext"]);
-    command.arg(format!("http://{}/", server.http()));
+    command.arg(format!("http://{}/", server.http())).arg(interpreter().unwrap().parent().unwrap());
     let mut program = Program::start_command("console-pages-browser", command);
     program.expect("kill", LIMIT);
     server.kill();
