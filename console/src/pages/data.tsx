@@ -37,12 +37,29 @@ export function Data(place: Place) {
 function Listing(place: Place) {
   const { model, path } = place;
   const [cursors, setCursors] = useState<string[]>([]);
-  const loaded = useGet<Page>(pageUrl(place, cursors.at(-1)), model.protocol === "kafka" ? LIVE_POLL_MS : undefined);
+  const [prefix, setPrefix] = useState("");
   const folder = path.find((_, at) => at === model.foldersAt) ?? "";
+  const listed = prefix
+    ? { model, path: [...path.slice(0, model.foldersAt), folder + model.escapePrefix!(prefix)] }
+    : place;
+  const loaded = useGet<Page>(pageUrl(listed, cursors.at(-1)), model.protocol === "kafka" ? LIVE_POLL_MS : undefined);
+  const filter = (text: string) => {
+    setPrefix(text);
+    setCursors([]);
+  };
   const isBucket = model.name === "buckets" && path.length > 0;
   const download = ({ open, cells }: Row) => !open && <Download bucket={path[0]} name={cells[0] as string} />;
   const tools = (
     <>
+      {model.escapePrefix && path.length >= model.foldersAt! && (
+        <input
+          type="search"
+          aria-label="Filter by prefix"
+          placeholder="Filter by prefix"
+          spellcheck={false}
+          onInput={(event) => filter(event.currentTarget.value)}
+        />
+      )}
       {isBucket && <Upload bucket={path[0]} folder={folder} onDone={loaded.reload} />}
       <button onClick={loaded.reload}>Refresh</button>
     </>

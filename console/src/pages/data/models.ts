@@ -15,6 +15,8 @@ export interface Model {
   root?: string[];
   /** Position of the part of a path that consists of folders. */
   foldersAt?: number;
+  /** Turns the beginning of a name into a part of a path, if the model can list names by their prefix. */
+  escapePrefix?: (prefix: string) => string;
   /** Example of a statement, if the model has statements. */
   statement?: string;
 }
@@ -69,6 +71,7 @@ export const MODELS: Model[] = [
     protocol: "s3",
     top: "All buckets",
     foldersAt: 1,
+    escapePrefix: (prefix) => prefix,
   },
   {
     name: "znodes",
@@ -87,6 +90,7 @@ export const MODELS: Model[] = [
     protocol: "etcd",
     top: "All keys",
     foldersAt: 0,
+    escapePrefix: (prefix) => prefix.replaceAll("%", "%25"),
   },
 ];
 

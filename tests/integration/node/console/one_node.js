@@ -65,6 +65,8 @@ async function hostileValues({ page, role, see, follow, press, screenshot }) {
   await press(/1 MB/);
   await see("x".repeat(1024), role("dialog", "The beginning of 1 MB"));
   await page.keyboard.press("Escape");
+  await role("searchbox", "Filter by prefix").fill("bin");
+  for (const text of ["1 row", "binary"]) await see(text);
 }
 
 async function sql({ role, see, follow, press, execute, screenshot }) {
@@ -114,6 +116,8 @@ async function objects({ page, role, see, follow, press, submit, screenshot }) {
   const command = await role("region", "Connect").locator("pre").innerText();
   assert.equal(execSync(`printf '\\n%s' ${command}`).toString().split("\n").at(-1), `s3://files/${MARKUP}/`);
   await screenshot("bucket");
+  await role("searchbox", "Filter by prefix").fill("ü #1 &+%");
+  for (const text of ["1 row", file.name]) await see(text);
 }
 
 /** Runs the commands under "Connect". The Python environment has cqlsh and etcdctl; the other clients are optional. */
