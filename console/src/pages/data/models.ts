@@ -94,6 +94,9 @@ export const MODELS: Model[] = [
   },
 ];
 
+/** Returns the route of a path in the API. A root is the name of its model, and the rows of a group lead to topics. */
+export const routeOf = (model: Model, path: string[]) => (model.root ? path : [model.name, ...path]);
+
 /** Maximum number of folders in the breadcrumbs. */
 const FOLDERS_MAX = 12;
 

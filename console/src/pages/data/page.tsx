@@ -7,7 +7,7 @@ import { link } from "../../route";
 import { Dialog } from "../../ui/dialog";
 import { Table } from "../../ui/layout";
 import { Badge } from "../../ui/status";
-import type { Model, Place } from "./models";
+import { type Model, type Place, routeOf } from "./models";
 
 export const PAGE_ROWS = 50;
 /** Number of characters from which on a value opens in a dialog. */
@@ -62,7 +62,7 @@ export function Rows({ model, page, folder = "", action }: RowsProps) {
     if (value === null) return <span class="muted">{model.statement ? "NULL" : "–"}</span>;
     if (row.open && at === linkAt)
       return (
-        <a class="clipped" href={link(model.name, ...row.open.slice(model.root?.length))}>
+        <a class="clipped" href={link(...routeOf(model, row.open))}>
           {textOf(value)}
         </a>
       );

@@ -93,7 +93,7 @@ async function kafka({ page, see, follow, submit, screenshot }) {
   await follow("Consumer groups", "billing");
   for (const offsetOrLag of ["21", "42"]) await see(offsetOrLag);
   await screenshot("group");
-  await follow("Topics", "orders", "0");
+  await follow("orders");
   await see("order-59");
   const data = { path: [], text: `INSERT INTO kafka."orders" (value) VALUES ('just arrived')` };
   await page.request.post(`${process.argv[2]}data/postgresql/statements`, {
