@@ -10,7 +10,9 @@ export const latency = (seconds: number) => (seconds < 1 ? `${compact(seconds * 
 
 export const time = (iso: string) => iso.replace("T", " ").replace("Z", " UTC");
 
-export const sentence = (text: string) => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?\s*$/, ".");
+export const capitalized = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+
+export const sentence = (text: string) => capitalized(text).replace(/\.?\s*$/, ".");
 
 export const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
 

@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { count, size, time, visible } from "../../format";
+import { capitalized, count, size, time, visible } from "../../format";
 import { link } from "../../route";
 import { Dialog } from "../../ui/dialog";
 import { Table } from "../../ui/layout";
@@ -71,9 +71,11 @@ export function Rows({ model, page, folder = "", action }: RowsProps) {
   const hasTypes = model.statement && !page.rows[0]?.open;
   const titles = page.columns.map(({ name, type }) => (
     <span class="clipped">
-      {visible(name)} {hasTypes && <small>{type}</small>}
+      {hasTypes ? visible(name) : capitalized(name)} {hasTypes && <small>{type}</small>}
     </span>
   ));
+  // The footer already counts the rows of a single query.
+  const messages = page.messages.join("\n").replace(/^SELECT \d+$/, "");
   const rows = page.rows.map((row) => [
     ...row.cells.map((value, at) => cell(row, at === 0 ? relative(value, folder) : value, at)),
     ...(action ? [action(row)] : []),
@@ -83,9 +85,9 @@ export function Rows({ model, page, folder = "", action }: RowsProps) {
       {titles.length > 0 && (
         <Table titles={action ? [...titles, ""] : titles} rows={rows} empty="Nothing to show here." />
       )}
-      {page.messages.length > 0 && (
+      {messages && (
         <pre class="body muted" role="status">
-          {visible(page.messages.join("\n"))}
+          {visible(messages)}
         </pre>
       )}
       {opened && <ValueDialog value={opened} onClose={() => setOpened(null)} />}

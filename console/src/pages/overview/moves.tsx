@@ -1,7 +1,7 @@
 // Lists the data that moves between nodes, with its progress.
 
 import { get } from "../../api";
-import { duration } from "../../format";
+import { count, duration } from "../../format";
 import { useLoad } from "../../requests";
 import { Card, Table } from "../../ui/layout";
 import { Await } from "../../ui/status";
@@ -48,26 +48,26 @@ function keyspaceRow({ name, stage, copied, ranges, seconds_left, waits_for }: K
   return [
     `Keyspace ${name}`,
     waits_for.length > 0 ? `waits for node ${waits_for.join(", ")}` : stage,
-    ranges > 0 ? progress(copied, ranges, "ranges copied") : "–",
+    ranges > 0 ? progress(copied, ranges, "range", "copied") : "–",
     seconds_left === null ? "–" : duration(seconds_left),
   ];
 }
 
 function replicaRows({ topics, volumes, ranges }: ReplicaSets) {
   const row = (title: string, moving: number, all: number, unit: string) =>
-    moving > 0 ? [[title, "moving", progress(all - moving, all, `${unit} in place`), "–"]] : [];
+    moving > 0 ? [[title, "moving", progress(all - moving, all, unit, "in place"), "–"]] : [];
   return [
-    ...topics.flatMap((topic) => row(`Topic ${topic.name}`, topic.moving, topic.partitions, "partitions")),
-    ...row("Objects", volumes.filter((set) => set.moving).length, volumes.length, "volumes"),
-    ...row("SQL", ranges.filter((set) => set.moving).length, ranges.length, "ranges"),
+    ...topics.flatMap((topic) => row(`Topic ${topic.name}`, topic.moving, topic.partitions, "partition")),
+    ...row("Objects", volumes.filter((set) => set.moving).length, volumes.length, "volume"),
+    ...row("SQL", ranges.filter((set) => set.moving).length, ranges.length, "range"),
   ];
 }
 
-function progress(done: number, all: number, unit: string) {
+function progress(done: number, all: number, unit: string, state: string) {
   return (
     <label class="gauge">
       <progress value={done} max={all} />
-      {done} of {all} {unit}
+      {done} of {count(all, unit)} {state}
     </label>
   );
 }
