@@ -6,7 +6,8 @@ mod tickets;
 use std::{sync::Arc, time::Duration};
 
 use api::Principal;
-use core_types::{Error, ErrorKind, MemoryPool, MemoryShares};
+use bytes::Bytes;
+use core_types::{Error, ErrorKind, MemoryPool, MemoryReservation, MemoryShares};
 use http::{Method, header::CONTENT_LENGTH};
 use protocol_common::{
     DataBrowser, DataFuture, DataPage, DataRequest, HttpClient, HttpRequest, HttpResponse, ResponseHead,
@@ -78,6 +79,26 @@ impl Parameters {
 
 fn invalid_limit() -> Error {
     Error::invalid(format!("the limit must be a number from 1 to {ROWS_MAX}"))
+}
+
+/// The JSON of a page, with the memory that it takes from its user's share.
+struct EncodedPage {
+    text: Vec<u8>,
+    _memory: MemoryReservation,
+}
+
+impl AsRef<[u8]> for EncodedPage {
+    fn as_ref(&self) -> &[u8] {
+        &self.text
+    }
+}
+
+/// Encodes a page, and keeps its memory reserved until it is sent. A client may never read its responses.
+fn encode(page: &DataPage, mut memory: MemoryReservation) -> Bytes {
+    let mut text = serde_json::to_vec(page).expect("a page contains no maps");
+    text.push(b'\n');
+    memory.resize(text.capacity());
+    Bytes::from_owner(EncodedPage { text, _memory: memory })
 }
 
 impl DataApi {
@@ -196,8 +217,8 @@ impl DataModel {
                     "the request was stopped after {PAGE_LIMIT:?}; its changes may have been made"
                 ))
             })??;
-            let encoded = runtime::compute::spawn(move || (json_of(&page), memory));
-            Ok(encoded.await.map_err(|_| panicked())?.0)
+            let encoded = runtime::compute::spawn(move || encode(&page, memory));
+            encoded.await.map(json).map_err(|_| panicked())
         };
         client.create_response(create).await
     }

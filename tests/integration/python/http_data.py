@@ -7,6 +7,7 @@ import os
 import random
 import sys
 import time
+from http.client import HTTPConnection
 from pathlib import Path
 
 import kafka_checks
@@ -175,6 +176,26 @@ def a_user_without_grants_sees_nothing(ann):
     ann.post("/access/password", 403, name=ADMIN, password="mine")
 
 
+def unread_pages_use_up_only_the_memory_of_their_user(ann):
+    def send(text):
+        connection = HTTPConnection(os.environ["HOLDFAST_HTTP"])
+        connection.request("POST", "/data/postgresql/statements", json.dumps({"text": text}), ann.headers)
+        return connection
+
+    # One user has memory for twelve requests.
+    sleepers = [send("SELECT pg_sleep(30)") for _ in range(11)]
+    soon("the statements run", lambda: len(sql("SELECT pid FROM pg_stat_activity")["rows"]) == 12)
+    # This page has 10 MB of JSON, which is more than the buffers of a socket take.
+    unread = send(f"SELECT {'v,' * 1599}v FROM repeat(chr(1), 1024) v")
+    expect(unread.getresponse().status, 200)
+    expect_in(ann.get("/data/postgresql", 503)["error"], "too many requests")
+    sql("SELECT 1")
+    unread.close()
+    soon("the memory is free", lambda: ann.call("get", "/data/postgresql", None).ok)
+    for connection in sleepers:
+        connection.close()
+
+
 def grants_policies_and_acls_apply(ann):
     for resource in ["table:shop.items", "data:kafka:*", "data:objects:files/items/*", "znodes:/app/items", "keys:/app/items/00*"]:
         admin.post("/access", grant={"role": "ann", "resource": resource, "permissions": ["read"]})
@@ -229,6 +250,7 @@ admin.post("/access", create_role={"name": "ann", "login": True})
 admin.post("/access/password", name="ann", password=PASSWORD)
 user = Api("ann", PASSWORD)
 a_user_without_grants_sees_nothing(user)
+unread_pages_use_up_only_the_memory_of_their_user(user)
 grants_policies_and_acls_apply(user)
 a_dropped_user_loses_its_token_and_tickets(user)
 logins_are_slowed_down_and_audited()
