@@ -88,7 +88,7 @@ impl<T> AddressOption<T> {
         }
     }
 
-    /// Returns the addresses of all options. For each protocol, the first of them applies.
+    /// Returns the addresses, highest precedence first. A named protocol overrides `all`, and a later option an earlier one.
     pub(crate) fn by_precedence(options: &[AddressOption<T>]) -> impl Iterator<Item = &T> {
         let for_all = options.iter().rev().flat_map(|option| match option {
             AddressOption::One(_) => &[][..],

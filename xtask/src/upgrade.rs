@@ -14,7 +14,7 @@ use crate::{
 /// Name of the test, which restarts the nodes with the same build unless it gets an earlier one.
 const TEST: &str = "it::upgrade::a_cluster_under_load_gets_a_new_build_node_by_node";
 
-/// Runs the test. `earlier` is the path of a server's binary, or a commit.
+/// Upgrades a test cluster, and prints the results of its writes. `earlier` is the path of a server's binary, or a commit.
 pub(crate) fn run(root: &Path, earlier: &str) -> ExitCode {
     let mut report = Report::start();
     let find = || Path::new(earlier).canonicalize().or_else(|_| build_commit(root, earlier));

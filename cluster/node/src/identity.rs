@@ -21,8 +21,8 @@ use runtime::{Disk, DiskError, Entropy};
 
 use crate::{cluster_secret, saved_peers};
 
-/// Version of all file formats in a data directory. Holdfast 0.1 has 21. A build with a higher one must convert the data
-/// of the previous version, which the tests in `upgrade.rs` check. See ADR 68.
+/// Version of all file formats in a data directory. Holdfast 0.1 writes format 21. A build with a newer format must
+/// read or convert the older ones, as `upgrade.rs` tests. See ADR 68.
 pub const DISK_FORMAT: u32 = 21;
 
 pub(crate) const FILE: &str = "IDENTITY";

@@ -1,7 +1,7 @@
 //! Finds peers that have new addresses, through the names in `--join`.
 //!
 //! A node registers its new address in the catalog, which needs a majority. If most nodes move at once, as pods of
-//! Kubernetes do, there is none until they have found each other. So each node asks who is behind those names.
+//! Kubernetes do, there is none until they have found each other. So each node asks the hosts in `--join` for their ids.
 //!
 //! ```text
 //! request  = "identify"
@@ -18,7 +18,7 @@ use tls::Certificates;
 
 use crate::{address::PeerAddress, protocols::Protocol};
 
-/// The one-shot request for a [`PeerLocation`].
+/// Asks a node for its [`PeerLocation`].
 pub(super) const REQUEST: &[u8] = b"identify";
 /// Time limit for its response, in milliseconds.
 const ANSWER_MS: u64 = 2_000;
@@ -50,7 +50,7 @@ impl PeerLocation {
 pub(super) struct MovedPeers {
     /// The values of `--join`.
     names: Vec<PeerAddress>,
-    /// The new address for each peer and its outdated address.
+    /// Maps the id and the outdated address of a peer to its new address.
     moves: Mutex<BTreeMap<(NodeId, SocketAddr), SocketAddr>>,
 }
 
@@ -65,7 +65,7 @@ impl MovedPeers {
         peers.into_iter().map(|(id, old)| (id, moves.get(&(id, old)).copied().unwrap_or(old))).collect()
     }
 
-    /// Searches regularly, and never returns. `recorded` returns the addresses that the catalog has for the peers.
+    /// Searches for moved peers in an endless loop. `recorded` returns the addresses that the catalog has for the peers.
     pub(super) async fn run(
         &self,
         own: PeerLocation,
