@@ -279,10 +279,10 @@ impl RaftTransport {
         }
         let messages = match frame {
             NodeFrame::GroupMessages(mut messages) => {
-                // A node whose disk hangs cannot lead. Messages that it sends as a leader are ignored, so that the
-                // other nodes elect a new leader.
+                // A node whose disk hangs can neither lead nor support a leader. So the other nodes elect a new leader,
+                // and a leader without a majority of working disks steps down.
                 if self.peers.is_stalled(from) {
-                    messages.retain(|(_, message)| !is_of_leader(message));
+                    messages.retain(|(_, message)| !sustains_leadership(message));
                 }
                 messages
             }
@@ -387,10 +387,14 @@ fn has_valid_clock(peer: &PeerStatus) -> bool {
     peer.clock_ahead_us.unsigned_abs() <= CLOCK_DIFFERENCE_MAX_US
 }
 
-fn is_of_leader(message: &GroupMessage) -> bool {
+/// Returns whether a message keeps its sender or its receiver the leader.
+fn sustains_leadership(message: &GroupMessage) -> bool {
     match message {
         GroupMessage::Raft(message) => {
-            matches!(message.msg_type, MessageType::MsgAppend | MessageType::MsgHeartbeat)
+            matches!(
+                message.msg_type,
+                MessageType::MsgAppend | MessageType::MsgHeartbeat | MessageType::MsgHeartbeatResponse
+            )
         }
         GroupMessage::Quiesce { .. } | GroupMessage::NotificationAck { .. } => true,
         GroupMessage::Propose { .. }

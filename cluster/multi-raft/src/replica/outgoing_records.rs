@@ -206,12 +206,22 @@ impl RaftReplica {
         for message in dependent {
             let early = is_injected!(self.injected_bug, InjectedBug::AckBeforeFsync)
                 && message.msg_type == MessageType::MsgAppendResponse;
-            if early {
+            if early || self.may_precede_sync(&message) {
                 self.queue_message(message);
             } else {
                 self.messages_after_sync.push_back((number, message));
             }
         }
+    }
+
+    /// Returns whether a follower may send `message` while its entries are not durable yet.
+    ///
+    /// The answer to a heartbeat acknowledges no entry. If it waited, one slow sync on the followers would make the leader step down.
+    /// But it reports the commit index, from which the leader concludes that a change of the members is durable here.
+    fn may_precede_sync(&self, message: &Message) -> bool {
+        message.msg_type == MessageType::MsgHeartbeatResponse
+            && self.vote_in.is_none()
+            && self.members_in.is_none()
     }
 
     /// Adds a message to the messages that can be sent now, or merges it with the previous message to the same replica.

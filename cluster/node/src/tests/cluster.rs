@@ -327,6 +327,16 @@ impl Cluster {
         self.alive().into_iter().find(|id| *id != leader).unwrap()
     }
 
+    /// Lets time pass on the nodes 1 to 3, of which only those sync whose disk `works`.
+    fn run_ticks_with_disks(&mut self, ticks: u32, works: impl Fn(u64) -> bool) {
+        for _ in 0..ticks {
+            for id in 1..=3 {
+                while self.step(id, works(id)) {}
+            }
+            (1..=3).for_each(|id| self.tick(id));
+        }
+    }
+
     fn propose(&mut self, id: u64, number: u64) -> CompletionFuture<Bytes> {
         let store = self.node(id).store();
         let permit = permit(store, Action::Write, Resource::StateMachine(TALLY_GROUP));
@@ -598,12 +608,7 @@ fn a_leader_whose_disk_hangs_is_replaced() {
     let mut cluster = three_voters(8);
     let leader = cluster.leader();
     let stuck = cluster.propose(leader, 1);
-    for _ in 0..80 {
-        for id in 1..=3 {
-            while cluster.step(id, id != leader) {}
-        }
-        (1..=3).for_each(|id| cluster.tick(id));
-    }
+    cluster.run_ticks_with_disks(80, |id| id != leader);
     let next = cluster.leader();
     assert_ne!(next, leader, "the leader is replaced although its heartbeats continue");
     let alive = cluster.node(next).status().peers;
@@ -611,6 +616,28 @@ fn a_leader_whose_disk_hangs_is_replaced() {
     cluster.run_ticks(60);
     assert!(matches!(stuck.result_now(), Err(Error { kind: ErrorKind::Uncertain { .. }, .. }) | Ok(_)));
     assert!(cluster.node(next).status().peers.iter().all(|peer| peer.alive));
+}
+
+#[test]
+fn a_leader_outlasts_a_slow_sync_of_all_nodes() {
+    let mut cluster = three_voters(8);
+    let leader = cluster.leader();
+    let (before, delayed) = (cluster.status(leader), cluster.propose(leader, 1));
+    cluster.run_ticks_with_disks(35, |_| false);
+    assert_eq!(cluster.status(leader).commit_index, before.commit_index);
+    cluster.run_ticks(60);
+    assert!(delayed.result_now().is_ok());
+    assert_eq!(cluster.status(leader).term, before.term);
+}
+
+#[test]
+fn a_leader_steps_down_if_the_disks_of_its_followers_hang() {
+    let mut cluster = three_voters(8);
+    let leader = cluster.leader();
+    let stuck = cluster.propose(leader, 1);
+    cluster.run_ticks_with_disks(80, |id| id == leader);
+    assert!(!cluster.status(leader).is_leader);
+    assert!(matches!(stuck.result_now(), Err(Error { kind: ErrorKind::Uncertain { .. }, .. })));
 }
 
 #[test]

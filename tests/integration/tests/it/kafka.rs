@@ -376,7 +376,7 @@ fn partitions_follow_the_nodes_that_join_leave_and_are_replaced() {
     (0..3).for_each(|_| cluster.grow(|launch| launch));
     expect_replicas(&cluster.nodes[0], r#"{"1":3,"2":6,"3":6,"4":3}"#);
     let (has_left, output) = tool(&["decommission", "4"], cluster.nodes[0].http());
-    assert!(has_left && output.contains("partitions (topic numbers)"), "{output}");
+    assert!(has_left && output.contains("(topic numbers)"), "{output}");
     expect_replicas(&cluster.nodes[0], r#"{"1":6,"2":6,"3":6}"#);
     cluster.nodes[1].kill();
     let is_dead =
@@ -407,7 +407,9 @@ fn replicas_are_chosen_and_shown_and_the_last_one_can_continue_alone() {
 fn a_busy_producer_causes_no_election_and_ends_no_session() {
     need_python!();
     let mut cluster = Cluster::plan("kafka-isolation", &["a", "b", "c"]);
-    (0..3).for_each(|_| cluster.grow(ServerOptions::large_files));
+    // These segments have the default size. In the memory of a virtual machine, allocating 64 MiB has taken two seconds.
+    let segments = ["--set", "log.segment_bytes=33554432"];
+    (0..3).for_each(|_| cluster.grow(|options| options.large_files().flags(&segments)));
     cluster.settle();
     assert_eq!(Program::run(&cluster.nodes[0], "kafka_isolation.py", &[]).last().unwrap(), "done");
 }

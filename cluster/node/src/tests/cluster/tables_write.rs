@@ -114,12 +114,7 @@ fn a_write_succeeds_although_the_disk_of_its_coordinator_hangs() {
     let (mut cluster, table) = Cluster::with_table(3, 3, 3);
     let quorum = begin_write(&mut cluster, 1, row(table, 1), Consistency::Quorum);
     let all = begin_write(&mut cluster, 1, row(table, 2), Consistency::All);
-    for _ in 0..ANSWER_TICKS {
-        for id in 1..=3 {
-            while cluster.step(id, id != 1) {}
-        }
-        (1..=3).for_each(|id| cluster.tick(id));
-    }
+    cluster.run_ticks_with_disks(ANSWER_TICKS, |id| id != 1);
     assert_eq!(outcome(quorum), Ok(()));
     assert_eq!(outcome(all), Err(ErrorKind::Uncertain { received: 2, required: 3 }));
     assert_eq!(holders(&mut cluster, table, 1), [2, 3]);
