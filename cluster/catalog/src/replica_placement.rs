@@ -5,7 +5,7 @@
 //! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes and ranges need no listener.
 //!    A node that has [failed](Cluster::failed_nodes) loses its replicas if other nodes can take them.
 //! 2. Its replicas are spread over the zones.
-//! 3. The nodes have equally many replicas: first of each topic, then of all topics together.
+//! 3. The nodes have equally many replicas: first of each topic, then of all topics together, within 5 %.
 //! 4. The same holds for the preferred leaders of partitions and ranges.
 //!
 //! Only numbers count, not sizes or traffic. A move begins only if all its nodes are alive.
@@ -25,6 +25,9 @@ use crate::{
 const MAX_MOVES: usize = 128;
 /// The same limit for ranges. Each of their moves copies up to 512 MiB.
 const MAX_RANGE_MOVES: usize = 4;
+/// Difference between the totals of two nodes that causes no move, in percent. Clients notice each move, so a few new or deleted
+/// partitions should not move others.
+const TOLERANCE_PERCENT: i64 = 5;
 
 /// Chooses the nodes of new partitions. See [`api::Logs::place`].
 pub fn place(
@@ -42,7 +45,9 @@ pub fn place(
         )));
     }
     planner.family = Load::of(existing.iter());
-    Ok(NewPartitions { replicas: planner.place(count, wanted), is_assigned: false })
+    let mut replicas = planner.place(count, wanted);
+    planner.settle(&mut replicas);
+    Ok(NewPartitions { replicas, is_assigned: false })
 }
 
 /// Chooses the nodes of `count` new volumes. Each has three replicas, or one on each node of a smaller cluster.
@@ -171,7 +176,7 @@ type Counts = (i64, i64);
 /// they get no more even.
 fn gain(from: Counts, to: Counts) -> Option<Counts> {
     let (family, total) = (from.0 - to.0, from.1 - to.1);
-    (family >= 2 || (family == 1 && total >= 2)).then_some((family, total))
+    (family >= 2 || (family == 1 && total >= 2 + from.1 * TOLERANCE_PERCENT / 100)).then_some((family, total))
 }
 
 struct Planner<'a> {
@@ -207,6 +212,20 @@ impl<'a> Planner<'a> {
             sets.push(nodes);
         }
         sets
+    }
+
+    /// Gives new partitions the nodes to which they would otherwise move soon after their creation.
+    fn settle(&mut self, partitions: &mut [Vec<NodeId>]) {
+        let mut has_changed = true;
+        while std::mem::take(&mut has_changed) {
+            for replicas in partitions.iter_mut() {
+                if let Some(better) = self.more_even(replicas.clone(), true) {
+                    self.count(replicas, -1);
+                    self.count(&better, 1);
+                    (*replicas, has_changed) = (better, true);
+                }
+            }
+        }
     }
 
     fn count(&mut self, replicas: &[NodeId], amount: i64) {
@@ -296,12 +315,16 @@ impl<'a> Planner<'a> {
 
     /// Returns new nodes for a partition if the zones or the load of the nodes get more even by this.
     fn improve(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
-        let mut replicas = partition.replicas.clone();
-        let is_usable = |id: &NodeId| self.candidate(*id).filter(|_| self.is_live(*id));
-        let nodes: Vec<&NodeDescriptor> = replicas.iter().map(is_usable).collect::<Option<_>>()?;
         if family.is_assigned || partition.is_moving() {
             return None;
         }
+        self.more_even(partition.replicas.clone(), family.has_leaders)
+    }
+
+    /// Replaces one of `replicas`, or else their preferred leader. Returns `None` if neither helps.
+    fn more_even(&self, mut replicas: Vec<NodeId>, has_leaders: bool) -> Option<Vec<NodeId>> {
+        let is_usable = |id: &NodeId| self.candidate(*id).filter(|_| self.is_live(*id));
+        let nodes: Vec<&NodeDescriptor> = replicas.iter().map(is_usable).collect::<Option<_>>()?;
         let free =
             self.candidates.iter().filter(|node| !replicas.contains(&node.id) && self.is_live(node.id));
         let exchanges =
@@ -316,7 +339,7 @@ impl<'a> Planner<'a> {
             replicas[index] = to;
             return Some(replicas);
         }
-        if !family.has_leaders {
+        if !has_leaders {
             return None;
         }
         let gain_of = |index: usize| {
@@ -426,7 +449,30 @@ mod tests {
         assert!(steps.len() == 4 && steps.iter().all(is_replaced), "{steps:?}");
     }
 
+    #[test]
+    fn small_differences_between_many_partitions_cause_no_move() {
+        assert_eq!(gain((1, 102), (0, 98)), None);
+        assert!(gain((1, 104), (0, 96)).is_some() && gain((1, 2), (0, 0)).is_some());
+    }
+
     proptest! {
+        #[test]
+        fn new_partitions_need_no_move(
+            nodes in 3..6u8,
+            topics in proptest::collection::vec((1..5usize, 1..=3usize), 1..20),
+        ) {
+            let mut state = CatalogState::default();
+            (0..nodes).for_each(|node| add_node(&mut state, node % 3));
+            for (count, factor) in topics {
+                let id = u128::from(state.created_partitions);
+                create(&mut state, count, Some(factor));
+                // The move of an older partition could make further moves useful.
+                let steps = next_moves(&cluster(&state), &state.topics);
+                prop_assert!(steps.first().is_none_or(|step| step.topic != Some(id)));
+                settle(&mut state);
+            }
+        }
+
         #[test]
         fn moves_end_with_all_replicas_spread_over_the_zones(
             zones in proptest::collection::vec(0..4u8, 4..8),
