@@ -56,6 +56,7 @@ impl RowEncoder<'_> {
     ) -> SqlResult<()> {
         out.put_u16(self.columns.len() as u16);
         for (index, (datum, column)) in row.iter().zip(self.columns).enumerate() {
+            sql_types::check_room(datum.string_bytes())?;
             if datum.is_null() {
                 out.put_i32(-1);
             } else if is_binary(index) {

@@ -10,7 +10,7 @@ use runtime::{
     request_memory::{exclude, unmeasured},
     sync::ConnectionMutex,
 };
-use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, check_room, count_steps};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
 use crate::{
@@ -34,6 +34,7 @@ impl RowBlock {
             RowBlock::Memory { bytes, .. } => &bytes[..],
             RowBlock::File(extent) => &extent.read()?,
         };
+        check_room(rest.len())?;
         while !rest.is_empty() {
             visit(read_row(&mut rest)?)?;
         }

@@ -125,6 +125,12 @@ impl Datum {
         if let Self::Text(text) | Self::Caseless(text) = self { Some(text) } else { None }
     }
 
+    /// Returns the length of a text or a byte string in bytes, and 0 for other values.
+    #[inline]
+    pub fn string_bytes(&self) -> usize {
+        if let Self::Bytes(bytes) = self { bytes.len() } else { self.as_str().map_or(0, str::len) }
+    }
+
     pub fn as_array(&self) -> Option<&[Self]> {
         if let Self::Array(array) = self { Some(array) } else { None }
     }

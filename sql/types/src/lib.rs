@@ -58,7 +58,7 @@ pub use sql_type::{
 };
 pub use stored::{read_stored, skip_stored, write_stored};
 pub use supervision::{
-    LONG_WORK_STEPS, WorkStop, check_value_size, count_bytes, count_long_work, count_steps,
+    LONG_WORK_STEPS, WorkStop, check_room, check_value_size, count_bytes, count_long_work, count_steps,
     out_of_query_memory, sort_in_steps, supervise,
 };
 pub use text::{parse_text, parse_zone_interval, to_text, write_text};

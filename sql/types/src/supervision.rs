@@ -94,6 +94,13 @@ pub fn check_value_size(bytes: usize) -> SqlResult<()> {
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     }
     count_steps(if bytes / BYTES_PER_STEP >= LONG_WORK_STEPS { LONG_WORK_STEPS } else { 1 })?;
+    // A value is built in a buffer, and then copied.
+    check_room(2 * bytes)
+}
+
+/// Reserves memory that the statement is about to allocate, so that other statements cannot take it meanwhile.
+#[inline]
+pub fn check_room(bytes: usize) -> SqlResult<()> {
     request_memory::check_room(bytes).or_else(|_| check(0, bytes))
 }
 

@@ -145,6 +145,7 @@ fn put_line(
         if datum.is_null() {
             put_field(out, options, index, None);
         } else {
+            sql_types::check_room(2 * datum.string_bytes())?;
             text.clear();
             sql_types::write_text(datum, column.sql_type, encoder.environment, &mut text);
             put_field(out, options, index, Some(&text));

@@ -2,7 +2,7 @@
 
 use std::{borrow::Borrow, sync::Arc};
 
-use sql_types::{Datum, SqlError, SqlResult, count_bytes, read_stored, write_stored};
+use sql_types::{Datum, SqlError, SqlResult, check_room, count_bytes, read_stored, write_stored};
 
 use super::{Extent, SpillSpace, TemporaryFile};
 
@@ -13,6 +13,7 @@ pub(crate) fn write_row(row: &[Datum], block: &mut Vec<u8>) -> SqlResult<()> {
     write_stored(&Datum::Int(row.len() as i64), block);
     for value in row {
         let start = block.len();
+        check_room(value.string_bytes())?;
         write_stored(value, block);
         // The count also checks the memory, because many columns may share one large value.
         count_bytes(block.len() - start)?;

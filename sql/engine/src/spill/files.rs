@@ -126,6 +126,7 @@ impl Extent {
     /// Returns the bytes. May wait for the disk, so supervised work must first leave its worker thread.
     pub(crate) fn read(&self) -> SqlResult<Vec<u8>> {
         count_long_work()?;
+        sql_types::check_room(self.length)?;
         let mut bytes = vec![0; self.length];
         self.file.file.read_at(&mut bytes, self.offset).map_err(file_error)?;
         Ok(bytes)

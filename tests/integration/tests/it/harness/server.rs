@@ -312,7 +312,7 @@ impl Server {
 
     /// Uses the debug build for the following starts. Only this build has the flags for tests.
     pub(crate) fn use_debug_build(&mut self) {
-        self.server_options.program = built_with_tests("holdfast");
+        self.use_build(&built_with_tests("holdfast"));
     }
 
     /// Sets environment variables for the following starts.
@@ -406,8 +406,17 @@ impl Server {
 
     /// Returns the memory of the process without its code. How much of the code is mapped depends on the page cache.
     pub(crate) fn resident_bytes(&self) -> u64 {
+        self.status_bytes("RssAnon:")
+    }
+
+    /// Returns the most memory that the process has had, with its code.
+    pub(crate) fn peak_resident_bytes(&self) -> u64 {
+        self.status_bytes("VmHWM:")
+    }
+
+    fn status_bytes(&self, field: &str) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:")).unwrap();
+        let line = status.lines().find_map(|line| line.strip_prefix(field)).unwrap();
         line.trim().trim_end_matches(" kB").trim().parse::<u64>().unwrap() * 1024
     }
 

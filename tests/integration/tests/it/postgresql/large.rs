@@ -33,3 +33,27 @@ fn a_transaction_beyond_its_memory_changes_nothing() {
     assert!(error.contains("53200"), "{error}");
     assert_eq!(psql(&server, "SELECT count(*) FROM t"), "0\n");
 }
+
+#[test]
+fn the_copies_of_large_values_count_for_their_statements() {
+    const LIMIT_BYTES: u64 = 512 << 20;
+    if !is_installed("psql") {
+        return;
+    }
+    let setting = format!("postgresql.query_memory_bytes={LIMIT_BYTES}");
+    let server = ServerOptions::new("large-values").flags(&["--set", &setting]).start();
+    let text = "SELECT octet_length(repeat('x', 40000000 + n)) FROM generate_series(1, 5) n";
+    psql(&server, "SELECT 1");
+    let (address, before) = (server.postgresql(), server.peak_resident_bytes());
+    std::thread::scope(|scope| {
+        for _ in 0..16 {
+            scope.spawn(|| {
+                let (has_succeeded, output) = output_of(address, "psql", &["--command", text]);
+                assert!(has_succeeded || output.contains("out of memory"), "{output}");
+            });
+        }
+    });
+    let grown = server.peak_resident_bytes() - before;
+    // The allocator returns freed memory only after a delay.
+    assert!(grown < LIMIT_BYTES * 3 / 2, "{} MiB", grown >> 20);
+}
