@@ -71,6 +71,7 @@ def the_topic_of_offsets_shows_each_commit():
                         ("CreateTopics", creation(OFFSETS)), ("DeleteTopics", {"TopicNames": [OFFSETS]})]:
         expect(errors(wire.call(api, 5, **fields)), {17}, api)
     expect(find(wire.call("Metadata", 12, Topics=[{"Name": OFFSETS}]), "IsInternal"), [True])
+    expect(errors(wire.call("OffsetForLeaderEpoch", 4, Topics=[{"Topic": OFFSETS, "Partitions": [{}]}])), set())
 
 
 def group_configs(**values):

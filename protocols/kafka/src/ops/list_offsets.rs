@@ -71,7 +71,7 @@ pub(super) async fn list_offsets(call: Call, request: ListOffsetsRequest) -> Res
             let partition_index = partition.partition_index;
             let mut response = ListOffsetsPartitionResponse { partition_index, ..Default::default() };
             let found = async {
-                if topic.as_ref().is_ok_and(|topic| topic.id == offsets_topic::ID) && partition_index == 0 {
+                if searched(partition).is_offsets_topic() {
                     return Ok((-1, find_in_offsets_topic(&call, partition.timestamp).await?));
                 }
                 let bounds =
@@ -112,6 +112,10 @@ async fn find_in_offsets_topic(call: &Call, timestamp: i64) -> Result<Option<(i6
 }
 
 impl Searched<'_> {
+    fn is_offsets_topic(self) -> bool {
+        self.topic.as_ref().is_ok_and(|topic| topic.id == offsets_topic::ID) && self.index == 0
+    }
+
     /// Returns the bounds as this node knows them. Fails if the client knows a later leader than this node.
     pub(super) fn bounds(self, known_epoch: i32) -> Result<PartitionBounds, KafkaError> {
         let (permit, group) = self.call.partition(self.topic, self.index, Action::Read)?;
@@ -177,6 +181,9 @@ impl Searched<'_> {
         barrier: Barrier,
         wanted: &OffsetForLeaderPartition,
     ) -> Result<Option<i64>, KafkaError> {
+        if self.is_offsets_topic() {
+            return super::offsets_records::confirmed_end(&self.call.service).await.map(Some);
+        }
         let bounds = self.bounds_after(barrier, wanted.current_leader_epoch).await?;
         if !(0..=bounds.leader_epoch).contains(&wanted.leader_epoch) {
             return Ok(None);
