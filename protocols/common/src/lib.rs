@@ -57,6 +57,7 @@ pub mod protobuf_json;
 mod protocol;
 pub mod request_metrics;
 mod request_task;
+mod reserved_bytes;
 mod revocation;
 mod serve;
 mod settings_section;
@@ -88,6 +89,7 @@ pub use protocol::{
 };
 pub use request_metrics::{FailureKind, OperationMetrics, RequestTimer};
 pub use request_task::{Inbox, RequestGuard, RequestSplitter, spawn_request_task};
+pub use reserved_bytes::keep_reserved;
 pub use revocation::wait_for_revoked;
 pub use serve::{ListenerSetup, serve, serve_http, serve_with_tls_upgrade};
 pub use settings_section::{SettingsSection, any_value, within};

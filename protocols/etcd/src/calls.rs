@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::Principal;
 use bytes::Bytes;
-use core_types::{MemoryPool, MemoryReservation};
+use core_types::MemoryPool;
 use protocol_common::{
     BoxFuture,
     grpc::{Call, Code, Requests, Responses, Status},
@@ -35,7 +35,7 @@ impl EtcdService {
             panics::inject("etcd handler");
             let pool = service.read_memory.of(caller.principal.user_name());
             let response = RequestMeter::new(&pool).measure_future(execute(service, caller, request)).await?;
-            Ok(keep_reserved(response, &pool))
+            Ok(count_if_large(response, &pool))
         }))
     }
 
@@ -91,21 +91,13 @@ impl EtcdService {
     }
 }
 
-/// Lets a large response count in `pool` until it is sent. A client could otherwise open many connections, and read none.
-fn keep_reserved(bytes: Bytes, pool: &MemoryPool) -> Bytes {
-    struct Reserved {
-        bytes: Bytes,
-        _memory: MemoryReservation,
-    }
-    impl AsRef<[u8]> for Reserved {
-        fn as_ref(&self) -> &[u8] {
-            &self.bytes
-        }
-    }
+/// Lets a large response count in `pool` until it is sent.
+fn count_if_large(bytes: Bytes, pool: &MemoryPool) -> Bytes {
     if bytes.len() <= request_memory::FREE_BYTES {
         return bytes;
     }
-    Bytes::from_owner(Reserved { _memory: pool.reserve(bytes.len()), bytes })
+    let memory = pool.reserve(bytes.len());
+    protocol_common::keep_reserved(bytes, memory)
 }
 
 /// Returns the error for a call that an operation's handler cannot execute. gRPC and the JSON gateway make no such

@@ -81,24 +81,12 @@ fn invalid_limit() -> Error {
     Error::invalid(format!("the limit must be a number from 1 to {ROWS_MAX}"))
 }
 
-/// The JSON of a page, with the memory that it takes from its user's share.
-struct EncodedPage {
-    text: Vec<u8>,
-    _memory: MemoryReservation,
-}
-
-impl AsRef<[u8]> for EncodedPage {
-    fn as_ref(&self) -> &[u8] {
-        &self.text
-    }
-}
-
 /// Encodes a page, and keeps its memory reserved until it is sent. A client may never read its responses.
 fn encode(page: &DataPage, mut memory: MemoryReservation) -> Bytes {
     let mut text = serde_json::to_vec(page).expect("a page contains no maps");
     text.push(b'\n');
     memory.resize(text.capacity());
-    Bytes::from_owner(EncodedPage { text, _memory: memory })
+    protocol_common::keep_reserved(text.into(), memory)
 }
 
 impl DataApi {

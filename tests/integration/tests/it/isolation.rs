@@ -59,6 +59,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     for resource in ALL_DATA {
         operate(node, &["grant", "granted", "all", resource]);
     }
+    operate(node, &["grant", "granted", "describe", "cluster"]);
     let mut probes = Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN));
     probes.write_megabytes(0);
     // Other clients hold the locks, because the lock of SQL needs a transaction that stays open.
@@ -67,7 +68,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     probes.start_writing_slowly();
     let terms_before = terms(node);
 
-    for protocol in selected_protocols() {
+    for protocol in selected_protocols().into_iter().chain(["http".to_owned()]) {
         for user in ["ungranted", "granted"] {
             probes.run(json!(["forget_delays"]));
             let (health_delay, resident_bytes) = observe(&cluster.nodes, || {
