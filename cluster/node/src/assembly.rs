@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::{Authorizer, CATALOG_GROUP, OBJECTS_GROUP, ObjectName, StateMachine, Store};
-use catalog::{CatalogStateMachine, CommandProposer, PublishedCatalog};
+use catalog::{CatalogStateMachine, CommandProposer, FIRST_NODE, PublishedCatalog};
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsContext, LogsHandle, Partitions};
 use lsm::TableStore;
@@ -116,12 +116,14 @@ pub(crate) fn assemble<L>(
     );
     let index_of_objects = context.objects.as_ref().map(|local| (OBJECTS_GROUP, local.state_machine()));
     for (id, machine) in std::iter::once(catalog_machine).chain(machines).chain(index_of_objects) {
+        // A node that has joined must get the catalog from its cluster.
+        let may_create = id != CATALOG_GROUP || identity.node == FIRST_NODE;
         let replica = starter.start(ReplicaStart {
             id,
             machine,
             recovered: recovered.take_group(id)?,
             // If the catalog has members on other nodes, it decides which node creates a missing group.
-            initial_members: if is_alone && event_loop.is_alone() {
+            initial_members: if is_alone && may_create && event_loop.is_alone() {
                 Some(Members::of([identity.node]))
             } else {
                 initial_members.remove(&id)

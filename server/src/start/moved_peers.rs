@@ -72,6 +72,9 @@ impl MovedPeers {
         certificates: &Certificates,
         recorded: impl Fn() -> BTreeMap<NodeId, SocketAddr>,
     ) {
+        if self.names.is_empty() {
+            return std::future::pending().await;
+        }
         let ask = |address| async move {
             let response = transport::request(address, certificates, REQUEST, ANSWER_MS).await.ok()?;
             serde_json::from_slice::<PeerLocation>(&response)

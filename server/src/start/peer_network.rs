@@ -25,7 +25,7 @@ use super::{
     moved_peers::{MovedPeers, PeerLocation},
 };
 use crate::{
-    exit::{ExitError, ExitReason},
+    exit::{ExitError, ExitReason, invalid_setting},
     http_api::cluster_status::ClusterStatus,
 };
 
@@ -326,6 +326,10 @@ pub(crate) async fn wait_until_registered(
     node: &Node,
     peer_network: Option<&PeerNetwork>,
 ) -> Result<(), ExitError> {
+    if peer_network.is_none() && needs_peers(node).await? {
+        let why = "this node belongs to a cluster, and needs the protocol `node` to reach it: add --listen node=IP:PORT";
+        return Err(invalid_setting(why.to_owned()));
+    }
     let registered = async {
         // The catalog of a removed node may be outdated, and still list the node.
         while !node.is_registered() || peer_network.is_some_and(|network| network.was_removed) {
@@ -346,4 +350,10 @@ pub(crate) async fn wait_until_registered(
         tracing::warn!("no leader of the catalog can be reached: tables can be read, but not written");
     }
     Ok(())
+}
+
+/// Returns whether the catalog cannot work without the votes of other nodes.
+async fn needs_peers(node: &Node) -> Result<bool, ExitError> {
+    let catalog = node.status().await?.groups.into_iter().find(|group| group.group == api::CATALOG_GROUP);
+    Ok(catalog.is_some_and(|group| group.members.voters.into_iter().ne([node.identity().node])))
 }

@@ -27,7 +27,7 @@ fn token_of(data: &Path) -> String {
 fn wait_until_healthy(node: &Server, count: usize) {
     eventually("the status is ok", LIMIT, || {
         let (done, output) = tool(&["status"], node.http());
-        (done && output.contains(&format!("{count} nodes"))).then_some(())
+        (done && output.contains(&format!(": {count} node"))).then_some(())
     });
 }
 
@@ -54,6 +54,11 @@ fn a_node_joins_with_a_token_through_any_node_and_restarts_without_it() {
 
     first.kill();
     second.stop("TERM");
+    for member in [&first, &second] {
+        let (code, output) =
+            ServerOptions::new("token-no-peers").over(member.data()).listen("node", "off").refused();
+        assert!(code == 78 && output.contains("add --listen node="), "{code}: {output}");
+    }
     second.drop_flag("--token");
     second.restart();
     first.restart();
