@@ -89,6 +89,11 @@ pub fn list_names(names: impl IntoIterator<Item = impl fmt::Display>) -> String 
     }
 }
 
+/// Returns a text such as `1 node` or `3 nodes`.
+pub fn count_of(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// All data of a cluster, with the nodes of its replicas.
 #[derive(Clone, Copy)]
 pub struct ReplicaSets<'a> {

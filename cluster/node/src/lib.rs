@@ -117,7 +117,7 @@ pub use catalog::{
     CLUSTER_SETTINGS, ClusterSetting, FIRST_NODE, NodeIdentity,
     join::{JoinRequest, JoinResponse, NodeStart},
     removal_guard::AcceptedLosses,
-    replica_sets::list_names,
+    replica_sets::{count_of, list_names},
     ring_status,
 };
 pub use chunks::{ChunkFolder, FOLDER as CHUNK_FOLDER};

@@ -78,8 +78,9 @@ fn describe_cluster(client: &NodeClient) -> Result<String, ExitError> {
         groups["groups"].as_array().into_iter().flatten().map(|group| text(&group["name"])).collect();
     let present =
         nodes["nodes"].as_array().into_iter().flatten().filter(|node| node["state"] != "gone").count();
+    let present = node::count_of(present, "node");
     Ok(format!(
-        "cluster {}, version {}: {present} nodes, as node {} sees it\nRaft groups: {}\n{}{}{}{}",
+        "cluster {}, version {}: {present}, as node {} sees it\nRaft groups: {}\n{}{}{}{}",
         text(&nodes["name"]),
         nodes["version"],
         nodes["seen_by"],

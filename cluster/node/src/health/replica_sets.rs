@@ -7,7 +7,7 @@ use catalog::{
     removal_guard::remains,
     replica_moves::MoveStep,
     replica_placement::{next_moves, next_range_moves},
-    replica_sets::list_names,
+    replica_sets::{count_of, list_names},
 };
 use logs::ReplicaFault;
 
@@ -30,10 +30,10 @@ pub(super) fn problems_of_ranges(census: &Census) -> Vec<String> {
     let describe = |problem: &str, has_problem: Test<'_>| {
         let found = (1..).zip(&*census.cluster.ranges).filter(|(_, range)| has_problem(range));
         let numbers: Vec<u32> = found.map(|(number, _)| number).collect();
-        (!numbers.is_empty())
-            .then(|| format!("{} ranges of SQL (number {}) {problem}", numbers.len(), list_names(numbers)))
+        let (ranges, problem) = (count_of(numbers.len(), "range"), inflect(problem, numbers.len()));
+        (!numbers.is_empty()).then(|| format!("{ranges} of SQL (number {}) {problem}", list_names(numbers)))
     };
-    let lost = "have lost most of their replicas, and refuse all requests: restore a backup, or run `holdfast repair accept-loss --sql`";
+    let lost = "have lost most replicas, and will refuse all requests: restore a backup, or run `holdfast repair accept-loss --sql`";
     let others = problems(census, &next_range_moves(&census.cluster), "add a node", describe);
     describe(lost, &|range| range.moves.is_lost).into_iter().chain(others).collect()
 }
@@ -80,5 +80,15 @@ fn describe_partitions(census: &Census, problem: &str, has_problem: Test<'_>) ->
         .map(|topic| (&topic.name, topic.partitions.iter().filter(|it| has_problem(it)).count()));
     let (names, counts): (Vec<_>, Vec<_>) = counts.filter(|(_, count)| *count > 0).unzip();
     let sum: usize = counts.iter().sum();
-    (sum > 0).then(|| format!("{sum} partitions (topic {}) {problem}", list_names(names)))
+    let (partitions, problem) = (count_of(sum, "partition"), inflect(problem, sum));
+    (sum > 0).then(|| format!("{partitions} (topic {}) {problem}", list_names(names)))
+}
+
+/// Puts the verb at the beginning of `problem` into the singular if `count` is 1.
+fn inflect(problem: &str, count: usize) -> String {
+    match (problem.split_once(' '), count) {
+        (Some(("have", rest)), 1) => format!("has {rest}"),
+        (Some(("are", rest)), 1) => format!("is {rest}"),
+        _ => problem.to_owned(),
+    }
 }

@@ -132,8 +132,8 @@ fn rows_and_partitions_must_have_their_copies_even_if_no_move_has_begun() {
             .starts_with("node 1 is still getting")
     );
     assert_eq!(problems_after(|it| add_topic(it, &[1, 2, 3])), "");
-    assert_eq!(problems_after(|it| add_topic(it, &[1])), "1 partitions (topic t) are being moved");
-    for (replicas, problem) in [(&[1, 2, 3][..], "down or behind"), (&[2], "have no leader")] {
+    assert_eq!(problems_after(|it| add_topic(it, &[1])), "1 partition (topic t) is being moved");
+    for (replicas, problem) in [(&[1, 2, 3][..], "down or behind"), (&[2], "has no leader")] {
         let problems = problems_after(|census| {
             add_topic(census, replicas);
             report(census).replica_faults.insert(PARTITION, ReplicaFault::NoLeader);

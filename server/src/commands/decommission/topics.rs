@@ -10,8 +10,13 @@ pub(super) fn partitions_on(topics: &Value, node: u64) -> Option<String> {
     let counts =
         all.filter_map(|topic| Some((text(&topic["name"]), topic["replicas"][node.to_string()].as_u64()?)));
     let (names, counts): (Vec<_>, Vec<_>) = counts.unzip();
-    (!names.is_empty())
-        .then(|| format!("{} partitions (topic {})", counts.iter().sum::<u64>(), node::list_names(names)))
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} (topic {})",
+            node::count_of(counts.iter().sum::<u64>() as usize, "partition"),
+            node::list_names(names)
+        )
+    })
 }
 
 /// The fields with further replica sets, and the names of these sets.

@@ -49,7 +49,7 @@ fn one_node_has_all_data_of_three_encrypted_nodes_in_two_regions() {
     assert!(!names_in(&data).iter().any(|name| name.starts_with("node-") || name == "RESTORING"));
 
     let node = ServerOptions::new("merge-all-one").over(&data).flags(&key).start();
-    assert!(operate(&node, &["status"]).contains(": 1 nodes"));
+    assert!(operate(&node, &["status"]).contains(": 1 node,"));
     assert!(operate(&node, &["settings", "--json"]).contains(r#""value":7"#));
     Program::run(&node, PROGRAM, &["read", "single"]);
 
@@ -95,5 +95,5 @@ fn one_node_gets_the_writes_that_it_has_missed_although_another_node_was_down() 
     let node = ServerOptions::new("merge-down-one").over(&data).start();
     Program::run(&node, PROGRAM, &["read"]);
     operate(&node, &["repair", "accept-loss", "cache"]);
-    assert!(operate(&node, &["status"]).contains(": 1 nodes"));
+    assert!(operate(&node, &["status"]).contains(": 1 node,"));
 }

@@ -133,7 +133,7 @@ fn lose_two_nodes(nodes: &mut [Server]) {
         output_of(node.postgresql(), "psql", &["--set=VERBOSITY=verbose", "--command", statement]).1
     };
     nodes[3..].iter_mut().for_each(Server::kill);
-    await_problem(&nodes[..3], "ranges of SQL");
+    await_problem(&nodes[..3], "of SQL (number");
     let unavailable = error_of(&nodes[0], &lost);
     assert!(unavailable.contains("57P03"), "{unavailable}");
     assert_eq!(psql(&nodes[0], &intact), "UPDATE 1\n");

@@ -146,7 +146,7 @@ impl Operator {
         self.run(self.last_id, &["settings", "replicas.replace_after_seconds=3"]);
         eventually("the other nodes have all replicas", 3 * LIMIT, || {
             let (_, status) = tool(&["status"], node.http());
-            let problems = ["have a replica that is down", "are being moved", "have no leader"];
+            let problems = ["a replica that is down", "being moved", "no leader"];
             (!problems.iter().any(|problem| status.contains(problem))).then_some(())
         });
         self.run(self.last_id, &["settings", "replicas.replace_after_seconds=default"]);
