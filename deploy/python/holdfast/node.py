@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 START_LIMIT_S = 60
+# If Python dies, the input of this script ends without a line. It then kills the node, and deletes its folder.
+WATCHER = 'read line || { kill -9 "$0" 2>/dev/null; sleep 1; rm -rf "$1"; }'
 
 
 class HoldfastError(Exception):
@@ -38,10 +40,20 @@ def find_binary():
     return next(file for file in importlib.metadata.files("holdfast") if file.name == "holdfast").locate()
 
 
+def without_listeners(options, names):
+    """Yields the options, except each `--listen` for one of these names."""
+    words = map(str, options)
+    for word in words:
+        option = f"{word}={next(words)}" if word == "--listen" else word
+        if not any(option.startswith(f"--listen={name}=") for name in names):
+            yield option
+
+
 class Node:
     """A running node with a temporary data directory.
 
-    `options` are those of `holdfast start`. Each protocol has an attribute with its `Address`, such as `node.kafka`."""
+    `options` are those of `holdfast start`, except `--data-dir` and `--in-memory`.
+    Each protocol has an attribute with its `Address`, such as `node.kafka`."""
 
     def __init__(self, *options, _command=("start",)):
         self._binary, self._options, self._process = find_binary(), options, None
@@ -49,7 +61,7 @@ class Node:
         self.data_dir, self._log = Path(self._folder.name, "data"), Path(self._folder.name, "log")
         self.addresses = {}
         try:
-            self._launch(*_command)
+            self._launch(_command, options)
         except BaseException:
             self.close()
             raise
@@ -105,19 +117,23 @@ class Node:
     def restart(self):
         """Kills the node if it runs, and starts it again on the same ports."""
         self.kill()
-        self._launch("start", *(f"--listen={name}={address}" for name, address in self.addresses.items()))
+        listeners = [f"--listen={name}={address}" for name, address in self.addresses.items()]
+        self._launch(["start"], [*listeners, *without_listeners(self._options, self.addresses)])
 
     def close(self):
         """Kills the node, and deletes its data."""
         self.kill()
         self._folder.cleanup()
 
-    def _launch(self, *arguments):
-        command = [self._binary, *arguments, "--json", "--data-dir", self.data_dir, "--listen=all=127.0.0.1:0", *self._options]
+    def _launch(self, command, options):
+        command = [self._binary, *command, "--json", "--data-dir", self.data_dir, "--listen=all=127.0.0.1:0", *options]
+        # A token in the environment belongs to another cluster.
+        variables = {name: value for name, value in os.environ.items() if name != "HOLDFAST_TOKEN"}
         with self._log.open("ab") as log:
-            self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
-        # If Python dies, the shell's input ends without a line, and the shell kills the node.
-        self._watcher = subprocess.Popen(["/bin/sh", "-c", f"read line || kill -9 {self._process.pid}"], stdin=subprocess.PIPE)
+            self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, env=variables)
+        # In its own session, the watcher survives a signal to Python's process group.
+        self._watcher = subprocess.Popen(["/bin/sh", "-c", WATCHER, str(self._process.pid), self._folder.name],
+                                         stdin=subprocess.PIPE, start_new_session=True)
         with selectors.DefaultSelector() as selector:
             selector.register(self._process.stdout, selectors.EVENT_READ)
             if not selector.select(START_LIMIT_S):

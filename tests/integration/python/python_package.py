@@ -41,7 +41,20 @@ def test_errors_have_the_reason(holdfast):
         holdfast.run("user", "drop", "nobody")
 
 
-def test_a_node_ends_when_python_is_killed():
+def test_a_node_ignores_the_token_of_another_cluster(monkeypatch):
+    monkeypatch.setenv("HOLDFAST_TOKEN", "other")
+    Node().close()
+
+
+def test_a_restart_keeps_the_listeners_of_the_options():
+    with Node("--listen", "kafka.other=127.0.0.1:0", "--listen=etcd=127.0.0.1:0", "--listen=cql=off") as node:
+        before = dict(node.addresses)
+        node.restart()
+        assert node.addresses == before
+
+
+def test_a_node_and_its_data_vanish_when_python_is_killed(tmp_path, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(tmp_path))
     program = "import holdfast, os; node = holdfast.Node(); print(node.http.port, flush=True); os.kill(os.getpid(), 9)"
     port = int(subprocess.run([sys.executable, "-c", program], capture_output=True, check=False).stdout)
 
@@ -50,3 +63,4 @@ def test_a_node_ends_when_python_is_killed():
             return client.connect_ex(("127.0.0.1", port)) != 0
 
     soon("the node has ended", is_closed)
+    soon("its data is deleted", lambda: not any(tmp_path.iterdir()))
