@@ -78,7 +78,8 @@ def pack_debian(root, version, licences):
                                *((script, "DEBIAN", 0o755) for script in ["postinst", "prerm", "postrm"])]:
         write(root / folder / name, (source / name).read_bytes(), mode)
     write(root / "usr/bin/holdfast", BINARY.read_bytes(), 0o755)
-    write(share / "doc/holdfast/copyright", licences)
+    write(share / "doc/holdfast/copyright", (source / "copyright").read_bytes())
+    write(share / "holdfast/LICENSES", licences)
     write(share / "doc/holdfast/changelog.gz", gzip.compress(Path("CHANGELOG.md").read_bytes(), mtime=0))
     for name in ["prometheus/alerts.yml", "grafana/holdfast.json"]:
         write(share / "holdfast" / name, (DEPLOY / name).read_bytes())
@@ -123,7 +124,7 @@ def prepare_image(licences):
     # Backups to S3 need authorities. Debian keeps the public ones apart from those that only this machine trusts.
     files = sorted(Path("/usr/share/ca-certificates/mozilla").glob("*.crt")) or [Path(ssl.get_default_verify_paths().openssl_cafile)]
     write(context / "system/etc/ssl/certs/ca-certificates.crt", b"".join(file.read_bytes() for file in files))
-    (context / "state/holdfast").mkdir(parents=True)
+    (context / "state/holdfast").mkdir(parents=True, exist_ok=True)
 
 
 def main():
@@ -135,7 +136,7 @@ def main():
             os.chmod(root, 0o755)
             pack(Path(root), version, licences)
     prepare_image(licences)
-    files = sorted(filter(Path.is_file, DIST.iterdir()))
+    files = sorted(file for file in DIST.iterdir() if file.is_file() and file.name != "SHA256SUMS")
     write(DIST / "SHA256SUMS", "".join(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in files))
     for file in files:
         print(f"{file.stat().st_size / 1e6:5.1f} MB  {file}")

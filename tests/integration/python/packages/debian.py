@@ -60,6 +60,11 @@ def check(dist, folder):
         execute(f"kill -9 $({show} MainPID) && sleep 1 && cd {HOME} && holdfast status --wait 60")
         expect(execute(f"{show} NRestarts"), "1")
         expect_in(execute("dpkg --listfiles holdfast"), "man1/holdfast-start.1.gz", "completions/holdfast")
+        install = "apt install --yes --reinstall /opt/holdfast.deb"
+        expect_in(execute(install), "systemctl restart holdfast")
+        execute("apt remove --yes holdfast")
+        expect_in(execute(install), "systemctl enable --now holdfast")
+        execute(f"systemctl enable --now holdfast && cd {HOME} && holdfast status --wait 60")
         execute("apt purge --yes holdfast")
         expect(execute(f"{show} ActiveState"), "inactive")
         execute(f"test -f {HOME}/holdfast-data/IDENTITY -a -f /etc/holdfast/key -a ! -e /usr/bin/holdfast")
