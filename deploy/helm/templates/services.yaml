@@ -9,7 +9,9 @@ spec:
   ports:
     - {name: http, port: 7070, appProtocol: tcp}
     {{- range $name, $port := .Values.ports }}
+    {{- if $port }}
     - {name: {{ $name }}, port: {{ $port }}}
+    {{- end }}
     {{- end }}
 ---
 # Gives each pod a host name. The nodes need these names before they are ready.

@@ -53,7 +53,9 @@ spec:
             - --listen=node=0.0.0.0
             - --listen=http=0.0.0.0
             {{- range $protocol, $port := .Values.ports }}
+            {{- if $port }}
             - --listen={{ $protocol }}=0.0.0.0:{{ $port }}
+            {{- end }}
             {{- end }}
             - --advertise=all=$(POD_IP)
             # The node accepts requests for all of these names, and advertises the last one.

@@ -65,7 +65,7 @@ def check(dist, folder):
     start_api_server(folder)
     output_of("helm", "lint", "--strict", "deploy/helm", "--set=image=holdfast")
     output_of("sh", "-ec", code_blocks("deploy/README.md", "sh")[-1])
-    output_of("helm", "install", "trial", "deploy/helm", "--set=image=holdfast,insecure=true,failureDomain=null,ports.cql=null,replicas=5")
+    output_of("helm", "install", "trial", "deploy/helm", "--set=image=holdfast,insecure=true,failureDomain=null,ports.cql=null,ports.hdfs=null,replicas=5")
     spec, image, authority = get("statefulset", "holdfast")["spec"], Image(dist, folder), f"{folder}/secrets/tls/ca.pem"
     pod, containers = spec["template"]["spec"], [Container(image, folder / f"holdfast-{number}") for number in range(spec["replicas"])]
     hosts, password = [f"{container.root.name}.{spec['serviceName']}.default.svc" for container in containers], None
