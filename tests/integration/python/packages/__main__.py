@@ -9,7 +9,7 @@ import sys
 import time
 
 from checks import say
-from packages import binaries, containers, debian, kubernetes
+from packages import binaries, containers, debian, docker, kubernetes
 from terminals import scratch_folder
 
 CHECKS = {
@@ -18,6 +18,7 @@ CHECKS = {
     "debian": (debian.check, ["debootstrap", "systemd-nspawn"]),
     "image": (containers.check_image, ["buildah"]),
     "compose": (containers.check_compose, ["buildah", "docker-compose"]),
+    "docker": (docker.check, ["dockerd", "docker", "docker-compose"]),
     "helm": (kubernetes.check, ["buildah", "helm", "kubectl", "kube-apiserver"]),
 }
 LIMIT_S = 1200
