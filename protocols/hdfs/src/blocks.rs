@@ -206,8 +206,8 @@ fn reachable_nodes(cluster: &Cluster, listener: &str, client: IpAddr) -> Vec<(No
             http_port: 0,
             ipc_port: port,
         };
-        // Nodes on different machines may have the same loopback address.
-        if (client.is_loopback() || !is_loopback)
+        // Nodes on different machines may have the same loopback address. That of this node may be a forwarded port, as with Docker.
+        if (node.id == cluster.local || client.is_loopback() || !is_loopback)
             && !nodes.iter().any(|(_, known)| known.id.has_address_of(&id))
         {
             nodes.push((node.id, Datanode { id, rack: format!("/{}", node.locality.zone) }));

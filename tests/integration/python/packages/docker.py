@@ -47,8 +47,7 @@ def check_one_container(image):
     for key in [1, 2]:
         output_of("docker", "run", "--detach", "--name=node", "--init", "--volume=holdfast:/var/lib/holdfast", *ports, image, "--insecure")
         output_of("docker", "exec", "node", "holdfast", "status", "--wait=60")
-        # HDFS does not give a loopback address to a client that comes through a published port.
-        write_and_read([name for name in PROBES if name != "hdfs"], key, copies=1)
+        write_and_read(PROBES, key, copies=1)
         output_of("docker", "stop", "node")
         expect(output_of("docker", "wait", "node").strip(), "0", "the container's exit code")
         output_of("docker", "rm", "node")
