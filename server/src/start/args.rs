@@ -41,7 +41,7 @@ pub(crate) struct StartArgs {
     #[arg(long, value_name = "HOST[:PORT]", value_delimiter = ',', conflicts_with = "in_memory")]
     pub(crate) join: Vec<PeerAddress>,
     /// Join token, printed by `holdfast token`. Needed only when the node joins for the first time.
-    #[arg(long, env = "HOLDFAST_TOKEN", hide_env_values = true, requires = "join")]
+    #[arg(long, env = "HOLDFAST_TOKEN", hide_env_values = true)]
     pub(crate) token: Option<String>,
     /// Id of a permanently dead node that this node replaces. Not needed if this node has the address of the dead one.
     #[arg(long, value_name = "ID", requires = "join", value_parser = clap::value_parser!(u64).range(1..))]
@@ -75,6 +75,10 @@ pub(crate) struct StartArgs {
 impl StartArgs {
     /// Parses the join token. This is not left to clap, because clap's error messages would show the secret token.
     pub(crate) fn join_token(&self) -> Result<Option<JoinToken>, ExitError> {
+        if self.token.is_some() && self.join.is_empty() {
+            let why = "a token needs --join. To start without it, leave out --token and unset HOLDFAST_TOKEN";
+            return Err(invalid_setting(why.to_owned()));
+        }
         let token = self.token.as_deref().map(str::parse).transpose();
         token.map_err(|why: String| invalid_setting(format!("--token: {why}")))
     }

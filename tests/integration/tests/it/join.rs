@@ -75,6 +75,8 @@ fn a_node_with_a_wrong_token_or_none_reports_the_reason() {
     let address = server.node().to_string();
     let join =
         |name: &str, token: &str| ServerOptions::new(name).flags(&["--join", &address, "--token", token]);
+    let (code, output) = ServerOptions::new("token-unused").environment(&[("HOLDFAST_TOKEN", "x")]).refused();
+    assert!(code == 78 && output.contains("unset HOLDFAST_TOKEN"), "{code}: {output}");
     let foreign = join("token-foreign", &token_of(other.data()));
     let (code, output) = foreign.refused();
     assert!(code == 65 && output.contains("does not belong to the cluster of the token"), "{code}: {output}");
