@@ -38,6 +38,8 @@ const ANSWER_MS: u64 = 30_000;
 /// Time limit for the response to a join token, and to the join request of a node that already belongs to a cluster, in
 /// milliseconds.
 pub(crate) const BRIEF_ANSWER_MS: u64 = 5_000;
+/// Time after which a new node does not trust a rejection. A request that arrives late looks like one from a wrong clock.
+const LATE_ANSWER: Duration = Duration::from_secs(2);
 /// Number of attempts to join after which the start fails.
 const MAX_ATTEMPTS: u32 = 30;
 /// Delay between two attempts to join.
@@ -291,12 +293,18 @@ impl JoinAttempt<'_> {
             }
             for address in addresses {
                 self.join_request.now_us = self.clock.wall_micros();
+                let late_at = self.clock.time_since_boot() + LATE_ANSWER;
                 match send_join_request(address, &self.certificates, &self.join_request, answer_ms).await {
                     Ok(JoinResponse::Accepted { cluster, node, peers }) => {
                         return JoinOutcome::Accepted { cluster, node, peers };
                     }
                     Ok(JoinResponse::NotInCluster { host_uuid }) => {
                         unclustered.insert(host_uuid);
+                    }
+                    Ok(JoinResponse::Rejected(why))
+                        if self.join_request.identity.is_none() && self.clock.time_since_boot() > late_at =>
+                    {
+                        retry = Some(format!("{address}: {why}"));
                     }
                     Ok(JoinResponse::Rejected(why)) => rejection = Some(join_rejected(address, &why)),
                     Ok(JoinResponse::Removed(why)) => rejection = Some(node_removed(address, &why)),
