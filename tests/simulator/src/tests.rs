@@ -101,10 +101,12 @@ fn a_seed_determines_the_run() {
 
 #[test]
 fn a_run_that_restores_a_point_is_repeatable() {
-    let restore = || run_with::<ManualNode>(&Bug::ResumedAtMark.scenario(0), Options::default());
-    let (first, second) = (restore(), restore());
-    assert_eq!(first.probes.count(CoveragePoint::PointRestored), 1);
-    assert_eq!((first.violation, first.hash), (None, second.hash));
+    let run = |seed| run_with::<ManualNode>(&Bug::ResumedAtMark.scenario(seed), Options::default());
+    // The faults of some seeds prevent every restore point.
+    let mut runs = (0..5).map(|seed| (seed, run(seed)));
+    let (seed, first) =
+        runs.find(|(_, it)| it.probes.count(CoveragePoint::PointRestored) == 1).expect("a seed restores");
+    assert_eq!((first.violation, first.hash), (None, run(seed).hash));
 }
 
 #[test]
