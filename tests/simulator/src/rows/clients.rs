@@ -35,6 +35,8 @@ pub(super) struct SentRequest {
     owners: usize,
     /// Time of the request in seconds since 1970.
     seconds: u32,
+    /// True if a disk was damaged at that time. Its node may be replaced before the answer arrives.
+    had_damage: bool,
 }
 
 /// Kinds of requests that a node answers. Each node must answer all of them after a quorum was repaired.
@@ -70,7 +72,15 @@ impl<N: SimulatedNode> Simulation<N> {
         self.trace.note(self.now_us, "ask rows", &[op, host as u64], || {
             format!("client {client} of rows asks node {id}, request {op}: {}", request.describe())
         });
-        let sent = SentRequest { client, host, life, purpose, owners, seconds: now.seconds };
+        let sent = SentRequest {
+            client,
+            host,
+            life,
+            purpose,
+            owners,
+            seconds: now.seconds,
+            had_damage: self.has_damaged_disk(),
+        };
         self.rows.sent.insert(op, sent);
         self.rows.awaited[client] = Some(op);
         if let Some(store) = self.hosts[host].node.as_ref().and_then(|node| node.row_store()) {
@@ -180,6 +190,10 @@ impl<N: SimulatedNode> Simulation<N> {
         (is_set_back && sent.owners == 1) || self.is_lost(partition)
     }
 
+    fn has_damaged_disk(&self) -> bool {
+        self.hosts.iter().any(|host| host.health == DiskHealth::BitRot)
+    }
+
     fn check_row_error(&mut self, op: OpId, sent: SentRequest, error: &Error) -> Result<(), String> {
         let is_rejected = match error.kind {
             ErrorKind::Busy
@@ -190,10 +204,9 @@ impl<N: SimulatedNode> Simulation<N> {
             ErrorKind::NotFound => true,
             _ => false,
         };
-        let has_damage = self.hosts.iter().any(|host| host.health == DiskHealth::BitRot);
         let is_explained = match error.kind {
             ErrorKind::Uncertain { .. } | ErrorKind::BatchNotLogged { .. } => true,
-            ErrorKind::Corrupt => has_damage,
+            ErrorKind::Corrupt => sent.had_damage || self.has_damaged_disk(),
             _ => is_rejected,
         };
         if !is_explained {
