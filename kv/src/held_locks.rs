@@ -101,6 +101,10 @@ impl HeldLocks {
         self.state.lock().held.len()
     }
 
+    pub(crate) fn is_blocked(&self) -> bool {
+        !self.state.lock().awaited.is_empty()
+    }
+
     pub(crate) fn memory_bytes(&self) -> usize {
         self.state.lock().bytes
     }

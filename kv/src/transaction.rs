@@ -357,6 +357,11 @@ impl KvTransaction {
         self.locks.acquire(shared, wait).await
     }
 
+    /// Returns whether a call of [`KvTransaction::lock`] is waiting for another transaction.
+    pub fn is_blocked(&self) -> bool {
+        self.locks.is_blocked()
+    }
+
     /// Lets the next validation or refresh cover every commit that was acknowledged before the call. The snapshot stays.
     ///
     /// # Errors

@@ -3,11 +3,11 @@
 //! Statements that lock in the same order must not deadlock. But a repeated statement has locks already, and may now need
 //! an earlier one. So it never waits for such a lock while it has later ones: it leaves the row out, or releases its locks first.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, pin::pin, time::Duration};
 
 use kv::{KvError, KvSavepoint, KvTransaction, LockMode};
 use sql_syntax::ast::{QualifiedName, TableLockMode};
-use sql_types::SqlResult;
+use sql_types::{SqlResult, SqlState};
 
 use super::{SqlSession, StatementOutcome, run::lost_error};
 use crate::{
@@ -70,7 +70,15 @@ impl SqlSession {
             return Ok(Vec::new());
         }
         let supervisor = self.supervisor();
-        supervisor.wait_for(self.transaction()?.lock(locks, waits), timeout).await?.map_err(sql_error)
+        let transaction = &*self.transaction()?;
+        let mut request = pin!(transaction.lock(locks, waits));
+        loop {
+            match supervisor.wait_for(request.as_mut(), timeout).await {
+                // Taking many free locks may last longer than the timeout, which limits only waits for others.
+                Err(error) if error.code == SqlState::LOCK_NOT_AVAILABLE && !transaction.is_blocked() => {}
+                outcome => return outcome?.map_err(sql_error),
+            }
+        }
     }
 
     /// Releases the locks of the statement's earlier runs, unless it has done so too often.

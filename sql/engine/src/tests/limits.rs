@@ -43,10 +43,14 @@ async fn new_and_existing_tables_take_more_than_one_entry_of_the_log() {
 async fn a_change_of_very_many_rows_locks_their_table() {
     let engine = TestEngine::new(Settings::default());
     let (mut session, mut other) = (engine.session().await, engine.session().await);
-    ask(&mut session, "CREATE TABLE t (id int PRIMARY KEY, n int); SET lock_timeout = 50").await;
+    // The session takes longer than this for its free locks.
+    ask(&mut session, "CREATE TABLE t (id int PRIMARY KEY, n int); SET lock_timeout = 1").await;
     ask(&mut other, "SET lock_timeout = 50").await;
 
-    ask(&mut session, "BEGIN; INSERT INTO t SELECT generate_series(1, 2100)").await;
+    assert_eq!(
+        ask(&mut session, "BEGIN; INSERT INTO t SELECT generate_series(1, 2100)").await,
+        "INSERT 0 2100"
+    );
     assert_eq!(ask(&mut other, "INSERT INTO t VALUES (0)").await, "INSERT 0 1");
     assert_eq!(ask(&mut other, "INSERT INTO t VALUES (1)").await, "55P03");
     // The last rows have no locks.
