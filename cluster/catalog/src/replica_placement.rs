@@ -25,8 +25,8 @@ use crate::{
 const MAX_MOVES: usize = 128;
 /// The same limit for ranges. Each of their moves copies up to 512 MiB.
 const MAX_RANGE_MOVES: usize = 4;
-/// Difference between the totals of two nodes that causes no move, in percent. Clients notice each move, so a few new or deleted
-/// partitions should not move others.
+/// Lets the numbers of replicas or leaders on two nodes differ by this percentage without a move.
+/// Clients notice each move, so a few new or deleted partitions should not move others.
 const TOLERANCE_PERCENT: i64 = 5;
 
 /// Chooses the nodes of new partitions. See [`api::Logs::place`].
@@ -214,7 +214,7 @@ impl<'a> Planner<'a> {
         sets
     }
 
-    /// Gives new partitions the nodes to which they would otherwise move soon after their creation.
+    /// Balances new partitions before they are created, so that they need no move afterwards.
     fn settle(&mut self, partitions: &mut [Vec<NodeId>]) {
         let mut has_changed = true;
         while std::mem::take(&mut has_changed) {

@@ -387,7 +387,7 @@ fn has_valid_clock(peer: &PeerStatus) -> bool {
     peer.clock_ahead_us.unsigned_abs() <= CLOCK_DIFFERENCE_MAX_US
 }
 
-/// Returns whether a message keeps its sender or its receiver the leader.
+/// Returns whether a message comes from a leader, or answers a leader's heartbeat.
 fn sustains_leadership(message: &GroupMessage) -> bool {
     match message {
         GroupMessage::Raft(message) => {

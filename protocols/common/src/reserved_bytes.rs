@@ -14,7 +14,7 @@ impl AsRef<[u8]> for ReservedBytes {
     }
 }
 
-/// Returns the same bytes, which keep `memory` reserved until their last part is dropped.
+/// Attaches a memory reservation to `bytes`. Dropping the last clone or slice of the result releases it.
 pub fn keep_reserved(bytes: Bytes, memory: MemoryReservation) -> Bytes {
     Bytes::from_owner(ReservedBytes { bytes, _memory: memory })
 }

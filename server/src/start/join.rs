@@ -38,7 +38,7 @@ const ANSWER_MS: u64 = 30_000;
 /// Time limit for the response to a join token, and to the join request of a node that already belongs to a cluster, in
 /// milliseconds.
 pub(crate) const BRIEF_ANSWER_MS: u64 = 5_000;
-/// Time after which a new node does not trust a rejection. A request that arrives late looks like one from a wrong clock.
+/// A new node repeats its join request if the rejection took longer than this. The cluster mistakes a delay for clock skew.
 const LATE_ANSWER: Duration = Duration::from_secs(2);
 /// Number of attempts to join after which the start fails.
 const MAX_ATTEMPTS: u32 = 30;

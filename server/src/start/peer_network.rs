@@ -352,7 +352,7 @@ pub(crate) async fn wait_until_registered(
     Ok(())
 }
 
-/// Returns whether the catalog cannot work without the votes of other nodes.
+/// Returns whether the catalog's Raft group needs other nodes to elect a leader.
 async fn needs_peers(node: &Node) -> Result<bool, ExitError> {
     let catalog = node.status().await?.groups.into_iter().find(|group| group.group == api::CATALOG_GROUP);
     Ok(catalog.is_some_and(|group| group.members.voters.into_iter().ne([node.identity().node])))

@@ -217,7 +217,7 @@ impl RaftReplica {
     /// Returns whether a follower may send `message` while its entries are not durable yet.
     ///
     /// The answer to a heartbeat acknowledges no entry. If it waited, one slow sync on the followers would make the leader step down.
-    /// But it reports the commit index, from which the leader concludes that a change of the members is durable here.
+    /// It still waits for a vote or a membership change, because the leader trusts its term and its commit index.
     fn may_precede_sync(&self, message: &Message) -> bool {
         message.msg_type == MessageType::MsgHeartbeatResponse
             && self.vote_in.is_none()

@@ -327,7 +327,7 @@ impl Cluster {
         self.alive().into_iter().find(|id| *id != leader).unwrap()
     }
 
-    /// Lets time pass on the nodes 1 to 3, of which only those sync whose disk `works`.
+    /// Runs ticks on the nodes 1 to 3. A node syncs its WAL only if `works` returns true for its id.
     fn run_ticks_with_disks(&mut self, ticks: u32, works: impl Fn(u64) -> bool) {
         for _ in 0..ticks {
             for id in 1..=3 {

@@ -43,7 +43,7 @@ async fn new_and_existing_tables_take_more_than_one_entry_of_the_log() {
 async fn a_change_of_very_many_rows_locks_their_table() {
     let engine = TestEngine::new(Settings::default());
     let (mut session, mut other) = (engine.session().await, engine.session().await);
-    // The session takes longer than this for its free locks.
+    // Taking the free locks lasts longer than this timeout, and must still succeed.
     ask(&mut session, "CREATE TABLE t (id int PRIMARY KEY, n int); SET lock_timeout = 1").await;
     ask(&mut other, "SET lock_timeout = 50").await;
 

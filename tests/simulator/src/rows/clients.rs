@@ -35,7 +35,7 @@ pub(super) struct SentRequest {
     owners: usize,
     /// Time of the request in seconds since 1970.
     seconds: u32,
-    /// True if a disk was damaged at that time. Its node may be replaced before the answer arrives.
+    /// Records whether any disk was damaged when the request was sent. Its node may be replaced before the answer arrives.
     had_damage: bool,
 }
 
