@@ -15,6 +15,8 @@ pub enum KvError {
     Conflict,
     /// The requested lock would complete a cycle of waiting transactions.
     Deadlock,
+    /// Other transactions have held a requested lock for longer than the caller's timeout.
+    LockTimeout,
     /// The history since the snapshot was collected as garbage.
     SnapshotTooOld,
     /// A key, a value or the whole transaction exceeds a limit.
@@ -33,6 +35,7 @@ impl fmt::Display for KvError {
             KvError::WouldBlock => "a read would have to wait for the disk",
             KvError::Conflict => "a concurrent transaction has changed the same data",
             KvError::Deadlock => "transactions wait for each other's locks",
+            KvError::LockTimeout => "the wait for a lock has timed out",
             KvError::SnapshotTooOld => "the snapshot is older than the history",
             KvError::TooLarge(message) | KvError::Unavailable(message) | KvError::OutcomeUnknown(message) => {
                 message

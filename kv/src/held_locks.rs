@@ -101,10 +101,6 @@ impl HeldLocks {
         self.state.lock().held.len()
     }
 
-    pub(crate) fn is_blocked(&self) -> bool {
-        !self.state.lock().awaited.is_empty()
-    }
-
     pub(crate) fn memory_bytes(&self) -> usize {
         self.state.lock().bytes
     }
@@ -119,11 +115,12 @@ impl HeldLocks {
     }
 
     /// Takes the locks that are not held yet. Without `waits`, skips the locks that are not free and returns
-    /// their keys.
+    /// their keys. `timeout` limits the time for which each request waits for other transactions.
     pub(crate) async fn acquire(
         &self,
         mut locks: Vec<(&[u8], LockMode)>,
         waits: bool,
+        timeout: Option<Duration>,
     ) -> Result<Vec<Vec<u8>>, KvError> {
         locks.retain(|(key, mode)| !self.holds(key, *mode));
         let (mut rest, mut refused_keys) = (&locks[..], Vec::new());
@@ -147,7 +144,7 @@ impl HeldLocks {
             let request = LockRequest { transaction: self.transaction, number, waits, locks };
 
             let unfinished = UnfinishedRequest { link: &self.link, request: &request, state: &self.state };
-            let refused = ask_until_granted(&self.link, &request, &self.state).await?;
+            let refused = ask_until_granted(&self.link, &request, &self.state, timeout).await?;
             mem::forget(unfinished);
             self.state.lock().record(&request, &refused, &mut refused_keys);
             if !rest.is_empty() {
@@ -204,52 +201,72 @@ impl Drop for UnfinishedRequest<'_> {
 }
 
 /// Repeats `request` until the leader grants it. Returns the positions of the locks that were refused.
+///
+/// `timeout` counts from the first answer that makes the request wait, so free locks never exceed it.
 async fn ask_until_granted(
     link: &GroupLink,
     request: &LockRequest<'_>,
     state: &Mutex<State>,
+    timeout: Option<Duration>,
 ) -> Result<Vec<u64>, KvError> {
-    let (node, wakeup) = (&*link.node, Arc::new(Notify::new()));
-    let mut wait = None;
-    loop {
-        let (answer, leader_timestamp) = ask(link, request, &wakeup).await?;
-        if let LockAnswer::Waiting { behind } = answer {
-            wait.get_or_insert_with(IntendedWait::begin);
-            let of_kind =
-                |is_of_table| request.locks.iter().filter(move |(_, mode)| mode.is_of_table() == is_of_table);
-            let (transaction, behind) = (request.transaction, Some(behind));
-            let report = |(key, mode): &(&[u8], LockMode)| ReportedLock {
-                transaction,
-                key: key.to_vec(),
-                mode: *mode,
-                behind,
-            };
-            state.lock().awaited = of_kind(true).chain(of_kind(false).take(1)).map(report).collect();
+    let wakeup = Arc::new(Notify::new());
+    let (mut answer, mut leader_timestamp) = ask(link, request, &wakeup).await?;
+    if matches!(answer, LockAnswer::Waiting { .. }) {
+        let _wait = IntendedWait::begin();
+        let queue = async {
+            while let LockAnswer::Waiting { behind } = answer {
+                state.lock().awaited = awaited_locks(request, behind);
+                pause(link, (request.transaction, behind), leader_timestamp, &wakeup).await;
+                (answer, leader_timestamp) = ask(link, request, &wakeup).await?;
+            }
+            Ok(())
+        };
+        time::timeout(timeout.unwrap_or(Duration::MAX), queue).await.unwrap_or(Err(KvError::LockTimeout))?;
+    }
+    match (answer, leader_timestamp) {
+        (LockAnswer::Granted { refused }, None) => Ok(refused),
+        (LockAnswer::Granted { refused }, Some(timestamp)) => {
+            link.catch_up(timestamp).await.map(|()| refused)
         }
-        match (answer, leader_timestamp) {
-            (LockAnswer::Deadlock, _) => return Err(KvError::Deadlock),
-            (LockAnswer::Full, _) => {
-                return Err(KvError::TooLarge(format!(
-                    "too many row locks: a transaction can hold {MAX_OWNER_LOCKS}, and all transactions together \
-                     {MAX_TABLE_LOCKS}"
-                )));
-            }
-            (LockAnswer::Granted { refused }, None) => return Ok(refused),
-            (LockAnswer::Granted { refused }, Some(timestamp)) => {
-                return link.catch_up(timestamp).await.map(|()| refused);
-            }
-            (LockAnswer::Waiting { .. }, None) => drop(time::timeout(POLL_INTERVAL, wakeup.notified()).await),
-            (LockAnswer::Waiting { behind }, Some(timestamp)) => {
-                let _watch = node.locks.watch(behind, request.transaction, &wakeup);
-                // This replica may have applied the awaited commit while the answer was on its way.
-                let is_awaited =
-                    |record: &HistoryRecord| (record.attempt.transaction == behind).then_some(());
-                let since = (timestamp, node.replica.newest());
-                if node.replica.search_history(since, ReadTier::Memory, is_awaited) != Ok(Some(())) {
-                    time::timeout(POLL_INTERVAL, wakeup.notified()).await;
-                }
-            }
-        }
+        (LockAnswer::Deadlock, _) => Err(KvError::Deadlock),
+        (LockAnswer::Full, _) => Err(KvError::TooLarge(format!(
+            "too many row locks: a transaction can hold {MAX_OWNER_LOCKS}, and all transactions together \
+             {MAX_TABLE_LOCKS}"
+        ))),
+        (LockAnswer::Waiting { .. }, _) => unreachable!("the loop ends with another answer"),
+    }
+}
+
+/// Returns the locks of tables in a request that waits for the transaction `behind`, and then its first row.
+fn awaited_locks(request: &LockRequest<'_>, behind: TransactionId) -> Vec<ReportedLock> {
+    let of_kind =
+        |is_of_table| request.locks.iter().filter(move |(_, mode)| mode.is_of_table() == is_of_table);
+    let report = |(key, mode): &(&[u8], LockMode)| ReportedLock {
+        transaction: request.transaction,
+        key: key.to_vec(),
+        mode: *mode,
+        behind: Some(behind),
+    };
+    of_kind(true).chain(of_kind(false).take(1)).map(report).collect()
+}
+
+/// Waits until `behind` may have released the lock that `waiter` needs, but at most for [`POLL_INTERVAL`].
+async fn pause(
+    link: &GroupLink,
+    (waiter, behind): (TransactionId, TransactionId),
+    leader_timestamp: Option<u64>,
+    wakeup: &Arc<Notify>,
+) {
+    let node = &*link.node;
+    let _watch = leader_timestamp.map(|_| node.locks.watch(behind, waiter, wakeup));
+    // This replica may have applied the awaited commit while the answer of another node was on its way.
+    let is_awaited = |record: &HistoryRecord| (record.attempt.transaction == behind).then_some(());
+    let has_committed = leader_timestamp.is_some_and(|timestamp| {
+        node.replica.search_history((timestamp, node.replica.newest()), ReadTier::Memory, is_awaited)
+            == Ok(Some(()))
+    });
+    if !has_committed {
+        time::timeout(POLL_INTERVAL, wakeup.notified()).await;
     }
 }
 

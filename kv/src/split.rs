@@ -59,7 +59,7 @@ fn failure(reason: &str) -> KvError {
 pub(crate) async fn split(link: &Arc<GroupLink>, replica: &Arc<Replica>, key: Bytes) -> Result<(), KvError> {
     let importer = link.node.next_session();
     let turn = HeldLocks::new(link.clone(), importer);
-    turn.acquire(vec![(TURN_KEY, LockMode::Update)], true).await?;
+    turn.acquire(vec![(TURN_KEY, LockMode::Update)], true, None).await?;
     link.learn_latest().await?;
     let mapped = link.node.replica.map().of_key(&key, u64::MAX);
     if mapped.id != replica.id || mapped.start == key {

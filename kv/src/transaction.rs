@@ -1,6 +1,6 @@
 //! Implements transactions: reads of a snapshot, buffered changes, checks, savepoints and locks.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use api::ReadTier;
 use bytes::Bytes;
@@ -352,14 +352,22 @@ impl KvTransaction {
     /// `Deadlock` if waiting would complete a cycle. `TooLarge` if there are too many locks.
     /// `Unavailable` if no leader answers for ten seconds.
     pub async fn lock(&self, locks: &[(Vec<u8>, LockMode)], wait: bool) -> Result<Vec<Vec<u8>>, KvError> {
-        let shared = locks.iter().filter(|(key, _)| self.is_shared(key));
-        let shared = shared.map(|(key, mode)| (&key[..], *mode)).collect();
-        self.locks.acquire(shared, wait).await
+        self.lock_within(locks, wait, None).await
     }
 
-    /// Returns whether a call of [`KvTransaction::lock`] is waiting for another transaction.
-    pub fn is_blocked(&self) -> bool {
-        self.locks.is_blocked()
+    /// Works like [`KvTransaction::lock`], but limits the wait for other transactions to `timeout`.
+    ///
+    /// # Errors
+    /// Also `LockTimeout`. The time that it takes to get free locks does not count.
+    pub async fn lock_within(
+        &self,
+        locks: &[(Vec<u8>, LockMode)],
+        wait: bool,
+        timeout: Option<Duration>,
+    ) -> Result<Vec<Vec<u8>>, KvError> {
+        let shared = locks.iter().filter(|(key, _)| self.is_shared(key));
+        let shared = shared.map(|(key, mode)| (&key[..], *mode)).collect();
+        self.locks.acquire(shared, wait, timeout).await
     }
 
     /// Lets the next validation or refresh cover every commit that was acknowledged before the call. The snapshot stays.

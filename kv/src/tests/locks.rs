@@ -105,6 +105,25 @@ async fn a_follower_has_the_commits_of_earlier_holders() {
 }
 
 #[tokio::test]
+async fn a_timeout_limits_only_the_wait_for_other_transactions() {
+    let cluster = TestCluster::new();
+    let first = holder(&cluster, 0, "a", Update).await;
+    let (mut waiters, timeout) = (Vec::new(), Some(Duration::ZERO));
+    for node in 0..NODES {
+        let waiter = cluster.begin(node).await;
+        assert_eq!(waiter.lock_within(&[(vec![node as u8], Update)], true, timeout).await, Ok(Vec::new()));
+        assert_eq!(
+            waiter.lock_within(&[("a".into(), Update)], true, timeout).await,
+            Err(KvError::LockTimeout)
+        );
+        waiters.push(waiter);
+    }
+    // The waiters have left the queue.
+    drop(first);
+    holder(&cluster, 0, "a", Update).await;
+}
+
+#[tokio::test]
 async fn a_cycle_has_one_victim() {
     let cluster = TestCluster::new();
     let mut first = holder(&cluster, 0, "a", Update).await;

@@ -84,12 +84,15 @@ impl AdvisoryLocks {
     }
 
     /// Takes a lock for the session of `client`. Without `waits`, returns `None` unless it is free. The future may be dropped.
+    ///
+    /// `timeout` limits the wait for other holders, but not the time that it takes to store the lock.
     pub(crate) async fn acquire(
         self: &Arc<Self>,
         client: &KvClient,
         (node, user): (NodeId, Option<&str>),
         name: &LockName,
         waits: bool,
+        mut timeout: Option<Duration>,
     ) -> SqlResult<Option<AdvisoryLock>> {
         loop {
             let quota = self.quota.of(user).try_reserve(1).ok_or_else(|| {
@@ -100,7 +103,7 @@ impl AdvisoryLocks {
             })?;
             let (transaction, wanted) =
                 (client.begin_local(), [(name.key.clone(), queue_mode(name.is_shared))]);
-            if !transaction.lock(&wanted, waits).await.map_err(sql_error)?.is_empty() {
+            if !transaction.lock_within(&wanted, waits, timeout).await.map_err(sql_error)?.is_empty() {
                 return Ok(None);
             }
             let heartbeat = self.heartbeat.key(node);
@@ -123,6 +126,9 @@ impl AdvisoryLocks {
             lock.entry = None;
             if !waits {
                 return Ok(None);
+            }
+            if let Some(time_left) = &mut timeout {
+                *time_left = time_left.checked_sub(PAUSE).ok_or_else(|| sql_error(KvError::LockTimeout))?;
             }
             sleep(PAUSE).await;
             for other in

@@ -100,6 +100,9 @@ pub(crate) fn sql_error(error: KvError) -> SqlError {
         )
         .with_hint("The transaction might succeed if retried."),
         KvError::Deadlock => SqlError::new(SqlState::DEADLOCK_DETECTED, "deadlock detected"),
+        KvError::LockTimeout => {
+            SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")
+        }
         KvError::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
         KvError::TooLarge(reason) => SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, reason),
         KvError::Unavailable(reason) => SqlError::new(SqlState::CANNOT_CONNECT_NOW, reason),

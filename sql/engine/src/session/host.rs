@@ -42,12 +42,12 @@ impl StatementHost<'_> {
         match wait {
             Wait::Sleep(time) => {
                 let _wait = runtime::request_waits::IntendedWait::begin();
-                self.supervisor.wait_for(runtime::time::sleep(*time), None).await.map(|()| true)
+                self.supervisor.wait_for(runtime::time::sleep(*time)).await.map(|()| true)
             }
             Wait::Topics => {
                 let barrier = kv::with_patience(&self.services.clock, || self.rights.store.catalog_barrier());
                 self.supervisor
-                    .wait_for(barrier, None)
+                    .wait_for(barrier)
                     .await?
                     .map(|()| true)
                     .map_err(|cause| sql_error(cause.into()))
@@ -56,20 +56,21 @@ impl StatementHost<'_> {
                 let etcd = self.rights.etcd()?;
                 let barrier = kv::with_patience(&self.services.clock, || etcd.barrier());
                 self.supervisor
-                    .wait_for(barrier, None)
+                    .wait_for(barrier)
                     .await?
                     .map(|()| true)
                     .map_err(|cause| sql_error(cause.into()))
             }
             Wait::RowLock(key, mode) => {
                 let refused =
-                    self.supervisor.wait_for(transaction.lock(&[(key.clone(), *mode)], false), None).await?;
+                    self.supervisor.wait_for(transaction.lock(&[(key.clone(), *mode)], false)).await?;
                 Ok(refused.map_err(sql_error)?.is_empty())
             }
             Wait::Advisory(name, waits) => {
                 let place = (self.node, self.services.user.as_deref());
-                let acquire = self.advisory_locks.acquire(self.client, place, name, *waits);
-                let lock = self.supervisor.wait_for(acquire, self.lock_timeout.filter(|_| *waits)).await??;
+                let acquire =
+                    self.advisory_locks.acquire(self.client, place, name, *waits, self.lock_timeout);
+                let lock = self.supervisor.wait_for(acquire).await??;
                 Ok(lock.map(|lock| self.services.advisory_locks.lock().add(name.clone(), lock)).is_some())
             }
         }
@@ -89,7 +90,7 @@ impl StatementHost<'_> {
             .then(|| at_once(waiting_threads.acquire(user.as_deref())))
             .flatten();
         if is_compute_thread() && (has_place || new_place.is_some()) {
-            let permit = self.supervisor.wait_for(threads.acquire(user.as_deref()), None);
+            let permit = self.supervisor.wait_for(threads.acquire(user.as_deref()));
             return Ok(wait_on_thread(self.wait(transaction, wait), permit)?);
         }
         if matches!(wait, Wait::RowLock(..))

@@ -3,11 +3,11 @@
 //! Statements that lock in the same order must not deadlock. But a repeated statement has locks already, and may now need
 //! an earlier one. So it never waits for such a lock while it has later ones: it leaves the row out, or releases its locks first.
 
-use std::{collections::BTreeSet, pin::pin, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use kv::{KvError, KvSavepoint, KvTransaction, LockMode};
 use sql_syntax::ast::{QualifiedName, TableLockMode};
-use sql_types::{SqlResult, SqlState};
+use sql_types::SqlResult;
 
 use super::{SqlSession, StatementOutcome, run::lost_error};
 use crate::{
@@ -57,7 +57,7 @@ impl EarlierLocks {
 impl SqlSession {
     /// Takes locks. Without `waits`, returns the keys of those that are not free.
     pub(super) async fn lock(&mut self, locks: &Locks, waits: bool) -> SqlResult<Vec<Vec<u8>>> {
-        self.lock_within(locks, waits, self.state.variables.lock_timeout().filter(|_| waits)).await
+        self.lock_within(locks, waits, self.state.variables.lock_timeout()).await
     }
 
     async fn lock_within(
@@ -70,15 +70,7 @@ impl SqlSession {
             return Ok(Vec::new());
         }
         let supervisor = self.supervisor();
-        let transaction = &*self.transaction()?;
-        let mut request = pin!(transaction.lock(locks, waits));
-        loop {
-            match supervisor.wait_for(request.as_mut(), timeout).await {
-                // Taking many free locks may last longer than the timeout, which limits only waits for others.
-                Err(error) if error.code == SqlState::LOCK_NOT_AVAILABLE && !transaction.is_blocked() => {}
-                outcome => return outcome?.map_err(sql_error),
-            }
-        }
+        supervisor.wait_for(self.transaction()?.lock_within(locks, waits, timeout)).await?.map_err(sql_error)
     }
 
     /// Releases the locks of the statement's earlier runs, unless it has done so too often.

@@ -31,7 +31,7 @@ impl Supervisor {
         let block = match &mut rows.later {
             LaterRows::None => None,
             LaterRows::Spilled(extents) => extents.next().map(RowBlock::File),
-            LaterRows::Streamed(receiver) => self.wait_for(receiver.receive(), None).await??,
+            LaterRows::Streamed(receiver) => self.wait_for(receiver.receive()).await??,
             LaterRows::Failed(error) => return Err(error.clone()),
         };
         let Some(block) = block else {

@@ -39,7 +39,7 @@ impl SqlSession {
                 .ok_or_else(|| SqlError::unsupported("setting a password in this session"))?;
             *verifiers = self
                 .supervisor()
-                .wait_for(hash(name.clone(), password), None)
+                .wait_for(hash(name.clone(), password))
                 .await?
                 .map_err(|error| role_error(&error))?;
         }

@@ -407,7 +407,7 @@ impl SqlSession {
     /// Gets what the last run has lacked from another node. Returns `false` if it has lacked nothing of this kind.
     async fn fetch_missing(&mut self) -> SqlResult<bool> {
         let supervisor = self.supervisor();
-        supervisor.wait_for(self.transaction()?.fetch_missing(), None).await?.map_err(sql_error)
+        supervisor.wait_for(self.transaction()?.fetch_missing()).await?.map_err(sql_error)
     }
 
     /// Waits without a thread, between two runs of a statement.
@@ -478,7 +478,7 @@ impl SqlSession {
         }
         let supervisor = self.supervisor();
         if self.block().open.is_none() {
-            let transaction = supervisor.wait_for(self.client.begin(), None).await?.map_err(sql_error)?;
+            let transaction = supervisor.wait_for(self.client.begin()).await?.map_err(sql_error)?;
             self.open(transaction);
         } else if self.state.variables.isolation() == Isolation::ReadCommitted || !self.block().has_results {
             self.barrier().await?;
@@ -492,7 +492,7 @@ impl SqlSession {
 
     /// Lets the next refresh cover every commit that was acknowledged so far.
     async fn barrier(&mut self) -> SqlResult<()> {
-        self.supervisor().wait_for(self.transaction()?.barrier(), None).await?.map_err(sql_error)
+        self.supervisor().wait_for(self.transaction()?.barrier()).await?.map_err(sql_error)
     }
 
     pub(super) fn may_refresh(&mut self) -> bool {
@@ -543,7 +543,7 @@ impl SqlSession {
         let (transaction, turn) =
             (self.transaction()?, [(schema_key(database.oid), LockMode::AccessExclusive)]);
         // The wait is short, so `lock_timeout` does not apply.
-        supervisor.wait_for(transaction.lock(&turn, true), None).await?.map_err(sql_error)?;
+        supervisor.wait_for(transaction.lock(&turn, true)).await?.map_err(sql_error)?;
         transaction.refresh().await.map_err(sql_error)?;
         match merge_header(transaction, &database, ReadTier::Memory) {
             Err(Interruption::NeedsThread) => supervisor.leave_worker().await?,

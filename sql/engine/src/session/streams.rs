@@ -110,8 +110,8 @@ impl StreamedQuery {
         let Some(_place) = may_wait.then(|| at_once(self.parked_threads.acquire(user))).flatten() else {
             return Ok(None);
         };
-        let permit = supervisor.wait_for(services.threads.acquire(user), None);
-        Ok(wait_on_thread(supervisor.wait_for(timeout(patience, room.wait(bytes)), None), permit)?.flatten())
+        let permit = supervisor.wait_for(services.threads.acquire(user));
+        Ok(wait_on_thread(supervisor.wait_for(timeout(patience, room.wait(bytes))), permit)?.flatten())
     }
 }
 
@@ -126,7 +126,7 @@ impl SqlSession {
         let pending_tables = self.block().open.iter().flat_map(|open| open.writer.pending_rows.keys());
         writer.pending_rows = pending_tables.map(|oid| (*oid, Default::default())).collect();
         let pin = reader.pin_snapshot();
-        let permit = supervisor.wait_for(services.threads.acquire(services.user.as_deref()), None).await?;
+        let permit = supervisor.wait_for(services.threads.acquire(services.user.as_deref())).await?;
         let (sender, receiver) = row_queue(canceller.clone());
         let (columns, empty) = (source.columns(), RowBuffer::new(&services.spill).finish()?);
         let mut rows = ResultRows::new(columns, empty, CommandTag::Counted("SELECT"));
@@ -158,7 +158,7 @@ impl SqlSession {
         } else {
             stream.room.drain();
         }
-        let ended = supervisor.wait_for(&mut stream.thread, None).await?;
+        let ended = supervisor.wait_for(&mut stream.thread).await?;
         open.stream = None;
         let Ok(mut effects) = ended else {
             // Without its read checks, the transaction must not commit.

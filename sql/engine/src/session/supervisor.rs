@@ -5,7 +5,7 @@
 use std::{future::Future, sync::Arc, time::Duration};
 
 use runtime::{compute::is_compute_thread, task};
-use sql_types::{LONG_WORK_STEPS, SqlError, SqlResult, SqlState, WorkStop, supervise};
+use sql_types::{LONG_WORK_STEPS, SqlError, SqlResult, WorkStop, supervise};
 
 use crate::{
     executor::Services,
@@ -104,7 +104,7 @@ impl Supervisor {
         if !is_compute_thread() {
             let Services { threads, user, canceller, .. } = &*self.services;
             // The future is large, and most statements do not need it.
-            let permit = Box::pin(self.wait_for(threads.acquire(user.as_deref()), None)).await?;
+            let permit = Box::pin(self.wait_for(threads.acquire(user.as_deref()))).await?;
             move_to_thread(permit, canceller.clone()).await;
         }
         Ok(())
@@ -124,26 +124,19 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Waits for `future`, unless the statement must stop or `lock_timeout` passes before.
-    pub(super) async fn wait_for<T>(
-        &self,
-        future: impl Future<Output = T>,
-        lock_timeout: Option<Duration>,
-    ) -> SqlResult<T> {
-        let after = |time: Option<Duration>| async move {
-            match time {
+    /// Waits for `future`, unless the statement must stop before.
+    pub(super) async fn wait_for<T>(&self, future: impl Future<Output = T>) -> SqlResult<T> {
+        let time_left = self.deadline.map(|deadline| self.services.clock.time_until(deadline));
+        let deadline = async move {
+            match time_left {
                 Some(time) => runtime::time::sleep(time).await,
                 None => std::future::pending().await,
             }
         };
-        let time_left = self.deadline.map(|deadline| self.services.clock.time_until(deadline));
         runtime::select! {
             output = future => Ok(output),
             error = self.canceller().cancelled(), if self.is_cancellable => Err(error),
-            () = after(time_left) => Err(timeout_error()),
-            () = after(lock_timeout) => {
-                Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"))
-            }
+            () = deadline => Err(timeout_error()),
         }
     }
 }

@@ -98,6 +98,14 @@ async fn a_deadlock_of_an_advisory_lock_and_a_row_is_found() {
 }
 
 #[tokio::test]
+async fn the_time_for_storing_a_free_lock_does_not_count_as_a_wait() {
+    let (_engine, mut a, _) = two_sessions().await;
+    run(&mut a, "SET lock_timeout = 1").await;
+    let many = "SELECT count(pg_advisory_lock(x)) FROM generate_series(1, 200) x";
+    assert_eq!(with_statement_threads(async move { ask(&mut a, many).await }).await.unwrap(), "200");
+}
+
+#[tokio::test]
 async fn a_statement_that_waits_on_its_thread_leaves_its_permit_to_the_holder() {
     let (mut engine, _, _) = two_sessions().await;
     engine.engine.threads = Arc::new(runtime::compute::ComputeQueue::new(1));
