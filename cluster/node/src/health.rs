@@ -94,3 +94,12 @@ fn warnings(census: &Census) -> Vec<String> {
     let losses = losses.filter(|(_, losses)| !losses.0.is_empty());
     losses.map(|(id, losses)| format!("without node {id}, the cluster would lose {losses}")).collect()
 }
+
+/// Puts the verb at the beginning of `problem` into the singular if `count` is 1.
+fn inflect(problem: &str, count: usize) -> String {
+    match (problem.split_once(' '), count) {
+        (Some(("have", rest)), 1) => format!("has {rest}"),
+        (Some(("are", rest)), 1) => format!("is {rest}"),
+        _ => problem.to_owned(),
+    }
+}

@@ -11,6 +11,7 @@ use catalog::{
 };
 use logs::ReplicaFault;
 
+use super::inflect;
 use crate::census::Census;
 
 /// Says whether a replica set has a certain problem.
@@ -82,13 +83,4 @@ fn describe_partitions(census: &Census, problem: &str, has_problem: Test<'_>) ->
     let sum: usize = counts.iter().sum();
     let (partitions, problem) = (count_of(sum, "partition"), inflect(problem, sum));
     (sum > 0).then(|| format!("{partitions} (topic {}) {problem}", list_names(names)))
-}
-
-/// Puts the verb at the beginning of `problem` into the singular if `count` is 1.
-fn inflect(problem: &str, count: usize) -> String {
-    match (problem.split_once(' '), count) {
-        (Some(("have", rest)), 1) => format!("has {rest}"),
-        (Some(("are", rest)), 1) => format!("is {rest}"),
-        _ => problem.to_owned(),
-    }
 }

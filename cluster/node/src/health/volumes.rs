@@ -3,8 +3,13 @@
 use std::collections::BTreeSet;
 
 use api::ReplicaSet;
-use catalog::{removal_guard::remains, replica_placement::next_volume_moves, replica_sets::list_names};
+use catalog::{
+    removal_guard::remains,
+    replica_placement::next_volume_moves,
+    replica_sets::{count_of, list_names},
+};
 
+use super::inflect;
 use crate::census::Census;
 
 pub(super) fn problems(census: &Census) -> Vec<String> {
@@ -16,7 +21,7 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     let is_down = |it: &ReplicaSet| !needs_node(it) && !it.replicas.iter().all(|node| cluster.is_live(*node));
     let describe = |problem, has_problem: &dyn Fn(&ReplicaSet) -> bool| {
         let count = cluster.volumes.iter().filter(|volume| has_problem(volume)).count();
-        (count > 0).then(|| format!("{count} volumes of objects {problem}"))
+        (count > 0).then(|| format!("{} of objects {}", count_of(count, "volume"), inflect(problem, count)))
     };
     let of_volumes = [
         describe("have a replica that is down", &is_down),

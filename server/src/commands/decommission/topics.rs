@@ -19,8 +19,8 @@ pub(super) fn partitions_on(topics: &Value, node: u64) -> Option<String> {
     })
 }
 
-/// The fields with further replica sets, and the names of these sets.
-const SETS: [(&str, &str); 2] = [("volumes", "volumes of objects"), ("ranges", "ranges of SQL")];
+/// The fields with further replica sets, each with the name of one set and the kind of its data.
+const SETS: [(&str, &str, &str); 2] = [("volumes", "volume", "objects"), ("ranges", "range", "SQL")];
 
 fn sets_on(sets: &Value, node: u64) -> impl Iterator<Item = &Value> {
     let all = sets.as_array().into_iter().flatten();
@@ -29,14 +29,16 @@ fn sets_on(sets: &Value, node: u64) -> impl Iterator<Item = &Value> {
 
 /// Describes the volumes and the ranges that have a replica on `node`, if there are any.
 pub(super) fn volumes_and_ranges_on(response: &Value, node: u64) -> impl Iterator<Item = String> {
-    let counts = SETS.into_iter().map(move |(field, name)| (sets_on(&response[field], node).count(), name));
-    counts.filter(|(count, _)| *count > 0).map(|(count, name)| format!("{count} {name}"))
+    SETS.into_iter().filter_map(move |(field, name, data)| {
+        let count = sets_on(&response[field], node).count();
+        (count > 0).then(|| format!("{} of {data}", node::count_of(count, name)))
+    })
 }
 
 /// Returns whether volumes or ranges of `node` are being copied, or partitions of a topic in which none lacks a leader.
 pub(super) fn are_copied(response: &Value, node: u64) -> bool {
     let mut topics = response["topics"].as_array().into_iter().flatten();
-    SETS.iter().flat_map(|(field, _)| sets_on(&response[field], node)).any(|set| set["moving"] == true)
+    SETS.iter().flat_map(|(field, ..)| sets_on(&response[field], node)).any(|set| set["moving"] == true)
         || topics.any(|topic| {
             !topic["replicas"][node.to_string()].is_null()
                 && topic["moving"] != 0
