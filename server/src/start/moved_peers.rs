@@ -45,13 +45,17 @@ impl PeerLocation {
     }
 }
 
+/// Maps the id and the outdated address of a peer to its new address.
+type Moves = BTreeMap<(NodeId, SocketAddr), SocketAddr>;
+/// Maps the position of a name and one of its addresses to the peer that has answered there.
+type Answers = BTreeMap<(usize, SocketAddr), PeerLocation>;
+
 /// The peers whose addresses in the catalog are outdated.
 #[derive(Default)]
 pub(super) struct MovedPeers {
     /// The values of `--join`.
     names: Vec<PeerAddress>,
-    /// Maps the id and the outdated address of a peer to its new address.
-    moves: Mutex<BTreeMap<(NodeId, SocketAddr), SocketAddr>>,
+    moves: Mutex<Moves>,
 }
 
 impl MovedPeers {
@@ -81,24 +85,9 @@ impl MovedPeers {
                 .ok()
                 .filter(|found| found.cluster == own.cluster)
         };
-        let outdated = |peer: &PeerLocation| recorded().remove(&peer.node).filter(|old| *old != peer.address);
-        let mut answers = BTreeMap::new();
+        let mut answers = Answers::new();
         loop {
-            let (earlier, mut moves) = (std::mem::take(&mut answers), BTreeMap::new());
-            for (name, address) in self.resolve().await {
-                let answer = match earlier.get(&(name, address)) {
-                    Some(peer) if outdated(peer).is_none() => Some(*peer),
-                    _ => ask(address).await,
-                };
-                let Some(peer) = answer else { continue };
-                answers.insert((name, address), peer);
-                // A copy of a running node must not get its messages.
-                if let Some(old) = outdated(&peer)
-                    && ask(old).await.is_none_or(|there| there.node != peer.node)
-                {
-                    moves.insert((peer.node, old), peer.address);
-                }
-            }
+            let moves = search(self.resolve().await, &mut answers, &recorded, ask).await;
             *self.moves.lock() = moves;
             runtime::time::sleep(PAUSE).await;
         }
@@ -111,5 +100,58 @@ impl MovedPeers {
             found.extend(name.resolve().await.into_iter().flatten().map(|address| (position, address)));
         }
         found
+    }
+}
+
+/// Finds the moved peers at `addresses`, and replaces the `answers` of the last search.
+async fn search<Answer: Future<Output = Option<PeerLocation>>>(
+    addresses: Vec<(usize, SocketAddr)>,
+    answers: &mut Answers,
+    recorded: impl Fn() -> BTreeMap<NodeId, SocketAddr>,
+    ask: impl Fn(SocketAddr) -> Answer,
+) -> Moves {
+    let outdated = |peer: &PeerLocation| recorded().remove(&peer.node).filter(|old| *old != peer.address);
+    let (earlier, mut moves) = (std::mem::take(answers), Moves::new());
+    for (name, address) in addresses {
+        let answer = match earlier.get(&(name, address)) {
+            Some(peer) if outdated(peer).is_none() => Some(*peer),
+            _ => ask(address).await,
+        };
+        let Some(peer) = answer else { continue };
+        answers.insert((name, address), peer);
+        // A copy of a running node must not get its messages.
+        if let Some(old) = outdated(&peer)
+            && ask(old).await.is_none_or(|there| there.node != peer.node)
+        {
+            moves.insert((peer.node, old), peer.address);
+        }
+    }
+    moves
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(port: u16) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], port))
+    }
+
+    /// Searches at port 2 for node 1, which the catalog has at port 1. `running` has the port and the id of each node.
+    async fn moves_among(running: &[(u16, NodeId)], answers: &mut Answers) -> Moves {
+        let ask = |address: SocketAddr| {
+            let found = running.iter().find(|(port, _)| *port == address.port());
+            std::future::ready(found.map(|&(_, node)| PeerLocation { cluster: 1, node, address }))
+        };
+        search(vec![(0, at(2))], answers, || BTreeMap::from([(NodeId(1), at(1))]), ask).await
+    }
+
+    #[tokio::test]
+    async fn a_peer_has_moved_only_while_it_answers_at_the_new_address_alone() {
+        let (moved, mut answers) = (Moves::from([((NodeId(1), at(1)), at(2))]), Answers::new());
+        assert_eq!(moves_among(&[(1, NodeId(1)), (2, NodeId(1))], &mut answers).await, Moves::new());
+        assert_eq!(moves_among(&[(2, NodeId(1))], &mut answers).await, moved);
+        assert_eq!(moves_among(&[(1, NodeId(3)), (2, NodeId(1))], &mut answers).await, moved);
+        assert_eq!(moves_among(&[], &mut answers).await, Moves::new());
     }
 }
