@@ -14,23 +14,31 @@ const PRODUCE_V3: &[u8] = &[0, 0, 0, 3, 0, 0, 0, 0, 0, 0];
 const TOPICS: &[u8] = b"\0\0\0\x01\0\x04demo";
 /// The beginning of an array with the partition 0.
 const PARTITIONS: &[u8] = &[0, 0, 0, 1, 0, 0, 0, 0];
-const NOT_LEADER: u8 = 6;
+/// The bytes before the leader in a response to Metadata. They say that the topic is not internal, and that neither the
+/// topic nor its only partition has an error.
+const BEFORE_LEADER: &[u8] = b"\0\0\0\x04demo\0\0\0\0\x01\0\0\0\0\0\0";
 const TIMEOUT_MS: i32 = 2000;
 
 /// Appends a record through the node at `address`. Returns `false` if this node does not lead the partition.
-pub(super) async fn produce(address: SocketAddr, value: &str, now_ms: i64) -> io::Result<bool> {
+pub(super) async fn produce(address: SocketAddr, node: u64, value: &str, now_ms: i64) -> io::Result<bool> {
     let mut stream = runtime::net::connect(address).await?;
+    // This request also creates the topic. Another node would count a record as an error in its metrics.
+    let metadata = exchange(&mut stream, &[METADATA_V1, TOPICS].concat()).await?;
+    if leader(&metadata).ok_or_else(|| io::Error::other("the partition has no leader"))? != node {
+        return Ok(false);
+    }
     let response = exchange(&mut stream, &produce_request(value, now_ms)).await?;
     // The error code follows the correlation id, the topic and the partition.
     match response.get(4 + TOPICS.len() + PARTITIONS.len()..) {
         Some([0, 0, ..]) => Ok(true),
-        Some([0, NOT_LEADER, ..]) => Ok(false),
-        _ => {
-            // A request for the metadata creates the topic if it does not exist.
-            exchange(&mut stream, &[METADATA_V1, TOPICS].concat()).await?;
-            Err(io::Error::other("the node has rejected the record"))
-        }
+        _ => Err(io::Error::other("the node has rejected the record")),
     }
+}
+
+/// Returns the id of the node that leads the partition, from a response to Metadata.
+fn leader(metadata: &[u8]) -> Option<u64> {
+    let found = metadata.windows(BEFORE_LEADER.len() + 4).find_map(|it| it.strip_prefix(BEFORE_LEADER))?;
+    i32::from_be_bytes(found.try_into().ok()?).try_into().ok()
 }
 
 fn produce_request(value: &str, now_ms: i64) -> Vec<u8> {

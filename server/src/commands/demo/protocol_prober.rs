@@ -74,7 +74,7 @@ impl ProtocolProber {
             Probe::KafkaWrite => {
                 let address = self.addresses.of(Protocol::of(&kafka::PROTOCOL));
                 let value = format!("written through node {node}");
-                return kafka_client::produce(address, &value, self.clock.wall_millis() as i64).await;
+                return kafka_client::produce(address, node, &value, self.clock.wall_millis() as i64).await;
             }
         }
         Ok(true)

@@ -29,6 +29,7 @@ inBrowser(async ({ page, role, see, press, screenshot }) => {
   await see("The cluster is healthy.");
   await see("3 of 3");
   await see(/^cql [\d.]+ m?s$/, role("region", "Latency, 99th percentile"));
+  await see("kafka 0", role("region", "Errors per second"));
   await screenshot("overview", 40_000);
   await page.goto(process.argv[2]);
 
