@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use http::{Method, StatusCode};
-use protocol_common::HttpResponse;
+use protocol_common::{HttpResponse, ResponseHead};
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::responses::failure;
@@ -24,16 +24,18 @@ static ROUTES: LazyLock<Routes> =
 pub(super) fn refuse_undescribed(method: &Method, path: &str) -> Option<HttpResponse> {
     let name = if method == Method::HEAD { "GET" } else { method.as_str() };
     let routes = ROUTES.paths.iter().filter(|(pattern, _)| matches(pattern, path));
-    let mut methods = routes.flat_map(|(_, operations)| operations.keys()).peekable();
-    if methods.peek().is_none() {
+    let methods = routes.flat_map(|(_, operations)| operations.keys());
+    let methods = Vec::from_iter(methods.map(|described| described.to_ascii_uppercase()));
+    if methods.is_empty() {
         return Some(failure(
             StatusCode::NOT_FOUND,
             &format!("unknown path; {PATH} describes the valid ones"),
         ));
     }
-    let is_described = methods.any(|described| described.to_ascii_uppercase() == name);
-    (!is_described)
-        .then(|| failure(StatusCode::METHOD_NOT_ALLOWED, &format!("this path does not allow {method}")))
+    methods.iter().all(|described| described != name).then(|| {
+        failure(StatusCode::METHOD_NOT_ALLOWED, &format!("this path does not allow {method}"))
+            .with_header("allow", methods.join(", ").replace("GET", "GET, HEAD"))
+    })
 }
 
 /// Returns whether a path fits a pattern such as `/nodes/{id}/forget`.

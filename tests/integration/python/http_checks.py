@@ -8,7 +8,8 @@ from checks import expect
 
 URL = "http://" + os.environ["HOLDFAST_HTTP"]
 TYPES = {dict: "object", list: "array", str: "string", int: "integer", bool: "boolean", type(None): "null"}
-KEYWORDS = {"type", "enum", "oneOf", "items", "required", "properties", "additionalProperties", "description"}
+KEYWORDS = {"type", "enum", "oneOf", "items", "required", "properties", "additionalProperties", "minProperties",
+            "maxProperties", "description"}
 
 plain = requests.Session()
 plain.trust_env = False
@@ -35,6 +36,8 @@ def faults(value, schema):
         yield from (fault for item in value for fault in faults(item, schema["items"]))
     elif isinstance(value, dict):
         yield from (f"{name} is missing" for name in schema.get("required", []) if name not in value)
+        if not schema.get("minProperties", 0) <= len(value) <= schema.get("maxProperties", len(value)):
+            yield f"{value} has too few or too many properties"
         for name, item in value.items():
             described = schema.get("properties", {}).get(name, schema.get("additionalProperties"))
             yield from faults(item, described) if described else [f"{name} is not described"]

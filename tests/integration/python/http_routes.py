@@ -40,7 +40,9 @@ for pattern, operations in DESCRIPTION["paths"].items():
         response = api.call(method, path, None if path.startswith(MAY_FAIL) else 200, json=body, params=OBJECT)
         assert b"unknown command" not in response.content, path
     for method in {"get", "post", "put", "options"} - operations.keys():
-        expect(plain.request(method, URL + path, headers=api.headers).status_code, 405, f"{method} {path}")
+        response = plain.request(method, URL + path, headers=api.headers)
+        allowed = set(response.headers.get("allow", "").lower().split(", ")) - {"head"}
+        expect((response.status_code, allowed), (405, set(operations)), f"{method} {path}")
 
 for path, kind in [("/", "text/html"), ("/console.js", "text/javascript"), ("/console.css", "text/css"),
                    ("/icon.svg", "image/svg+xml"), ("/nodes", "application/json"), ("/<b>", "application/json")]:
