@@ -96,7 +96,7 @@ function Points({ url }: { url: string }) {
         {({ points }) => (
           <>
             <Table
-              titles={["Time", "State", "Nodes", "Size", ""]}
+              titles={["Time", "State", "Nodes", "Size", "Actions"]}
               rows={points.slice(-shown).reverse().map(row)}
               empty="No point is uploaded yet."
             />
@@ -146,7 +146,7 @@ function Snapshots() {
       <Await loaded={loaded}>
         {({ snapshots }) => (
           <Table
-            titles={["Name", "Time", "Size", ""]}
+            titles={["Name", "Time", "Size", "Actions"]}
             rows={snapshots.map(row)}
             empty="No snapshots. A snapshot keeps the data of a single node on its own disk."
           />

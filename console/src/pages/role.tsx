@@ -112,7 +112,7 @@ function Grants({ role, change }: Props) {
   ]);
   return (
     <Card title="Grants" tools={form}>
-      <Table titles={["Resource", "Permissions", ""]} rows={rows} empty="No grants." />
+      <Table titles={["Resource", "Permissions", "Actions"]} rows={rows} empty="No grants." />
     </Card>
   );
 }
@@ -142,7 +142,7 @@ function Memberships({ role: { name: member, member_of }, roles, change }: Props
   ]);
   return (
     <Card title="Member of" tools={form}>
-      <Table titles={["Role", ""]} rows={rows} empty="No roles." />
+      <Table titles={["Role", "Actions"]} rows={rows} empty="No roles." />
     </Card>
   );
 }

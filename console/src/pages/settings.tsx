@@ -47,7 +47,7 @@ export function Settings() {
       <Heading title="Settings" about="A change applies to all nodes, without a restart." />
       <Card title="Cluster-wide settings">
         <Await loaded={loaded}>
-          {({ settings }) => <Table titles={["Setting", "Value", "Default", ""]} rows={settings.map(row)} />}
+          {({ settings }) => <Table titles={["Setting", "Value", "Default", "Actions"]} rows={settings.map(row)} />}
         </Await>
       </Card>
       <Card title={`Listeners of node ${node}`}>

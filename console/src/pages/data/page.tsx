@@ -83,7 +83,7 @@ export function Rows({ model, page, folder = "", action }: RowsProps) {
   return (
     <div class="rows">
       {titles.length > 0 && (
-        <Table titles={action ? [...titles, ""] : titles} rows={rows} empty="Nothing to show here." />
+        <Table titles={action ? [...titles, "Actions"] : titles} rows={rows} empty="Nothing to show here." />
       )}
       {messages && (
         <pre class="body muted" role="status">
