@@ -40,7 +40,8 @@ class ProbeRunner:
     """Writes items through one protocol, and remembers which of them were acknowledged."""
 
     def __init__(self, protocol):
-        self.protocol = protocol
+        # This imports the client in the main thread. Imports in several threads can deadlock, because eventlet swaps modules.
+        self.protocol, self.listener = protocol, listeners_of(protocol)[0]
         self.probe, self.writer, self.stopping = None, None, threading.Event()
         self.numbers, self.sizes, self.acknowledged, self.errors = itertools.count(), {}, set(), []
         self.forget_delays()
@@ -153,7 +154,7 @@ class ProbeRunner:
         assert not (hasattr(self.probe, "try_lock") and self.probe.try_lock()), "two clients have the lock"
 
     def connections(self):
-        return connections_to({split(node[listeners_of(self.protocol)[0]])[1] for node in self.nodes})
+        return connections_to({split(node[self.listener])[1] for node in self.nodes})
 
     def note_connections(self):
         self.noted = self.connections()
