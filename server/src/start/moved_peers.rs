@@ -138,20 +138,21 @@ mod tests {
     }
 
     /// Searches at port 2 for node 1, which the catalog has at port 1. `running` has the port and the id of each node.
-    async fn moves_among(running: &[(u16, NodeId)], answers: &mut Answers) -> Moves {
+    fn moves_among(running: &[(u16, NodeId)], answers: &mut Answers) -> Moves {
         let ask = |address: SocketAddr| {
             let found = running.iter().find(|(port, _)| *port == address.port());
             std::future::ready(found.map(|&(_, node)| PeerLocation { cluster: 1, node, address }))
         };
-        search(vec![(0, at(2))], answers, || BTreeMap::from([(NodeId(1), at(1))]), ask).await
+        let moves = search(vec![(0, at(2))], answers, || BTreeMap::from([(NodeId(1), at(1))]), ask);
+        runtime::task::runtime(1).expect("a thread can be started").block_on(moves)
     }
 
-    #[tokio::test]
-    async fn a_peer_has_moved_only_while_it_answers_at_the_new_address_alone() {
+    #[test]
+    fn a_peer_has_moved_only_while_it_answers_at_the_new_address_alone() {
         let (moved, mut answers) = (Moves::from([((NodeId(1), at(1)), at(2))]), Answers::new());
-        assert_eq!(moves_among(&[(1, NodeId(1)), (2, NodeId(1))], &mut answers).await, Moves::new());
-        assert_eq!(moves_among(&[(2, NodeId(1))], &mut answers).await, moved);
-        assert_eq!(moves_among(&[(1, NodeId(3)), (2, NodeId(1))], &mut answers).await, moved);
-        assert_eq!(moves_among(&[], &mut answers).await, Moves::new());
+        assert_eq!(moves_among(&[(1, NodeId(1)), (2, NodeId(1))], &mut answers), Moves::new());
+        assert_eq!(moves_among(&[(2, NodeId(1))], &mut answers), moved);
+        assert_eq!(moves_among(&[(1, NodeId(3)), (2, NodeId(1))], &mut answers), moved);
+        assert_eq!(moves_among(&[], &mut answers), Moves::new());
     }
 }
