@@ -221,7 +221,9 @@ async fn ask_until_granted(
             }
             Ok(())
         };
-        time::timeout(timeout.unwrap_or(Duration::MAX), queue).await.unwrap_or(Err(KvError::LockTimeout))?;
+        // The future is large, and most requests do not wait.
+        let limited = Box::pin(time::timeout(timeout.unwrap_or(Duration::MAX), queue));
+        limited.await.unwrap_or(Err(KvError::LockTimeout))?;
     }
     match (answer, leader_timestamp) {
         (LockAnswer::Granted { refused }, None) => Ok(refused),
