@@ -169,11 +169,16 @@ fn a_panic_under_a_shared_lock_ends_the_node_and_loses_nothing() {
     probes.check();
 }
 
+/// Lets a node panic when it applies the text `panic-in-apply`. A release build cannot do this, so the node runs the tests' build.
+fn with_panics_in_apply(options: ServerOptions) -> ServerOptions {
+    options.program("holdfast").environment(&[("HOLDFAST_INJECT_PANICS", "apply")])
+}
+
 #[test]
 fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it() {
     need_python!();
     let mut cluster = Cluster::plan("halted", &["a", "b", "c"]);
-    (0..3).for_each(|_| cluster.grow(|options| options.environment(&[("HOLDFAST_INJECT_PANICS", "apply")])));
+    (0..3).for_each(|_| cluster.grow(with_panics_in_apply));
     await_health(&cluster.nodes[0]);
     let mut other_protocols = client_protocols();
     other_protocols.retain(|protocol| protocol != "etcd");
@@ -217,8 +222,7 @@ fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it
 #[test]
 fn the_operator_can_skip_an_entry_of_each_protocol() {
     need_python!();
-    let mut nodes =
-        [ServerOptions::new("skipped").environment(&[("HOLDFAST_INJECT_PANICS", "apply")]).start()];
+    let mut nodes = [with_panics_in_apply(ServerOptions::new("skipped")).start()];
     let mut probes = Probes::start(&client_protocols(), &nodes, None);
     probes.write_megabytes(1);
     // Rows are in no Raft group.
