@@ -358,7 +358,7 @@ impl KvTransaction {
     /// Works like [`KvTransaction::lock`], but limits the wait for other transactions to `timeout`.
     ///
     /// # Errors
-    /// Also `LockTimeout`. The time that it takes to get free locks does not count.
+    /// The errors of `lock`, and `LockTimeout` if a wait exceeds `timeout`. Taking free locks does not count as a wait.
     pub async fn lock_within(
         &self,
         locks: &[(Vec<u8>, LockMode)],

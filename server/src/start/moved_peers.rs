@@ -47,7 +47,7 @@ impl PeerLocation {
 
 /// Maps the id and the outdated address of a peer to its new address.
 type Moves = BTreeMap<(NodeId, SocketAddr), SocketAddr>;
-/// Maps the position of a name and one of its addresses to the peer that has answered there.
+/// Remembers which peer answered at each address. The key also has the index of the name in `--join` that resolved to the address.
 type Answers = BTreeMap<(usize, SocketAddr), PeerLocation>;
 
 /// The peers whose addresses in the catalog are outdated.
@@ -103,7 +103,7 @@ impl MovedPeers {
     }
 }
 
-/// Finds the moved peers at `addresses`, and replaces the `answers` of the last search.
+/// Asks `addresses` for their peers, and returns the peers that have moved. `answers` caches the results for the next search.
 async fn search<Answer: Future<Output = Option<PeerLocation>>>(
     addresses: Vec<(usize, SocketAddr)>,
     answers: &mut Answers,

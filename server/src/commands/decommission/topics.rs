@@ -19,7 +19,7 @@ pub(super) fn partitions_on(topics: &Value, node: u64) -> Option<String> {
     })
 }
 
-/// The fields with further replica sets, each with the name of one set and the kind of its data.
+/// Lists the replica sets other than partitions. Each entry has the JSON field, the noun for one set, and the data that it stores.
 const SETS: [(&str, &str, &str); 2] = [("volumes", "volume", "objects"), ("ranges", "range", "SQL")];
 
 fn sets_on(sets: &Value, node: u64) -> impl Iterator<Item = &Value> {

@@ -14,15 +14,14 @@ const PRODUCE_V3: &[u8] = &[0, 0, 0, 3, 0, 0, 0, 0, 0, 0];
 const TOPICS: &[u8] = b"\0\0\0\x01\0\x04demo";
 /// The beginning of an array with the partition 0.
 const PARTITIONS: &[u8] = &[0, 0, 0, 1, 0, 0, 0, 0];
-/// The bytes before the leader in a response to Metadata. They say that the topic is not internal, and that neither the
-/// topic nor its only partition has an error.
+/// Precedes the leader's id in a response to Metadata, if the topic has one partition and no error.
 const BEFORE_LEADER: &[u8] = b"\0\0\0\x04demo\0\0\0\0\x01\0\0\0\0\0\0";
 const TIMEOUT_MS: i32 = 2000;
 
 /// Appends a record through the node at `address`. Returns `false` if this node does not lead the partition.
 pub(super) async fn produce(address: SocketAddr, node: u64, value: &str, now_ms: i64) -> io::Result<bool> {
     let mut stream = runtime::net::connect(address).await?;
-    // This request also creates the topic. Another node would count a record as an error in its metrics.
+    // This request also creates the topic. Only the leader gets the record, because a follower would count an error.
     let metadata = exchange(&mut stream, &[METADATA_V1, TOPICS].concat()).await?;
     if leader(&metadata).ok_or_else(|| io::Error::other("the partition has no leader"))? != node {
         return Ok(false);
