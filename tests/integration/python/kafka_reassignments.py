@@ -46,7 +46,7 @@ def fetch(broker, zone, offset=0):
 def write():
     producer = Producer(settings(enable_idempotence=True, retry_backoff_ms=20))
     while not is_over.wait(0.01):
-        producer.produce("t", b"%d" % len(sent), on_delivery=lambda error, _: error and failures.append(error))
+        producer.produce("t", b"%d" % len(sent), on_delivery=lambda error, _: failures.append(error) if error else is_acknowledged.set())
         sent.append(len(sent))
         producer.poll(0)
     expect((producer.flush(60), failures), (0, []))
@@ -58,9 +58,11 @@ for name, replicas in ("t", [1]), ("lonely", [3]), ("pair", [1, 3]):
     expect((created["ErrorCode"], "two replicas" in (created["ErrorMessage"] or "")), (0, name == "pair"))
 expect([reassign([9]), reassign([2, 2]), reassign([]), reassign(None), reassign([1, 2], AllowReplicationFactorChange=False)],
        [{39}, {39}, {39}, {85}, {38}])
-sent, failures, is_over = [], [], threading.Event()
+sent, failures, is_acknowledged, is_over = [], [], threading.Event(), threading.Event()
 writer = threading.Thread(target=write, daemon=True)
 writer.start()
+# The moves can end before the producer has found a leader. The fetches below would then find an empty partition.
+soon("the first record is acknowledged", is_acknowledged.is_set)
 for replicas in [2], [3, 1, 2]:
     expect(reassign(replicas), set())
     await_replicas(replicas)
