@@ -46,7 +46,7 @@ struct RunningNodes {
     /// The node that answers requests.
     main: Arc<Node>,
     /// Deliver the messages, and move the volumes of objects.
-    _tasks: Tasks,
+    tasks: Tasks,
 }
 
 /// Tasks that end when this value is dropped.
@@ -142,7 +142,7 @@ impl TemporaryCluster {
         self.wait_until(async || self.main_node().flush().await?.then_some(()).ok_or_else(unflushed)).await?;
         self.restart(source, &[(id, locality)].into()).await?;
         self.wait_until_ready().await?;
-        self.running.stop()?;
+        self.running.stop().await?;
         // If the cluster had certificates from files, the node could otherwise not start without them.
         if node::load_secret(&self.disks[&id])?.is_none() {
             node::save_secret(&self.disks[&id], &Entropy::real().bytes())?;
@@ -159,7 +159,7 @@ impl TemporaryCluster {
         source: &RestoreSource,
         localities: &BTreeMap<NodeId, Locality>,
     ) -> Result<(), ExitError> {
-        self.running.stop()?;
+        self.running.stop().await?;
         self.running = RunningNodes::start(source, &self.disks, localities).await?;
         Ok(())
     }
@@ -229,7 +229,7 @@ impl RunningNodes {
                 .cloned()
                 .map(|node| runtime::task::spawn(async move { node.run_objects(false).await })),
         );
-        Ok(RunningNodes { _tasks: Tasks(tasks), nodes, main })
+        Ok(RunningNodes { tasks: Tasks(tasks), nodes, main })
     }
 
     /// Returns the cluster with all acknowledged changes. A node that was joining or leaving may have no catalog.
@@ -244,8 +244,20 @@ impl RunningNodes {
         Err(Error::busy("the restored nodes have not elected a leader of the catalog"))
     }
 
+    /// Stops the nodes, and waits for the end of their tasks. Otherwise the repair of objects would notice the deletion of
+    /// a node's folder, and create new files in it.
+    async fn stop(&mut self) -> Result<(), Error> {
+        self.stop_nodes()?;
+        while let Some(task) = self.tasks.0.pop() {
+            task.abort();
+            // An aborted task returns an error.
+            let _ = task.await;
+        }
+        Ok(())
+    }
+
     /// Stops all nodes, even if one of them fails. A second call does nothing.
-    fn stop(&self) -> Result<(), Error> {
+    fn stop_nodes(&self) -> Result<(), Error> {
         self.nodes.values().map(|node| node.stop()).fold(Ok(()), Result::and)
     }
 }
@@ -253,7 +265,7 @@ impl RunningNodes {
 impl Drop for RunningNodes {
     fn drop(&mut self) {
         // Tasks may keep the nodes alive a little longer.
-        if let Err(cause) = self.stop() {
+        if let Err(cause) = self.stop_nodes() {
             tracing::warn!("a temporary node has not stopped cleanly: {cause}");
         }
     }
