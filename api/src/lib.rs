@@ -20,7 +20,6 @@ mod access;
 mod authorizer;
 mod catalog;
 mod completion;
-#[cfg(feature = "conformance")]
 pub mod conformance;
 mod deciding_group;
 mod files;

@@ -90,7 +90,7 @@ pub(crate) fn session_builder(server: &Server) -> BenchResult<SessionBuilder> {
 /// Opens a session with one connection to `server` and to each other server of its cluster, and executes `definitions`.
 /// Every server stores all rows.
 pub(crate) async fn session(server: &Server, definitions: &[&str]) -> BenchResult<Session> {
-    let session = session_builder(server)?.build().await?;
+    let session = Box::pin(session_builder(server)?.build()).await?;
     let keyspace = format!(
         "CREATE KEYSPACE IF NOT EXISTS bench WITH replication = {{'class': 'SimpleStrategy', \
          'replication_factor': {}}}",

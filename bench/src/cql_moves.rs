@@ -92,7 +92,7 @@ async fn grow(rows_per_table: usize) -> BenchResult<Value> {
     eprintln!("cql-moves: {TABLES} tables of {rows_per_table} rows");
     let launcher = Launcher::new()?;
     let first = launcher.start(1, &[]).await?;
-    let session = session_builder(&first)?.fetch_schema_metadata(false).build().await?;
+    let session = Box::pin(session_builder(&first)?.fetch_schema_metadata(false).build()).await?;
     let at = |level, text: String| {
         let mut statement = Statement::new(text);
         statement.set_consistency(level);
@@ -127,7 +127,7 @@ async fn move_large_table(rows: u64) -> BenchResult<Vec<Value>> {
     let launcher = Launcher::new()?;
     let first = launcher.start(1, &[]).await?;
     many_rows::check_free_space(&paths::data("moves-1"), 2 * rows)?;
-    session_builder(&first)?.build().await?.query_unpaged(create_keyspace(2), ()).await?;
+    Box::pin(session_builder(&first)?.build()).await?.query_unpaged(create_keyspace(2), ()).await?;
     let mut client = Cql::connect(&first, 1).await?;
     client.set_level(Consistency::One);
     let client = Arc::new(client);

@@ -27,7 +27,7 @@
 //!
 //! # Tests of other crates
 //!
-//! With the feature `testing`, `kv::testing::store_of(machine)` returns an [`api::Store`] that applies each
+//! `kv::testing::store_of(machine)` returns an [`api::Store`] that applies each
 //! entry at once, in memory. It accepts any group id, and needs no background task:
 //!
 //! ```text
@@ -93,7 +93,6 @@ mod split;
 mod split_changes;
 mod splitter;
 mod task_set;
-#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
 mod tests;

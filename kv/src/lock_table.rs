@@ -383,6 +383,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn random_requests_leave_no_conflict_and_no_endless_wait() {
         for seed in 0..300 {
             let (entropy, mut table) = (Entropy::seeded(seed), LockTable::default());

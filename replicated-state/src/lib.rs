@@ -5,7 +5,7 @@
 //! - [`Deadlines`] decides on the leader when leases, sessions or members expire.
 //! - [`Overlay`] reads the durable state together with the changes that the store has not written yet.
 //! - [`jump_ahead()`] moves counters ahead of those of the old cluster, after a restore or a fork.
-//! - `testing` runs a state machine without a node (feature `testing`).
+//! - `testing` runs a state machine without a node.
 
 #![warn(missing_docs)]
 
@@ -14,7 +14,6 @@ mod deadlines;
 mod group_client;
 mod jump_ahead;
 mod overlay;
-#[cfg(feature = "testing")]
 pub mod testing;
 
 pub use blocking_reads::{read_blocking, run_blocking};

@@ -26,7 +26,6 @@ mod logging;
 mod protocols;
 mod report;
 mod settings;
-#[cfg(feature = "simulation")]
 pub mod simulated;
 mod start;
 mod tls_settings;

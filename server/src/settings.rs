@@ -54,7 +54,6 @@ pub(crate) struct ComponentSettings {
     pub(crate) audit_bytes: u64,
 }
 
-#[cfg(any(test, feature = "simulation"))]
 impl ComponentSettings {
     /// Returns the settings of the client protocol whose type of settings is `T`.
     pub(crate) fn of_protocol<T: ProtocolSettings>(&mut self) -> &mut T {

@@ -1,4 +1,4 @@
-//! Runs the server as a process of the simulator (feature `simulation`).
+//! Runs the server as a process of the simulator.
 //!
 //! The server is assembled in the same way as by `holdfast start`, but with a simulated environment and without
 //! threads.

@@ -1,9 +1,10 @@
-//! `cargo xtask check`: runs the tests that a change can have broken.
+//! `cargo xtask check`: runs the tests that a change can have broken. It only names the long ones.
 
 mod packages;
 mod selection;
 
 use std::{
+    collections::BTreeSet,
     path::Path,
     process::{Command, ExitCode},
 };
@@ -13,8 +14,16 @@ use self::{
     selection::{INTEGRATION_TESTS, Selection},
 };
 use crate::{
-    run,
-    test::{self, Built, report::Report, slow_tests::SlowTests},
+    console, run,
+    test::{
+        self,
+        built::Built,
+        clients::Tools,
+        report::Report,
+        source_checks::{SHIPPED_CODE, clippy, fmt},
+        times::TestTimes,
+    },
+    tidy,
 };
 
 /// Checks all that differs from the commit in `args`. By default, checks all that is not pushed yet.
@@ -26,16 +35,22 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
     };
     let mut report = Report::start();
     let Some(selection) = report.require("select", || select(root, &base)) else { return report.finish() };
-    test::check_sources(root, &mut report);
-    if let Some(built) = Built::new(root, &mut report, true) {
-        let (slow_tests, mut jobs) = (SlowTests::read(root), built.jobs());
+    report.step("fmt", || fmt(root));
+    report.step("tidy", || tidy::run(root));
+    report.step("console", || console::check(root));
+    report.step("clippy", || clippy(root, SHIPPED_CODE));
+    if let Some(built) = Built::new(root, &mut report, Tools::All) {
+        let (times, mut jobs) = (TestTimes::read(root).unwrap_or_default(), built.jobs());
         let all = jobs.len();
-        jobs.retain(|job| selection.contains(&job.name, slow_tests.seconds(&job.name)));
+        jobs.retain(|job| selection.contains(&job.name, times.seconds(job.size, &job.name)));
+        let long =
+            BTreeSet::from_iter(jobs.extract_if(.., |job| job.size.is_long()).map(|job| job.size.command()));
         println!("{} of {all} tests are selected", jobs.len());
         if let Some(protocol) = selection.only_protocol() {
             jobs.iter_mut().for_each(|job| _ = job.command.env("HOLDFAST_PROBE", protocol));
         }
         test::execute(root, jobs, &mut report);
+        long.iter().for_each(|command| println!("the change also touches `{command}`"));
     }
     report.finish()
 }

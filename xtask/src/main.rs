@@ -27,7 +27,8 @@ use std::{
     process::ExitCode,
 };
 
-const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy | tidy | console | unit|sim|it [FILTERS]]
+const USAGE: &str = "usage: cargo xtask test [--more | --long [PART [FILTERS]] | unit|sim|it [FILTERS]] [--record]
+       cargo xtask test fmt|clippy|tidy|console
        cargo xtask check [COMMIT]
        cargo xtask promises [PROTOCOLS]
        cargo xtask fuzz [FILTER] [--seconds N]
@@ -63,9 +64,8 @@ const USAGE: &str = "usage: cargo xtask test [--long | --record | fmt | clippy |
        cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
        cargo xtask sim --commits [--seeds N | --omissions | --without RULE | --lesson]
 
-test    builds everything and runs all tests, or those of one part; the last line counts them; --long also
-        runs the long ones, checks the tests with clippy, gives the release build to the clients,
-        and tries new seeds and bugs; --record writes the list of the slow tests, which start first
+test    installs the Python clients and runs the quick tests; --more runs those that CI adds, and --long the rest;
+        --record notes the times of the tests; see docs/testing.md
 check   runs the tests that the changes since COMMIT can have broken; by default, the changes that are not pushed
 promises
         repeats the tests of the promises with each protocol alone and 100 MB of its data, on a release build

@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::ExitCode};
 
 use crate::{
     python,
-    test::{self, Built, report::Report},
+    test::{self, built::Built, report::Report},
 };
 
 /// Size of the data that a probe writes before each test.

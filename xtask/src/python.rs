@@ -81,8 +81,9 @@ pub(crate) fn interpreter() -> Result<(&'static str, String), String> {
             return Ok((name, version.trim().to_owned()));
         }
     }
+    let [oldest, .., newest] = VERSIONS;
     Err(format!(
-        "no Python {} with venv and pip; on Debian: apt-get install python3-venv",
-        VERSIONS.join(" or ")
+        "the tests need Python {oldest} to {newest} with `venv`. On Debian and Ubuntu: apt-get install python3-venv. \
+         On Fedora: dnf install python{newest}"
     ))
 }

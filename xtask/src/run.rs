@@ -21,10 +21,6 @@ pub(crate) fn cargo(root: &Path) -> Command {
             command.env_remove(name);
         }
     }
-    if crate::in_ci() {
-        // A fresh clone is built once, so the files of incremental compilation would never be used.
-        command.env("CARGO_INCREMENTAL", "0");
-    }
     command
 }
 

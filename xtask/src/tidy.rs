@@ -10,6 +10,7 @@ mod import_cycles;
 mod layers;
 mod sources;
 mod stats;
+mod test_costs;
 
 use std::path::Path;
 
@@ -19,10 +20,11 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 18] = [
+const RULES: [Rule; 22] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
     ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
+    ("the product calls no helpers of tests", layers::test_helpers),
     ("one integration-test binary", layers::test_binaries),
     ("only `runtime` uses clock, randomness, files, sockets and threads", forbidden_words::runtime_calls),
     ("only tests, tools and `runtime` have a clippy.toml of their own", forbidden_words::clippy_files),
@@ -38,6 +40,9 @@ const RULES: [Rule; 18] = [
     ("the fuzzer has every fuzz target, and its README too", fuzz_targets::listed),
     ("no C++, and C only from listed crates", layers::compilers),
     ("scripts are executable", documents::scripts),
+    ("the recorded times of each size of tests fit its budget", test_costs::budgets),
+    ("the page about tests lists every long part", test_costs::long_parts),
+    ("the tests reuse the build of the server", test_costs::shared_build),
 ];
 
 /// Checks every rule in the workspace at `root`, then prints statistics.

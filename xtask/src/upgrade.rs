@@ -8,7 +8,7 @@ use std::{
 
 use crate::{
     run, target,
-    test::{self, Built, report::Report},
+    test::{self, built::Built, report::Report},
 };
 
 /// Name of the test, which restarts the nodes with the same build unless it gets an earlier one.

@@ -34,7 +34,8 @@ pub(super) struct OwnReplica {
 impl OwnReplica {
     pub(super) async fn connect(server: &Server) -> BenchResult<OwnReplica> {
         let filter = AllowListHostFilter::new(server.addresses.cql)?;
-        let session = cql_load::session_builder(server)?.host_filter(Arc::new(filter)).build().await?;
+        let session =
+            Box::pin(cql_load::session_builder(server)?.host_filter(Arc::new(filter)).build()).await?;
         let mut select = session.prepare("SELECT id FROM bench.items WHERE id IN ?").await?;
         select.set_consistency(Consistency::One);
         Ok(OwnReplica { session, select })

@@ -151,6 +151,7 @@ fn new_target() -> (Disk, Target) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn each_point_has_its_moment_although_the_node_goes_on_before_the_upload() {
     for encrypts in [false, true] {
         let ((disk, keys), target) = (open(&Disk::in_memory(), encrypts), new_target().1);

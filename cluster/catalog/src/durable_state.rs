@@ -665,6 +665,7 @@ mod tests {
         /// After each step, the state store and the memory contain the same state. A rejected change modifies neither
         /// of them.
         #[test]
+        #[ignore = "cargo xtask test --more"]
         fn the_state_store_contains_the_state_in_memory(steps in program()) {
             let (mut state, mut tree, mut changes) = (CatalogState::default(), Tree::new(), StateChanges::new());
             for step in steps {
@@ -683,6 +684,7 @@ mod tests {
 
         /// The tables of a restored schema are empty, so their indexes are ready. New tables and indexes get new ids.
         #[test]
+        #[ignore = "cargo xtask test --more"]
         fn a_backup_contains_the_whole_schema(steps in program()) {
             let (mut state, mut changes) = (CatalogState::default(), StateChanges::new());
             for step in steps {

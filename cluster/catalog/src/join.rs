@@ -426,6 +426,7 @@ mod tests {
 
     proptest! {
         #[test]
+        #[ignore = "cargo xtask test --long models"]
         fn requests_and_responses_round_trip(
             ids: (u128, u64, u128),
             names: (String, String),

@@ -46,7 +46,6 @@ mod shrinking;
 mod state;
 mod state_machine;
 mod table_alteration;
-#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod token_placement;
 mod topics;

@@ -470,6 +470,7 @@ mod tests {
         /// From any owners to any others, the steps are safe, and their number is finite. If all nodes are alive, the
         /// owners are then the same as in a new keyspace.
         #[test]
+        #[ignore = "cargo xtask test --more"]
         fn the_owners_follow_the_nodes_and_settings(
             localities in vec((select(vec!["r", "r", "q"]), select(vec!["a", "b"])), 1..7),
             new_count in 0..4usize,

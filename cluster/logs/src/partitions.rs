@@ -312,7 +312,6 @@ impl Partitions {
     ///
     /// # Errors
     /// `NotFound` without a replica, and `Corrupt` if a file is damaged.
-    #[cfg(feature = "testing")]
     pub fn stored_batches(&self, group: GroupId) -> Result<api::FoundBatches, Error> {
         let log = &self.replicas.get(&group).ok_or_else(|| Error::not_found("this node has no replica"))?.log;
         let offset = log.lock().state.offsets.start;

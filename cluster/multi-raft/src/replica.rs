@@ -435,7 +435,6 @@ impl RaftReplica {
     }
 
     /// Returns the term and the vote, which a replica must never forget, even after a crash.
-    #[cfg(any(test, feature = "testing"))]
     pub fn term_and_vote(&self) -> (u64, u64) {
         (self.core.raft.term, self.core.raft.vote)
     }

@@ -67,7 +67,6 @@ impl LsmStateStore {
     }
 
     /// Returns all keys and values of the state machine.
-    #[cfg(any(test, feature = "testing"))]
     pub(crate) fn all_records(&self) -> Vec<(Bytes, Bytes)> {
         let all = self.scan(&[], None, ReadTier::Disk).and_then(Iterator::collect);
         all.unwrap_or_else(|error| panic!("{error:?}"))

@@ -317,7 +317,6 @@ pub fn take_members(reader: &mut Decoder<'_>) -> Result<ConfState, DecodeError> 
 }
 
 /// Returns a configuration with these voters and no other members.
-#[cfg(any(test, feature = "testing"))]
 pub fn voters_only(voters: &[u64]) -> ConfState {
     ConfState { voters: voters.to_vec(), ..ConfState::default() }
 }

@@ -219,7 +219,6 @@ impl EventLoop {
         self.groups.iter().filter(|(_, replica)| !replica.is_halted()).map(|(id, _)| *id).collect()
     }
 
-    #[cfg(any(test, feature = "simulator-access"))]
     pub(crate) fn partitions(&self) -> &Partitions {
         &self.partitions
     }

@@ -56,7 +56,6 @@ mod context;
 mod entry_skipping;
 mod event_loop;
 mod event_loop_runner;
-#[cfg(any(test, feature = "simulator-access"))]
 mod explain;
 mod failed_entries;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -89,7 +88,6 @@ mod saved_peers;
 mod second_process;
 mod settings;
 mod shrinking;
-#[cfg(any(test, feature = "simulator-access"))]
 mod simulator_access;
 mod snapshot_tasks;
 mod state_machines;
@@ -122,7 +120,6 @@ pub use catalog::{
 };
 pub use chunks::{ChunkFolder, FOLDER as CHUNK_FOLDER};
 pub use cluster_secret::{load_secret, save_secret};
-#[cfg(any(test, feature = "simulator-access"))]
 pub use explain::{explain, grants_vote};
 pub use health::{Health, NodeUsage};
 pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};

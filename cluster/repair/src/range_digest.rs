@@ -321,6 +321,7 @@ mod tests {
 
         /// The second store gets the same mutations in another order, and sometimes one more.
         #[test]
+        #[ignore = "cargo xtask test --more"]
         fn digests_are_equal_exactly_if_the_stores_are_equal(
             mutations in mutations(),
             further in prop::option::of(mutations()),
@@ -366,6 +367,7 @@ mod tests {
 
         /// Replicas with the same content also divide it in the same way.
         #[test]
+        #[ignore = "cargo xtask test --more"]
         fn a_range_can_be_compared_piece_by_piece(
             mutations in mutations(),
             bytes_wanted in 0u64..200,
@@ -397,6 +399,7 @@ mod tests {
         }
 
         #[test]
+        #[ignore = "cargo xtask test --more"]
         fn encoding_round_trips(mutations in mutations(), parts in 1..=PARTS_MAX, scan_rows in 1u64..9) {
             let mut digest = RangeDigest::of_parts((-5, MAX_TOKEN), parts, NOW_SECONDS);
             let page = store(&mutations).read_raw(&ReadSpec { scan_rows, ..digest.next_page(TABLE) });

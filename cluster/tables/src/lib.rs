@@ -43,7 +43,6 @@ pub mod schema_agreement;
 mod schema_waiters;
 mod settings;
 pub mod table_info;
-#[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod timestamps;
 mod write_forwarding;

@@ -16,12 +16,10 @@ pub struct Clock(Kind);
 enum Kind {
     Real,
     Sim(Arc<Sim>),
-    #[cfg(feature = "simulation")]
     Run(Arc<Run>),
 }
 
 /// Clock of a simulated host: see [`Clock::of_simulation`].
-#[cfg(feature = "simulation")]
 #[derive(Debug)]
 struct Run {
     began: tokio::time::Instant,
@@ -56,7 +54,6 @@ impl Clock {
         match &self.0 {
             Kind::Real => SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_micros() as u64),
             Kind::Sim(sim) => sim.wall_micros.load(Ordering::Relaxed),
-            #[cfg(feature = "simulation")]
             Kind::Run(run) => {
                 run.wall_micros.load(Ordering::Relaxed) + self.time_since_boot().as_micros() as u64
             }
@@ -73,7 +70,6 @@ impl Clock {
         match &self.0 {
             Kind::Real => read_clock(libc::CLOCK_BOOTTIME),
             Kind::Sim(sim) => Duration::from_micros(sim.boot_micros.load(Ordering::Relaxed)),
-            #[cfg(feature = "simulation")]
             Kind::Run(run) => run.began.elapsed(),
         }
     }
@@ -84,7 +80,6 @@ impl Clock {
     }
 
     /// Creates the clock of a host in [`crate::simulation`]. It advances with the simulated time.
-    #[cfg(feature = "simulation")]
     pub fn of_simulation(wall_micros: u64) -> Clock {
         let began = tokio::time::Instant::now();
         Clock(Kind::Run(Arc::new(Run { began, wall_micros: wall_micros.into() })))
@@ -105,7 +100,6 @@ impl Clock {
     /// # Panics
     /// If the clock is real.
     pub fn set_wall_time(&self, wall_micros: u64) {
-        #[cfg(feature = "simulation")]
         if let Kind::Run(run) = &self.0 {
             let passed = self.time_since_boot().as_micros() as u64;
             return run.wall_micros.store(wall_micros.saturating_sub(passed), Ordering::Relaxed);

@@ -9,6 +9,7 @@ use std::{cell::Cell, sync::LazyLock};
 
 pub use self::queue::{ComputePermit, ComputeQueue};
 use crate::{
+    boxed::BoxJob,
     panics::ClientScope,
     request_memory::RequestMeter,
     task::{JoinHandle, RuntimeHandle, leave_node_runtime},
@@ -40,6 +41,10 @@ thread_local! {
 ///
 /// A simulated process has no such threads. There, `body` runs as a task.
 pub fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+    spawn_boxed(Box::new(body))
+}
+
+fn spawn_boxed<T: Send + 'static>(body: BoxJob<T>) -> JoinHandle<T> {
     let (scope, meter, runtime) = (ClientScope::current(), RequestMeter::current(), RuntimeHandle::current());
     let job = move || {
         let _context = runtime.as_ref().map(RuntimeHandle::context);
@@ -49,7 +54,7 @@ pub fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> Jo
         };
         ClientScope::contain_in(scope.as_ref(), measured).unwrap_or_else(|| crate::panics::fail_task())
     };
-    #[cfg(feature = "simulation")]
+    #[cfg(debug_assertions)]
     if let Some(process) = crate::simulation::Process::current() {
         return process.spawn(async move { job() });
     }

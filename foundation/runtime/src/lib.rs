@@ -2,14 +2,15 @@
 //! crate that calls the system directly.
 //!
 //! Other crates use the functions and handles of this crate. Clock, random numbers and disk each have a real and a
-//! simulated implementation behind the same methods, so simulations run the code that ships. With the feature
-//! `simulation`, sockets, tasks and the operator's own files can be simulated too (see the module `simulation`).
+//! simulated implementation behind the same methods, so simulations run the code that ships. In a build with
+//! debug assertions, sockets, tasks and the operator's own files can be simulated too (see the module `simulation`).
 //!
 //! Clippy's `disallowed-methods` (see `clippy.toml`) stops other crates from calling the system directly.
 
 #![warn(missing_docs)]
 
 mod allocator;
+mod boxed;
 mod buffer_pool;
 mod clock;
 pub mod compute;
@@ -24,19 +25,18 @@ pub mod panics;
 pub mod process;
 pub mod request_memory;
 pub mod request_waits;
-#[cfg(feature = "simulation")]
 pub mod simulation;
 pub mod sync;
 pub mod task;
 pub mod temp_dir;
 pub mod terminal;
 pub mod time;
-/// A value that many tasks can watch for changes. This is tokio's `watch`, or in a build with the feature `simulation`
+/// A value that many tasks can watch for changes. This is tokio's `watch`, or in a build with debug assertions
 /// a replacement that uses no random numbers.
 pub mod watch {
-    #[cfg(feature = "simulation")]
+    #[cfg(debug_assertions)]
     pub use crate::simulation::watch::{Receiver, Sender, channel};
-    #[cfg(not(feature = "simulation"))]
+    #[cfg(not(debug_assertions))]
     pub use tokio::sync::watch::{Receiver, Sender, channel};
 }
 

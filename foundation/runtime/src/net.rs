@@ -1,5 +1,5 @@
 //! TCP sockets. The types are tokio's, so that tokio's traits work on them, but only this module creates sockets. With
-//! the feature `simulation`, each type is an enum with the same methods: one variant is tokio's socket, and the other a
+//! debug assertions, each type is an enum with the same methods: one variant is tokio's socket, and the other a
 //! simulated socket.
 
 use std::{
@@ -8,9 +8,9 @@ use std::{
     ops::RangeInclusive,
 };
 
-#[cfg(feature = "simulation")]
+#[cfg(debug_assertions)]
 pub use crate::simulation::{Listener, ReadHalf, Stream, WriteHalf};
-#[cfg(not(feature = "simulation"))]
+#[cfg(not(debug_assertions))]
 pub use tokio::net::{
     TcpListener as Listener, TcpStream as Stream,
     tcp::{OwnedReadHalf as ReadHalf, OwnedWriteHalf as WriteHalf},
@@ -18,7 +18,7 @@ pub use tokio::net::{
 
 /// Listens on `address`. Port 0 selects a free port.
 pub async fn listen(address: SocketAddr) -> io::Result<Listener> {
-    #[cfg(feature = "simulation")]
+    #[cfg(debug_assertions)]
     if let Some(listener) = crate::simulation::listen(address) {
         return listener;
     }
@@ -34,7 +34,7 @@ pub async fn listen(address: SocketAddr) -> io::Result<Listener> {
     set_keepalive_times(&socket)?;
     socket.bind(address)?;
     let listener = socket.listen(BACKLOG)?;
-    #[cfg(feature = "simulation")]
+    #[cfg(debug_assertions)]
     let listener = Listener::Real(listener);
     Ok(listener)
 }
@@ -95,13 +95,13 @@ pub fn use_built_in_resolver() {
 
 /// Connects to `address`.
 pub async fn connect(address: SocketAddr) -> io::Result<Stream> {
-    #[cfg(feature = "simulation")]
+    #[cfg(debug_assertions)]
     if let Some(stream) = crate::simulation::connect(address).await {
         return stream;
     }
     let stream = tokio::net::TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
-    #[cfg(feature = "simulation")]
+    #[cfg(debug_assertions)]
     let stream = Stream::Real(stream);
     Ok(stream)
 }

@@ -13,7 +13,6 @@ use std::{
 /// # Errors
 /// If the file cannot be read, is not a regular file, or is longer than `max_bytes`.
 pub async fn read(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
-    #[cfg(feature = "simulation")]
     if let Some(process) = crate::simulation::Process::current() {
         return process.operator_file(path);
     }

@@ -1,5 +1,5 @@
 //! Simulates many hosts in one thread, with simulated time and network. The simulator of whole servers is built on this
-//! module (feature `simulation`; shipped binaries do not contain it).
+//! module. Only a build with debug assertions can run simulated processes, so a release pays nothing for them.
 //!
 //! ```text
 //! simulation::run(async {
@@ -17,10 +17,13 @@
 //! (`task::spawn_thread` panics), no clock except [`Clock::of_simulation`], and only seeded random numbers. It must
 //! also use `select!` and `watch` from this crate, because tokio's versions draw random numbers.
 
+#![cfg_attr(not(debug_assertions), allow(dead_code, reason = "`net` then opens no simulated sockets"))]
+
 mod network;
 mod sockets;
-#[cfg(test)]
+#[cfg(all(test, debug_assertions))]
 mod tests;
+#[cfg(debug_assertions)]
 pub(crate) mod watch;
 
 use std::{
@@ -40,11 +43,15 @@ use tokio::task::{AbortHandle, JoinHandle};
 
 pub use network::Network;
 pub use sockets::{Listener, ReadHalf, Stream, WriteHalf};
+#[cfg(debug_assertions)]
 pub(crate) use sockets::{connect, listen};
 
 #[cfg(doc)]
 use crate::Clock;
-use crate::sync::{Mutex, MutexGuard};
+use crate::{
+    boxed::BoxFuture,
+    sync::{Mutex, MutexGuard},
+};
 
 /// Files that the operator provides to a process, by path. In a simulation, [`crate::operator_files`] reads these files
 /// instead of real ones.
@@ -94,6 +101,9 @@ struct State {
 
 impl Process {
     pub(crate) fn new(network: Network, host: IpAddr, operator_files: OperatorFiles) -> Process {
+        if !cfg!(debug_assertions) {
+            panic!("a simulated process needs a build with debug assertions, such as the profile `sim`");
+        }
         Process(Arc::new(Inner { network, host, operator_files, state: Mutex::default() }))
     }
 
@@ -119,7 +129,12 @@ impl Process {
     where
         F: Future<Output: Send> + Send + 'static,
     {
-        let task = tokio::spawn(ProcessTask { process: self.clone(), future: Some(Box::pin(future)) });
+        self.spawn_boxed(Box::pin(future))
+    }
+
+    pub(crate) fn spawn_boxed<T: Send + 'static>(&self, future: BoxFuture<T>) -> JoinHandle<T> {
+        let task = ProcessTask { process: self.clone(), future: Some(future) };
+        let task = tokio::spawn(Box::pin(task) as BoxFuture<T>);
         let mut state = self.lock();
         if state.is_dead {
             // A destructor of the dead process tried to spawn a task.
@@ -196,17 +211,17 @@ impl Drop for CurrentProcess {
 }
 
 /// A task of a simulated process.
-struct ProcessTask<F> {
+struct ProcessTask<T> {
     process: Process,
     /// `Some` until the task is dropped. The destructor then drops the future while this process is marked as the
     /// current one.
-    future: Option<Pin<Box<F>>>,
+    future: Option<BoxFuture<T>>,
 }
 
-impl<F: Future> Future for ProcessTask<F> {
-    type Output = F::Output;
+impl<T> Future for ProcessTask<T> {
+    type Output = T;
 
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         let process = self.process.clone();
         {
             let mut state = process.lock();
@@ -234,7 +249,7 @@ impl<F: Future> Future for ProcessTask<F> {
     }
 }
 
-impl<F> Drop for ProcessTask<F> {
+impl<T> Drop for ProcessTask<T> {
     fn drop(&mut self) {
         let _here = self.process.enter();
         self.future = None;

@@ -11,7 +11,10 @@ use std::{
 
 pub use tokio::task::JoinHandle;
 
-use crate::panics::{self, ClientScope};
+use crate::{
+    boxed::{BoxFuture, BoxJob},
+    panics::{self, ClientScope},
+};
 
 thread_local! {
     /// True on the threads of protocols and on compute threads.
@@ -23,9 +26,13 @@ pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
 where
     F: Future<Output: Send> + Send + 'static,
 {
-    #[cfg(feature = "simulation")]
+    spawn_boxed(Box::pin(future))
+}
+
+fn spawn_boxed<T: Send + 'static>(future: BoxFuture<T>) -> JoinHandle<T> {
+    #[cfg(debug_assertions)]
     if let Some(process) = crate::simulation::Process::current() {
-        return process.spawn(future);
+        return process.spawn_boxed(future);
     }
     tokio::spawn(future)
 }
@@ -36,9 +43,11 @@ pub fn spawn_for_client<F>(future: F) -> JoinHandle<F::Output>
 where
     F: Future<Output: Send> + Send + 'static,
 {
-    let Some(scope) = ClientScope::current() else { return spawn(future) };
-    // Without the box, the task would have room for the future twice.
-    let mut future = Box::pin(future);
+    spawn_in_scope(Box::pin(future))
+}
+
+fn spawn_in_scope<T: Send + 'static>(mut future: BoxFuture<T>) -> JoinHandle<T> {
+    let Some(scope) = ClientScope::current() else { return spawn_boxed(future) };
     spawn(future::poll_fn(move |context| {
         scope
             .step(|| future.as_mut().poll(context))
@@ -51,11 +60,11 @@ where
 ///
 /// A simulated process has no such threads. There, `body` runs as a task.
 pub fn spawn_blocking<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    #[cfg(feature = "simulation")]
+    #[cfg(debug_assertions)]
     if let Some(process) = crate::simulation::Process::current() {
         return process.spawn(async move { body() });
     }
-    tokio::task::spawn_blocking(body)
+    tokio::task::spawn_blocking(Box::new(body) as BoxJob<T>)
 }
 
 /// Lets other tasks run before the caller continues. A task that is woken by the first of many events can call this
@@ -136,12 +145,11 @@ pub fn spawn_thread<T: Send + 'static>(
     name: &str,
     body: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<thread::JoinHandle<T>> {
-    #[cfg(feature = "simulation")]
     assert!(
         crate::simulation::Process::current().is_none(),
         "a simulated process cannot start threads, because simulated time does not wait for them"
     );
-    thread::Builder::new().name(name.to_owned()).spawn(body)
+    thread::Builder::new().name(name.to_owned()).spawn(Box::new(body) as BoxJob<T>)
 }
 
 /// Creates an async runtime with `workers` threads, for the node itself or for a command.
@@ -170,9 +178,9 @@ pub fn cores() -> usize {
 }
 
 /// Waits for the first of several futures, as `tokio::select!` does. tokio polls the branches from a random start, so
-/// that no branch starves. In a simulation (feature `simulation`), the branches are polled in order, because a random
+/// that no branch starves. In a simulation ([`crate::simulation`]), the branches are polled in order, because a random
 /// start would make runs differ.
-#[cfg(not(feature = "simulation"))]
+#[cfg(not(debug_assertions))]
 #[macro_export]
 macro_rules! select {
     ($($branches:tt)*) => { tokio::select! { $($branches)* } };
@@ -181,7 +189,7 @@ macro_rules! select {
 /// Waits for the first of several futures, as `tokio::select!` does. tokio polls the branches from a random start, so
 /// that no branch starves. In a simulation ([`crate::simulation`]), the branches are polled in order, because a random
 /// start would make runs differ.
-#[cfg(feature = "simulation")]
+#[cfg(debug_assertions)]
 #[macro_export]
 macro_rules! select {
     ($($branches:tt)*) => {

@@ -29,7 +29,6 @@ pub use server_certificate::{
 };
 pub use token::JoinToken;
 
-#[cfg(any(test, feature = "test-certificates"))]
 #[path = "tests/test_certificates.rs"]
 pub mod test_certificates;
 

@@ -160,13 +160,11 @@ impl Outbox {
 
     /// Creates an outbox without a connection, for tests of connection handlers. [`Outbox::drain`] returns the pushed
     /// bytes.
-    #[cfg(any(test, feature = "testing"))]
     pub fn detached() -> Outbox {
         Outbox::new(Arc::new(MemoryBudget::new(usize::MAX)), usize::MAX, usize::MAX, None)
     }
 
     /// Removes and returns all bytes that were pushed. Only for an outbox created by [`Outbox::detached`].
-    #[cfg(any(test, feature = "testing"))]
     pub fn drain(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         self.take(&mut bytes);

@@ -253,6 +253,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn no_decoder_panics_on_arbitrary_bytes() {
         for target in TARGETS {
             target.run(5, 10_000);

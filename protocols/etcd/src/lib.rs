@@ -18,12 +18,10 @@ mod http_endpoints;
 mod key_store;
 mod lease_deadlines;
 mod lease_expiry;
-#[allow(unreachable_pub, reason = "public only in `script`")]
 mod messages;
 mod operations;
 mod proposal_counters;
 mod restore;
-#[cfg(any(test, feature = "script"))]
 pub mod script;
 mod server;
 mod service;

@@ -1,4 +1,4 @@
-//! Clients of etcd's API, for programs that test or measure servers (Cargo feature `script`).
+//! Clients of etcd's API, for programs that test or measure servers.
 //!
 //! [`GrpcClient`] calls any method of a server that speaks etcd v3.
 //!

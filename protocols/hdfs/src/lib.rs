@@ -27,7 +27,6 @@ mod packet;
 mod pieces;
 mod protocol;
 mod server;
-#[cfg(feature = "simulator-access")]
 pub mod simulator_access;
 mod transfers;
 mod web;

@@ -100,6 +100,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn damaged_sessions_cause_no_panic() {
         super::TARGETS[0].run(8, 2000);
     }

@@ -43,7 +43,6 @@ mod server;
 mod service;
 mod settings;
 mod shares;
-#[cfg(any(test, feature = "simulator-access"))]
 pub mod simulator_access;
 mod target;
 mod time_slice;

@@ -446,11 +446,13 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn a_malformed_stream_does_not_affect_other_clients() {
         run_target("zk_session", 3000);
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn every_request_gets_exactly_one_response() {
         run_target("zk_request", 6000);
     }
@@ -461,6 +463,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn log_entries_have_the_same_result_on_every_replica() {
         run_target("zk_log", 3000);
     }
@@ -471,6 +474,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn a_response_to_a_sasl_challenge_is_valid_for_one_key_only() {
         run_target("zookeeper_sasl", 100_000);
     }
@@ -484,6 +488,7 @@ mod tests {
 
     /// A fuzzer has found a state with the maximum number of children. One more child then caused an overflow.
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn a_state_with_wrong_numbers_is_restored_or_rejected() {
         let state = states().remove(0);
         for number in [&[0xff; 4][..], &[0; 4], &[0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f]] {

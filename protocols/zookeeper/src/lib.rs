@@ -31,7 +31,6 @@ mod quota;
 mod replicated_state;
 mod request_stats;
 mod revocation;
-#[cfg(any(test, feature = "script"))]
 pub mod script;
 mod serve;
 mod server_state;

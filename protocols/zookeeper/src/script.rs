@@ -1,8 +1,7 @@
 //! Scripted clients, and the text format of the transcripts in `tests/golden/`.
 //!
 //! [`requests`] encodes a command as a request, and [`replies`] formats a response as a line of text. [`ScriptClient`]
-//! is a client that uses both modules. [`ScriptRunner`] runs whole scripts on a server, over any transport. This module
-//! is compiled only for this crate's tests and with the feature `script`, which programs that compare servers use.
+//! is a client that uses both modules. [`ScriptRunner`] runs whole scripts on a server, over any transport.
 
 mod client;
 mod known_differences;

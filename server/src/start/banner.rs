@@ -9,6 +9,13 @@ use crate::{
     tls_settings::TlsSetting,
 };
 
+/// The line that warns of a debug build.
+const BUILD_NOTE: &str = if cfg!(debug_assertions) {
+    "This build is not optimized, and 10 to 20 times slower. For production and measurements, build with --release.\n"
+} else {
+    ""
+};
+
 /// Returns the table that is printed when the node is ready. With `needs_user`, it says how to create the first user.
 pub(super) fn banner(
     options: &StartArgs,
@@ -27,7 +34,7 @@ pub(super) fn banner(
     let scheme = if policy.tls(Protocol::Http) == TlsSetting::Required { "https" } else { "http" };
     let console = http.map(|address| format!("console     {scheme}://{address}/\n\n")).unwrap_or_default();
     let mut text = format!(
-        "holdfast {} ready in {} ms, data in {location}\n\n{console}{:<11} {:<22} try it\n",
+        "holdfast {} ready in {} ms, data in {location}\n{BUILD_NOTE}\n{console}{:<11} {:<22} try it\n",
         env!("CARGO_PKG_VERSION"),
         took.as_millis(),
         "protocol",

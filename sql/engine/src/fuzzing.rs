@@ -286,11 +286,13 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn damaged_scripts_cause_no_panic() {
         TARGETS[2].run(10, 200);
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn damaged_googlesql_causes_no_panic() {
         TARGETS[3].run(10, 10_000);
         TARGETS[4].run(10, 200);

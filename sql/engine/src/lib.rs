@@ -29,7 +29,6 @@ mod engine;
 mod etcd_table;
 mod executor;
 mod exported_snapshots;
-#[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
 mod index_entries;
@@ -66,7 +65,6 @@ mod stored_expression;
 mod switches;
 mod system;
 mod table_locks;
-#[cfg(any(test, feature = "fuzzing"))]
 mod testing;
 #[cfg(test)]
 mod tests;

@@ -361,6 +361,7 @@ fn extreme_values(of: SqlType, session: &Session) -> Vec<Datum> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn extreme_values_cause_no_panic() {
     const MAX_CALLS: usize = 2000;
     let session = Session::new();

@@ -44,7 +44,6 @@ mod ingest;
 mod iterator;
 mod job_planner;
 mod key_removal;
-#[cfg(any(test, feature = "testing"))]
 mod last_write_wins;
 mod lsm_store;
 mod maintenance;
@@ -71,7 +70,6 @@ mod stats;
 pub(crate) mod tests;
 mod tombstone_compaction;
 mod tombstone_scan;
-#[cfg(any(test, feature = "testing"))]
 mod tree_stats;
 mod verify;
 mod version_chain;
@@ -84,7 +82,6 @@ pub use core_types::ReadTier;
 pub use error::{Corruption, TreeError};
 pub use format::FOLDER;
 pub use ingest::{FinishedFile, IngestedFile};
-#[cfg(any(test, feature = "testing"))]
 pub use last_write_wins::{LastWriteWins, decode_cell, encode_cell};
 pub use lsm_store::{LsmStore, MergeOperators, Snapshot};
 pub use merge_operator::{Lifetime, MergeOperator};
@@ -97,7 +94,6 @@ pub use sorted_chunk::SortedChunk;
 pub use staged_tree::StagedTree;
 pub use stats::CompactionDebt;
 pub(crate) use tombstone_scan::{RangeTombstone, TombstoneScan};
-#[cfg(any(test, feature = "testing"))]
 pub use tree_stats::TreeStats;
 pub use verify::{TreeFinding, TreeVerifyStats, verify};
 pub(crate) use view_size::SstKeys;

@@ -182,6 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn no_input_makes_a_decoder_of_the_log_panic() {
         for target in TARGETS {
             target.run(5, 3000);

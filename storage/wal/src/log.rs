@@ -49,7 +49,6 @@ pub struct LogStats {
     /// Size of all batches appended since the log was opened, in bytes and including their headers.
     pub bytes: u64,
     /// Number of record batches written since the log was opened.
-    #[cfg(any(test, feature = "testing"))]
     pub batches: u64,
     /// Current number of segments.
     pub segments: u64,
@@ -243,10 +242,7 @@ impl Log {
             segment.add_record(stream, Lsn(first.0 + index));
         }
         self.next = Lsn(first.0 + u64::from(records));
-        #[cfg(any(test, feature = "testing"))]
-        {
-            self.stats.batches += 1;
-        }
+        self.stats.batches += 1;
         self.log_metrics.batch_records.record(f64::from(records));
         Ok(first)
     }

@@ -254,7 +254,6 @@ impl LogWriter {
     }
 
     /// Returns the number of bytes that are accepted and not yet durable.
-    #[cfg(any(test, feature = "testing"))]
     pub fn queued_bytes(&self) -> u64 {
         self.0.shared.lock().unwritten
     }

@@ -11,12 +11,20 @@ use crate::{
 const SHORT_STEPS: usize = 40;
 
 #[test]
+fn the_first_seeds_keep_the_invariants() {
+    let totals = search::find(None, 500).unwrap_or_else(|counterexample| panic!("{counterexample}"));
+    assert!(totals.two_phase_commits > 0, "{totals:?}");
+}
+
+#[test]
+#[ignore = "cargo xtask test --long models"]
 fn all_rules_together_keep_the_invariants() {
     let totals = search::find(None, 20_000).unwrap_or_else(|counterexample| panic!("{counterexample}"));
     assert!(totals.two_phase_commits > 5_000 && totals.unknown_commits > 1_000, "{totals:?}");
 }
 
 #[test]
+#[ignore = "cargo xtask test --long bugs"]
 fn a_short_run_fails_without_each_rule() {
     for omission in Omission::ALL {
         let counterexample = search::find(Some(*omission), SEEDS).expect_err(omission.text());

@@ -51,9 +51,14 @@ def refused(call, kind, *texts):
     raise AssertionError(f"no error, but {answer!r}")
 
 
+def time_limit_s(stated_s):
+    """Returns the limit for a wait that should end within `stated_s`, by the rule of `harness/limits.rs`."""
+    return stated_s if "HOLDFAST_CHECK_DELAYS" in os.environ else max(stated_s, 180)
+
+
 def soon(what, probe, limit_s=20):
     """Waits until `probe` returns true. Drivers learn of schema changes by events, which arrive a little later."""
-    deadline = time.time() + limit_s
+    deadline = time.time() + time_limit_s(limit_s)
     while not probe():
         if time.time() > deadline:
             raise AssertionError(f"timed out: {what}")

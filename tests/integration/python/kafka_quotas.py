@@ -2,7 +2,7 @@
 
 import time
 
-from checks import expect, say
+from checks import expect, say, time_limit_s
 from confluent_kafka import TopicPartition
 from kafka_checks import admin, consumer, create, produce, receive
 from kafka_wire import Connection, errors, find
@@ -30,7 +30,7 @@ def seconds(client_id):
 
 expect([alter("slow", "producer_byte_rate", 250_000), alter("slow", "consumer_byte_rate", 250_000)], [set()] * 2)
 times, is_told = seconds("slow")
-assert all(1.8 < one < 15 for one in times) and is_told, (times, is_told)
+assert all(1.8 < one < time_limit_s(15) for one in times) and is_told, (times, is_told)
 expect(seconds("other")[1], False)
 expect([alter("slow", "request_percentage", 5), alter("slow", "producer_byte_rate", -1), alter(None, "producer_byte_rate", 5, "ip")], [{42}] * 3)
 expect([alter("slow", "producer_byte_rate", None), alter(None, "consumer_byte_rate", 1e9, "user")], [set()] * 2)

@@ -1,6 +1,6 @@
 """Runs the commands and programs of the README, and checks that its translation has the same code, links and figures.
 
-Argument: the path of the server's binary, which stands for `cargo run --release --`. The test `network.rs` starts this program."""
+Argument: the path of the server's binary, which stands for `cargo run --`. The test `network.rs` starts this program."""
 
 import json
 import pathlib
@@ -24,7 +24,7 @@ def untranslated_parts(page):
 
 
 def use_one_node(machine):
-    expect([without_comment(line) for line in TWO_COMMANDS.splitlines()], ["cargo run --release -- start", "cargo xtask test"])
+    expect([without_comment(line) for line in TWO_COMMANDS.splitlines()], ["cargo run -- start", "cargo xtask test"])
     banner = re.sub(r"\d+ ms", "10 ms", machine.execute("holdfast start"))
     expect_in(banner, *code_blocks(PAGE, "")[0].replace("…", "").splitlines())
     for program, wanted in zip(code_blocks(PAGE, "python"), ["Alice 30", "Lock acquired"], strict=True):

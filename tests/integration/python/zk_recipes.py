@@ -5,16 +5,10 @@ import time
 
 from kazoo.exceptions import LockTimeout
 from kazoo.recipe.partitioner import SetPartitioner
+from checks import soon, time_limit_s
 from common import expect, say, zookeeper
 
 a, b = zookeeper(), zookeeper()
-
-
-def soon(what, probe):
-    deadline = time.time() + 20
-    while not probe():
-        assert time.time() < deadline, f"timed out: {what}"
-        time.sleep(0.02)
 
 
 def in_thread(work):
@@ -128,7 +122,7 @@ for n in range(1, 4):
 # A set that is partitioned among the clients.
 parts = [SetPartitioner(client, "/parts", tuple(range(10)), identifier=name, time_boundary=0.3)
          for client, name in ((a, "a"), (b, "b"))]
-deadline = time.time() + 30
+deadline = time.time() + time_limit_s(30)
 while not all(part.acquired for part in parts):
     assert time.time() < deadline, [part.state for part in parts]
     for part in parts:

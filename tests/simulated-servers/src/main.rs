@@ -17,11 +17,12 @@ use runtime::{Clock, simulation::OperatorFiles, task};
 use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
 
 const USAGE: &str =
-    "usage: simulated-servers [--seeds N | --at-least N | --hours N] [--first N] [--objects | --files]
+    "usage: simulated-servers [--seeds N | --sample N | --at-least N | --hours N] [--first N] [--objects | --files]
        simulated-servers --seed N [--objects | --files]
        simulated-servers --bugs [--cores | --objects] [--seeds N]
 
 --seeds N    runs N seeds (default: 40); fails if a seed fails or a kind of fault never happened
+--sample N   runs N seeds; fails only if a seed fails
 --at-least N runs N seeds, and up to --seeds more until every kind of fault has happened
 --hours N    runs seeds for N hours
 --first N    starts with seed N (default: 0)
@@ -40,6 +41,7 @@ const FAILURES_MAX: usize = 5;
 #[derive(Clone, Copy)]
 struct Args {
     seeds: u64,
+    is_sample: bool,
     at_least: Option<u64>,
     hours: Option<u64>,
     first: u64,
@@ -82,6 +84,7 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
     let mut parsed = Args {
         seeds: 40,
         at_least: None,
+        is_sample: false,
         hours: None,
         first: 0,
         seed: None,
@@ -104,6 +107,7 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
         let number: u64 = args.next()?.parse().ok()?;
         match flag.as_str() {
             "--seeds" => parsed.seeds = number,
+            "--sample" => (parsed.seeds, parsed.is_sample) = (number, true),
             "--at-least" => parsed.at_least = Some(number),
             "--hours" => parsed.hours = Some(number),
             "--first" => parsed.first = number,
@@ -223,7 +227,7 @@ fn run_batch(args: Args) -> io::Result<bool> {
                 }
                 let plan = args.scenario(args.first + nth);
                 let report = run(&plan, &certificates);
-                let again = nth.is_multiple_of(TWICE_EVERY).then(|| run(&plan, &certificates));
+                let again = plan.seed.is_multiple_of(TWICE_EVERY).then(|| run(&plan, &certificates));
                 totals.lock().add(&plan, &report, again.as_ref());
             }
         })?);
@@ -249,7 +253,7 @@ fn run_batch(args: Args) -> io::Result<bool> {
     for (seed, violation) in &totals.failed {
         println!("VIOLATION in seed {seed}: {violation}");
     }
-    let missing = totals.missing_faults();
+    let missing = if args.is_sample { Vec::new() } else { totals.missing_faults() };
     missing.iter().for_each(|fault| println!("FAULT NEVER HAPPENED: {fault}"));
     Ok(totals.failed.is_empty() && missing.is_empty())
 }

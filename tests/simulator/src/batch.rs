@@ -106,7 +106,7 @@ pub fn run_many(
                 }
                 let options = Options { bug: batch_options.bug, ..Options::default() };
                 let report = run(&plan, options);
-                let again = nth.is_multiple_of(TWICE_EVERY).then(|| run(&plan, options));
+                let again = plan.seed.is_multiple_of(TWICE_EVERY).then(|| run(&plan, options));
                 totals.lock().add(report, again);
             }
         })?);

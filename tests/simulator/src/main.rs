@@ -9,12 +9,13 @@ use simulator::{
 };
 
 const USAGE: &str =
-    "usage: simulator [--seeds N | --at-least N | --hours N] [--first N] [--nodes N] [--topics | --transactions]
+    "usage: simulator [--seeds N | --sample N | --at-least N | --hours N] [--first N] [--nodes N] [--topics | --transactions]
                  [--restores] [--kafka]
        simulator --seed N [--explain] [--nodes N] [--transactions] [--restores] [--kafka]
        simulator --bugs [--directed] [--seeds N] [--bug NAME]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
+--sample N   runs N seeds; fails only if a seed fails
 --at-least N runs N seeds, and up to --seeds more until every coverage point was reached
 --hours N    runs seeds for N hours; fractions are allowed
 --first N    starts with seed N (default: 0)
@@ -35,6 +36,7 @@ const CELL_MAX: usize = 240;
 
 struct Args {
     seeds: u64,
+    is_sample: bool,
     hours: Option<f64>,
     at_least: Option<u64>,
     first: u64,
@@ -97,6 +99,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         seeds: 2_000,
         hours: None,
         at_least: None,
+        is_sample: false,
         first: 0,
         nodes: 0,
         seed: None,
@@ -151,6 +154,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         let number: u64 = value.parse().ok()?;
         match flag.as_str() {
             "--seeds" => parsed.seeds = number,
+            "--sample" => (parsed.seeds, parsed.is_sample) = (number, true),
             "--at-least" => parsed.at_least = Some(number),
             "--first" => parsed.first = number,
             "--nodes" if number <= 9 => parsed.nodes = number,
@@ -219,7 +223,8 @@ fn run_batch(args: &Args) -> bool {
     for (seed, violation) in &totals.failed {
         println!("VIOLATION in seed {seed}: {violation}");
     }
-    let unreached: Vec<_> = unreached(&totals, options).filter(|_| !args.only_topics).collect();
+    let unreached: Vec<_> =
+        unreached(&totals, options).filter(|_| !args.only_topics && !args.is_sample).collect();
     for point in &unreached {
         println!("COVERAGE POINT NEVER REACHED: {}", point.text());
     }

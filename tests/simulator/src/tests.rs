@@ -39,6 +39,7 @@ fn run_minimal(seed: u64, bug: Option<Bug>) -> RunReport {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn no_violation_is_found_without_a_bug() {
     for seed in 0..100 {
         let report = run_minimal(seed, None);
@@ -47,6 +48,7 @@ fn no_violation_is_found_without_a_bug() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn every_injected_bug_is_found() {
     silence_panics();
     for bug in QUICKLY_FOUND {
@@ -62,16 +64,19 @@ fn every_injected_bug_is_found() {
 const DIRECTED_SEEDS: u64 = 200;
 
 #[test]
+#[ignore = "cargo xtask test --long bugs"]
 fn every_other_bug_is_found_in_its_own_scenario() {
     find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_none() && !bug.is_about_transactions());
 }
 
 #[test]
+#[ignore = "cargo xtask test --long bugs"]
 fn every_bug_of_transactions_is_found_in_its_own_scenario() {
     find_in_own_scenarios(|bug| bug.is_about_transactions());
 }
 
 #[test]
+#[ignore = "cargo xtask test --long bugs"]
 fn every_bug_of_kafka_is_found_in_its_own_scenario() {
     find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_some());
 }
@@ -89,6 +94,7 @@ fn find_in_own_scenarios(is_selected: fn(&&Bug) -> bool) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_seed_determines_the_run() {
     for seed in 0..5 {
         assert_eq!(run_minimal(seed, None).hash, run_minimal(seed, None).hash);
@@ -100,6 +106,7 @@ fn a_seed_determines_the_run() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_run_that_restores_a_point_is_repeatable() {
     let run = |seed| run_with::<ManualNode>(&Bug::ResumedAtMark.scenario(seed), Options::default());
     // The faults of some seeds prevent every restore point.
@@ -110,6 +117,7 @@ fn a_run_that_restores_a_point_is_repeatable() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn seeds_that_once_found_a_bug_pass() {
     for regression in REGRESSION_SEEDS {
         let report =

@@ -4,12 +4,20 @@ use std::path::{Path, PathBuf};
 
 use crate::{go, in_ci, java, node, python, run, s3};
 
+/// The tools that a command installs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Tools {
+    None,
+    /// The Python clients of all protocols.
+    Python,
+    All,
+}
+
 /// Finds or installs a tool. Returns its path, or what is missing on the machine.
 type Install = fn(&Path) -> Result<PathBuf, String>;
 
-/// Each tool: its name, the variable that gives its path to the tests, its installation, and whether CI requires it.
-const TOOLS: [(&str, &str, Install, bool); 11] = [
-    ("Python clients", "HOLDFAST_PYTHON", python::environment, true),
+/// Each tool beyond the Python clients: its name, the variable that gives its path to the tests, its installation, and whether CI requires it.
+const TOOLS: [(&str, &str, Install, bool); 10] = [
     ("Spanner's client", "HOLDFAST_SPANNER_PYTHON", python::spanner_environment, true),
     ("Procrastinate", "HOLDFAST_PROCRASTINATE", python::procrastinate_environment, true),
     ("moto", "HOLDFAST_MOTO", s3::moto, true),
@@ -30,16 +38,18 @@ fn promtool(_: &Path) -> Result<PathBuf, String> {
 }
 
 /// The paths of the installed tools. A test whose tool is missing reports that it is skipped.
-#[derive(Default)]
 pub(crate) struct Clients(Vec<(&'static str, PathBuf)>);
 
 impl Clients {
-    /// Installs all tools that this machine can have.
+    /// Installs those of `tools` that this machine can have.
     ///
-    /// Errors: in CI, why a required tool is missing.
-    pub(crate) fn install(root: &Path) -> Result<Clients, String> {
+    /// Errors: why the Python clients are missing, or in CI another required tool.
+    pub(crate) fn install(root: &Path, tools: Tools) -> Result<Clients, String> {
         let mut paths = Vec::new();
-        for (name, variable, install, is_required) in TOOLS {
+        if tools != Tools::None {
+            paths.push(("HOLDFAST_PYTHON", python::environment(root)?));
+        }
+        for (name, variable, install, is_required) in TOOLS.into_iter().filter(|_| tools == Tools::All) {
             match install(root) {
                 Ok(path) => paths.push((variable, path)),
                 Err(why) if is_required && in_ci() => return Err(format!("no {name}: {why}")),

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::count::TestCount;
+use super::{count::TestCount, size::Size};
 
 /// A test that cannot run on this machine prints this text, and the reason, to standard output.
 const SKIP_MARK: &str = "holdfast-test-skipped: ";
@@ -19,21 +19,21 @@ const TICK: Duration = Duration::from_millis(10);
 
 /// The kind of a test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
+pub(crate) enum Kind {
     Unit,
     Integration,
     Simulation,
 }
 
-impl Part {
-    pub(crate) const ALL: [Part; 3] = [Part::Unit, Part::Integration, Part::Simulation];
+impl Kind {
+    pub(crate) const ALL: [Kind; 3] = [Kind::Unit, Kind::Integration, Kind::Simulation];
 
-    /// Returns the name of the part on the command line.
+    /// Returns the name of the kind on the command line.
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Part::Unit => "unit",
-            Part::Integration => "it",
-            Part::Simulation => "sim",
+            Kind::Unit => "unit",
+            Kind::Integration => "it",
+            Kind::Simulation => "sim",
         }
     }
 }
@@ -42,14 +42,16 @@ impl Part {
 pub(crate) struct Job {
     /// `PROGRAM::PATH` for a test, and the command line for a batch of seeds.
     pub(crate) name: String,
-    pub(crate) part: Part,
+    pub(crate) kind: Kind,
+    pub(crate) size: Size,
     pub(crate) command: Command,
 }
 
 /// The result of a [`Job`].
 pub(crate) struct JobOutcome {
     pub(crate) name: String,
-    pub(crate) part: Part,
+    pub(crate) kind: Kind,
+    pub(crate) size: Size,
     pub(crate) count: TestCount,
     pub(crate) elapsed: Duration,
     /// Processor time of the test, and of the servers and clients for whose end it has waited.
@@ -62,7 +64,7 @@ impl JobOutcome {
     /// Returns why the test was skipped, or how many seeds the batch has run.
     pub(crate) fn remark(&self) -> Option<&str> {
         self.output.lines().find_map(|line| {
-            let reason = line.split_once(SKIP_MARK).or_else(|| line.split_once(" ... ignored, "));
+            let reason = line.split_once(SKIP_MARK);
             let counts_seeds = line.split(' ').nth(1).is_some_and(|word| word.starts_with("seeds"));
             reason.map(|(_, reason)| reason).or(counts_seeds.then_some(line))
         })
@@ -70,11 +72,6 @@ impl JobOutcome {
 }
 
 impl Job {
-    /// Returns whether the job starts a thread for each core.
-    pub(crate) fn uses_all_cores(&self) -> bool {
-        self.command.get_args().any(|argument| argument == "--at-least")
-    }
-
     /// Runs the job for at most `limit`. Its output passes through the file `log`, because a server that outlives its
     /// test would keep a pipe open.
     pub(crate) fn run(mut self, log: &Path, limit: Duration) -> JobOutcome {
@@ -90,8 +87,25 @@ impl Job {
                 TestCount::one(false)
             }
         };
-        JobOutcome { name: self.name, part: self.part, count, elapsed: started.elapsed(), cpu, output }
+        JobOutcome {
+            name: self.name,
+            kind: self.kind,
+            size: self.size,
+            count,
+            elapsed: started.elapsed(),
+            cpu,
+            output,
+        }
     }
+}
+
+/// Returns the jobs whose names contain one of `filters`. Without filters, returns all.
+///
+/// Errors: no job matches.
+pub(crate) fn matching(jobs: impl IntoIterator<Item = Job>, filters: &[&str]) -> Result<Vec<Job>, String> {
+    let is_named = |job: &Job| filters.is_empty() || filters.iter().any(|filter| job.name.contains(filter));
+    let jobs: Vec<Job> = jobs.into_iter().filter(is_named).collect();
+    if jobs.is_empty() { Err(format!("no test's name contains {filters:?}")) } else { Ok(jobs) }
 }
 
 /// Runs `command`, and sets `cpu` to its processor time.
@@ -146,7 +160,7 @@ fn process_state(pid: u32) -> Option<(bool, Duration)> {
 
 /// Counts a process that has exited with code 0.
 fn count_success(output: &str) -> TestCount {
-    if output.contains(SKIP_MARK) || output.contains("test result: ok. 0 passed; 0 failed; 1 ignored") {
+    if output.contains(SKIP_MARK) {
         return TestCount::SKIPPED;
     }
     // libtest also succeeds if it finds no test, or if a test ends the process.
@@ -162,7 +176,7 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", script]);
         let log = std::env::temp_dir().join(format!("holdfast-job-{}-{name}", std::process::id()));
-        Job { name: name.to_owned(), part: Part::Unit, command }.run(&log, limit)
+        Job { name: name.to_owned(), kind: Kind::Unit, size: Size::Quick, command }.run(&log, limit)
     }
 
     #[test]
@@ -172,7 +186,7 @@ mod tests {
         assert_eq!(count_success("40 seeds of whole servers"), TestCount::one(true));
         assert_eq!(count_success(&format!("{passed}\n{SKIP_MARK}no Python")), TestCount::SKIPPED);
         let none = "\nrunning 1 test\ntest result: ok. 0 passed; 0 failed;";
-        assert_eq!(count_success(&format!("{none} 1 ignored")), TestCount::SKIPPED);
+        assert_eq!(count_success(&format!("{none} 1 ignored")), TestCount::one(false));
         assert_eq!(count_success(&format!("{none} 0 ignored")), TestCount::one(false));
         assert_eq!(count_success("\nrunning 1 test\n"), TestCount::one(false));
     }

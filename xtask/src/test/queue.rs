@@ -1,56 +1,72 @@
-//! Runs jobs side by side, so that tests which compute use the time in which other tests wait. No job is repeated.
+//! Runs one job for each core, and further ones while the machine is partly idle. No job is repeated.
+//!
+//! The servers of a test keep their own timeouts, so they must not wait long for a core.
 
-use std::{collections::VecDeque, fs, path::Path, sync::mpsc, thread, time::Duration};
+use std::{
+    fs,
+    path::Path,
+    sync::mpsc,
+    thread,
+    time::{Duration, Instant},
+};
 
-use super::job::{Job, JobOutcome, Part};
+use super::job::{Job, JobOutcome};
 
 /// Time limit of one job, on a busy machine.
-const JOB_LIMIT: Duration = Duration::from_secs(25 * 60);
+const JOB_LIMIT: Duration = Duration::from_secs(45 * 60);
 
 /// Maximum number of cores that the queue uses. Each integration test needs memory for its servers and clients.
 const CORES_MAX: usize = 8;
 
-/// Average number of runnable threads for each core, above which fewer integration tests run at once.
-const OVERLOAD: f64 = 4.0;
+/// Time over which the idle cores are measured. After each such interval, the number of jobs changes by at most one.
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Average number of idle cores from which a further job starts.
+const IDLE_CORES_MIN: f64 = 0.2;
 
 /// Each of these tests runs without others. Two saturate all cores themselves, and check that nodes still keep their timeouts.
 /// An upload of S3 passes each piece through several threads, so beside other tests it mostly waits for a core.
-const ALONE: [&str; 3] = [
+pub(crate) const ALONE: [&str; 3] = [
     "it::isolation::the_costliest_requests_of_one_protocol_delay_no_other",
     "it::kafka::a_busy_producer_causes_no_election_and_ends_no_session",
     "it::s3::large_objects_pass_with_and_without_tls_and_through_a_restore",
 ];
 
-/// Jobs of one kind, in the order in which they start.
-struct Lane {
-    queued: VecDeque<Job>,
-    used_slots: usize,
-}
-
-impl Lane {
-    /// Returns the next job and the number of slots that it takes, unless `slots` are in use.
-    fn next(&mut self, slots: usize) -> Option<(Job, usize)> {
-        let job = (self.used_slots < slots).then(|| self.queued.pop_front())??;
-        let taken = if job.uses_all_cores() { cores() } else { 1 };
-        self.used_slots += taken;
-        Some((job, taken))
-    }
-}
-
-fn cores() -> usize {
+pub(crate) fn cores() -> usize {
     thread::available_parallelism().map_or(1, usize::from).min(CORES_MAX)
 }
 
-/// Returns the highest number of integration tests that run at once. They wait for most of their time.
-pub(crate) fn integration_slots() -> usize {
-    2 * cores() + 1
+/// Returns the highest number of jobs that run at once.
+pub(crate) fn max_jobs(cores: usize) -> usize {
+    3 * cores
 }
 
-/// Returns whether a further test would only take time from the running ones, which could then miss their time limits.
-fn is_overloaded() -> bool {
-    let loads = fs::read_to_string("/proc/loadavg").unwrap_or_default();
-    let of_last_minute = loads.split(' ').next().and_then(|load| load.parse::<f64>().ok());
-    of_last_minute.is_some_and(|load| load > OVERLOAD * cores() as f64)
+/// Returns the idle seconds of all cores since the machine's start.
+fn idle_seconds() -> f64 {
+    let uptime = fs::read_to_string("/proc/uptime").unwrap_or_default();
+    uptime.split_whitespace().nth(1).and_then(|seconds| seconds.parse().ok()).unwrap_or_default()
+}
+
+/// The number of jobs that may run at once.
+struct Slots {
+    count: usize,
+    measured_at: Instant,
+    idle_seconds: f64,
+}
+
+impl Slots {
+    fn new(count: usize) -> Slots {
+        Slots { count, measured_at: Instant::now(), idle_seconds: idle_seconds() }
+    }
+
+    /// Allows one job more than the `running` ones if a core was partly idle, and else one less than before.
+    fn adapt(&mut self, running: usize) {
+        let elapsed = self.measured_at.elapsed();
+        if elapsed >= INTERVAL {
+            let idle_cores = (idle_seconds() - self.idle_seconds) / elapsed.as_secs_f64();
+            let count = if idle_cores >= IDLE_CORES_MIN { running + 1 } else { self.count - 1 };
+            *self = Slots::new(count.clamp(cores(), max_jobs(cores())));
+        }
+    }
 }
 
 /// Runs all `jobs`, and prints the result of each. The folder `logs` holds the output of the running jobs.
@@ -69,21 +85,20 @@ pub(crate) fn run(jobs: Vec<Job>, logs: &Path) -> Vec<JobOutcome> {
 }
 
 fn run_together(jobs: Vec<Job>, logs: &Path, mut on_outcome: impl FnMut(JobOutcome)) {
-    let cores = cores();
-    let (waiting, computing) = jobs.into_iter().partition(|job| job.part == Part::Integration);
-    let [mut waiting, mut computing] = [waiting, computing].map(|queued| Lane { queued, used_slots: 0 });
     let (sender, receiver) = mpsc::channel();
-    for step in 0.. {
-        let waiting_slots = if is_overloaded() { cores + 1 } else { integration_slots() };
-        let computing_slots = if waiting.queued.is_empty() { cores } else { cores.div_ceil(2) };
-        if let Some((job, slots)) = waiting.next(waiting_slots).or_else(|| computing.next(computing_slots)) {
-            let (sender, log) = (sender.clone(), logs.join(format!("job-{}-{step}", std::process::id())));
-            thread::spawn(move || drop(sender.send((job.run(&log, JOB_LIMIT), slots))));
-        } else if waiting.used_slots + computing.used_slots == 0 {
-            return;
-        } else if let Ok((outcome, slots)) = receiver.recv() {
-            let lane = if outcome.part == Part::Integration { &mut waiting } else { &mut computing };
-            lane.used_slots -= slots;
+    let mut queued = jobs.into_iter().enumerate();
+    let mut slots = Slots::new(cores());
+    let mut running = 0;
+    while running + queued.len() > 0 {
+        slots.adapt(running);
+        if running < slots.count
+            && let Some((number, job)) = queued.next()
+        {
+            let (sender, log) = (sender.clone(), logs.join(format!("job-{}-{number}", std::process::id())));
+            thread::spawn(move || drop(sender.send(job.run(&log, JOB_LIMIT))));
+            running += 1;
+        } else if let Ok(outcome) = receiver.recv_timeout(INTERVAL) {
+            running -= 1;
             on_outcome(outcome);
         }
     }
@@ -108,13 +123,15 @@ mod tests {
     use std::process::Command;
 
     use super::*;
+    use crate::test::{job::Kind, size::Size};
 
     #[test]
     fn every_job_runs_once_even_after_failures() {
         let programs = ["true", "false", "no-such-program", "true"];
         let job = |n: usize| Job {
             name: n.to_string(),
-            part: Part::ALL[n % 3],
+            kind: Kind::ALL[n % 3],
+            size: Size::Quick,
             command: Command::new(programs[n % 4]),
         };
         let outcomes = run((0..60).map(job).collect(), &std::env::temp_dir());

@@ -9,7 +9,7 @@ use std::{
 use super::{
     count::TestCount,
     failures,
-    job::{JobOutcome, Part},
+    job::{JobOutcome, Kind},
 };
 
 /// Number of slowest tests that the report names.
@@ -46,18 +46,26 @@ impl Report {
         result
     }
 
-    /// Runs a step that executes jobs.
-    pub(crate) fn tests(&mut self, run: impl FnOnce() -> Vec<JobOutcome>) {
+    /// Runs a step that executes jobs, and returns their outcomes.
+    pub(crate) fn tests(&mut self, run: impl FnOnce() -> Vec<JobOutcome>) -> &[JobOutcome] {
         let mut outcomes = Vec::new();
         self.step("run", || {
             outcomes = run();
             sum(outcomes.iter().map(|outcome| outcome.count))
         });
+        let first = self.outcomes.len();
         self.outcomes.extend(outcomes);
+        &self.outcomes[first..]
     }
 
-    pub(crate) fn outcomes(&self) -> &[JobOutcome] {
-        &self.outcomes
+    /// Returns the number of steps so far.
+    pub(crate) fn steps(&self) -> usize {
+        self.steps.len()
+    }
+
+    /// Returns the sum of the counts from the step with the number `first` on.
+    pub(crate) fn count_from(&self, first: usize) -> TestCount {
+        sum(self.steps[first..].iter().map(|(_, _, count)| *count))
     }
 
     /// Prints the report, and returns the exit code of the command.
@@ -70,10 +78,13 @@ impl Report {
             }
         }
         self.print_times();
+        for outcome in self.outcomes.iter().filter(|outcome| outcome.count.skipped > 0) {
+            println!("skipped {}: {}", outcome.name, outcome.remark().unwrap_or_default());
+        }
         for outcome in self.outcomes.iter().filter(|outcome| outcome.count.failed > 0) {
             println!("FAILED {}\n    {}", outcome.name, failures::summary(&outcome.output).join("\n    "));
         }
-        let total = sum(self.steps.iter().map(|(_, _, count)| *count));
+        let total = self.count_from(0);
         println!("{total}");
         total.exit_code()
     }
@@ -84,12 +95,12 @@ impl Report {
             let verdict = if count.failed > 0 { ": FAILED" } else { "" };
             println!("{:5} s  {name}{verdict}", elapsed.as_secs());
         }
-        // The parts run at the same time, so only their processor times can be told apart.
-        for part in Part::ALL {
-            let outcomes = || self.outcomes.iter().filter(|outcome| outcome.part == part);
+        // The kinds run at the same time, so only their processor times can be told apart.
+        for kind in Kind::ALL {
+            let outcomes = || self.outcomes.iter().filter(|outcome| outcome.kind == kind);
             let (tests, cpu) = (outcomes().count(), outcomes().map(|outcome| outcome.cpu).sum::<Duration>());
             if tests > 0 {
-                println!("{:15} s CPU  {}: {tests} tests", cpu.as_secs(), part.name());
+                println!("{:15} s CPU  {}: {tests} tests", cpu.as_secs(), kind.name());
             }
         }
         println!("{:5} s  in all", self.started.elapsed().as_secs());

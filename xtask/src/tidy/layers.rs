@@ -22,6 +22,10 @@ const PROTOCOL_COMMON: &str = "protocols/common";
 /// Names that public types of several crates may have.
 const COMMON_TYPE_NAMES: [&str; 4] = ["Config", "Error", "Options", "Settings"];
 
+/// Modules with helpers for tests. Many are part of every build, so the compiler does not keep the product from calling them.
+const TEST_HELPERS: [&str; 5] =
+    ["testing", "fuzzing", "conformance", "simulator_access", "test_certificates"];
+
 /// Crates that may compile C code, each with the reason.
 const C_ALLOWED: [(&str, &str); 6] = [
     (
@@ -142,6 +146,26 @@ fn public_type(code: &str) -> Option<&str> {
     let name =
         ["struct ", "enum ", "trait ", "type "].iter().find_map(|kind| definition.strip_prefix(kind))?;
     name.split(|letter: char| !letter.is_alphanumeric() && letter != '_').next()
+}
+
+/// Checks that only tests and other helpers name the [`TEST_HELPERS`].
+pub(super) fn test_helpers(sources: &Sources) -> Vec<String> {
+    let paths = TEST_HELPERS.map(|module| format!("{module}::"));
+    let is_test = |file: &SourceFile| {
+        file.shipped().any(|(_, code)| code.trim() == "#[test]")
+            || TEST_HELPERS.iter().any(|module| file.path.contains(module))
+    };
+    let mut broken = Vec::new();
+    for file in sources.rust().filter(|file| !is_test(file)) {
+        for (line, code) in file.shipped() {
+            if paths.iter().any(|path| code.contains(path))
+                && sources.package_of(file).is_some_and(is_product)
+            {
+                broken.push(format!("{}:{line}: uses a helper of tests", file.path));
+            }
+        }
+    }
+    broken
 }
 
 /// Checks that only `tests/integration` has a test binary. Each test binary links the whole workspace again, which

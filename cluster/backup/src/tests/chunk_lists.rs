@@ -15,6 +15,7 @@ fn path_of(number: u64) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_point_uploads_only_the_lists_that_have_changed() {
     let (disk, (stored, target)) = (Disk::in_memory(), new_target());
     let mut node =

@@ -456,7 +456,6 @@ impl RaftReplica {
     }
 
     /// Returns the generation of the state, the index of the last entry in it, and all keys and values.
-    #[cfg(any(test, feature = "testing"))]
     pub fn state_contents(&self) -> (u64, u64, Vec<(Bytes, Bytes)>) {
         let applied = self.tree().applied().unwrap_or_else(|error| panic!("{error}"));
         (self.tree().generation(), applied, self.tree().all_records())

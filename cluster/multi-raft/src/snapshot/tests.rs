@@ -172,6 +172,7 @@ impl Transfer {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_snapshot_arrives_complete_over_an_unreliable_connection() {
     let (mut offers, mut requested) = (0, 0);
     for seed in 0..100 {

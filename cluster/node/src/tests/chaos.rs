@@ -267,6 +267,7 @@ fn bugs_that_were_found_stay_fixed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn no_entry_is_lost_or_applied_twice() {
     for seed in 0..PROGRAMS {
         let program = AssertUnwindSafe(|| Program::new(seed, None).run());
@@ -282,16 +283,19 @@ fn must_find(bug: InjectedBug) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long bugs"]
 fn a_forgotten_vote_is_found() {
     must_find(InjectedBug::VoteNotPersisted);
 }
 
 #[test]
+#[ignore = "cargo xtask test --long bugs"]
 fn an_entry_acknowledged_before_it_is_durable_is_found() {
     must_find(InjectedBug::AckBeforeFsync);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_leader_that_counts_itself_too_early_is_found() {
     must_find(InjectedBug::LeaderCountsEarly);
 }
@@ -302,6 +306,7 @@ fn a_read_before_an_entry_of_the_current_term_is_found() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long bugs"]
 fn a_membership_change_without_both_majorities_is_found() {
     must_find(InjectedBug::NoJointMajority);
 }

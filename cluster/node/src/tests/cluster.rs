@@ -390,6 +390,7 @@ fn three_voters(seed: u64) -> Cluster {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn three_nodes_replicate_and_survive_the_loss_of_one() {
     for seed in 0..20 {
         let mut cluster = three_voters(seed);

@@ -108,6 +108,7 @@ fn write_next_to_an_idle_state_machine(settings: Settings, total_bytes: u64) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn an_idle_state_machine_does_not_make_the_log_grow() {
     let tree = TreeSettings {
         memtable_bytes: 512 << 10,
@@ -124,7 +125,7 @@ fn an_idle_state_machine_does_not_make_the_log_grow() {
 }
 
 #[test]
-#[ignore = "writes 10 GB"]
+#[ignore = "cargo xtask test --long models"]
 fn ten_gigabytes_do_not_make_the_log_grow() {
     write_next_to_an_idle_state_machine(Settings::default(), 10 << 30);
 }

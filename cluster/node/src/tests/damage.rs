@@ -155,6 +155,7 @@ fn flip(sim: &SimDisk, table: TableId, history: &History, rng: &mut SeededRng) -
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_flipped_bit_is_reported_or_harmless_and_never_causes_a_wrong_answer() {
     let mut counts: BTreeMap<(String, Consequence), u64> = BTreeMap::new();
     for seed in 0..NODES {

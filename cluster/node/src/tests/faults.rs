@@ -90,6 +90,7 @@ fn run_with_fault(seed: u64, fault: &DiskFault, end: fn(&SimDisk)) -> bool {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn no_disk_fault_loses_acknowledged_data() {
     let mut sites: BTreeMap<String, (u64, u64)> = BTreeMap::new();
     for seed in 0..PROGRAMS {
@@ -125,6 +126,7 @@ fn used_bytes(disk: &Disk) -> u64 {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_temporarily_full_disk_ends_no_node_and_loses_nothing() {
     let (mut rejected, mut written, mut waiting) = (0, 0, 0);
     for seed in 0..60 {

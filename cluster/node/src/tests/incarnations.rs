@@ -89,6 +89,7 @@ fn run_until_power_cut(
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn acknowledged_work_survives_many_power_cuts_in_a_row() {
     for seed in 0..150 {
         let mut rng = SeededRng(seed);

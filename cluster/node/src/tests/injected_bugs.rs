@@ -15,6 +15,7 @@ fn must_find(bug: InjectedBug) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_log_truncated_at_the_applied_index_is_found() {
     must_find(InjectedBug::TrimAtApplied);
 }

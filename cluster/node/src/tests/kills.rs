@@ -189,7 +189,7 @@ fn check_all(store: &Store, table: TableId, found: &Numbers) {
 
 /// The child process: prints which data it has found, and then writes until it is killed.
 #[test]
-#[ignore = "runs as the child process of the other test"]
+#[ignore = "not a test: runs as the child process of the other test"]
 fn child() {
     let Ok(directory) = std::env::var(DIRECTORY) else { return };
     let known = parse(&std::env::var(KNOWN).unwrap());
@@ -281,6 +281,7 @@ impl ChildProcess {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_node_killed_while_it_flushes_and_compacts_loses_nothing() {
     let random = Entropy::real();
     let scratch = Scratch::new("kills");

@@ -256,6 +256,7 @@ impl History {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_power_cut_at_any_moment_loses_no_acknowledged_batch_and_repeats_none() {
     for seed in 0..3 {
         let ((disk, sim), random, mut history) =
@@ -311,6 +312,7 @@ fn the_space_of_removed_records_is_freed_although_their_files_have_other_records
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_full_disk_rejects_batches_until_records_are_removed() {
     for capacity in (150_000..160_000).step_by(1000) {
         let (disk, sim) = Disk::simulated(1);

@@ -484,6 +484,14 @@ pub(super) fn program(seed: u64, injected_bug: Option<InjectedBug>, keys: Option
 const PROGRAMS: u64 = 1_000;
 
 #[test]
+fn the_work_of_the_first_programs_survives_a_power_cut() {
+    for seed in 0..4 {
+        assert!(program(seed, None, None).cuts > 0);
+    }
+}
+
+#[test]
+#[ignore = "cargo xtask test --long models"]
 fn acknowledged_work_survives_a_power_cut_at_every_disk_operation() {
     let threads = cores().min(8) as u64;
     let work = move |worker: u64| {
@@ -503,6 +511,7 @@ fn acknowledged_work_survives_a_power_cut_at_every_disk_operation() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn acknowledged_work_survives_a_power_cut_on_an_encrypted_disk() {
     for seed in 0..30 {
         let coverage = program(seed, None, Some(DiskKeys::for_tests(&Entropy::seeded(seed))));

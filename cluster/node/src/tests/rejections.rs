@@ -216,6 +216,7 @@ fn a_round_fails_if_its_table_is_dropped() {
 
 /// A node that cannot write its first records returns an error instead of waiting forever.
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_start_on_a_full_disk_fails() {
     let (disk, sim) = Disk::simulated(1);
     let mut node =

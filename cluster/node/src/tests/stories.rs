@@ -57,6 +57,7 @@ fn the_log_of_a_state_machine_stays_short() {
 
 /// Log records from earlier starts count towards the limit too. So the log stays short even if the node restarts often.
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn restarts_do_not_make_the_log_grow() {
     let mut settings = tiny();
     settings.tree.memtable_bytes = 1 << 20;
@@ -78,6 +79,7 @@ fn restarts_do_not_make_the_log_grow() {
 
 /// An old record of an idle state machine does not keep later records in the log.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_idle_state_machine_keeps_no_old_log() {
     let disk = Disk::in_memory();
     let mut node =
@@ -107,6 +109,7 @@ fn an_idle_state_machine_keeps_no_old_log() {
 
 /// A dropped table frees its disk space at once, and does not reappear after a restart.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_dropped_table_frees_its_disk_space() {
     let (disk, sim) = Disk::simulated(1);
     let mut node =
@@ -152,6 +155,7 @@ fn an_idle_node_writes_nothing() {
 
 /// If the disk is full, writes are rejected and have no effect. The node continues as soon as there is space again.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_full_disk_causes_busy_errors_until_there_is_space() {
     let (disk, sim) = Disk::simulated(1);
     let mut node =

@@ -108,6 +108,7 @@ fn a_table_can_be_truncated_when_memory_is_used_up() {
 /// If a request fails because its table id is outdated, the schema already contains the new id. So at any time, either
 /// the old or the new id can be used.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_table_can_be_used_at_any_time_while_it_is_truncated() {
     let env = real_time_env(Disk::in_memory(), 1);
     let node = Node::start(&env, tiny(), tally(), AdvertisedAddresses::new()).unwrap();

@@ -126,6 +126,7 @@ fn random_key(entropy: &Entropy, max_length: u64) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn lists_agree_with_a_sorted_set() {
     for seed in 0..12 {
         runtime::simulation::run(async {

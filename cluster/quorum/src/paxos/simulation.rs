@@ -602,16 +602,19 @@ fn one_acceptor_is_linearizable() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn three_acceptors_are_linearizable() {
     assert_eq!(first_failure(&constant(3), Bug::None, 3000), None);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn five_acceptors_are_linearizable() {
     assert_eq!(first_failure(&constant(5), Bug::None, 1000), None);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn changing_acceptors_are_linearizable() {
     for owners in [[0..3, 1..4], [0..1, 1..2], [0..1, 0..3], [0..3, 2..3]] {
         assert_eq!(first_failure(&owners, Bug::None, 500), None, "{owners:?}");

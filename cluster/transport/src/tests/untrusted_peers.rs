@@ -121,6 +121,7 @@ fn a_connection_without_a_valid_hello_is_rejected() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn malformed_frames_close_only_their_own_connection() {
     run(async {
         let mut cluster = TestCluster::new("garbage");

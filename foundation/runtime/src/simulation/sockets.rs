@@ -1,4 +1,4 @@
-//! Socket types of [`crate::net`] in builds with the feature `simulation`. Each type wraps either tokio's socket or an
+//! Socket types of [`crate::net`] in builds with debug assertions. Each type wraps either tokio's socket or an
 //! endpoint of a simulated connection, and has those of tokio's methods that Holdfast uses.
 
 use std::{

@@ -1,4 +1,4 @@
-//! Replaces tokio's `watch` in builds with the feature `simulation`: a value that many tasks can watch for changes.
+//! Replaces tokio's `watch` in builds with debug assertions: a value that many tasks can watch for changes.
 //! Waiting tasks are woken in the order in which they began to wait. With tokio's version, this order is random.
 
 use std::{

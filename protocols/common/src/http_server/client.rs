@@ -12,7 +12,6 @@ use runtime::{Clock, sync::Mutex};
 use sha2::{Digest, Sha256};
 
 use super::memory::ConnectionMemory;
-#[cfg(any(test, feature = "testing"))]
 use crate::connection_quota::PendingLogin;
 use crate::{Authenticator, ClientOrigin, LoginRefused, certificate_subject, revocation::ConnectionUsers};
 
@@ -59,7 +58,6 @@ impl HttpClient {
     }
 
     /// Describes a client without a connection, for tests of services.
-    #[cfg(any(test, feature = "testing"))]
     pub fn detached(peer: SocketAddr) -> HttpClient {
         let budget = Arc::new(crate::MemoryBudget::new(usize::MAX));
         let login = PendingLogin::new(&crate::ConnectionQuota::default(), "test", budget.clone());

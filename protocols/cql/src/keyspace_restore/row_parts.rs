@@ -397,6 +397,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn damaged_parts_never_panic() {
         for part in FuzzInputs::new(1, vec![sample().to_vec()]).take(20_000) {
             assert!(decode(&part).err().is_none_or(|error| error.kind == ErrorKind::Invalid));

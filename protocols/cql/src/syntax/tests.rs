@@ -68,6 +68,7 @@ fn debug_output_contains_no_passwords() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn nesting_and_length_are_bounded() {
     let deep =
         |levels: usize| format!("INSERT INTO t (a) VALUES ({}1{})", "[".repeat(levels), "]".repeat(levels));

@@ -109,7 +109,7 @@ fn recorded_requests_get_the_expected_responses() {
 
 /// Serves a client library, and records its conversation.
 #[test]
-#[ignore = "waits for a client library"]
+#[ignore = "not a test: waits for a client library"]
 fn record_a_client() {
     let name = std::env::var("HOLDFAST_RECORD").unwrap();
     let listener = TcpListener::bind("127.0.0.1:9042").unwrap();
@@ -183,6 +183,7 @@ proptest! {
     /// Tests corrupted requests: one byte of a recorded request is changed, or the end of the request is missing. The
     /// server must not panic, and each response must still be a valid frame.
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn corrupted_requests_get_valid_responses(
         connection: usize, request: usize, at: usize, byte: u8, drop: bool,
     ) {

@@ -400,6 +400,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(4000))]
 
         #[test]
+        #[ignore = "cargo xtask test --more"]
         fn keys_order_like_their_values_and_are_read_back((ty, a, b) in ordered(), descending: bool, tail: Vec<u8>) {
             prop_assert!(validate(&ty, &a).is_ok());
             let key = |value: &[u8]| { let mut out = Vec::new(); put(&ty, descending, value, &mut out); out };

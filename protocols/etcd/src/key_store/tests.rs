@@ -298,6 +298,7 @@ fn remove_history(replica: &Replica, log: &mut Vec<Command>) {
 
 proptest! {
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn a_store_answers_like_a_model_with_all_revisions(
         steps in prop::collection::vec(step(), 0..80),
         compacts in any::<bool>(),

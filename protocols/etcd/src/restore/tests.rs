@@ -108,6 +108,7 @@ fn command() -> impl Strategy<Value = Command> {
 
 proptest! {
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn a_restored_store_equals_the_saved_one(commands in prop::collection::vec(command(), 0..30)) {
         let (source, _source) = test_service();
         let (target, _target) = test_service();

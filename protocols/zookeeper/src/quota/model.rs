@@ -125,6 +125,7 @@ impl TestReplica {
 
 proptest! {
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn the_recorded_usage_matches_the_tree(drawn in prop::collection::vec(drawn(), 1..60), has_large_cache: bool) {
         let state = MemoryState::default().cold();
         let replica = ReplicatedState::new(state.handle(), if has_large_cache { 1 << 20 } else { 0 });

@@ -491,6 +491,7 @@ fn run(drawn: &[(u8, bool, Drawn)], cut: usize, cache_bytes: usize) {
 
 proptest! {
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn the_replicated_state_matches_the_model(drawn in prop::collection::vec(drawn(), 1..80), cut in 0usize..80, cache in 0..CACHES.len()) {
         let mut with_session = vec![(0, false, Drawn::Open)];
         with_session.extend(drawn);

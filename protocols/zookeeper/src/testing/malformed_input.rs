@@ -115,6 +115,7 @@ fn a_multi_of_ten_thousand_operations_is_one_transaction() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn no_requests_are_accepted_from_a_client_that_does_not_read() {
     let server = TestServer::new(Settings { in_flight: 100_000, ..Settings::default() });
     let mut client = Client::connect(&server, 10_000, SessionCredentials::default());

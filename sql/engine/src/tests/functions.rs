@@ -96,6 +96,7 @@ async fn a_function_that_sleeps_sees_later_commits() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long models"]
 async fn no_handler_keeps_an_endless_loop_from_ending() {
     let (_engine, mut a, _) = two_sessions().await;
     run(&mut a, "SET statement_timeout = 50").await;

@@ -4,6 +4,7 @@ use super::{TestEngine, ask, run};
 use crate::Settings;
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took() {
     let engine = TestEngine::new(Settings { query_memory_bytes: 4 << 20, ..Settings::default() });
     let mut session = engine.session().await;
@@ -129,6 +130,7 @@ async fn large_values_count_wherever_they_are() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn a_short_statement_cannot_make_a_huge_plan() {
     let engine = TestEngine::new(Settings::default());
     let mut session = engine.session().await;
@@ -213,6 +215,7 @@ async fn work_that_changes_threads_leaves_no_incomplete_value() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long models"]
 async fn flat_chains_work_and_plans_that_are_too_high_are_refused() {
     let engine = TestEngine::new(Settings::default());
     let mut session = engine.session().await;

@@ -51,6 +51,7 @@ async fn a_repeated_statement_does_not_lock_out_of_order() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long models"]
 async fn skip_locked_runs_twice_and_locks_only_the_rows_that_are_taken() {
     let (engine, mut a, mut b) = two_sessions().await;
     let mut observer = engine.session().await;

@@ -64,11 +64,13 @@ async fn scripts_get_the_answers_of_postgresql() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long models"]
 async fn answers_do_not_depend_on_the_memory() {
     run_scripts("", "SELECT", Some(300), answer).await;
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn answers_do_not_depend_on_rules_and_methods() {
     for settings in [
         "SET holdfast.disabled_rules = 'inline_common_tables,merge_subqueries,subqueries_to_joins,factor_or,\
@@ -83,6 +85,7 @@ async fn answers_do_not_depend_on_rules_and_methods() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long models"]
 async fn queries_give_the_same_rows_as_views() {
     for name in [
         "arrays",

@@ -24,6 +24,7 @@ fn assert_no_files(engine: &TestEngine, disk: &Disk, free_bytes: u64) {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn a_step_that_spills_returns_the_same_rows_in_the_same_order() {
     let mut engine = TestEngine::new(Settings::default());
     let mut roomy = engine.session().await;
@@ -66,6 +67,7 @@ async fn a_step_that_spills_returns_the_same_rows_in_the_same_order() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn steps_handle_far_more_rows_than_the_memory_holds() {
     let engine = TestEngine::new(small_memory());
     let mut session = engine.session().await;
@@ -119,6 +121,7 @@ async fn a_cancelled_sort_frees_its_files() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn schema_changes_handle_far_more_rows_than_the_memory_holds() {
     let engine = TestEngine::new(small_memory());
     let mut session = engine.session().await;

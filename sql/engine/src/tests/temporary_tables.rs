@@ -69,6 +69,7 @@ async fn sequences_that_were_rolled_back_count_as_query_memory() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn a_cursor_reads_the_temporary_rows_of_its_start() {
     let engine = TestEngine::new(Settings::default());
     let mut session = engine.session().await;

@@ -201,6 +201,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn row_merge_satisfies_the_laws_of_merge_operators() {
         check_laws(&RowMerge, fragments().boxed(), keys(), |value, now_seconds| {
             let cells = RowFragment::decode(value).unwrap().cells().map(Result::unwrap);

@@ -178,6 +178,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 400, ..ProptestConfig::default() })]
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn reads_agree_with_the_model(mutations in mutations(), spec in spec()) {
         let expected = model(&mutations, &spec);
         for store in filled(&mutations) {
@@ -188,6 +189,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn pages_add_up_to_the_whole(
         mutations in mutations(),
         spec in spec(),
@@ -209,6 +211,7 @@ proptest! {
     /// All pages of a raw read together contain everything that is stored. This includes deleted rows after the last
     /// live row of a page, and range deletions where there are no rows.
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn raw_pages_add_up_to_the_whole(
         mutations in mutations(),
         spec in spec(),
@@ -234,6 +237,7 @@ proptest! {
     /// Applying the mutations in another order, and some of them twice, leads to the same state, including deletions.
     /// All table stores return the same result for a raw read.
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn order_and_repetition_do_not_matter(
         (mutations, shuffled) in mutations().prop_flat_map(|all| (Just(all.clone()), Just(all).prop_shuffle())),
         again in prop::collection::vec(any::<Index>(), 0..5),
@@ -252,6 +256,7 @@ proptest! {
     /// The result of a raw read from one replica can recreate the replica's data. The merged results of two replicas
     /// equal the result of a replica that has received all mutations.
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn merged_raw_answers_contain_all_mutations(mutations in mutations(), split in any::<u64>(), spec in spec()) {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for (number, mutation) in mutations.iter().enumerate() {
@@ -276,6 +281,7 @@ proptest! {
     /// A read may continue after any position, not only after a position that a page has returned, because clients
     /// choose the position that they send.
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn reads_may_continue_after_any_position(
         mutations in mutations(),
         spec in spec(),
@@ -303,6 +309,7 @@ proptest! {
 
     /// Slices that are empty or whose bounds cross contain no rows, and do not cause a panic.
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn slices_with_crossed_bounds_are_empty(
         mutations in mutations(),
         key in key(),

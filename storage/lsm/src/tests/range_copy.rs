@@ -51,6 +51,7 @@ fn stored(store: &TableStore, table: TableId, (first, last): (Token, Token)) -> 
 
 proptest! {
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn copied_rows_are_merged_like_written_ones(old in mutations(), own in mutations(), bytes in 1..300usize) {
         let (source, target, all) = (store_of(&old), store_of(&own), (MIN_TOKEN, MAX_TOKEN));
         let expected = store_of(&[&own[..], &old].concat());
@@ -61,6 +62,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn only_the_requested_tokens_are_copied(old in mutations(), bytes in 1..300usize) {
         let (source, target) = (store_of(&old), store_of(&[]));
         if let Some(Mutation { table, key, .. }) = old.first() {
@@ -71,6 +73,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn the_rows_of_a_chunk_contain_all_its_cells(old in mutations()) {
         let source = store_of(&old);
         for table in source.tables() {
@@ -84,6 +87,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn arbitrary_chunks_never_panic(entries: Vec<u8>, rest: Vec<u8>) {
         let encoded = [&[entries.len() as u8][..], &entries, &[0, 0]].concat();
         for encoded in [encoded, rest] {

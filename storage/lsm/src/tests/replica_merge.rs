@@ -72,6 +72,7 @@ proptest! {
     /// Each write reaches at least one of three replicas. The first mutation reaches the replicas whose bits are set in
     /// the first number of `receivers`, and so on.
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn merged_pages_add_up_to_the_data_of_one_store(
         mutations in mutations(),
         receivers in prop::collection::vec(1u8..8, 60),
@@ -119,6 +120,7 @@ proptest! {
 
     /// If all replicas are equal, they need no repairs, and their merged page is the page of one of them.
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn equal_replicas_need_no_repair(mutations in mutations(), spec in spec(), limit_rows in 0usize..5) {
         let replicas = filled(&mutations);
         let spec = ReadSpec { limit_rows, ..spec };
@@ -133,6 +135,7 @@ proptest! {
 proptest! {
     /// Each partition is on one or more of three nodes, which are not replicas of the other partitions.
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn pages_of_nodes_with_different_partitions_add_up(
         mutations in mutations(),
         spec in spec(),

@@ -71,6 +71,7 @@ fn check(mutations: u64, apply: impl Fn(&Mutation, u64), read: impl Fn(&ReadSpec
 
 /// Flushes and compactions run while other threads read.
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn table_store_readers_see_whole_mutations() {
     let tables = TableStore::open(Disk::in_memory(), tiny()).unwrap();
     let apply = |mutation: &Mutation, number: u64| {

@@ -63,6 +63,11 @@ impl Subject for OnTrees {
     }
 }
 
+/// Returns settings whose cache still holds all data of a test. Creating the default cache takes longer than most cases.
+fn small_cache() -> TreeSettings {
+    TreeSettings { cache_bytes: 8 << 20, ..TreeSettings::default() }
+}
+
 /// Returns settings whose limits are so low that a few writes already create SSTs and levels.
 pub(super) fn tiny() -> TreeSettings {
     TreeSettings {
@@ -72,13 +77,13 @@ pub(super) fn tiny() -> TreeSettings {
         level0_merge_runs: 2,
         base_level_bytes: 1200,
         level_size_multiplier: 2,
-        ..TreeSettings::default()
+        ..small_cache()
     }
 }
 
 /// Creates the table stores to test: one in memory, one on LSM trees without SSTs, one on LSM trees with many SSTs.
 pub(super) fn empty() -> [Box<dyn Subject>; 3] {
-    [Box::new(memory()), Box::new(OnTrees::new(TreeSettings::default())), Box::new(OnTrees::new(tiny()))]
+    [Box::new(memory()), Box::new(OnTrees::new(small_cache())), Box::new(OnTrees::new(tiny()))]
 }
 
 /// Creates the table stores to test, and applies these mutations to each.

@@ -321,9 +321,21 @@ pub(super) fn joined(pages: &[Page]) -> Vec<PartitionRows> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
+fn both_table_stores_agree_in_a_few_programs() {
+    assert!(compare(100).rows > 0);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long models"]
 fn both_table_stores_return_the_same_answers() {
-    let mut runner =
-        TestRunner::new(ProptestConfig { cases: 3_000, ..ProptestConfig::with_source_file(file!()) });
+    let met = compare(3_000);
+    assert!(met.rows > 10_000 && met.files > 5_000 && met.purges > 200 && met.waits > 2_000, "{met:?}");
+}
+
+/// Runs `cases` random programs on both stores.
+fn compare(cases: u32) -> Met {
+    let mut runner = TestRunner::new(ProptestConfig { cases, ..ProptestConfig::with_source_file(file!()) });
     let program = (settings(), any::<u64>(), prop::collection::vec(step(), 1..40));
     let total = RefCell::new(Met::default());
     runner
@@ -338,6 +350,5 @@ fn both_table_stores_return_the_same_answers() {
             Ok(())
         })
         .unwrap();
-    let met = total.into_inner();
-    assert!(met.rows > 10_000 && met.files > 5_000 && met.purges > 200 && met.waits > 2_000, "{met:?}");
+    total.into_inner()
 }

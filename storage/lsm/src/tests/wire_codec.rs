@@ -8,6 +8,7 @@ use crate::{RawPage, ReadSpec};
 
 proptest! {
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn encoding_round_trips_and_truncated_input_fails(
         mutations in mutations(),
         spec in spec(),

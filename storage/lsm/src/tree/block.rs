@@ -501,6 +501,7 @@ mod tests {
 
     proptest! {
         #[test]
+        #[ignore = "cargo xtask test --long models"]
         fn a_block_returns_its_entries_in_both_directions(
             entries in prop::collection::btree_map(
                 (key(), (0u64..400).prop_map(Reverse)),

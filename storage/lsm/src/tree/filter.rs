@@ -110,6 +110,7 @@ mod tests {
     ];
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn the_filter_has_all_keys_and_rules_out_99_of_100_others() {
         for shape in SHAPES {
             for count in [1, 100, 5_000, 60_000] {

@@ -1,5 +1,5 @@
 //! [`LastWriteWins`] merges values that are single cells. Tables do not use it, because their values are whole rows.
-//! Tests, benchmarks and fuzzers do (feature `testing`).
+//! Tests, benchmarks and fuzzers do.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! [`TreeStats`]: the size of one tree, for tests and benchmarks (feature `testing`).
+//! [`TreeStats`]: the size of one tree, for tests and benchmarks.
 
 use super::{TreeId, lsm_store::LsmStore};
 

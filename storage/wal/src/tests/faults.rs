@@ -184,6 +184,7 @@ fn run_with_fault(seed: u64, fault: &DiskFault, end: fn(&SimDisk)) -> bool {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn every_fault_is_reported_and_no_acknowledged_record_is_lost() {
     let mut sites: BTreeMap<String, (u64, u64)> = BTreeMap::new();
     for seed in 0..PROGRAMS {

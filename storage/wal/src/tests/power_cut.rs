@@ -30,6 +30,12 @@ fn run_all(programs: u64, run: fn(u64) -> Result<Tally, Violation>) -> Tally {
 }
 
 #[test]
+fn the_records_of_the_first_programs_survive_a_power_cut() {
+    assert!(run_all(100, |seed| run(seed, None)).lost_a_tail > 0);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long models"]
 fn acknowledged_records_survive_a_power_cut_at_every_disk_operation() {
     let tally = run_all(PROGRAMS, |seed| run(seed, None));
     // Programs that never reach these situations would prove nothing.
@@ -41,6 +47,7 @@ fn acknowledged_records_survive_a_power_cut_at_every_disk_operation() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn acknowledged_records_survive_a_power_cut_on_an_encrypted_disk() {
     const PROGRAMS: u64 = 500;
     let tally = run_all(PROGRAMS, run_encrypted);

@@ -52,6 +52,7 @@ fn a_valid_log_has_no_faults_and_all_records_are_counted() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn verify_and_recovery_report_the_same_flipped_bits() {
     let (disk, sim, log, _) = written();
     drop(log);

@@ -27,6 +27,7 @@ use crate::{
 };
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_python_driver_logs_in_and_gets_what_was_granted() {
     need_python!();
     let server = Server::start_with_users("login-python");
@@ -35,6 +36,7 @@ fn the_python_driver_logs_in_and_gets_what_was_granted() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn kazoo_logs_in_with_sasl_and_with_digest() {
     need_python!();
     let server = Server::start_with_users("login-kazoo");
@@ -47,6 +49,7 @@ fn kazoo_logs_in_with_sasl_and_with_digest() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_java_driver_logs_in() {
     let Some(jars) = java::jars() else { return };
     let server = Server::start_with_users("login-java");
@@ -99,6 +102,7 @@ fn commands_need_the_data_directory_or_a_password() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_new_user_survives_a_crash() {
     let mut server = Server::start_with_users("login-crash");
     operate(&server, &["user", "add", "ann"]);
@@ -112,6 +116,7 @@ fn a_new_user_survives_a_crash() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_new_password_is_valid_on_all_nodes_when_the_command_returns() {
     let first = Server::start_with_users("login-nodes-1");
     let join = |name: &str| {
@@ -151,6 +156,7 @@ fn operate_locally(server: &Server, arguments: &[&str]) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn failed_logins_take_longer_and_do_not_tell_which_users_exist() {
     let server = Server::start_with_users("login-slow");
     let mut client = RawCqlConnection::without_login(server.cql());
@@ -171,6 +177,7 @@ fn failed_logins_take_longer_and_do_not_tell_which_users_exist() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn no_file_contains_a_password_or_a_token() {
     let mut server = Server::start_with_users("login-secrets");
     // Without a given password, the commands print a random one.

@@ -82,6 +82,7 @@ fn is_locked(node: &Server) -> bool {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn an_encrypted_node_without_its_disk_returns_from_minio() {
     need_python!();
     let Some(minio) = S3Server::minio() else { return };
@@ -132,6 +133,7 @@ fn an_encrypted_node_without_its_disk_returns_from_minio() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_returns_from_moto() {
     let Some(moto) = S3Server::moto() else { return };
     let target = BackupTarget::bucket(&moto, "some/prefix");
@@ -147,6 +149,7 @@ fn a_node_returns_from_moto() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_backup_lacks_no_file_or_folder_of_any_protocol() {
     need_python!();
     let node = encryption::start_encrypted("backup-folders");
@@ -175,6 +178,7 @@ fn a_backup_lacks_no_file_or_folder_of_any_protocol() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn old_points_expire_with_the_pieces_that_only_they_need() {
     let mut node = encryption::options("backup-expiry").start();
     let folder = node.scratch().join("target");

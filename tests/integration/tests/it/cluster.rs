@@ -48,6 +48,7 @@ fn knows(node: &Server, keyspace: &str) -> bool {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn definitions_reach_all_nodes_also_while_any_one_node_is_down() {
     let certificates = certificates("cluster-certificates");
     let mut nodes = three("cluster", certificates.path());
@@ -70,6 +71,7 @@ fn definitions_reach_all_nodes_also_while_any_one_node_is_down() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_finds_its_cluster_again_after_an_early_crash_and_at_a_new_address() {
     let certificates = certificates("moves-certificates");
     let first = launch("moves-first", certificates.path(), "a", None).start();
@@ -95,6 +97,7 @@ fn a_node_finds_its_cluster_again_after_an_early_crash_and_at_a_new_address() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn nodes_find_each_other_after_all_have_got_new_addresses_or_exchanged_them() {
     let certificates = certificates("all-move-certificates");
     let mut nodes = three("all-move", certificates.path());
@@ -113,6 +116,7 @@ fn nodes_find_each_other_after_all_have_got_new_addresses_or_exchanged_them() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn an_operator_changes_settings_drains_a_node_and_removes_nodes() {
     let certificates = certificates("orders-certificates");
     let mut nodes = three("orders", certificates.path());
@@ -168,6 +172,7 @@ fn an_operator_changes_settings_drains_a_node_and_removes_nodes() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_single_surviving_node_continues_after_quorum_loss_is_repaired() {
     let certificates = certificates("quorum-certificates");
     let mut nodes = three("quorum", certificates.path());
@@ -212,6 +217,7 @@ fn version(node: &Server) -> u64 {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn builds_of_two_versions_work_together_during_an_upgrade() {
     let certificates = certificates("upgrade-certificates");
     let mut nodes = three("upgrade", certificates.path());
@@ -243,6 +249,7 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_that_may_not_join_reports_the_reason() {
     let certificates = certificates("join-certificates");
     let first = launch("join-first", certificates.path(), "a", None).start();
@@ -265,6 +272,7 @@ fn a_node_that_may_not_join_reports_the_reason() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_that_joins_later_serves_the_tables_of_the_first_one() {
     let certificates = certificates("late-certificates");
     let first = launch("late-first", certificates.path(), "a", None).start();
@@ -279,6 +287,7 @@ fn a_node_that_joins_later_serves_the_tables_of_the_first_one() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_backup_of_the_catalog_starts_another_cluster() {
     let server = Server::start("catalog-backup");
     let mut connection = RawCqlConnection::open(server.cql());

@@ -37,6 +37,7 @@ use crate::{
 const KILLS: u32 = 20;
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
     let kills = std::env::var("HOLDFAST_KILLS").map_or(KILLS, |kills| kills.parse().expect("a number"));
     let mut cluster = Cluster::start("kills", &["a", "b", "c"]);
@@ -65,6 +66,7 @@ fn no_acknowledged_write_is_lost_when_nodes_are_killed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn no_session_ends_when_all_nodes_are_restarted_in_turn() {
     need_python!();
     let mut cluster = Cluster::start("rolling", &["a", "b", "c"]);
@@ -83,6 +85,7 @@ fn no_session_ends_when_all_nodes_are_restarted_in_turn() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_minority_commits_nothing_and_the_majority_continues() {
     let mut cluster = Cluster::start("partitions", &["a", "b", "c"]);
     let load = Load::start(&cluster);
@@ -122,6 +125,7 @@ fn a_minority_commits_nothing_and_the_majority_continues() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_leader_that_is_suspended_for_ten_seconds_is_replaced_and_rejoins() {
     let mut cluster = Cluster::start("suspended", &["a", "b", "c"]);
     let load = Load::start(&cluster);
@@ -138,6 +142,7 @@ fn a_leader_that_is_suspended_for_ten_seconds_is_replaced_and_rejoins() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_node_that_lost_its_disk_rejoins_under_a_new_id() {
     let mut cluster = Cluster::start("lost-disk", &["a", "b", "c"]);
     let load = Load::start(&cluster);
@@ -180,6 +185,7 @@ fn a_node_that_lost_its_disk_rejoins_under_a_new_id() {
 const SMALL_DISK: u64 = 64 << 20;
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_full_disk_does_not_stop_the_other_nodes() {
     if !can_mount() {
         return skip("a test cannot mount a disk: user namespaces are disabled");
@@ -249,6 +255,7 @@ fn write_large_values(address: SocketAddr) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn the_voters_of_a_growing_cluster_are_spread_over_zones() {
     let mut cluster = Cluster::plan("growth", &["a", "a", "b", "b", "c"]);
     let mut seen = Vec::new();

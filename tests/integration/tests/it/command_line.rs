@@ -17,6 +17,7 @@ fn check_json(folder: &Path, line: &str, code: i32, field: &str) -> Value {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn results_and_errors_are_one_json_object() {
     let mut server = Server::start("json");
     let folder = server.scratch().to_owned();
@@ -49,6 +50,7 @@ fn results_and_errors_are_one_json_object() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn bash_completes_commands_and_each_command_has_a_man_page() {
     let script = r#"source <("$0" completions bash); COMP_WORDS=(holdfast backup ver); COMP_CWORD=2
         _holdfast holdfast ver backup; echo "[${COMPREPLY[*]}]""#;

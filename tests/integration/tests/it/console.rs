@@ -33,6 +33,7 @@ fn browser(script: &str) -> Option<Command> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_pages_show_all_data_safely_and_report_a_dead_node() {
     need_python!();
     let Some(mut command) = browser("one_node.js") else { return };
@@ -50,6 +51,7 @@ fn the_pages_show_all_data_safely_and_report_a_dead_node() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_user_logs_in_and_sees_only_what_it_may_read() {
     let Some(mut command) = browser("logins.js") else { return };
     let server = Server::start_with_users("console-logins");
@@ -61,6 +63,7 @@ fn a_user_logs_in_and_sees_only_what_it_may_read() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_demo_shows_what_answers_while_a_node_is_isolated_paused_or_killed() {
     let Some(mut command) = browser("demo.js") else { return };
     let [.., high, low] = std::process::id().to_be_bytes();

@@ -37,6 +37,7 @@ fn use_rows<'a>(nodes: impl IntoIterator<Item = &'a Server>) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_copy_of_a_running_node_is_refused_and_changes_nothing() {
     let certificates = certificates("copied-node-certificates");
     let mut nodes = three("copied-node", certificates.path());

@@ -82,6 +82,7 @@ impl Acknowledged {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "cargo xtask test --long clients"]
 async fn fifty_kills_under_load_lose_nothing_that_was_acknowledged() {
     let mut server = ServerOptions::new("durability").small_files().start();
     prepare(&server).await;

@@ -129,6 +129,7 @@ fn a_new_master_key_is_printed_or_saved_in_a_new_private_file() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn encrypted_files_do_not_show_what_clients_have_written() {
     let mut server = start_encrypted("encryption-files");
     write(&server, 0..60);
@@ -210,6 +211,7 @@ fn a_damaged_file_with_data_keys_is_reported_and_replaced() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_files_of_an_unencrypted_node_are_encrypted_in_the_background() {
     let mut server = options("encryption-later").start();
     write(&server, 0..60);
@@ -234,6 +236,7 @@ fn the_files_of_an_unencrypted_node_are_encrypted_in_the_background() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_data_key_is_removed_when_no_file_uses_it() {
     let mut server = start_encrypted("encryption-rotation");
     write(&server, 0..60);

@@ -28,24 +28,28 @@ fn the_python_client_gets_the_answers_of_etcd() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn etcdctl_prints_the_same_as_with_etcd() {
     need_python!();
     run(&Server::start("etcd-shell"), "etcd_shell.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_with_plain_http_elect_a_leader_as_patroni_does() {
     need_python!();
     run(&Server::start("etcd-json"), "etcd_json.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_send_requests_through_a_websocket_at_any_time() {
     need_python!();
     run(&Server::start("etcd-websocket"), "etcd_websocket.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_etcd_server_continues_with_the_keys_of_a_snapshot() {
     need_python!();
     run(&Server::start("etcd-backup"), "etcd_backup.py", &[]);
@@ -63,6 +67,7 @@ fn save_snapshot(target: &Server, keys: usize, source: Option<&Server>) -> (Prog
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_snapshot_of_etcd_or_holdfast_is_restored() {
     need_python!();
     for source in [None, Some(Server::start("etcd-restore-source"))] {
@@ -80,6 +85,7 @@ fn a_snapshot_of_etcd_or_holdfast_is_restored() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_restoration_is_repeated_after_its_client_and_the_leader_were_killed() {
     need_python!();
     let source = Server::start("etcd-restores-source");
@@ -107,6 +113,7 @@ fn a_restoration_is_repeated_after_its_client_and_the_leader_were_killed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_slow_snapshot_is_complete_although_its_keys_change_and_are_compacted() {
     need_python!();
     let server = ServerOptions::new("etcd-slow-backup").small_files().start();
@@ -114,6 +121,7 @@ fn a_slow_snapshot_is_complete_although_its_keys_change_and_are_compacted() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_follower_sends_a_snapshot_while_the_leader_removes_the_history() {
     need_python!();
     let cluster = Cluster::start("etcd-slow-backups", &["a", "b", "c"]);
@@ -122,12 +130,14 @@ fn a_follower_sends_a_snapshot_while_the_leader_removes_the_history() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn etcdctl_manages_users_and_roles() {
     need_python!();
     run(&Server::start_with_users("etcd-login"), "etcd_login.py", &[PASSWORD]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn keys_their_history_and_leases_survive_a_crash() {
     need_python!();
     let mut server = Server::start("etcd-restart");
@@ -140,6 +150,7 @@ fn keys_their_history_and_leases_survive_a_crash() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn watches_and_leases_survive_the_crash_of_the_leader() {
     need_python!();
     let mut cluster = Cluster::start("etcd-nodes", &["a", "b", "c"]);
@@ -155,6 +166,7 @@ fn watches_and_leases_survive_the_crash_of_the_leader() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_member_that_etcdctl_adds_joins_under_its_id_and_is_removed_again() {
     need_python!();
     let mut cluster = Cluster::plan("etcd-members", &["a", "b", "c"]);
@@ -172,6 +184,7 @@ fn a_member_that_etcdctl_adds_joins_under_its_id_and_is_removed_again() {
 /// The server finds these metrics by the names that other crates give them, so only a real node shows whether the names
 /// are right.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn nodes_export_their_own_metrics_under_the_names_of_etcd() {
     let mut cluster = Cluster::start("etcd-metrics", &["a", "b"]);
     let address = cluster.nodes[0].etcd();

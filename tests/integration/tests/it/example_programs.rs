@@ -1,7 +1,7 @@
 //! Tests the programs in `examples`, which run unchanged.
 //!
-//! `users.py` and `lock.py` connect to the default ports. The tests of these programs therefore run one at a time, and
-//! fail with an explanation if another program on this machine uses one of the ports.
+//! `users.py` and `lock.py` connect to the default ports. The tests of these programs therefore run one at a time. Outside
+//! CI, they are skipped if one of the ports is in use, as it is while the node of the README's first command runs.
 
 use std::{
     net::{TcpListener, UdpSocket},
@@ -10,7 +10,10 @@ use std::{
 };
 
 use crate::{
-    harness::{Program, Server, ServerOptions, TestDir, eventually, ports, program, root, server::binary},
+    harness::{
+        Program, Server, ServerOptions, TestDir, eventually, ports, program, root, server::binary,
+        skip_outside_ci,
+    },
     need_python,
 };
 
@@ -18,20 +21,22 @@ use crate::{
 const TURN_LIMIT: Duration = Duration::from_secs(600);
 
 /// Starts a server at the default ports. The returned reservation keeps other tests from using these ports.
-pub(crate) fn at_default_ports(name: &str) -> (UdpSocket, Server) {
+/// If a port is in use, marks the test as skipped and returns `None`.
+pub(crate) fn at_default_ports(name: &str) -> Option<(UdpSocket, Server)> {
     let turn = eventually("no other test uses the default ports", TURN_LIMIT, || ports::reserve(9042));
     for port in [9042, 2181, 2379, 9092, 7070] {
         if let Err(error) = TcpListener::bind(("127.0.0.1", port)) {
-            panic!("this test needs the default ports, and port {port} is not free: {error}");
+            skip_outside_ci(&format!("stop the program that has the default port {port}: {error}"));
+            return None;
         }
     }
-    (turn, ServerOptions::new(name).default_ports().start())
+    Some((turn, ServerOptions::new(name).default_ports().start()))
 }
 
 #[test]
 fn the_cassandra_program_prints_alice() {
     need_python!();
-    let (_turn, server) = at_default_ports("users");
+    let Some((_turn, server)) = at_default_ports("users") else { return };
     let output = Program::run(&server, "users.py", &[]);
     assert_eq!(output.len(), 1, "{output:?}");
     let (id, rest) = output[0].split_once(' ').unwrap();
@@ -44,7 +49,7 @@ fn the_cassandra_program_prints_alice() {
 #[test]
 fn the_cassandra_program_finds_its_earlier_rows_after_a_server_crash() {
     need_python!();
-    let (_turn, mut server) = at_default_ports("users-again");
+    let Some((_turn, mut server)) = at_default_ports("users-again") else { return };
     let first = Program::run(&server, "users.py", &[]);
     server.kill();
     server.restart();
@@ -70,11 +75,12 @@ fn the_shop_prints_what_its_page_shows() {
 #[test]
 fn the_zookeeper_program_takes_its_lock() {
     need_python!();
-    let (_turn, server) = at_default_ports("lock-program");
+    let Some((_turn, server)) = at_default_ports("lock-program") else { return };
     assert_eq!(Program::run(&server, "lock.py", &[]), ["Lock acquired"]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_lock_holder_that_was_paused_past_its_session_cannot_write() {
     need_python!();
     let server = Server::start("fencing");
@@ -108,13 +114,14 @@ fn a_lock_holder_that_was_paused_past_its_session_cannot_write() {
 #[test]
 fn the_kafka_program_continues_after_its_earlier_event() {
     need_python!();
-    let (_turn, server) = at_default_ports("events");
+    let Some((_turn, server)) = at_default_ports("events") else { return };
     for offset in 0..2 {
         assert_eq!(Program::run(&server, "events.py", &[]), [format!("{offset} alice signed up")]);
     }
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_fixtures_for_pytest_give_each_test_its_own_node() {
     let Some(python) = program::interpreter() else { return };
     let (programs, scratch) = (root().join("tests/integration/python"), TestDir::new("fixtures"));

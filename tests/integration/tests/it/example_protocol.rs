@@ -21,6 +21,7 @@ fn ask(server: &Server, user: &str, path: &str, text: Option<&str>) -> (u16, Str
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn notes_are_replicated_and_expire_although_the_first_node_has_no_listener() {
     let mut cluster = Cluster::plan("notes", &["a", "b", "c"]);
     cluster.grow(|options| with_notes(options).listen("notes", "off"));
@@ -53,6 +54,7 @@ fn notes_are_replicated_and_expire_although_the_first_node_has_no_listener() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_protocol_has_settings_and_permissions() {
     for (setting, reason) in [("notes.ttl_ms=1", "out of its range"), ("notes.ttl=500", "tls, ttl_ms")] {
         let (code, output) =

@@ -1,7 +1,7 @@
 //! Tests that clients without a login cannot keep others from being served, however many connections and requests they
 //! begin.
 //!
-//! `HOLDFAST_FLOOD_S=600 cargo xtask test it floods` lets the mixed flood last ten minutes, and also checks how long
+//! `HOLDFAST_FLOOD_S=600 cargo xtask test --long delays floods` lets the mixed flood last ten minutes, and also checks how long
 //! another client waits.
 
 use std::{
@@ -78,6 +78,7 @@ fn connect(address: SocketAddr) -> TcpStream {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn idle_connections_leave_the_node_its_files() {
     let mut server = ServerOptions::new("idle-flood").small_files().open_files(256).start();
     let ports = [server.cql(), server.zookeeper(), server.etcd(), server.postgresql()];
@@ -100,6 +101,7 @@ fn idle_connections_leave_the_node_its_files() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn clients_that_say_too_little_are_disconnected() {
     let server = ServerOptions::new("slow-logins").flags(&["--set", "zookeeper.tick_ms=500"]).start();
     let drip = [
@@ -193,6 +195,7 @@ fn annoy(server: &[SocketAddr], numbers: &mut SeededRng, end: Instant) -> std::i
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn other_clients_are_served_during_a_flood() {
     let chosen_s = std::env::var("HOLDFAST_FLOOD_S").ok().map(|text| text.parse().unwrap());
     let seconds = chosen_s.unwrap_or(5);

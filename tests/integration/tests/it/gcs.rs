@@ -17,12 +17,14 @@ fn the_python_client_uses_the_operations_and_bad_input_is_refused() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_xml_api_has_generations_parts_and_signed_urls() {
     need_python!();
     assert_eq!(Program::run(&Server::start("gcs-xml"), "gcs_xml.py", &[]), ["done"]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn each_protocol_reads_and_changes_the_files_of_each_other_one() {
     need_python!();
     assert_eq!(Program::run(&Server::start("gcs-matrix"), "objects_matrix.py", &[]), ["done"]);
@@ -40,6 +42,7 @@ fn start_with_grants(name: &str) -> Server {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn one_grant_holds_for_gcs_and_webhdfs() {
     need_python!();
     assert_eq!(
@@ -49,6 +52,7 @@ fn one_grant_holds_for_gcs_and_webhdfs() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_xml_api_checks_signatures_and_grants() {
     need_python!();
     assert_eq!(Program::run(&start_with_grants("gcs-xml-logins"), "gcs_xml.py", &[PASSWORD]), ["done"]);

@@ -3,12 +3,14 @@
 
 pub(crate) mod backups;
 pub(crate) mod ballast;
+mod binaries;
 pub(crate) mod certificates;
 pub(crate) mod chain;
 pub(crate) mod cluster;
 pub(crate) mod go;
 pub(crate) mod http;
 pub(crate) mod java;
+mod limits;
 pub(crate) mod ports;
 pub(crate) mod probes;
 pub(crate) mod process;
@@ -28,6 +30,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+pub(crate) use limits::{assert_in_time, time_limit};
 pub(crate) use process::Process;
 pub(crate) use program::Program;
 pub(crate) use proxy_network::ProxyNetwork;
@@ -55,6 +58,12 @@ pub(crate) fn skip(reason: &str) {
     let _ = writeln!(std::io::stdout(), "holdfast-test-skipped: {reason}");
 }
 
+/// Works like [`skip`], but fails the test in CI.
+pub(crate) fn skip_outside_ci(reason: &str) {
+    assert!(!std::env::var("CI").is_ok_and(|value| value == "true" || value == "1"), "{reason}");
+    skip(reason);
+}
+
 /// Returns the folder with the client libraries for a language other than Python. The environment variable `variable`
 /// contains the path; by default, it is `folder` in the repository.
 ///
@@ -78,14 +87,14 @@ pub(crate) fn optional_clients(
 /// Calls `probe` until it returns a value, and returns that value.
 ///
 /// # Panics
-/// Panics with `what` if `probe` returns no value within `limit`.
+/// Panics with `what` if `probe` returns no value within the [`time_limit`] for `limit`.
 pub(crate) fn eventually<T>(what: &str, limit: Duration, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + limit;
+    let began = Instant::now();
     loop {
         if let Some(value) = probe() {
             return value;
         }
-        assert!(Instant::now() < deadline, "not within {limit:?}: {what}");
+        assert_in_time(what, began, limit);
         std::thread::sleep(Duration::from_millis(10));
     }
 }

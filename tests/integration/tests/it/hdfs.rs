@@ -45,6 +45,7 @@ fn node_with_users(name: &str) -> Server {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_java_client_and_its_shell_use_the_operations() {
     let Some(jars) = hadoop_jars() else { return };
     let nodes = [Server::start("hdfs-java")];
@@ -64,6 +65,7 @@ fn the_python_clients_of_webhdfs_use_the_operations() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn three_nodes_serve_both_clients_and_refuse_bad_input() {
     need_python!();
     let cluster = Cluster::start("hdfs-three", &["a", "b", "c"]);
@@ -78,6 +80,7 @@ fn three_nodes_serve_both_clients_and_refuse_bad_input() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_writer_goes_on_while_each_node_is_killed_in_turn() {
     let Some(jars) = hadoop_jars() else { return };
     let mut cluster = Cluster::start("hdfs-kills", &["a", "b", "c"]);
@@ -94,6 +97,7 @@ fn a_writer_goes_on_while_each_node_is_killed_in_turn() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn the_java_client_logs_in_with_the_token_that_the_command_writes() {
     let Some(jars) = hadoop_jars() else { return };
     let nodes = [node_with_users("hdfs-java-logins")];

@@ -18,6 +18,7 @@ fn every_described_operation_exists_and_answers_as_described() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn users_get_the_data_that_they_may_read_in_limited_pages() {
     need_python!();
     let server = Server::start_with_users("http-data");
@@ -27,6 +28,7 @@ fn users_get_the_data_that_they_may_read_in_limited_pages() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn one_node_describes_the_others() {
     need_python!();
     let mut cluster = Cluster::start("http-nodes", &["a", "b", "c"]);

@@ -16,7 +16,7 @@ use crate::{
         cluster::{Cluster, LIMIT, await_health, tool},
         eventually, http,
         probes::{Probes, client_protocols, selected_protocols},
-        server::binary,
+        time_limit,
         users::{ADMIN, PASSWORD, add_keys, operate},
     },
     need_python,
@@ -34,16 +34,11 @@ const RESIDENT_BYTES_MAX: u64 = 768 << 20;
 const ALL_DATA: [&str; 6] =
     ["keyspaces", "znodes:/", "keys:*", "data:kafka:*", "data:postgresql:*", "data:objects:*"];
 
-/// Returns the time within which other clients must get their answers.
-///
-/// Without optimization, three nodes and the probes keep two cores busy even between the attacks. A write then sometimes waits
-/// for a second, although nothing blocks it. `cargo xtask test --long` uses the release build.
-fn answer_limit() -> Duration {
-    let is_optimized = !binary().parent().is_some_and(|folder| folder.ends_with("debug"));
-    Duration::from_secs(if is_optimized { 1 } else { 3 })
-}
+/// Time within which other clients must get their answers.
+const ANSWER_LIMIT: Duration = Duration::from_secs(1);
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn the_costliest_requests_of_one_protocol_delay_no_other() {
     need_python!();
     let mut cluster = Cluster::plan("isolation", &["a", "b", "c"]);
@@ -78,8 +73,11 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
             let summary =
                 format!("{protocol}, {user}: /health {health_delay:?}, {} MiB", resident_bytes >> 20);
             println!("{summary}");
-            assert!(health_delay < answer_limit() && resident_bytes < RESIDENT_BYTES_MAX, "{summary}");
-            probes.run(json!(["check_delays", answer_limit().as_secs_f64(), protocol]));
+            assert!(
+                health_delay < time_limit(ANSWER_LIMIT) && resident_bytes < RESIDENT_BYTES_MAX,
+                "{summary}"
+            );
+            probes.run(json!(["check_delays", time_limit(ANSWER_LIMIT).as_secs_f64(), protocol]));
         }
     }
     assert_eq!(terms(node), terms_before, "a leader has changed");
@@ -133,6 +131,7 @@ fn start_with_panics(name: &str, places: &[String]) -> Server {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_panic_in_the_work_for_a_client_closes_only_its_connection() {
     need_python!();
     let of_protocol = |protocol| ["decoder", "handler"].map(|place| format!("{protocol} {place}"));
@@ -152,6 +151,7 @@ fn a_panic_in_the_work_for_a_client_closes_only_its_connection() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_panic_under_a_shared_lock_ends_the_node_and_loses_nothing() {
     need_python!();
     let mut node = ServerOptions::new("fatal-panic").program("holdfast").start();
@@ -175,6 +175,7 @@ fn with_panics_in_apply(options: ServerOptions) -> ServerOptions {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it() {
     need_python!();
     let mut cluster = Cluster::plan("halted", &["a", "b", "c"]);
@@ -220,6 +221,7 @@ fn an_entry_that_ends_all_nodes_halts_only_its_group_until_the_operator_skips_it
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn the_operator_can_skip_an_entry_of_each_protocol() {
     need_python!();
     let mut nodes = [with_panics_in_apply(ServerOptions::new("skipped")).start()];

@@ -32,6 +32,7 @@ fn wait_until_healthy(node: &Server, count: usize) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_joins_with_a_token_through_any_node_and_restarts_without_it() {
     let mut first = Server::start("token-first");
     let address_of = |server: &Server| server.node().to_string();
@@ -100,6 +101,7 @@ fn a_node_with_a_wrong_token_or_none_reports_the_reason() {
 
 /// This test waits for a minute, while other tests run.
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn a_token_expires_after_its_lifetime() {
     let server = Server::start("token-old");
     let (token, explanation) = token(&["--data-dir", server.data().to_str().unwrap(), "--minutes", "1"]);
@@ -113,6 +115,7 @@ fn a_token_expires_after_its_lifetime() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn nodes_with_the_same_arguments_create_one_cluster() {
     let (token, explanation) = token(&["--new"]);
     assert!(explanation.contains("secret"), "{explanation}");
@@ -138,6 +141,7 @@ fn nodes_with_the_same_arguments_create_one_cluster() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_demo_shows_what_each_node_can_do() {
     let [.., high, low] = std::process::id().to_be_bytes();
     let test_dir = crate::harness::TestDir::new("demo");

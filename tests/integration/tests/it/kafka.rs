@@ -40,21 +40,25 @@ fn librdkafka_manages_topics_and_finds_its_records() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn batches_of_every_codec_are_refused_or_corrected() {
     passes("kafka_batches.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn topics_accept_all_configs_of_kafka() {
     passes("kafka_configs.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn compaction_keeps_the_last_committed_record_of_each_key() {
     passes("kafka_compaction.py", &["kafka.retention_check_ms=200"]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn compaction_does_not_wait_for_the_search_for_old_records() {
     need_python!();
     let server = options("kafka-early-compaction", &["kafka.retention_check_ms=3600000"]).start();
@@ -62,6 +66,7 @@ fn compaction_does_not_wait_for_the_search_for_old_records() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn operators_see_offsets_transactions_and_configs() {
     need_python!();
     let settings = ["kafka.retention_check_ms=200", "kafka.max_transaction_timeout_ms=3600000"];
@@ -75,6 +80,7 @@ fn operators_see_offsets_transactions_and_configs() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn reassignments_lose_nothing_and_clients_use_followers_and_a_second_listener() {
     need_python!();
     let mut cluster = Cluster::plan("kafka-reassignments", &["a", "b", "c"]);
@@ -111,6 +117,7 @@ fn wrong_options_for_listeners_get_a_clear_error() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn quotas_slow_down_only_their_clients() {
     passes("kafka_quotas.py", &[]);
 }
@@ -129,16 +136,19 @@ fn groups_pass(protocol: &str) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_members_of_a_classic_group_share_the_partitions_and_continue_at_their_offsets() {
     groups_pass("classic");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_members_of_a_group_with_the_consumer_protocol_do_the_same() {
     groups_pass("consumer");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_group_changes_its_protocol_one_member_at_a_time() {
     need_python!();
     for strategy in ["range", "cooperative-sticky"] {
@@ -148,6 +158,7 @@ fn a_group_changes_its_protocol_one_member_at_a_time() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn share_consumers_split_a_partition_and_get_unfinished_records_again() {
     let Some(jars) = java::jars() else { return };
     let (mut cluster, mut command) =
@@ -162,36 +173,43 @@ fn share_consumers_split_a_partition_and_get_unfinished_records_again() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn share_groups_handle_poison_records_resets_and_other_kinds_of_groups() {
     passes("kafka_share_groups.py", &["kafka.retention_check_ms=200"]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn transactions_commit_abort_fence_and_time_out() {
     passes("kafka_transactions.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn version_2_of_transactions_adds_partitions_and_rejects_late_requests() {
     passes("kafka_epochs.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn late_requests_of_the_java_producer_do_not_change_its_next_transaction() {
     java_passes("kafka-late-requests", "KafkaLateRequests.java");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn kafka_python_works() {
     passes("kafka_python.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn every_version_matches_the_definitions_of_kafka_and_bad_requests_do_no_harm() {
     passes("kafka_versions.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_that_do_not_read_take_limited_memory() {
     need_python!();
     let server = options("kafka-slow-readers", &[]).start();
@@ -209,11 +227,13 @@ fn java_passes(name: &str, program: &str) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_java_clients_work() {
     java_passes("kafka-java", "KafkaClients.java");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn kafkajs_works() {
     let clients = optional_clients("node", "--version", "HOLDFAST_NODE", "target/node/node_modules");
     let Some(modules) = clients else { return };
@@ -239,6 +259,7 @@ fn every_request_needs_a_login_and_a_permission() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn one_user_leaves_memory_for_the_groups_transactions_and_producers_of_others() {
     need_python!();
     let settings = ["kafka.state_bytes=1048576", "kafka.producer_bytes=65536"];
@@ -249,6 +270,7 @@ fn one_user_leaves_memory_for_the_groups_transactions_and_producers_of_others() 
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn kills_neither_lose_nor_repeat_records() {
     need_python!();
     let mut server = options("kafka-kills", &[]).start();
@@ -266,6 +288,7 @@ fn kills_neither_lose_nor_repeat_records() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_that_outlive_a_restoration_notice_what_is_lost() {
     need_python!();
     let mut original = Server::start("kafka-before-fork");
@@ -298,6 +321,7 @@ fn expect_health(server: &Server) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_notice_no_killed_paused_isolated_or_drained_node() {
     need_python!();
     let mut cluster = Cluster::start("kafka-three", &["a", "b", "c"]);
@@ -331,6 +355,7 @@ fn clients_notice_no_killed_paused_isolated_or_drained_node() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_leave_a_leader_and_coordinator_that_is_cut_off() {
     need_python!();
     let cluster = Cluster::start("kafka-cut-off", &["a", "b", "c"]);
@@ -343,6 +368,7 @@ fn clients_leave_a_leader_and_coordinator_that_is_cut_off() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn transactions_stay_atomic_while_their_coordinator_and_all_nodes_are_killed() {
     need_python!();
     let mut cluster = Cluster::start("kafka-transactions", &["a", "b", "c"]);
@@ -361,6 +387,7 @@ fn transactions_stay_atomic_while_their_coordinator_and_all_nodes_are_killed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn partitions_follow_the_nodes_that_join_leave_and_are_replaced() {
     need_python!();
     let mut cluster = Cluster::plan("kafka-moves", &["a", "b", "c", "a", "b"]);
@@ -388,6 +415,7 @@ fn partitions_follow_the_nodes_that_join_leave_and_are_replaced() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn replicas_are_chosen_and_shown_and_the_last_one_can_continue_alone() {
     need_python!();
     let mut cluster = Cluster::start("kafka-replicas", &["a", "b", "c"]);
@@ -404,6 +432,7 @@ fn replicas_are_chosen_and_shown_and_the_last_one_can_continue_alone() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn a_busy_producer_causes_no_election_and_ends_no_session() {
     need_python!();
     let mut cluster = Cluster::plan("kafka-isolation", &["a", "b", "c"]);
@@ -415,6 +444,7 @@ fn a_busy_producer_causes_no_election_and_ends_no_session() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn burrow_shows_the_lag_of_a_group() {
     need_python!();
     let Ok(burrow) = std::env::var("HOLDFAST_BURROW") else {

@@ -41,6 +41,7 @@ fn check(connection: &mut RawCqlConnection) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn tables_may_be_larger_than_memory() {
     let mut server = small("memory-cql").start();
     let mut connection = RawCqlConnection::open(server.cql());
@@ -89,6 +90,7 @@ async fn check_znodes(server: &Server) {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long clients"]
 async fn znodes_may_be_larger_than_memory() {
     let mut server = small("memory-znodes").start();
     let writer = client(&server, Duration::from_secs(30)).await;
@@ -121,6 +123,7 @@ async fn znodes_may_be_larger_than_memory() {
 
 /// The state machine keeps the names of all ephemeral znodes in memory, to delete them at the end of their session.
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn ephemeral_znodes_beyond_the_budget_are_rejected_and_the_session_continues() {
     let mut server = small("memory-zk").start();
     let client = client(&server, Duration::from_secs(30)).await;
@@ -179,6 +182,7 @@ fn check_others(server: &Server, probes: &mut Probes, user: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "cargo xtask test --long clients"]
 async fn a_protocol_that_has_used_up_its_share_leaves_room_for_the_others_and_the_operator() {
     need_python!();
     let mut server = small("memory-shares").start();

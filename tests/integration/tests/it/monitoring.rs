@@ -26,6 +26,7 @@ fn read(file: &str) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn sizes_follow_the_data_and_each_metric_of_the_dashboard_and_the_alerts_exists() {
     need_python!();
     let server = Server::start("monitoring-sizes");
@@ -45,6 +46,7 @@ fn sizes_follow_the_data_and_each_metric_of_the_dashboard_and_the_alerts_exists(
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn promtool_accepts_the_alerts_and_the_queries_of_the_dashboard() {
     let Some(promtool) = std::env::var_os("HOLDFAST_PROMTOOL") else {
         return skip("`promtool` is missing; on Debian, the package `prometheus` has it");
@@ -76,12 +78,14 @@ fn promtool_accepts_the_alerts_and_the_queries_of_the_dashboard() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn intended_waits_are_not_part_of_the_durations() {
     need_python!();
     Program::run(&Server::start("monitoring-waits"), "monitoring.py", &["waits"]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_lag_of_a_node_rises_while_it_is_down() {
     let mut cluster = Cluster::start("monitoring-lag", &["a", "b", "c"]);
     await_health(&cluster.nodes[0]);

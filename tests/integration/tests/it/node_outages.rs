@@ -28,6 +28,7 @@ const AWAY_S: u64 = 20;
 const PAUSE: Duration = Duration::from_millis(10);
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn tables_and_znodes_lose_nothing_when_nodes_are_paused_cut_off_or_away_for_long() {
     let away_s =
         std::env::var("HOLDFAST_AWAY_S").map_or(AWAY_S, |seconds| seconds.parse().expect("a number"));

@@ -17,6 +17,7 @@ use crate::{
 const REJECTED: i32 = 65;
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_that_was_removed_while_it_was_suspended_ends() {
     let mut cluster = start("removed");
     ask(&cluster.nodes[0], ONE, &create_keyspace("s")).unwrap();
@@ -33,6 +34,7 @@ fn a_node_that_was_removed_while_it_was_suspended_ends() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_node_that_was_replaced_while_it_was_cut_off_hands_over_its_writes() {
     for is_restarted in [false, true] {
         let mut cluster = Cluster::plan("handover", &["a", "b", "c", "c"]);
@@ -73,6 +75,7 @@ fn a_node_that_was_replaced_while_it_was_cut_off_hands_over_its_writes() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_node_with_the_only_copy_of_rows_is_removed_only_on_demand() {
     let mut cluster = start("last-copy");
     let keyspace = create_keyspace("single").replace("'replication_factor': 3", "'replication_factor': 1");
@@ -105,6 +108,7 @@ fn a_node_with_the_only_copy_of_rows_is_removed_only_on_demand() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_command_takes_the_majority_of_a_raft_group_unless_the_operator_insists() {
     need_python!();
     let mut cluster = Cluster::start("majority", &["a"; 5]);

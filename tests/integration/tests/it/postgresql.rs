@@ -35,21 +35,25 @@ fn psycopg_works() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn asyncpg_works() {
     passes("postgresql_asyncpg.py");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn sqlalchemy_stores_objects_and_reflects_the_schema() {
     passes("postgresql_sqlalchemy.py");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn alembic_migrates_up_and_down() {
     passes("postgresql_alembic.py");
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn django_migrates_and_runs_the_tests_of_a_project() {
     passes("postgresql_django.py");
 }
@@ -60,11 +64,13 @@ fn row_locks_and_isolation_levels_behave_as_in_postgresql() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn rare_messages_are_answered_and_wrong_ones_do_no_harm() {
     passes("postgresql_wire.py");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn long_work_can_be_stopped_and_its_panic_closes_only_its_connection() {
     need_python!();
     let mut server = ServerOptions::new("postgresql-long-work").program("holdfast").start();
@@ -132,6 +138,7 @@ fn expect_transfers(program: &mut Program) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn no_transfer_is_lost_while_each_of_three_nodes_is_killed() {
     need_python!();
     let mut cluster = Cluster::start("postgresql-three", &["a", "b", "c"]);
@@ -163,6 +170,7 @@ fn no_transfer_is_lost_while_each_of_three_nodes_is_killed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn sessions_on_all_nodes_share_locks_and_advisory_ones_outlast_the_leader() {
     need_python!();
     let mut cluster = Cluster::start("postgresql-contention", &["a", "b", "c"]);
@@ -183,6 +191,7 @@ fn sessions_on_all_nodes_share_locks_and_advisory_ones_outlast_the_leader() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn listeners_get_each_notification_once_and_in_order_while_the_leader_is_killed() {
     need_python!();
     let mut cluster = Cluster::start("postgresql-notifications", &["a", "b", "c"]);
@@ -203,6 +212,7 @@ fn listeners_get_each_notification_once_and_in_order_while_the_leader_is_killed(
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn procrastinate_runs_each_job_once_while_the_leader_is_killed() {
     let Some(python) = interpreter_of("HOLDFAST_PROCRASTINATE", "procrastinate") else { return };
     let mut cluster = Cluster::start("postgresql-queues", &["a", "b", "c"]);
@@ -223,6 +233,7 @@ fn procrastinate_runs_each_job_once_while_the_leader_is_killed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_database_moves_in_and_out_with_pg_dump() {
     if is_installed("pg_dump") {
         passes("postgresql_dump.py");
@@ -230,6 +241,7 @@ fn a_database_moves_in_and_out_with_pg_dump() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn pg_dump_moves_a_database_from_postgresql_and_back_unchanged() {
     need_python!();
     if is_installed("/usr/lib/postgresql/15/bin/initdb") {
@@ -239,6 +251,7 @@ fn pg_dump_moves_a_database_from_postgresql_and_back_unchanged() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn asyncpg_and_sqlalchemy_work_on_followers() {
     need_python!();
     let cluster = Cluster::start("postgresql-followers", &["a", "b", "c"]);
@@ -250,6 +263,7 @@ fn asyncpg_and_sqlalchemy_work_on_followers() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn histories_have_no_anomalies_while_leaders_are_killed_paused_and_cut_off() {
     need_python!();
     let mut cluster = Cluster::start("postgresql-histories", &["a", "b", "c"]);
@@ -323,6 +337,7 @@ fn psql(server: &Server, command: &str) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn psql_stores_rows_and_describes_tables() {
     if !is_installed("psql") {
         return;
@@ -342,6 +357,7 @@ fn psql_stores_rows_and_describes_tables() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn pgbench_initializes_its_tables_and_keeps_their_sums_equal() {
     if !is_installed("pgbench") || !is_installed("psql") {
         return;

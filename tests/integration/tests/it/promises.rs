@@ -57,6 +57,7 @@ fn every_protocol_has_a_probe() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn nothing_is_lost_when_each_node_is_killed_and_then_all() {
     need_python!();
     let mut cluster = three_nodes("promise-kills", |options| options);
@@ -75,6 +76,21 @@ fn nothing_is_lost_when_each_node_is_killed_and_then_all() {
 }
 
 #[test]
+fn three_nodes_lose_nothing_by_a_kill_or_a_restore() {
+    need_python!();
+    let mut cluster = three_nodes("promise-short", ServerOptions::large_files);
+    let mut probes = Probes::fill(&cluster.nodes);
+    probes.start_writing_slowly();
+    cluster.nodes.iter_mut().for_each(Server::kill);
+    cluster.nodes.iter_mut().for_each(Server::restart);
+    probes.advance(LIMIT);
+    probes.stop_writing();
+    await_health(&cluster.nodes[0]);
+    check_restore(cluster, probes);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn full_disks_show_at_every_node_and_lose_nothing() {
     need_python!();
     if !can_mount() {
@@ -97,11 +113,17 @@ fn full_disks_show_at_every_node_and_lose_nothing() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn the_backup_of_a_cluster_has_everything() {
     need_python!();
-    let (cluster, scratch) =
-        (three_nodes("promise-backup", |options| options), TestDir::new("promise-target"));
-    let mut probes = Probes::fill(&cluster.nodes);
+    let cluster = three_nodes("promise-backup", |options| options);
+    let probes = Probes::fill(&cluster.nodes);
+    check_restore(cluster, probes);
+}
+
+/// Makes a backup of `cluster`, and checks that a node that is restored from it has all items.
+fn check_restore(cluster: Cluster, mut probes: Probes) {
+    let scratch = TestDir::new("promise-target");
     let target = BackupTarget::directory(&scratch.path().join("target"));
     target.make_point(&cluster.nodes[0], &["--every", "1h", "--plaintext"]);
     drop(cluster);
@@ -114,6 +136,7 @@ fn the_backup_of_a_cluster_has_everything() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_encrypted_disk_and_its_backup_have_no_plain_text() {
     need_python!();
     let mut node = encryption::start_encrypted("promise-encrypted");
@@ -131,6 +154,7 @@ fn an_encrypted_disk_and_its_backup_have_no_plain_text() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_dropped_user_loses_its_connections_and_locks() {
     need_python!();
     let cluster = three_nodes("promise-dropped", ServerOptions::requires_login);
@@ -150,6 +174,7 @@ fn a_dropped_user_loses_its_connections_and_locks() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn requests_errors_and_durations_are_in_the_metrics() {
     need_python!();
     let nodes = [ServerOptions::new("promise-metrics").requires_login().start()];
@@ -183,6 +208,7 @@ fn requests_errors_and_durations_are_in_the_metrics() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn clients_go_on_through_the_majority_while_their_node_is_cut_off() {
     need_python!();
     let cluster = three_nodes("promise-cut", |options| options);

@@ -11,7 +11,7 @@ use zookeeper::script::requests;
 
 use crate::{
     harness::{
-        Program, SeededRng, Server, ServerOptions, http,
+        Program, SeededRng, Server, ServerOptions, assert_in_time, http,
         raw_cql::{self, RawCqlConnection},
         raw_zookeeper,
     },
@@ -80,6 +80,7 @@ fn garbage_on_a_port_does_not_disturb_other_clients() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn requests_with_changed_bytes_do_not_disturb_other_clients() {
     let mut server = Server::start("mutated");
     let mut numbers = SeededRng(2);
@@ -250,11 +251,12 @@ fn clients_that_never_read_take_bounded_memory_and_others_are_served() {
     let asked = Instant::now();
     connection.must("SELECT v FROM n.t WHERE id = 1");
     assert_eq!(zk.call(3, raw_zookeeper::opcode::GET_DATA, &requests::look("/big", false)).unwrap().0, 0);
-    assert!(asked.elapsed() < Duration::from_secs(5), "{:?}", asked.elapsed());
+    assert_in_time("other clients get answers", asked, Duration::from_secs(5));
     serves(&mut server);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_thousand_idle_connections_of_each_protocol_do_not_disturb_others() {
     need_python!();
     const COUNT: u64 = 1_000;

@@ -75,6 +75,7 @@ fn bad_signatures_bad_bodies_and_requests_without_a_grant_are_refused() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_kill_during_uploads_keeps_the_old_objects_and_frees_the_space() {
     need_python!();
     let mut node = ServerOptions::new("s3-kill").flags(&NO_RELEASE_DELAY).start();
@@ -92,6 +93,7 @@ fn a_kill_during_uploads_keeps_the_old_objects_and_frees_the_space() {
 
 /// `HOLDFAST_S3_MEGABYTES` sets the size of each of the four objects. By default, an object has two chunks.
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn large_objects_pass_with_and_without_tls_and_through_a_restore() {
     need_python!();
     let megabytes = std::env::var("HOLDFAST_S3_MEGABYTES").unwrap_or("70".to_owned());
@@ -117,6 +119,7 @@ fn large_objects_pass_with_and_without_tls_and_through_a_restore() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_thousand_uploads_at_once_take_neither_all_memory_nor_all_files() {
     need_python!();
     let node = ServerOptions::new("s3-flood").open_files(4_096).start();
@@ -126,6 +129,7 @@ fn a_thousand_uploads_at_once_take_neither_all_memory_nor_all_files() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn uploads_leave_space_on_the_disk_and_are_refused_before_their_body() {
     need_python!();
     if !can_mount() {
@@ -138,6 +142,7 @@ fn uploads_leave_space_on_the_disk_and_are_refused_before_their_body() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn an_upload_and_a_download_go_on_when_a_node_with_their_chunk_dies() {
     need_python!();
     let mut cluster = Cluster::start("s3-transfer-kill", &["a", "b", "c", "d"]);
@@ -178,6 +183,7 @@ fn an_upload_and_a_download_go_on_when_a_node_with_their_chunk_dies() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn verify_and_status_report_the_damaged_chunk_of_a_single_node() {
     need_python!();
     let mut node = Server::start("s3-verify");
@@ -196,6 +202,7 @@ fn verify_and_status_report_the_damaged_chunk_of_a_single_node() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn lost_and_damaged_chunks_are_replaced_from_other_nodes() {
     need_python!();
     let mut cluster = Cluster::plan("s3-repair", &["a", "b", "c"]);
@@ -219,6 +226,7 @@ fn lost_and_damaged_chunks_are_replaced_from_other_nodes() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_repaired_chunk_reaches_the_backup_and_the_last_node_keeps_a_good_copy() {
     need_python!();
     let mut cluster = Cluster::start("s3-shrink", &["a", "b"]);
@@ -243,6 +251,7 @@ fn a_repaired_chunk_reaches_the_backup_and_the_last_node_keeps_a_good_copy() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn each_key_has_one_winner_during_kills_and_partitions() {
     need_python!();
     let mut cluster = Cluster::start("s3-race", &["a", "b", "c"]);
@@ -269,6 +278,7 @@ fn each_key_has_one_winner_during_kills_and_partitions() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_snapshot_keeps_deleted_objects_and_a_new_data_key_reaches_the_chunks() {
     need_python!();
     let options = encryption::options("s3-snapshot").flags(&NO_RELEASE_DELAY);
@@ -290,6 +300,7 @@ fn a_snapshot_keeps_deleted_objects_and_a_new_data_key_reaches_the_chunks() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_point_after_a_rotation_has_the_chunks_with_the_new_data_key() {
     need_python!();
     let options = encryption::options("s3-rotation-backup");
@@ -312,6 +323,7 @@ fn a_point_after_a_rotation_has_the_chunks_with_the_new_data_key() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn one_store_keeps_its_backups_in_another() {
     need_python!();
     let environment = vec![

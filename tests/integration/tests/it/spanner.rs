@@ -23,6 +23,7 @@ fn run(server: &Server, name: &str, args: &[&str]) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_example_finds_its_earlier_rows_after_a_crash() {
     let mut server = Server::start("spanner-example");
     for plays in 1..=2 {
@@ -34,42 +35,50 @@ fn the_example_finds_its_earlier_rows_after_a_crash() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn rows_and_codes_are_those_of_the_emulator() {
     run(&Server::start("spanner-cases"), "spanner_cases.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_answers_to_googlesql_are_those_of_the_emulator() {
     run(&Server::start("spanner-googlesql"), "spanner_googlesql.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn sqlalchemy_creates_fills_and_reflects_its_tables() {
     run(&Server::start("spanner-sqlalchemy"), "spanner_sqlalchemy.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn data_leaves_in_partitions_and_change_streams() {
     let server = ServerOptions::new("spanner-bulk").config("[spanner]\nrow_deletion_interval_s = 1").start();
     run(&server, "spanner_bulk.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_python_client_uses_the_operations_and_bad_input_is_refused() {
     run(&Server::start("spanner-api"), "spanner_api.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn the_rest_api_has_all_methods() {
     run(&Server::start("spanner-rest"), "spanner_rest.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn results_are_exact_although_their_connection_is_cut() {
     run(&Server::start("spanner-streams"), "spanner_streams.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn every_call_needs_a_login_and_the_privileges_of_sql() {
     let server = ServerOptions::new("spanner-logins").requires_login().start();
     operate(&server, &["user", "add", ADMIN, "--superuser"]);
@@ -80,6 +89,7 @@ fn every_call_needs_a_login_and_the_privileges_of_sql() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_update_is_lost_or_repeated_while_each_of_three_nodes_is_killed() {
     let mut cluster = Cluster::start("spanner-three", &["a", "b", "c"]);
     let addresses = ["spanner", "postgresql"].map(|protocol| {

@@ -44,7 +44,14 @@ fn a_server_starts_on_an_empty_directory_and_prints_its_addresses() {
         server.listeners().values().map(|address| address.port()).collect();
     assert_eq!(ports.len(), open.len());
     let output = server.banner();
-    assert_eq!(output.lines().nth(2), Some(&*format!("console     http://{}/", server.http())), "{output}");
+    let is_debug = binary().ends_with("debug/holdfast");
+    let note = output.lines().nth(1).unwrap();
+    assert_eq!(note.contains("not optimized") && note.contains("--release"), is_debug, "{output}");
+    assert_eq!(
+        output.lines().nth(2 + usize::from(is_debug)),
+        Some(&*format!("console     http://{}/", server.http())),
+        "{output}"
+    );
     for (listener, address) in server.listeners() {
         let row = output.lines().find(|line| line.starts_with(listener.as_str()));
         assert!(
@@ -84,6 +91,7 @@ fn every_write_is_synced_before_it_is_acknowledged() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_server_stops_cleanly_on_signals_and_starts_again() {
     let mut server = Server::start("start-stop");
     for signal in ["TERM", "INT"] {
@@ -252,6 +260,7 @@ fn a_log_of_another_version_is_rejected_and_not_changed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_flipped_bit_in_the_log_is_reported_with_its_position() {
     let mut server = Server::start("start-damage");
     let mut connection = RawCqlConnection::open(server.cql());
@@ -309,6 +318,7 @@ fn wrong_flags_and_settings_are_rejected_by_name() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn sessions_also_expire_on_a_node_that_serves_no_zookeeper_clients() {
     let mut server = ServerOptions::new("no-zookeeper").flags(&["--set", "zookeeper.tick_ms=150"]).start();
     // The timeout of the session is 3 s.

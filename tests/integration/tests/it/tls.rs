@@ -48,6 +48,7 @@ fn create_bad_certificates(folder: &Path, authority: &Authority) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn kazoo_connects_with_and_without_tls_on_one_port() {
     need_python!();
     let (launch, authority) = launch("tls-both", "[zookeeper]\ntls = \"optional\"\n");
@@ -56,6 +57,7 @@ fn kazoo_connects_with_and_without_tls_on_one_port() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn kazoo_is_authenticated_by_its_certificate() {
     need_python!();
     let settings = "client_ca = \"ca.pem\"\n[zookeeper]\ntls = \"required\"\n";
@@ -78,6 +80,7 @@ fn kazoo_is_authenticated_by_its_certificate() {
 /// The server looks at the first byte of each connection to detect TLS. The server must release the buffer for this
 /// byte afterwards.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_idle_unencrypted_session_needs_little_memory_if_tls_is_optional() {
     let [optional, off] = ["optional", "off"].map(|tls| {
         let server = launch("tls-idle", &format!("[zookeeper]\ntls = \"{tls}\"\n")).0.start();
@@ -97,6 +100,7 @@ fn an_idle_unencrypted_session_needs_little_memory_if_tls_is_optional() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_cassandra_driver_and_an_http_client_connect_with_tls() {
     need_python!();
     let settings = "[cql]\ntls = \"required\"\n[http]\ntls = \"optional\"\n";
@@ -106,6 +110,7 @@ fn the_cassandra_driver_and_an_http_client_connect_with_tls() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate() {
     need_python!();
     let protocols = "[cql]\ntls = \"required\"\n[etcd]\ntls = \"required\"\n[kafka]\ntls = \"required\"\n";
@@ -124,6 +129,7 @@ fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate()
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_of_postgresql_ask_for_tls_and_log_in_with_a_password_or_a_certificate() {
     need_python!();
     let settings = "client_ca = \"ca.pem\"\nclient_auth = \"want\"\n[postgresql]\ntls = \"required\"\n";
@@ -134,12 +140,14 @@ fn clients_of_postgresql_ask_for_tls_and_log_in_with_a_password_or_a_certificate
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn boto3_uses_the_operations_with_tls() {
     need_python!();
     run(&launch("tls-s3", "[s3]\ntls = \"required\"\n").0.start(), "s3_objects.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn certificates_can_be_replaced_while_the_server_runs() {
     need_python!();
     let (launch, _) = launch("tls-reload", "[zookeeper]\ntls = \"optional\"\n");

@@ -42,6 +42,7 @@ const MIXED: Duration = Duration::from_secs(5);
 
 /// `cargo xtask upgrade` names the earlier build. Without it, both builds are the same.
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_cluster_under_load_gets_a_new_build_node_by_node() {
     need_python!();
     let earlier = env::var_os("HOLDFAST_EARLIER_BIN").map_or_else(binary, PathBuf::from);

@@ -36,6 +36,7 @@ fn flip(file: &Path, text: &str) -> usize {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_intact_directory_is_reported_and_not_changed() {
     let mut server = written("verify-sound");
     let log = server.data().join("log/00000001.seg");
@@ -64,6 +65,7 @@ fn the_directory_of_a_killed_server_is_intact() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn damage_in_the_log_is_reported_and_prevents_a_start() {
     let server = written("verify-log");
     let log = server.data().join("log/00000001.seg");
@@ -85,6 +87,7 @@ fn damage_in_the_log_is_reported_and_prevents_a_start() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_damaged_identity_file_is_reported_and_the_rest_is_checked() {
     let server = written("verify-identity");
     let identity = server.data().join("IDENTITY");
@@ -160,6 +163,7 @@ fn damaged(output: &str) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn damage_in_files_is_reported_and_fails_only_reads_of_these_files() {
     let mut server = in_files("verify-tree");
     let (code, output) = verify(server.data());
@@ -218,6 +222,7 @@ fn damage_in_files_is_reported_and_fails_only_reads_of_these_files() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_damaged_manifest_is_reported_prevents_a_start_and_hides_no_other_damage() {
     let server = in_files("verify-manifest");
     let files = tree_files(&server).len();

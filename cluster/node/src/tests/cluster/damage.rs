@@ -28,6 +28,7 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_damaged_state_is_detected_at_the_start_and_replaced() {
     for seed in 0..10 {
         let mut cluster = with_short_log(seed, 3, 3, None);
@@ -73,6 +74,7 @@ fn a_quiesced_group_wakes_up_for_a_damaged_replica() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_leader_that_finds_damage_while_it_sends_a_snapshot_steps_down() {
     let mut found = 0;
     for seed in 0..5 {
@@ -97,6 +99,7 @@ fn a_leader_that_finds_damage_while_it_sends_a_snapshot_steps_down() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_state_is_replaced_after_a_compaction_finds_damage() {
     let mut found = 0;
     for seed in 0..5 {

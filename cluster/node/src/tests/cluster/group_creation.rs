@@ -42,6 +42,7 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_missing_group_is_created_once_also_while_the_first_node_is_down() {
     for seed in 0..5 {
         let mut cluster = Cluster::upgraded(seed);

@@ -121,6 +121,7 @@ fn a_skip_needs_all_nodes() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn all_replicas_agree_after_a_power_cut_at_any_step_of_a_skip() {
     for steps in 0..36 {
         let (mut cluster, entry) = halted_cluster(steps, 3);

@@ -13,6 +13,7 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_survivor_keeps_uncommitted_entries_but_no_planned_members() {
     for seed in 0..20 {
         let mut cluster = Cluster::of(seed, 4, Members::of((1..=3).map(NodeId)));

@@ -72,6 +72,7 @@ fn trees(node: &ManualNode) -> Vec<u64> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_log_is_truncated_and_a_lagging_replica_catches_up() {
     for seed in 0..5 {
         let mut cluster = with_short_log(seed, 3, 3, None);
@@ -199,6 +200,7 @@ fn program(seed: u64, injected_bug: Option<InjectedBug>) -> u64 {
 const PROGRAMS: u64 = 40;
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn all_nodes_reach_the_same_state_despite_faults() {
     let workers = cores().min(4) as u64;
     let work = move |worker: u64| {
@@ -299,6 +301,7 @@ fn start_alone(cluster: &Cluster, id: u64, disk: Disk, seed: u64) -> Result<(u64
 /// replica must have either its old state or the new one, never a mixture. To check this, the test compares the state
 /// with the leader's state at the same applied index.
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_power_cut_leaves_the_old_state_or_the_new_one() {
     let mut counts = [0; 2];
     for seed in 0..3 {

@@ -71,6 +71,7 @@ fn a_batch_reaches_all_owners_and_leaves_no_record() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_batch_is_written_completely_or_not_at_all_whenever_its_coordinator_dies() {
     for (size, factor) in [(3, 1), (5, 3)] {
         let (mut cluster, table) = Cluster::with_table(2, size, factor);

@@ -39,6 +39,7 @@ fn kept_deletions(early_deletions: u64) -> [usize; 3] {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn many_deletions_are_purged_before_the_next_regular_session() {
     assert_eq!(kept_deletions(3), [0; 3]);
     assert_eq!(kept_deletions(1_000), [5; 3], "too few deletions wait");

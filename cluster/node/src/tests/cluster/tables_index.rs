@@ -87,6 +87,7 @@ fn an_index_is_ready_when_each_owner_has_added_the_entries_of_its_rows() {
 
 /// Acceptors have the write on disk before the index exists, but apply it only after the index was built.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_interrupted_conditional_write_that_is_older_than_the_index_gets_an_entry() {
     let mut completed = 0;
     for steps in 0..16 {

@@ -93,6 +93,7 @@ pub(super) fn begin_creation(
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_counter_is_linearizable_when_three_nodes_count_at_once() {
     for seed in 0..5 {
         let mut counter = Counter::new(seed, 3, 3);
@@ -123,6 +124,7 @@ fn a_counter_is_linearizable_when_three_nodes_count_at_once() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_write_of_a_node_that_dies_happens_completely_or_not_at_all() {
     for steps in 0..16 {
         let mut counter = Counter::new(steps, 3, 3);
@@ -146,6 +148,7 @@ fn the_write_of_a_node_that_dies_happens_completely_or_not_at_all() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_that_does_not_store_a_partition_can_propose() {
     for seed in 0..3 {
         let mut counter = Counter::new(seed, 5, 3);

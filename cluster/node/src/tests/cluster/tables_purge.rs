@@ -55,6 +55,7 @@ pub(super) fn deletion(row: Mutation) -> Mutation {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn deletions_are_purged_as_soon_as_all_owners_have_them() {
     let (mut cluster, table) = Cluster::with_table(1, 3, 3);
     purge_soon(&mut cluster);
@@ -185,6 +186,7 @@ fn count_after_purge(injected_bug: Option<InjectedBug>) -> u64 {
 
 /// An acceptor that has missed a commit gets it from the next proposer. Years may have passed in between.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_old_conditional_write_does_not_bring_back_what_was_deleted() {
     assert_eq!(count_after_purge(None), 0);
     let found = count_after_purge(Some(InjectedBug::OldCommitRepeated));

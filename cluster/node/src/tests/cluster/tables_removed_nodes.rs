@@ -107,6 +107,7 @@ fn removed_node_has_a_purged_row(injected_bug: Option<InjectedBug>) -> bool {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_removed_node_does_not_bring_back_what_was_deleted() {
     must_find(&[InjectedBug::OldRowsHandedOver], removed_node_has_a_purged_row);
 }

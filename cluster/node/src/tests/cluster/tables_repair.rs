@@ -94,6 +94,7 @@ fn owners_that_differ_become_equal_without_hints() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_absent_owner_does_not_prevent_the_others_from_becoming_equal() {
     for dead in 1..=3 {
         let (mut cluster, table) = start(2);

@@ -153,6 +153,7 @@ fn the_replication_factor_determines_the_number_of_copies() {
 
 /// Node 1 leads the catalog. Node 4 joins, and the others are old owners.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn rows_move_although_a_node_crashes_meanwhile() {
     for (victim, removes_rows) in [(1, false), (2, false), (4, false), (2, true)] {
         let (mut cluster, table) = start(4, 3, 3, settings());

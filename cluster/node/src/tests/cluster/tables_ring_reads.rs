@@ -132,6 +132,7 @@ pub(super) fn has_unfinished_write(cluster: &mut Cluster, id: u64, table: TableI
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_settled_partition_has_no_unfinished_write() {
     let mut unfinished = 0;
     for steps in 0..20 {

@@ -115,6 +115,7 @@ impl Cluster {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_idle_partition_gets_a_new_leader_and_returns_to_the_preferred_one() {
     let mut fast = 0;
     for seed in 0..10 {
@@ -256,6 +257,7 @@ fn a_damaged_run_is_repaired_from_another_replica() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn entries_without_a_majority_survive_although_the_wal_shrinks() {
     let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
     cluster.append(0..1);

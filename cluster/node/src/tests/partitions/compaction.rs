@@ -79,6 +79,7 @@ impl TestNode {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_power_cut_during_compaction_changes_the_last_value_of_no_key() {
     let ((disk, sim), random, mut written) = (Disk::simulated(1), Entropy::seeded(1), Vec::new());
     let mut node = TestNode::start(&disk).unwrap();

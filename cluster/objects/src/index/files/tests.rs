@@ -114,6 +114,7 @@ impl Fixture {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn random_changes_keep_the_bytes_of_all_files_and_leave_no_records() {
     runtime::simulation::run(async {
         for seed in 0..4 {

@@ -70,6 +70,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn an_encrypted_file_has_the_same_content_as_a_plain_one(len in 0..3_000_u64, accesses in accesses()) {
         let (_, _, disk) = encrypted_directory();
         let plain = Disk::in_memory().create("file", len).unwrap();

@@ -130,6 +130,7 @@ fn a_handshake_may_arrive_byte_by_byte() {
 /// Tests that the server acknowledges the end of the handshake immediately. Most clients, except Java's, use Nagle's
 /// algorithm: they send their first request only after this acknowledgement, which the kernel may delay by 40 ms.
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn the_end_of_a_handshake_is_acknowledged_at_once() {
     let tls_server = start_tls_server("prompt", ServerOptions::default());
     let mut took: Vec<_> = (0..31)
@@ -321,6 +322,7 @@ fn an_invalid_tls_record_gets_an_alert() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_endless_handshake_is_closed_and_frees_its_permit() {
     let limits =
         ConnectionLimits { login_timeout_ms: 3_000, max_tls_handshakes: 2, ..ConnectionLimits::default() };

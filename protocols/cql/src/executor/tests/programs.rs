@@ -184,6 +184,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(250))]
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn programs_have_the_outcomes_of_a_plain_model(
         schema in schema(),
         // In a pause of more than an hour, hints in indexes become so old that they are removed.
@@ -227,6 +228,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(12))]
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn programs_have_the_same_outcomes_over_a_node_that_restarts(
         schema in schema(),
         before in vec(step(), 10..40),

@@ -179,6 +179,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --more"]
     fn deep_and_long_values_are_bounded() {
         let deep = shown(&("[".repeat(100_000) + &"]".repeat(100_000)));
         assert_eq!(deep, format!("ArrayList {}...{}", "[".repeat(17), "]".repeat(17)));

@@ -29,6 +29,7 @@ fn send(group: &mut ConsumerGroup, beat: Heartbeat, now: Now) -> Result<Progress
 
 /// Members come and go, answers are lost, the topic grows, and the coordinator changes.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn no_partition_has_two_users_and_all_get_one_in_the_end() {
     for seed in 0..200 {
         let (random, mut group) = (Entropy::seeded(seed), ConsumerGroup::new(0, [].into(), 0));

@@ -289,6 +289,7 @@ fn a_tree_ten_times_the_cache_limit_works_with_bounded_memory() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_deep_tree_neither_overflows_the_stack_nor_loses_a_node() {
     let mut nodes = vec![String::new()];
     for depth in 0..3000 {

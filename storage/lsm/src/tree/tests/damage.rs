@@ -108,6 +108,7 @@ fn run(seed: u64) -> Result<Tally, Violation> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn a_flipped_bit_is_found_and_causes_no_wrong_answer() {
     let tally = super::power_cut::on_all_cores(FORESTS, run);
     println!(

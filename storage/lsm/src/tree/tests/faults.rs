@@ -147,6 +147,7 @@ fn run(seed: u64) -> Result<Tally, Violation> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn every_disk_fault_is_reported_and_loses_nothing() {
     let tally = on_all_cores(PROGRAMS, run);
     let sites = SITES.lock();
@@ -205,6 +206,7 @@ fn run_on_a_bad_disk(seed: u64) -> Result<Tally, Violation> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn occasional_read_errors_are_reported_and_do_not_stop_writes() {
     let tally = on_all_cores(10 * PROGRAMS, run_on_a_bad_disk);
     println!("{} reads failed", tally.failures);
@@ -272,6 +274,7 @@ fn run_bulk_with_fault(seed: u64, fault: &DiskFault) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long models"]
 fn ingestions_and_staged_trees_are_complete_or_absent_after_any_fault() {
     let (disk, sim) = Disk::simulated(1);
     sim.record_operations();

@@ -73,7 +73,7 @@ fn write(compression: Compression, block_bytes: usize) -> Disk {
 
 /// Writes the fixtures of a new format version. Do not run this function for a released version.
 #[test]
-#[ignore = "replaces the fixtures"]
+#[ignore = "not a test: replaces the fixtures"]
 fn record() {
     for (name, fixture) in [("plain", PLAIN), ("lz4", LZ4), ("zstd", ZSTD)] {
         let disk = write(fixture.compression, fixture.block_bytes);

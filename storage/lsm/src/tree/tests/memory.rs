@@ -62,6 +62,7 @@ fn key(n: u64) -> Bytes {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn estimated_memtable_memory_is_close_to_allocated_memory() {
     check("values of 8 bytes", (0..30_000).map(|n| (key(n), Some(8))));
     check("values of 100 bytes", (0..30_000).map(|n| (key(n), Some(100))));

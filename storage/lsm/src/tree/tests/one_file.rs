@@ -84,6 +84,7 @@ const ACCESSES: [AccessMode; 3] =
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn every_way_of_reading_an_sst_returns_its_entries(
         settings in settings(),
         entries in prop::collection::btree_map((key(), (1u64..9).prop_map(Reverse)), value(), 0..120),
@@ -120,6 +121,7 @@ proptest! {
     }
 
     #[test]
+    #[ignore = "cargo xtask test --long models"]
     fn range_tombstones_of_an_sst_are_found_without_reading_all_of_them(
         settings in settings(),
         deletions in prop::collection::vec(

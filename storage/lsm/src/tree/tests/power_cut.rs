@@ -12,7 +12,7 @@ use super::{
 };
 use crate::tree::{LsmStore, TreeSettings, WriteBatch, encode_cell, settings::InjectedBug};
 
-/// Number of programs that CI runs.
+/// Number of programs that the long test runs.
 pub(super) const PROGRAMS: u64 = 1_000;
 
 /// Returns the number of actions in a program.
@@ -86,6 +86,12 @@ fn check(memory: &Memory, disk: &Disk, program: &Program) -> Result<(), Violatio
 }
 
 #[test]
+fn the_first_programs_lose_nothing_when_the_power_fails() {
+    assert!(on_all_cores(20, |seed| run(seed, steps(seed), None)).cuts > 0);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long models"]
 fn nothing_is_lost_when_the_power_fails_at_any_time() {
     let tally = on_all_cores(PROGRAMS, |seed| run(seed, steps(seed), None));
     println!("{PROGRAMS} programs: {tally:?}");
@@ -96,6 +102,7 @@ fn nothing_is_lost_when_the_power_fails_at_any_time() {
 /// After a failed sync, a new process may see data that a power cut would still remove. But once the store is open, a
 /// node may truncate the WAL up to the flushed LSN. So opening the store must make this data durable.
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn data_seen_when_opening_a_store_survives_a_power_cut() {
     let mut total = 0;
     for (seed, nth) in (0..20).flat_map(|seed| (1..4).map(move |nth| (seed, nth))) {

@@ -674,7 +674,7 @@ impl Program {
     }
 }
 
-/// Number of programs that CI runs.
+/// Number of programs that the long test runs.
 pub(super) const PROGRAMS: u64 = 20_000;
 
 /// Returns the number of actions in a program.
@@ -683,6 +683,13 @@ pub(super) fn steps(seed: u64) -> u64 {
 }
 
 #[test]
+fn the_first_programs_agree_with_the_model() {
+    let tally = super::power_cut::on_all_cores(100, |seed| run(seed, steps(seed), None));
+    assert!(tally.reopened > 0 && tally.files > 0, "{tally:?}");
+}
+
+#[test]
+#[ignore = "cargo xtask test --long models"]
 fn lsm_store_agrees_with_the_model() {
     // Most programs are short, so that many different ones are tried. Some are long enough to create several levels.
     let tally = super::power_cut::on_all_cores(PROGRAMS, |seed| run(seed, steps(seed), None));

@@ -8,7 +8,7 @@ use std::{
 
 use super::{assert_complete, source};
 use crate::harness::{
-    Server,
+    Server, assert_in_time,
     raw_cql::{
         AUTH_RESPONSE, BATCH, EXECUTE, Frame, OPTIONS, PREPARE, PROTOCOL_ERROR, REGISTER, RawCqlConnection,
         STARTUP, SUPPORTED, UNAUTHORIZED, frame, query,
@@ -214,7 +214,7 @@ fn a_dropped_user_can_do_nothing_and_is_disconnected() {
         && let Ok(answer) = walk.ann.recv()
     {
         assert_unauthorized(&answer, &format!("opcode {}", request[4]));
-        assert!(dropped.elapsed() < Duration::from_secs(5), "the connection is still open");
+        assert_in_time("the connection is closed", dropped, Duration::from_secs(5));
         std::thread::sleep(Duration::from_millis(10));
     }
     let refused = RawCqlConnection::log_in(walk.server.cql(), "ann", PASSWORD);

@@ -10,7 +10,7 @@ use zookeeper::script::requests;
 
 use super::{assert_complete, source};
 use crate::harness::{
-    Server,
+    Server, assert_in_time,
     raw_zookeeper::{RawZooKeeperConnection, opcode},
     users::{ADMIN, PASSWORD, operate},
 };
@@ -139,7 +139,7 @@ fn assert_is_disconnected(client: &mut RawZooKeeperConnection) {
     let (opcode, record) = encode("get PATH", "/mine");
     while let Ok((code, _)) = client.call(3, opcode, &record) {
         assert!([NO_AUTH, NOT_LOGGED_IN].contains(&code), "{code}");
-        assert!(revoked.elapsed() < REVOCATION_LIMIT, "the connection is still open");
+        assert_in_time("the connection is closed", revoked, REVOCATION_LIMIT);
         std::thread::sleep(Duration::from_millis(10));
     }
 }

@@ -61,6 +61,7 @@ fn check_resumed(mut node: Server, target: &BackupTarget, end: i32) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn backups_resume_after_the_bucket_was_down() {
     let Some(mut minio) = S3Server::minio() else { return };
     let target = BackupTarget::bucket(&minio, "down");
@@ -83,6 +84,7 @@ fn backups_resume_after_the_bucket_was_down() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn backups_resume_after_the_bucket_has_hung() {
     let Some(minio) = S3Server::minio() else { return };
     let target = BackupTarget::bucket(&minio, "hung");
@@ -95,6 +97,7 @@ fn backups_resume_after_the_bucket_has_hung() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn wrong_credentials_are_reported_and_never_shown() {
     let Some(minio) = S3Server::minio() else { return };
     let target = BackupTarget::bucket(&minio, "credentials");

@@ -41,6 +41,7 @@ fn damage(pieces: &Path, name: &str, offset: usize) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_damaged_block_is_refused_and_accepting_the_loss_restores_the_other_rows() {
     let mut node = encryption::options("backup-bad-block").start();
     let value = |id: usize| format!("row {id} ").repeat(3_000);
@@ -93,6 +94,7 @@ fn a_damaged_block_is_refused_and_accepting_the_loss_restores_the_other_rows() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_merge_that_fails_leaves_nothing_behind() {
     let scratch = TestDir::new("backup-bad-merge");
     let (folder, data) = (scratch.path().join("target"), scratch.path().join("data"));

@@ -71,6 +71,7 @@ fn flip_a_bit(file: &Path) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn damaged_missing_and_foreign_files_are_named() {
     let (saved, foreign) = (Saved::new("backup-damage"), Saved::new("backup-foreign"));
     let check = |file: &str, fault: &str, change: &dyn Fn(&Path)| {
@@ -106,6 +107,7 @@ fn damaged_missing_and_foreign_files_are_named() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_restore_with_wrong_options_changes_nothing() {
     let saved = Saved::new("backup-options");
     let (scratch, settings) = (saved.node.scratch(), settings_of(&saved.node));
@@ -136,6 +138,7 @@ fn a_restore_with_wrong_options_changes_nothing() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn an_interrupted_restore_starts_over() {
     let saved = Saved::new("backup-interrupted");
     let settings = settings_of(&saved.node);
@@ -156,6 +159,7 @@ fn an_interrupted_restore_starts_over() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn secrets_in_refused_urls_reach_no_log_and_no_error() {
     let node = ServerOptions::new("backup-urls").requires_login().start();
     let mut said = String::new();
@@ -189,6 +193,7 @@ fn secrets_in_refused_urls_reach_no_log_and_no_error() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn unfit_targets_are_refused() {
     let foreign = Saved::new("backup-target-foreign");
     let node = Server::start("backup-target");

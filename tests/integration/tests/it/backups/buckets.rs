@@ -10,6 +10,7 @@ use crate::harness::{SeededRng, http, s3::S3Server};
 const PIECE_BYTES: u64 = 16 << 20;
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn moto_stores_objects_and_its_failures_are_explained() {
     let Some(mut server) = S3Server::moto() else { return };
     check_objects(&server).await;
@@ -25,6 +26,7 @@ async fn moto_stores_objects_and_its_failures_are_explained() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn minio_stores_objects_and_its_failures_are_explained() {
     let Some(mut server) = S3Server::minio() else { return };
     check_objects(&server).await;

@@ -58,6 +58,7 @@ fn restore(old: &Cluster, target: &BackupTarget, point: &UploadedPoint) -> Vec<S
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn each_point_is_from_one_moment_although_nodes_fail() {
     need_python!();
     let scratch = TestDir::new("backup-cluster");
@@ -109,6 +110,7 @@ fn each_point_is_from_one_moment_although_nodes_fail() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn old_and_new_nodes_reject_each_other() {
     let scratch = TestDir::new("backup-rejection");
     let target = BackupTarget::directory(&scratch.path().join("target"));
@@ -146,6 +148,7 @@ fn old_and_new_nodes_reject_each_other() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_restored_node_that_continues_alone_jumps_ahead_of_the_old_cluster() {
     let scratch = TestDir::new("backup-alone");
     let target = BackupTarget::directory(&scratch.path().join("target"));

@@ -55,6 +55,7 @@ fn check_early(output: &Output, code: i32, expected: &str) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_dropped_keyspace_returns_under_another_name() {
     need_python!();
     let backups = Backups { test_dir: TestDir::new("backup-keyspace") };

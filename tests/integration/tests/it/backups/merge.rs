@@ -21,6 +21,7 @@ fn wait_until_healthy(node: &Server) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn one_node_has_all_data_of_three_encrypted_nodes_in_two_regions() {
     need_python!();
     let scratch = TestDir::new("merge-all");
@@ -62,6 +63,7 @@ fn one_node_has_all_data_of_three_encrypted_nodes_in_two_regions() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn one_node_gets_the_writes_that_it_has_missed_although_another_node_was_down() {
     need_python!();
     let scratch = TestDir::new("merge-down");

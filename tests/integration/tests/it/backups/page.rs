@@ -94,6 +94,7 @@ fn check_orders(node: &Server, keyspace: &str) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn the_commands_of_the_page_for_an_emergency_work() {
     let page = fs::read_to_string(root().join("docs/backup.md")).unwrap();
     let blocks: Vec<_> =

@@ -19,6 +19,7 @@ fn post_start(node: &Server, body: &Value) -> (u16, String) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn options_that_are_not_given_stay() {
     let mut node = Server::start("backup-repeated");
     let target = BackupTarget::directory(&node.scratch().join("target"));
@@ -41,6 +42,7 @@ fn options_that_are_not_given_stay() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_change_that_deletes_points_needs_consent() {
     let node = Server::start("backup-consent");
     let [target, other] = ["target", "other"].map(|name| BackupTarget::directory(&node.scratch().join(name)));

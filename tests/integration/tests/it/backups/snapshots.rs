@@ -26,6 +26,7 @@ fn listed_names(node: &Server) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_fork_has_what_was_written_before_its_snapshot_and_is_independent() {
     need_python!();
     let mut original = ServerOptions::new("snapshot-original").small_files().start();
@@ -60,6 +61,7 @@ fn a_fork_has_what_was_written_before_its_snapshot_and_is_independent() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn wrong_names_and_directories_are_refused() {
     let node = Server::start("snapshot-refusals");
     check_exit(&snapshot(&node, &["save", "first"]), 0, "saved");
@@ -90,6 +92,7 @@ fn wrong_names_and_directories_are_refused() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_cluster_of_several_nodes_saves_no_snapshot() {
     let cluster = Cluster::start("snapshot-cluster", &["a", "b"]);
     for node in &cluster.nodes {
@@ -99,6 +102,7 @@ fn a_cluster_of_several_nodes_saves_no_snapshot() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn a_snapshot_outlasts_the_data_key_with_which_it_was_saved() {
     let node = encryption::start_encrypted("snapshot-encrypted");
     encryption::write(&node, 0..60);

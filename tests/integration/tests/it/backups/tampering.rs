@@ -33,6 +33,7 @@ fn check_refused(target: &BackupTarget, at: &str, flags: &[&str], expected: &str
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_list_cannot_be_changed_without_the_master_key() {
     let mut node = encryption::start_encrypted("backup-forged");
     let target = BackupTarget::directory(&node.scratch().join("target"));
@@ -62,6 +63,7 @@ fn a_list_cannot_be_changed_without_the_master_key() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_plaintext_backup_is_refused_if_a_master_key_is_set() {
     let node = Server::start("backup-swapped");
     let target = BackupTarget::directory(&node.scratch().join("target"));
@@ -73,6 +75,7 @@ fn a_plaintext_backup_is_refused_if_a_master_key_is_set() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn points_that_have_lost_their_lists_are_named() {
     let node = encryption::start_encrypted("backup-lost");
     let target = BackupTarget::directory(&node.scratch().join("target"));

@@ -15,6 +15,7 @@ fn passes(name: &str, mut command: Command) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_java_driver_works_with_each_protocol_version_and_compression() {
     let Some(jars) = java::jars() else { return };
     let mut command = java::java(&jars);
@@ -23,6 +24,7 @@ fn the_java_driver_works_with_each_protocol_version_and_compression() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_node_driver_works() {
     let clients = optional_clients("node", "--version", "HOLDFAST_NODE", "target/node/node_modules");
     let Some(modules) = clients else { return };
@@ -32,6 +34,7 @@ fn the_node_driver_works() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_go_driver_works_with_each_protocol_version() {
     let folder = TestDir::new("go-program");
     let Some(command) = go::compile("tests/integration/go", &folder) else { return };

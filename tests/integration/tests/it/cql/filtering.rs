@@ -11,6 +11,7 @@ fn filtering(rule: &str, server: &Server) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn by_default_the_result_is_complete_and_has_a_warning() {
     need_python!();
     filtering("bounded", &Server::start("filtering-default"));
@@ -26,6 +27,7 @@ fn the_strict_setting_rejects_as_cassandra_does() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_strict_setting_works_in_a_settings_file() {
     need_python!();
     filtering(
@@ -35,6 +37,7 @@ fn the_strict_setting_works_in_a_settings_file() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_query_over_the_limits_is_rejected_without_a_partial_result() {
     need_python!();
     let flags = ["--set", "cql.filtering_rows=150"];
@@ -42,6 +45,7 @@ fn a_query_over_the_limits_is_rejected_without_a_partial_result() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_permissive_setting_ignores_the_limits() {
     need_python!();
     let flags = ["--set", "cql.filtering=permissive", "--set", "cql.filtering_rows=150"];
@@ -49,6 +53,7 @@ fn the_permissive_setting_ignores_the_limits() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn three_replicas_on_one_node_give_a_warning_and_count_as_one_alive() {
     need_python!();
     let server = Server::start("consistency");

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use crate::{
     cql::rust::{run, session},
     harness::{
-        Program, Server,
+        Program, Server, assert_in_time,
         cluster::{Cluster, LIMIT},
         eventually, java,
         ports::free_address,
@@ -50,6 +50,7 @@ fn expect_status(connection: &mut RawCqlConnection, status: &str, address: Socke
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn clients_learn_that_a_node_stops_while_it_still_serves_them() {
     let mut cluster = Cluster::start("node-events", &["a", "b", "c"]);
     let [node, other, ..] = &mut cluster.nodes[..] else { panic!("there are three nodes") };
@@ -82,6 +83,7 @@ fn restart_in_turn(cluster: &mut Cluster, mut clients: Program) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_request_fails_when_all_nodes_are_restarted_in_turn() {
     need_python!();
     let mut cluster = Cluster::start("node-restarts", &["a", "b", "c"]);
@@ -90,6 +92,7 @@ fn no_request_fails_when_all_nodes_are_restarted_in_turn() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_request_of_the_java_driver_fails_when_all_nodes_are_restarted_in_turn() {
     let Some(jars) = java::jars() else { return };
     let mut cluster = Cluster::start("node-restarts-java", &["a", "b", "c"]);
@@ -118,6 +121,7 @@ async fn use_rows(cql: Arc<Session>, first: i64, is_over: Arc<AtomicBool>) -> i6
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "cargo xtask test --long clusters"]
 async fn no_request_of_the_rust_driver_fails_when_all_nodes_are_restarted_in_turn() {
     let mut cluster = Cluster::plan("node-restarts-rust", &["a", "b", "c"]);
     // This driver expects that all nodes have the same port.
@@ -155,14 +159,14 @@ async fn no_request_of_the_rust_driver_fails_when_all_nodes_are_restarted_in_tur
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn a_node_without_a_majority_serves_reads_within_seconds() {
     let mut cluster = Cluster::start("node-alone", &["a", "b", "c"]);
     cluster.nodes.iter_mut().for_each(Server::kill);
     let began = Instant::now();
     cluster.nodes[0].restart();
     RawCqlConnection::open(cluster.nodes[0].cql()).must("SELECT key FROM system.local");
-    let took = began.elapsed();
-    assert!(took < Duration::from_secs(10), "the first answer came after {took:?}");
+    assert_in_time("the first answer", began, Duration::from_secs(10));
     cluster.nodes[1..].iter_mut().for_each(Server::restart);
     cluster.settle();
 }

@@ -19,18 +19,21 @@ fn every_native_type_is_stored_unchanged_and_sorted_correctly() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn timestamps_expiry_and_slices_work_as_in_cassandra() {
     need_python!();
     passes("cql-rows", "cql_rows.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn results_of_several_pages_are_complete() {
     need_python!();
     passes("cql-paging", "cql_paging.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn prepared_statements_survive_a_restart() {
     need_python!();
     let mut server = Server::start("cql-prepared");
@@ -43,48 +46,56 @@ fn prepared_statements_survive_a_restart() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn prepared_statements_still_work_after_a_truncate() {
     need_python!();
     passes("cql-truncate", "cql_truncate.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn conditional_writes_report_whether_they_were_applied() {
     need_python!();
     passes("cql-conditions", "cql_conditions.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn no_increment_by_compare_and_set_is_lost() {
     need_python!();
     passes("cql-counters", "cql_counters.py", &["8", "25"]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_driver_parses_the_schema_and_learns_of_changes() {
     need_python!();
     passes("cql-schema", "cql_schema.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn collections_and_user_defined_types_are_python_values() {
     need_python!();
     passes("cql-collections", "cql_collections.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn batches_write_all_their_statements_or_none() {
     need_python!();
     passes("cql-batches", "cql_batches.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn prepared_statements_still_work_after_an_alter() {
     need_python!();
     passes("cql-alter", "cql_alter.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn no_concurrent_addition_to_a_counter_is_lost() {
     need_python!();
     passes("cql-counter-columns", "cql_counter_columns.py", &["8", "25"]);
@@ -97,24 +108,28 @@ fn the_drivers_object_mapper_creates_uses_and_changes_tables() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn texts_are_found_with_like() {
     need_python!();
     passes("cql-like", "cql_like.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn messages_are_compressed_if_the_driver_asks_for_it() {
     need_python!();
     passes("cql-compression", "cql_compression.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_driver_reads_traces_and_estimated_sizes_of_tables() {
     need_python!();
     passes("cql-tracing", "cql_tracing.py", &[]);
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_driver_reads_a_trace_through_every_node() {
     need_python!();
     let cluster = Cluster::start("cql-tracing-nodes", &["a", "b", "c"]);

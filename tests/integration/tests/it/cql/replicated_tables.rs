@@ -9,7 +9,7 @@ use crate::{
         cluster::{Cluster, LIMIT, tool},
         eventually,
         raw_cql::{ALL, Frame, ONE, QUORUM, READ_TIMEOUT, RawCqlConnection, UNAVAILABLE, WRITE_TIMEOUT},
-        signal,
+        signal, time_limit,
     },
     need_python,
 };
@@ -20,7 +20,7 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(20);
 const RECOVERY_LIMIT: Duration = Duration::from_secs(20);
 
 fn connect(node: &Server) -> RawCqlConnection {
-    RawCqlConnection::start(node.cql(), ANSWER_LIMIT).unwrap()
+    RawCqlConnection::start(node.cql(), time_limit(ANSWER_LIMIT)).unwrap()
 }
 
 /// Executes a statement. Returns the error code if too few replicas have answered; other errors fail the test.
@@ -90,6 +90,7 @@ pub(crate) fn wait_until_equal(cluster: &Cluster, limit: Duration) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_new_table_can_be_used_through_every_node_at_once() {
     let cluster = start("tables-new");
     for nth in 0..9 {
@@ -106,6 +107,7 @@ fn a_new_table_can_be_used_through_every_node_at_once() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_acknowledged_row_is_lost_when_nodes_are_killed() {
     need_python!();
     let mut cluster = start("tables-kills");
@@ -127,6 +129,7 @@ fn no_acknowledged_row_is_lost_when_nodes_are_killed() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_that_is_cut_off_serves_only_requests_that_need_one_replica() {
     let cluster = start_with_table("tables-cut");
     let [alone, others @ ..] = &cluster.nodes[..] else { panic!("there are three nodes") };
@@ -164,6 +167,7 @@ fn a_node_that_is_cut_off_serves_only_requests_that_need_one_replica() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_node_that_was_away_gets_what_it_has_missed() {
     let mut cluster = start_with_table("tables-away");
     for (victim, is_killed) in [(1, true), (2, false)] {

@@ -55,6 +55,7 @@ fn wait_for_owners(node: &Server, ids: &[u64]) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_request_of_a_driver_fails_when_rows_move_to_a_new_node_and_away_from_another() {
     need_python!();
     let mut cluster = start_three_of_four("ring-nodes");
@@ -83,6 +84,7 @@ fn no_request_of_a_driver_fails_when_rows_move_to_a_new_node_and_away_from_anoth
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_node_that_has_lost_its_disk_gets_its_rows_back() {
     let mut cluster = start("ring-lost-disk");
     let rows = RowLoad::start(&cluster, PAUSE);
@@ -98,6 +100,7 @@ fn a_node_that_has_lost_its_disk_gets_its_rows_back() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn the_replication_factor_of_a_table_changes_while_it_is_used() {
     let cluster = start("ring-factor");
     let rows = RowLoad::start(&cluster, PAUSE);
@@ -112,6 +115,7 @@ fn the_replication_factor_of_a_table_changes_while_it_is_used() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn no_row_is_lost_when_nodes_are_killed_while_rows_move() {
     let mut cluster = start_three_of_four("ring-kills");
     let rows = RowLoad::start(&cluster, PAUSE);

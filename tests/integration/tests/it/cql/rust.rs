@@ -150,6 +150,7 @@ async fn the_driver_reads_the_schema_and_the_token_ring() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn a_statement_prepared_before_a_restart_is_executed_after_it() {
     let mut server = Server::start("rust-prepared");
     let profile = ExecutionProfile::builder().consistency(Consistency::One).build();

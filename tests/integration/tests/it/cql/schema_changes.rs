@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::{
     cql::replicated_tables::{ask, create_keyspace, start, wait_until_healthy},
     harness::{
-        Server,
+        Server, assert_in_time,
         cluster::{Cluster, LIMIT},
         eventually,
         raw_cql::{ONE, OVERLOADED, RawCqlConnection},
@@ -39,6 +39,7 @@ fn change_without(missing: usize, cluster: &Cluster, table: &str) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn a_node_that_was_away_changes_the_schema_only_after_it_has_the_latest_one() {
     let cluster = start("schema-changes");
     let first = &cluster.nodes[0];
@@ -57,7 +58,7 @@ fn a_node_that_was_away_changes_the_schema_only_after_it_has_the_latest_one() {
     for statement in [create("cut"), add("cut"), "CREATE ROLE IF NOT EXISTS r".to_owned()] {
         let began = Instant::now();
         assert_eq!(change(&cluster.nodes[cut_off], &statement), Err(OVERLOADED), "{statement}");
-        assert!(began.elapsed() < ERROR_LIMIT, "{statement}: {:?}", began.elapsed());
+        assert_in_time(&statement, began, ERROR_LIMIT);
     }
     cluster.proxy_network.heal();
     let returned = &cluster.nodes[cut_off];

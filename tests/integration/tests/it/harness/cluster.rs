@@ -181,7 +181,7 @@ impl GroupView {
 /// Returns the groups in the view of a node. Returns `None` if the node does not answer, or if it does not know the
 /// replicas of every group yet.
 pub(crate) fn groups(http: SocketAddr) -> Option<Vec<GroupView>> {
-    let (_, body) = http::get(http, "/groups").ok()?;
+    let (_, body) = http::poll(http, "/groups").ok()?;
     let answer: serde_json::Value = serde_json::from_str(&body).ok()?;
     let ids = |ids: &serde_json::Value| -> Option<Vec<u64>> {
         ids.as_array()?.iter().map(serde_json::Value::as_u64).collect()

@@ -6,6 +6,11 @@ use std::{
     time::Duration,
 };
 
+use super::time_limit;
+
+/// Time limit for each response of a running server.
+const LIMIT: Duration = Duration::from_secs(5);
+
 /// Requests `path` and returns the status and body of the response.
 pub(crate) fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
     request(address, "GET", path, &[])
@@ -31,11 +36,25 @@ pub(crate) fn post_json(address: SocketAddr, path: &str, json: &str) -> io::Resu
 /// Works like [`request`], with a body. `headers` must contain its length.
 pub(crate) fn request_with_body(
     address: SocketAddr,
-    (method, path): (&str, &str),
+    method_and_path: (&str, &str),
     headers: &[(&str, &str)],
     body: &str,
 ) -> io::Result<(u16, String)> {
-    let limit = Duration::from_secs(5);
+    exchange(address, method_and_path, headers, body, time_limit(LIMIT))
+}
+
+/// Works like [`get`], but gives up soon, because the node may be paused. The caller asks again.
+pub(crate) fn poll(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
+    exchange(address, ("GET", path), &[], "", LIMIT)
+}
+
+fn exchange(
+    address: SocketAddr,
+    (method, path): (&str, &str),
+    headers: &[(&str, &str)],
+    body: &str,
+    limit: Duration,
+) -> io::Result<(u16, String)> {
     let mut stream = TcpStream::connect_timeout(&address, limit)?;
     stream.set_read_timeout(Some(limit))?;
     let headers: String = headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")).collect();

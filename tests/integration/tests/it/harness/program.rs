@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{Process, Server, TestDir, root, skip};
+use super::{Process, Server, TestDir, root, skip_outside_ci, time_limit};
 
 /// Default time limit for a program. It only ends a hang: beside other tests, a program can take ten times its own time.
 const LIMIT: Duration = Duration::from_secs(400);
@@ -28,9 +28,7 @@ pub(crate) fn interpreter_of(variable: &str, folder: &str) -> Option<PathBuf> {
     if python.exists() {
         return Some(python);
     }
-    let ci = std::env::var("CI").is_ok_and(|value| value == "true" || value == "1");
-    assert!(!ci, "there is no Python environment, which CI needs");
-    skip("no Python environment; `cargo xtask test it` creates it");
+    skip_outside_ci("no Python environment; `cargo xtask test` installs it, or `--more` for its tests");
     None
 }
 
@@ -136,6 +134,7 @@ impl Program {
 
     /// Returns the next line that the program prints.
     pub(crate) fn line(&mut self, within: Duration) -> String {
+        let within = time_limit(within);
         match self.lines.recv_timeout(within) {
             Ok(line) => {
                 self.seen.push(line.clone());
@@ -162,6 +161,7 @@ impl Program {
 
     /// Waits as [`Program::finish`] does, but at most for `limit`.
     pub(crate) fn finish_within(mut self, limit: Duration) -> Vec<String> {
+        let limit = time_limit(limit);
         let deadline = Instant::now() + limit;
         loop {
             match self.lines.recv_timeout(deadline.saturating_duration_since(Instant::now())) {

@@ -7,6 +7,8 @@ use std::{
     time::Duration,
 };
 
+use super::time_limit;
+
 pub(crate) const ERROR: u8 = 0x00;
 pub(crate) const STARTUP: u8 = 0x01;
 pub(crate) const READY: u8 = 0x02;
@@ -97,7 +99,7 @@ pub(crate) struct RawCqlConnection(pub(crate) TcpStream);
 impl RawCqlConnection {
     /// Connects and sends nothing.
     pub(crate) fn silent(address: SocketAddr) -> RawCqlConnection {
-        RawCqlConnection::connect(address, LIMIT).unwrap()
+        RawCqlConnection::connect(address, time_limit(LIMIT)).unwrap()
     }
 
     fn connect(address: SocketAddr, limit: Duration) -> io::Result<RawCqlConnection> {
@@ -110,7 +112,7 @@ impl RawCqlConnection {
 
     /// Connects and completes the STARTUP handshake.
     pub(crate) fn open(address: SocketAddr) -> RawCqlConnection {
-        RawCqlConnection::start(address, LIMIT).unwrap()
+        RawCqlConnection::start(address, time_limit(LIMIT)).unwrap()
     }
 
     /// Connects and completes the STARTUP handshake. `limit` applies to connecting and to every later read and write.

@@ -7,6 +7,8 @@ use std::{
     time::Duration,
 };
 
+use super::time_limit;
+
 /// Operation codes of the ZooKeeper protocol.
 pub(crate) mod opcode {
     pub(crate) const CREATE: i32 = 1;
@@ -35,7 +37,7 @@ pub(crate) struct RawZooKeeperConnection {
 impl RawZooKeeperConnection {
     /// Connects and sends nothing.
     pub(crate) fn silent(address: SocketAddr) -> TcpStream {
-        RawZooKeeperConnection::connect(address, LIMIT).unwrap()
+        RawZooKeeperConnection::connect(address, time_limit(LIMIT)).unwrap()
     }
 
     fn connect(address: SocketAddr, limit: Duration) -> io::Result<TcpStream> {
@@ -48,7 +50,7 @@ impl RawZooKeeperConnection {
 
     /// Connects and opens a session.
     pub(crate) fn open(address: SocketAddr) -> RawZooKeeperConnection {
-        RawZooKeeperConnection::start(address, LIMIT).unwrap()
+        RawZooKeeperConnection::start(address, time_limit(LIMIT)).unwrap()
     }
 
     /// Connects and opens a session. `limit` applies to connecting and to every later read and write.

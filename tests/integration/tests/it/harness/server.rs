@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use super::{Process, TestDir, ballast::Ballast, eventually, http, ports::free_address};
+use super::{
+    Process, TestDir, ballast::Ballast, binaries::built_with_tests, eventually, http, ports::free_address,
+    time_limit,
+};
 
 /// Time limit for a server to become ready, or to fail to start. The limit is far above what a server needs, because
 /// the machine may be busy compiling.
@@ -220,7 +223,7 @@ impl ServerOptions {
         let log = self.test_dir.path().join("refused.log");
         let _ = fs::remove_file(&log);
         let status = spawn(self.command(), &log)
-            .ends_within(START_LIMIT)
+            .ends_within(time_limit(START_LIMIT))
             .unwrap_or_else(|| panic!("the server was expected to fail, but it runs: {}", output_in(&log)));
         (status.code().expect("an exit, not a signal"), output_in(&log))
     }
@@ -360,15 +363,15 @@ impl Server {
     pub(crate) fn stop(&mut self, signal: &str) -> ExitStatus {
         let mut process = self.process.take().expect("running");
         process.signal(signal);
-        process.ends_within(STOP_LIMIT).unwrap_or_else(|| {
-            panic!("SIG{signal} did not stop the server within {STOP_LIMIT:?}:\n{}", self.said())
-        })
+        process
+            .ends_within(time_limit(STOP_LIMIT))
+            .unwrap_or_else(|| panic!("SIG{signal} did not stop the server in time:\n{}", self.said()))
     }
 
     /// Waits until the server ends by itself.
     pub(crate) fn wait_until_ended(&mut self) -> ExitStatus {
         let mut process = self.process.take().expect("running");
-        let ended = process.ends_within(START_LIMIT + STOP_LIMIT);
+        let ended = process.ends_within(time_limit(START_LIMIT + STOP_LIMIT));
         ended.unwrap_or_else(|| panic!("the server still runs:\n{}", self.said()))
     }
 
@@ -457,20 +460,9 @@ impl Drop for Server {
     }
 }
 
-/// Returns the path of the server's binary. `cargo xtask test` sets the path in a variable. Without the variable, the
-/// binary is expected next to this test program.
+/// Returns the path of the server's binary. `cargo xtask test` sets the path in a variable.
 pub(crate) fn binary() -> PathBuf {
     std::env::var_os("HOLDFAST_BIN").map_or_else(|| built_with_tests("holdfast"), PathBuf::from)
-}
-
-/// Returns the path of a binary that has the same build profile as this test program.
-fn built_with_tests(name: &str) -> PathBuf {
-    let mut path = std::env::current_exe().unwrap();
-    path.pop();
-    path.pop();
-    path.push(name);
-    assert!(path.exists(), "{} is not built: cargo xtask test it", path.display());
-    path
 }
 
 /// Returns a command that mounts a disk in memory at `data` and then runs its arguments. No other process sees the

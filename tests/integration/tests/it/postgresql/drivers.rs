@@ -26,6 +26,7 @@ fn passes(name: &str, mut command: Command) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn jdbc_works() {
     let Some(jars) = java::jars() else { return };
     let mut command = java::java(&jars);
@@ -34,6 +35,7 @@ fn jdbc_works() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn liquibase_migrates_and_hibernate_uses_the_tables() {
     let Some(jars) = java::hibernate_jars() else { return };
     let mut command = java::java(&jars);
@@ -43,6 +45,7 @@ fn liquibase_migrates_and_hibernate_uses_the_tables() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn node_postgres_works() {
     let clients = optional_clients("node", "--version", "HOLDFAST_NODE", "target/node/node_modules");
     let Some(modules) = clients else { return };
@@ -52,6 +55,7 @@ fn node_postgres_works() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn pgx_works() {
     let folder = TestDir::new("pgx-program");
     let Some(command) = go::compile("tests/integration/go/postgresql", &folder) else { return };
@@ -117,6 +121,7 @@ async fn savepoints_and_portals_work(client: &mut Client) {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn three_nodes_share_rows_locks_and_sequences() {
     let cluster = Cluster::start("tokio-postgres-three", &["a", "b", "c"]);
     let mut clients = Vec::new();

@@ -7,11 +7,13 @@ use crate::{
 };
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_transaction_reads_and_changes_keys_and_commits_only_if_they_still_stand() {
     passes("postgresql_etcd.py");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_client_that_was_paused_past_its_lease_writes_neither_order_nor_event() {
     need_python!();
     let server = Server::start("order");

@@ -7,6 +7,7 @@ use crate::{
 };
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn other_clients_see_all_of_a_large_transaction_or_nothing() {
     need_python!();
     let mut server = ServerOptions::new("large").large_files().start();
@@ -35,6 +36,7 @@ fn a_transaction_beyond_its_memory_changes_nothing() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_copies_of_large_values_count_for_their_statements() {
     const LIMIT_BYTES: u64 = 512 << 20;
     if !is_installed("psql") {

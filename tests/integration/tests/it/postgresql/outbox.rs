@@ -11,11 +11,13 @@ use crate::{
 };
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_consumer_gets_the_records_of_committed_transactions() {
     passes("postgresql_outbox.py");
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn records_wait_for_a_partition_that_is_down_and_delay_no_other() {
     need_python!();
     let mut cluster = Cluster::plan("outbox-waits", &["a", "b", "c"]);

@@ -34,6 +34,7 @@ pub(super) fn ranges_of(node: &Server, table: &str) -> Vec<(String, Vec<String>)
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn statements_work_over_the_ranges_of_one_node_and_after_its_crash() {
     need_python!();
     let mut server = ServerOptions::new("ranges").flags(&SMALL_RANGES).start();
@@ -74,6 +75,7 @@ INSERT INTO pgbench_history (bid, aid, delta) VALUES (1, :aid, :delta);
 END;";
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn pgbench_goes_on_while_three_nodes_become_five_and_lost_ranges_give_errors() {
     need_python!();
     if !is_installed("pgbench") || !is_installed("psql") {

@@ -20,6 +20,7 @@ fn open_files(server: &Server) -> Vec<PathBuf> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn large_results_stream_and_their_files_are_encrypted_and_gone_after_a_kill() {
     need_python!();
     let options = ServerOptions::new("postgresql-streams");

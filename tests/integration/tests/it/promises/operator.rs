@@ -221,6 +221,7 @@ fn check_rows(operator: &Operator, rows: &KnownRows) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn an_operator_grows_renews_and_shrinks_a_cluster_without_losing_anything() {
     need_python!();
     let (protocols, stop) = (selected_protocols(), Arc::new(AtomicBool::new(false)));
@@ -258,6 +259,7 @@ fn an_operator_grows_renews_and_shrinks_a_cluster_without_losing_anything() {
 
 /// Without rows and partitions, nothing but the Raft groups makes the operator wait.
 #[test]
+#[ignore = "cargo xtask test --long clusters"]
 fn the_first_node_may_lose_its_disk_as_soon_as_three_nodes_are_healthy() {
     need_python!();
     let mut protocols = selected_protocols();

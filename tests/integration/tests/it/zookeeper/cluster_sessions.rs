@@ -87,6 +87,7 @@ fn mode(address: SocketAddr) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn a_session_survives_its_node_and_expires_when_its_client_is_silent() {
     let mut cluster = Cluster::start("sessions", &["a", "b", "c"]);
     let addresses: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.zookeeper()).collect();

@@ -5,6 +5,7 @@
 use crate::harness::{Program, ServerOptions, java, root};
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn curators_recipes_work() {
     let Some(jars) = java::jars() else { return };
     let server = ServerOptions::new("curator").flags(&["--set", "zookeeper.expiry_check_ms=100"]).start();

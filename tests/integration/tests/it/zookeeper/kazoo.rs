@@ -17,6 +17,7 @@ fn every_operation_answers_as_zookeeper_does() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_recipes_work() {
     need_python!();
     let server = Server::start("zk-recipes");
@@ -36,6 +37,7 @@ fn ask(program: &mut Program, question: &str, answer: &str) -> String {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_silent_session_expires_and_its_ephemerals_with_it() {
     need_python!();
     let server = Server::start("zk-expiry");
@@ -56,6 +58,7 @@ fn a_silent_session_expires_and_its_ephemerals_with_it() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn heartbeats_alone_keep_an_idle_session() {
     need_python!();
     let server = Server::start("zk-pings");
@@ -68,6 +71,7 @@ fn heartbeats_alone_keep_an_idle_session() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn sessions_ephemerals_and_data_outlive_the_server() {
     need_python!();
     let mut server = Server::start("zk-restart");
@@ -93,6 +97,7 @@ fn sessions_ephemerals_and_data_outlive_the_server() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_session_whose_client_died_with_the_server_expires_after_the_restart() {
     need_python!();
     let mut server = Server::start("zk-both-die");

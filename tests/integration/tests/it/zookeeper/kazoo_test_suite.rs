@@ -31,6 +31,7 @@ const NODES: usize = 3;
 const TESTS: usize = 493;
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn kazoos_own_tests_pass_except_the_listed_ones() {
     need_python!();
     let listed = outcomes(include_str!("../../../python/kazoo_not_passing.tsv"));

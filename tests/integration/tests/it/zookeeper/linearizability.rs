@@ -23,7 +23,7 @@ use self::{
     client::{Client, LEFT, TestedTree},
     history::{ObservedZnode, Op, OpKind, OpOutcome},
 };
-use crate::harness::ServerOptions;
+use crate::harness::{ServerOptions, time_limit};
 
 const CLIENTS: u64 = 6;
 const ROUNDS: u32 = 7;
@@ -33,6 +33,7 @@ const LEFT_TIMEOUT: Duration = Duration::from_secs(4);
 const GONE_LIMIT: Duration = Duration::from_secs(30);
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_order_of_zxids_explains_all_answers_in_spite_of_crashes() {
     let rounds =
         std::env::var("HOLDFAST_WITNESS_ROUNDS").map_or(ROUNDS, |rounds| rounds.parse().expect("a number"));
@@ -104,7 +105,7 @@ fn wait_until_gone(tree: &Arc<TestedTree>, session: i64) -> Vec<Op> {
             break;
         }
         assert!(
-            began.elapsed() < GONE_LIMIT,
+            began.elapsed() < time_limit(GONE_LIMIT),
             "an ephemeral znode still exists, although its session was abandoned"
         );
         std::thread::sleep(Duration::from_millis(50));

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use crate::{
     example_programs::at_default_ports,
-    harness::{Program, Server, root},
+    harness::{Program, Server, assert_in_time, root},
     need_python,
 };
 
@@ -30,10 +30,11 @@ fn most_and_total(counter: Program) -> (u32, u32) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn two_processes_that_run_the_example_never_hold_the_lock_together() {
     need_python!();
     const ROUNDS: u32 = 10;
-    let (_turn, server) = at_default_ports("lock-fight");
+    let Some((_turn, server)) = at_default_ports("lock-fight") else { return };
     let (counter, socket, path) = counter(&server);
     let program = root().join("examples/lock.py");
     let args = [program.to_str().unwrap(), &ROUNDS.to_string()];
@@ -46,6 +47,7 @@ fn two_processes_that_run_the_example_never_hold_the_lock_together() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn three_competing_processes_hold_the_lock_one_at_a_time() {
     need_python!();
     const ROUNDS: u32 = 60;
@@ -61,6 +63,7 @@ fn three_competing_processes_hold_the_lock_one_at_a_time() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_lock_of_a_killed_holder_is_released_when_its_session_expires() {
     need_python!();
     const TIMEOUT: Duration = Duration::from_secs(4);
@@ -78,10 +81,11 @@ fn the_lock_of_a_killed_holder_is_released_when_its_session_expires() {
     // The holder sends a heartbeat after each third of the timeout, so the session expires at the earliest two thirds
     // of the timeout after the kill.
     assert!(released_after >= TIMEOUT * 2 / 3 - Duration::from_millis(200), "too early: {released_after:?}");
-    assert!(released_after <= TIMEOUT + Duration::from_secs(10), "too late: {released_after:?}");
+    assert_in_time("the lock is free", killed, TIMEOUT + Duration::from_secs(10));
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn the_next_client_gets_a_released_lock_at_once() {
     need_python!();
     let server = Server::start("lock-left");
@@ -93,10 +97,11 @@ fn the_next_client_gets_a_released_lock_at_once() {
     let left = Instant::now();
     holder.close_input();
     waiter.expect("holding", Duration::from_secs(15));
-    assert!(left.elapsed() < Duration::from_secs(15));
+    assert_in_time("the lock is free", left, Duration::from_secs(15));
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_lock_is_still_held_after_a_crash_and_restart_of_the_server() {
     need_python!();
     let mut server = Server::start("lock-restart");

@@ -44,6 +44,7 @@ fn watch_all(path: &str) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
 fn thousands_of_idle_sessions_need_little_memory_and_all_get_events() {
     need_python!();
     let server = Server::start("crowd");
@@ -90,6 +91,7 @@ const EVENTS: usize = 1_200;
 const BEHIND: usize = 50;
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn only_the_watcher_that_does_not_read_is_disconnected() {
     let mut server = Server::start("slow-reader");
     let long = format!("/{}", "n".repeat(LONG));
@@ -164,6 +166,7 @@ fn only_the_watcher_that_does_not_read_is_disconnected() {
 const OPERATIONS: i32 = 10_000;
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn a_multi_of_ten_thousand_operations_is_atomic_and_survives_a_crash() {
     let mut server = Server::start("long-multi");
     let mut connection = RawZooKeeperConnection::open(server.zookeeper());

@@ -46,6 +46,7 @@ async fn parents_are_created_and_a_chroot_is_put_before_every_path() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn every_create_mode_creates_its_kind_of_znode() {
     let server =
         ServerOptions::new("rust-zk-modes").flags(&["--set", "zookeeper.expiry_check_ms=100"]).start();
@@ -206,6 +207,7 @@ async fn locks_of_every_kind_are_handed_over_and_protect_writes() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn a_client_sees_the_states_of_its_session() {
     let mut server = Server::start("rust-zk-states");
     let address = server.zookeeper().to_string();

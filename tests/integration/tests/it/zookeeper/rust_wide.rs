@@ -121,6 +121,7 @@ async fn wait_until_reconnected(client: &Client) {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
 async fn containers_and_znodes_with_a_time_to_live_are_deleted_also_after_a_crash() {
     let mut server =
         ServerOptions::new("rust-zk-reaped").flags(&["--set", "zookeeper.expiry_check_ms=100"]).start();

@@ -119,6 +119,7 @@ fn round(
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn requests_in_flight_take_effect_before_the_session_moves_or_never() {
     let (_server, address) = match std::env::var("HOLDFAST_MOVES_AT") {
         Ok(address) => (None, address.parse().expect("an address")),

@@ -27,6 +27,7 @@ const LIMIT: Duration = Duration::from_secs(120);
 const MARK: &str = "Node does not exist: /end-of-";
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn zookeepers_shell_prints_the_same_as_with_zookeeper() {
     let Some(jars) = java::jars() else { return };
     if let Some(peer) = std::env::var_os("HOLDFAST_ZKCLI_TOLD_BY") {
