@@ -64,7 +64,7 @@ fn the_java_driver_logs_in() {
 async fn the_rust_driver_logs_in() {
     let server = Server::start_with_users("login-rust");
     let session = async |name: &str, password: &str| {
-        SessionBuilder::new().known_node_addr(server.cql()).user(name, password).build().await
+        Box::pin(SessionBuilder::new().known_node_addr(server.cql()).user(name, password).build()).await
     };
     let admin = session(ADMIN, PASSWORD).await.unwrap();
     keyspace(&admin, "shop").await;
@@ -78,7 +78,7 @@ async fn the_rust_driver_logs_in() {
         other => panic!("{other:?}"),
     }
     assert!(session("ann", "a c").await.is_err());
-    assert!(SessionBuilder::new().known_node_addr(server.cql()).build().await.is_err());
+    assert!(Box::pin(SessionBuilder::new().known_node_addr(server.cql()).build()).await.is_err());
 }
 
 #[test]

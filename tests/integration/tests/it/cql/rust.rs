@@ -11,7 +11,7 @@ use crate::harness::Server;
 
 /// Opens a session with the driver's default settings.
 pub(crate) async fn session(server: &Server) -> Session {
-    SessionBuilder::new().known_node_addr(server.cql()).build().await.unwrap()
+    Box::pin(SessionBuilder::new().known_node_addr(server.cql()).build()).await.unwrap()
 }
 
 /// Creates a keyspace with one replica, and uses it for the session.
@@ -154,12 +154,14 @@ async fn the_driver_reads_the_schema_and_the_token_ring() {
 async fn a_statement_prepared_before_a_restart_is_executed_after_it() {
     let mut server = Server::start("rust-prepared");
     let profile = ExecutionProfile::builder().consistency(Consistency::One).build();
-    let session = SessionBuilder::new()
-        .known_node_addr(server.cql())
-        .default_execution_profile_handle(profile.into_handle())
-        .build()
-        .await
-        .unwrap();
+    let session = Box::pin(
+        SessionBuilder::new()
+            .known_node_addr(server.cql())
+            .default_execution_profile_handle(profile.into_handle())
+            .build(),
+    )
+    .await
+    .unwrap();
     keyspace(&session, "kept").await;
     run(&session, "CREATE TABLE t (id int PRIMARY KEY, v text)").await;
     let insert = session.prepare("INSERT INTO t (id, v) VALUES (?, ?)").await.unwrap();
