@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use api::ReadTier;
 use bytes::Bytes;
 use core_types::ScanDirection;
+use futures_util::future::BoxFuture;
 use replicated_state::read_blocking;
 
 use crate::{
@@ -436,21 +437,23 @@ impl KvTransaction {
     ///
     /// # Errors
     /// After every error except `OutcomeUnknown`, the transaction has had no effect and never will.
-    pub async fn commit(mut self) -> Result<(), KvError> {
-        if self.has_changes() || self.footprint.request.is_some() {
-            let (link, footprint) = (&self.fetcher.link, &self.footprint);
-            if Committer::new(link, self.id, footprint, self.validated_at).commit().await? {
-                self.locks.on_commit();
+    pub fn commit(mut self) -> BoxFuture<'static, Result<(), KvError>> {
+        Box::pin(async move {
+            if self.has_changes() || self.footprint.request.is_some() {
+                let (link, footprint) = (&self.fetcher.link, &self.footprint);
+                if Committer::new(link, self.id, footprint, self.validated_at).commit().await? {
+                    self.locks.on_commit();
+                }
             }
-        }
-        if self.footprint.changes.position() > MAX_FREED_CHANGES {
-            let (store, footprint) = (self.fetcher.link.node.replica.store(), self.footprint);
-            drop(self.locks);
-            // Without a thread, this task frees them.
-            let _ = read_blocking(&store, move |_| drop(footprint)).await;
-        }
-        self.private.commit();
-        Ok(())
+            if self.footprint.changes.position() > MAX_FREED_CHANGES {
+                let (store, footprint) = (self.fetcher.link.node.replica.store(), self.footprint);
+                drop(self.locks);
+                // Without a thread, this task frees them.
+                let _ = read_blocking(&store, move |_| drop(footprint)).await;
+            }
+            self.private.commit();
+            Ok(())
+        })
     }
 
     /// Commits a transaction that has a [fence](crate::KvClient::decide), and returns its timestamp. The commit also puts the

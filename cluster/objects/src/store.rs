@@ -42,25 +42,27 @@ impl ObjectStore {
 
     /// Answers other nodes, repairs and moves chunks, and collects garbage, until the future is dropped. With `expires`,
     /// it also applies expiry rules. A second call returns at once.
-    pub async fn run(&self, expires: bool) {
-        let (context, jobs) = (&self.context, self.jobs.lock().take());
-        let Some(mut jobs) = jobs else { return };
-        context.host.rpc.register(ServiceId::Chunks, Arc::new(ChunkRequests(Arc::downgrade(context))));
-        let kv = context.local.kv.client(context.host.group.clone());
-        let mut work: Vec<BoxFuture<'_, ()>> = vec![
-            Box::pin(stream::poll_fn(move |it| jobs.poll_recv(it)).for_each_concurrent(None, |job| job)),
-            Box::pin(kv.run_background(|| false)),
-            Box::pin(repairer::run(context.clone())),
-            Box::pin(scrubber::run(context.clone())),
-            Box::pin(leader::move_volumes(context)),
-            Box::pin(leader::collect_garbage(context)),
-            Box::pin(leader::expire_leases(context)),
-            Box::pin(leader::remove_leftovers(context)),
-        ];
-        if expires {
-            work.push(Box::pin(leader::expire(context)));
-        }
-        join_all(work).await;
+    pub fn run(&self, expires: bool) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let (context, jobs) = (&self.context, self.jobs.lock().take());
+            let Some(mut jobs) = jobs else { return };
+            context.host.rpc.register(ServiceId::Chunks, Arc::new(ChunkRequests(Arc::downgrade(context))));
+            let kv = context.local.kv.client(context.host.group.clone());
+            let mut work: Vec<BoxFuture<'_, ()>> = vec![
+                Box::pin(stream::poll_fn(move |it| jobs.poll_recv(it)).for_each_concurrent(None, |job| job)),
+                Box::pin(kv.run_background(|| false)),
+                Box::pin(repairer::run(context.clone())),
+                Box::pin(scrubber::run(context.clone())),
+                Box::pin(leader::move_volumes(context)),
+                Box::pin(leader::collect_garbage(context)),
+                Box::pin(leader::expire_leases(context)),
+                Box::pin(leader::remove_leftovers(context)),
+            ];
+            if expires {
+                work.push(Box::pin(leader::expire(context)));
+            }
+            join_all(work).await;
+        })
     }
 }
 

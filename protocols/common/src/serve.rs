@@ -13,7 +13,7 @@ use crate::{
     connection::{ConnectionDriver, DisconnectReason, Encryption},
     connection_quota::{ConnectionPermit, LoginDeadline, PendingLogin},
     counters::ConnectionMetrics,
-    http_server::{HttpService, run_http_connection},
+    http_server::{BoxFuture, HttpService, run_http_connection},
     listener_context::ListenerContext,
     outbox::DirectWriter,
     revocation::ConnectionUsers,
@@ -49,7 +49,7 @@ pub async fn serve(
     setup: ListenerSetup,
     make: impl Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync + 'static,
 ) {
-    accept_connections(setup, Server::Messages(Box::new(make), None)).await;
+    Server::Messages(Box::new(make), None).run(setup).await;
 }
 
 /// Serves connections like [`serve`], for a protocol whose clients may ask for TLS in plaintext. If TLS is off, the
@@ -60,14 +60,13 @@ pub async fn serve_with_tls_upgrade(
     upgrade: &'static TlsUpgrade,
     make: impl Fn(ConnectionContext) -> Box<dyn ConnectionHandler> + Send + Sync + 'static,
 ) {
-    let server = Server::Messages(Box::new(make), Some(upgrade));
-    accept_connections(setup, server).await;
+    Server::Messages(Box::new(make), Some(upgrade)).run(setup).await;
 }
 
 /// Accepts connections and lets `service` answer their requests until the shutdown. The parameters and the
 /// end are those of [`serve`].
 pub async fn serve_http(setup: ListenerSetup, service: Arc<dyn HttpService>) {
-    accept_connections(setup, Server::Http(service)).await;
+    Server::Http(service).run(setup).await;
 }
 
 /// Defines how the connections of a listener are served.
@@ -79,6 +78,13 @@ enum Server {
     ),
     /// A service that answers requests of HTTP.
     Http(Arc<dyn HttpService>),
+}
+
+impl Server {
+    /// Serves a listener. Without the box, each protocol's crate would compile the code of connections and of HTTP again.
+    fn run(self, setup: ListenerSetup) -> BoxFuture<()> {
+        Box::pin(accept_connections(setup, self))
+    }
 }
 
 /// Accepts connections and lets `server` serve them until the shutdown. See [`serve`].

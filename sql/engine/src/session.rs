@@ -4,6 +4,8 @@
 //! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
 //! `timed` has the transactions of Spanner, and `key_operations` its reads and mutations.
 //! `supervisor` applies the limits of time and memory. `streams` runs long queries, and `result_reads` loads their rows.
+//!
+//! The main methods return boxed futures. Each crate that awaits an `async fn` compiles it again, with all that it awaits.
 
 mod analysis;
 mod bulk;
@@ -41,6 +43,7 @@ use std::{
 
 use api::{Principal, Store};
 use core_types::{Error, GroupId, MemoryReservation, NodeId};
+use futures_util::future::BoxFuture;
 use kv::KvClient;
 use sql_syntax::{
     Dialect,
@@ -358,28 +361,30 @@ impl SqlSession {
     ///
     /// `is_last` says that the next call is [`SqlSession::sync`]. Outside of `BEGIN`, the session then commits at once,
     /// and repeats the statement after a conflict. Only a query that streams its rows leaves the commit to that call.
-    pub async fn execute(
-        &mut self,
-        prepared: &PreparedSql,
+    pub fn execute<'a>(
+        &'a mut self,
+        prepared: &'a PreparedSql,
         parameters: Vec<Datum>,
         is_last: bool,
-    ) -> SqlResult<StatementOutcome> {
-        let Some(statement) = prepared.statement() else { return Ok(StatementOutcome::Empty) };
-        self.supervisor().share_worker().await;
-        self.begin_statement(statement)?;
-        self.show_active(prepared);
-        let outcome = match statement {
-            _ if statement.is_query_or_change() => {
-                self.run_statement(prepared, Attempts::with(parameters, Vec::new()), is_last).await
+    ) -> BoxFuture<'a, SqlResult<StatementOutcome>> {
+        Box::pin(async move {
+            let Some(statement) = prepared.statement() else { return Ok(StatementOutcome::Empty) };
+            self.supervisor().share_worker().await;
+            self.begin_statement(statement)?;
+            self.show_active(prepared);
+            let outcome = match statement {
+                _ if statement.is_query_or_change() => {
+                    self.run_statement(prepared, Attempts::with(parameters, Vec::new()), is_last).await
+                }
+                // The future is large, and most statements do not need it.
+                _ => Box::pin(self.run_command(prepared, statement, parameters, is_last)).await,
+            };
+            if let Some(block) = &mut self.block {
+                block.has_statements = true;
             }
-            // The future is large, and most statements do not need it.
-            _ => Box::pin(self.run_command(prepared, statement, parameters, is_last)).await,
-        };
-        if let Some(block) = &mut self.block {
-            block.has_statements = true;
-        }
-        self.release_advisory_locks().await;
-        outcome
+            self.release_advisory_locks().await;
+            outcome
+        })
     }
 
     /// Releases the advisory locks that the last statement or the end of a transaction has given up.

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use core_types::MemoryReservation;
+use futures_util::future::BoxFuture;
 use kv::{KvSavepoint, KvTransaction, SnapshotPin};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
@@ -134,16 +135,18 @@ impl SqlSession {
     ///
     /// # Errors
     /// 40001 after a conflict, 57P03 without a majority, and 08007 if the outcome is unknown.
-    pub async fn sync(&mut self) -> SqlResult<()> {
-        self.statements.last_text.clear();
-        let outcome =
-            if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) };
-        self.release_advisory_locks().await;
-        if self.subscription.is_some() && self.block.is_none() {
-            Box::pin(self.catch_up_with_notifications()).await;
-        }
-        self.show_idle();
-        outcome
+    pub fn sync(&mut self) -> BoxFuture<'_, SqlResult<()>> {
+        Box::pin(async move {
+            self.statements.last_text.clear();
+            let outcome =
+                if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) };
+            self.release_advisory_locks().await;
+            if self.subscription.is_some() && self.block.is_none() {
+                Box::pin(self.catch_up_with_notifications()).await;
+            }
+            self.show_idle();
+            outcome
+        })
     }
 
     /// Aborts the transaction after an error. Its locks are released at once, back to the last savepoint.

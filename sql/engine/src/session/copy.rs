@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use kv::LockMode;
 use sql_syntax::ast::CopyOptions;
 use sql_types::{Datum, SqlResult};
@@ -52,15 +53,17 @@ impl CopyTarget {
 
 impl SqlSession {
     /// Takes a batch of the rows of `COPY FROM STDIN`. The last batch may be empty.
-    pub async fn copy_rows(
-        &mut self,
-        copy: &mut CopyTarget,
+    pub fn copy_rows<'a>(
+        &'a mut self,
+        copy: &'a mut CopyTarget,
         rows: Vec<Vec<Datum>>,
         is_last: bool,
-    ) -> SqlResult<()> {
-        let outcome = self.copy_batch(copy, Attempts::with(Vec::new(), rows), is_last).await;
-        self.release_advisory_locks().await;
-        outcome
+    ) -> BoxFuture<'a, SqlResult<()>> {
+        Box::pin(async move {
+            let outcome = self.copy_batch(copy, Attempts::with(Vec::new(), rows), is_last).await;
+            self.release_advisory_locks().await;
+            outcome
+        })
     }
 
     async fn copy_batch(

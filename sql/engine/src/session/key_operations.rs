@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use sql_types::{SqlError, SqlResult};
 
 use super::{
@@ -40,13 +41,19 @@ impl SqlSession {
         self.run_operation(Work::Job(Job::Mutations(mutations)), Attempts::default()).await.map(drop)
     }
 
-    async fn run_operation(&mut self, work: Work<'_>, mut attempts: Attempts) -> SqlResult<JobOutput> {
-        self.begin_work(false)?;
-        let result = self.run_until_valid(work, &mut attempts).await;
-        let block = self.block();
-        block.has_results |= block.open.is_some();
-        let (output, effects) = result?;
-        self.apply(effects).await.map(|()| output)
+    fn run_operation<'a>(
+        &'a mut self,
+        work: Work<'a>,
+        mut attempts: Attempts,
+    ) -> BoxFuture<'a, SqlResult<JobOutput>> {
+        Box::pin(async move {
+            self.begin_work(false)?;
+            let result = self.run_until_valid(work, &mut attempts).await;
+            let block = self.block();
+            block.has_results |= block.open.is_some();
+            let (output, effects) = result?;
+            self.apply(effects).await.map(|()| output)
+        })
     }
 
     /// Resolves the names of a read in the schema of the current snapshot.

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::MemoryReservation;
 use core_types::ReadTier;
+use futures_util::future::BoxFuture;
 
 use sql_syntax::{Dialect, STEPS_PER_TEXT_BYTE, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
@@ -108,53 +109,57 @@ impl SqlSession {
     }
 
     /// Works like [`SqlSession::prepare`], for parameters that may be structs.
-    pub async fn prepare_with_fields(
+    pub fn prepare_with_fields(
         &mut self,
         statement: ParsedStatement,
         declared: Vec<Option<TypeTree>>,
-    ) -> SqlResult<Arc<PreparedSql>> {
-        let parameter_types =
-            declared.iter().map(|given| given.as_ref().map_or(SqlType::TEXT, |tree| tree.sql_type)).collect();
-        let mut prepared = PreparedSql {
-            parsed: statement,
-            declared_types: Some(declared),
-            parameter_types,
-            columns: None,
-            memory: None,
-        };
-        prepared.memory = Some(Arc::new(self.services.memory.keep(prepared.memory_bytes(), 0)?));
-        let parsed = prepared.parsed.clone();
-        let Some(statement) = parsed.0.as_ref().map(|parsed| &parsed.statement) else {
-            return Ok(Arc::new(prepared));
-        };
-        self.begin_statement(statement)?;
-        prepared.columns = self.command_columns(statement)?;
-        if has_plan(statement) {
-            // A new snapshot would wait for all rows of a query that the client may have given up.
-            if self.running_stream().is_some() {
-                self.load_schema().await?
-            } else {
-                self.take_snapshot().await?
+    ) -> BoxFuture<'_, SqlResult<Arc<PreparedSql>>> {
+        Box::pin(async move {
+            let parameter_types = declared
+                .iter()
+                .map(|given| given.as_ref().map_or(SqlType::TEXT, |tree| tree.sql_type))
+                .collect();
+            let mut prepared = PreparedSql {
+                parsed: statement,
+                declared_types: Some(declared),
+                parameter_types,
+                columns: None,
+                memory: None,
+            };
+            prepared.memory = Some(Arc::new(self.services.memory.keep(prepared.memory_bytes(), 0)?));
+            let parsed = prepared.parsed.clone();
+            let Some(statement) = parsed.0.as_ref().map(|parsed| &parsed.statement) else {
+                return Ok(Arc::new(prepared));
+            };
+            self.begin_statement(statement)?;
+            prepared.columns = self.command_columns(statement)?;
+            if has_plan(statement) {
+                // A new snapshot would wait for all rows of a query that the client may have given up.
+                if self.running_stream().is_some() {
+                    self.load_schema().await?
+                } else {
+                    self.take_snapshot().await?
+                }
+                let mut oids = prepared.parameter_types.iter().map(|declared| declared.oid());
+                if let Some(oid) =
+                    oids.find(|oid| *oid >= FIRST_USER_OID && self.state.schema.type_with_oid(*oid).is_none())
+                {
+                    return Err(SqlError::new(
+                        SqlState::UNDEFINED_OBJECT,
+                        format!("type with OID {oid} does not exist"),
+                    ));
+                }
+                let plan = self.cached_plan(&prepared, &mut Attempts::default()).await?;
+                prepared.parameter_types.clone_from(&plan.parameter_types);
+                if !matches!(
+                    statement,
+                    Statement::Declare { .. } | Statement::CopyTo { .. } | Statement::Explain(..)
+                ) {
+                    prepared.columns.clone_from(&plan.columns);
+                }
             }
-            let mut oids = prepared.parameter_types.iter().map(|declared| declared.oid());
-            if let Some(oid) =
-                oids.find(|oid| *oid >= FIRST_USER_OID && self.state.schema.type_with_oid(*oid).is_none())
-            {
-                return Err(SqlError::new(
-                    SqlState::UNDEFINED_OBJECT,
-                    format!("type with OID {oid} does not exist"),
-                ));
-            }
-            let plan = self.cached_plan(&prepared, &mut Attempts::default()).await?;
-            prepared.parameter_types.clone_from(&plan.parameter_types);
-            if !matches!(
-                statement,
-                Statement::Declare { .. } | Statement::CopyTo { .. } | Statement::Explain(..)
-            ) {
-                prepared.columns.clone_from(&plan.columns);
-            }
-        }
-        Ok(Arc::new(prepared))
+            Ok(Arc::new(prepared))
+        })
     }
 
     /// Returns the plan for the schema of the current snapshot, with the types that the client was told.

@@ -2,6 +2,7 @@
 //!
 //! Timestamps are microseconds since 1970. An error in a statement does not end such a transaction.
 
+use futures_util::future::BoxFuture;
 use kv::KvTransaction;
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{Datum, SqlError, SqlResult};
@@ -114,8 +115,8 @@ impl SqlSession {
     ///
     /// # Errors
     /// Those of [`SqlSession::sync`].
-    pub async fn commit_timed(&mut self) -> SqlResult<u64> {
-        self.commit_with(true).await?.ok_or_else(super::run::lost_error)
+    pub fn commit_timed(&mut self) -> BoxFuture<'_, SqlResult<u64>> {
+        Box::pin(async move { self.commit_with(true).await?.ok_or_else(super::run::lost_error) })
     }
 
     /// Returns the places that get the commit timestamp, or `None` if the commit needs no timestamp. With `is_timed`, it always does.
