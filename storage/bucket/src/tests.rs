@@ -89,9 +89,12 @@ impl Script {
         format!("http://127.0.0.1:{}", self.port)
     }
 
+    fn url(&self) -> String {
+        format!("s3://b/p?endpoint={}", self.endpoint())
+    }
+
     async fn open(&self, variables: &[(&str, &str)]) -> Result<Bucket, Error> {
-        let url = format!("s3://b/p?endpoint={}", self.endpoint());
-        Bucket::open_in(&url, &Environment::new(variables), PATIENCE).await
+        Bucket::open_with(&self.url(), variables).await
     }
 
     fn head(&self, index: usize) -> String {
@@ -115,6 +118,12 @@ fn rejection(status: u16, code: &str) -> String {
 async fn bucket_with(responses: &[String]) -> (Bucket, Script) {
     let script = Script::start(responses, None).await;
     (script.open(&KEYS).await.unwrap(), script)
+}
+
+/// Works as [`bucket_with`], but the bucket waits only for [`PATIENCE`].
+async fn impatient_bucket_with(responses: &[String]) -> (Bucket, Script) {
+    let script = Script::start(responses, None).await;
+    (Bucket::open_in(&script.url(), &Environment::new(&KEYS), PATIENCE).await.unwrap(), script)
 }
 
 #[track_caller]
@@ -198,8 +207,10 @@ async fn a_list_has_all_pages_and_no_folders() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long delays"]
 async fn a_server_that_hangs_fails_the_request_without_a_retry() {
-    let (bucket, script) = bucket_with(&["HTTP/1.1 200 OK\r\ncontent-length: 3\r\n\r\na".into()]).await;
+    let (bucket, script) =
+        impatient_bucket_with(&["HTTP/1.1 200 OK\r\ncontent-length: 3\r\n\r\na".into()]).await;
     assert_fails(bucket.get("a", 3).await, UNAVAILABLE, "has not answered for 800ms");
     let silent = net::listen(([127, 0, 0, 1], 0).into()).await.unwrap();
     let url = format!("s3://b?endpoint=https://{}", silent.local_addr().unwrap());
@@ -215,9 +226,10 @@ async fn a_server_that_hangs_fails_the_request_without_a_retry() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --long delays"]
 async fn slow_transfers_succeed_while_they_make_progress() {
-    let (upload, _script) = bucket_with(&[response(200, "")]).await;
-    let (download, _script) = bucket_with(&[response(200, "a~b~c~d~e~f~g~h")]).await;
+    let (upload, _script) = impatient_bucket_with(&[response(200, "")]).await;
+    let (download, _script) = impatient_bucket_with(&[response(200, "a~b~c~d~e~f~g~h")]).await;
     let clock = Clock::real();
     let started = clock.time_since_boot();
     let (put, get) = tokio::join!(upload.put("a", vec![0; 16 << 20].into()), download.get("a", 8));

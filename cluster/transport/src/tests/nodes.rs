@@ -198,6 +198,7 @@ fn a_node_connects_only_to_peers_with_the_expected_identity() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn an_idle_connection_stays_open_while_both_sides_are_alive() {
     run(async {
         let mut cluster = TestCluster::new("idle");

@@ -208,6 +208,7 @@ fn a_newer_connection_replaces_the_older_one() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn both_sides_close_a_connection_that_is_silent_for_too_long() {
     run(async {
         let mut cluster = TestCluster::new("silent");

@@ -194,6 +194,7 @@ fn a_stream_returns_each_response_at_once_and_then_the_status() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn a_stream_pauses_while_the_client_accepts_no_responses() {
     run(async {
         let service = TestService::default();

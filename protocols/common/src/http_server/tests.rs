@@ -44,6 +44,7 @@ use crate::{
 
 #[derive(Clone, Default)]
 struct TestService {
+    started: Arc<Notify>,
     dropped: Arc<Notify>,
 }
 
@@ -62,7 +63,7 @@ impl HttpService for TestService {
     }
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
-        let dropped = self.dropped.clone();
+        let TestService { started, dropped } = self.clone();
         Box::pin(async move {
             let (head, body) = request.into_parts();
             let body = body.read_all(8 << 20).await.unwrap_or_default();
@@ -87,6 +88,7 @@ impl HttpService for TestService {
                 }
                 "/never" => {
                     let _guard = NotifyOnDrop(dropped);
+                    started.notify_one();
                     pending().await
                 }
                 path => {
@@ -230,6 +232,7 @@ fn clients_with_tls_negotiate_the_version() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn clients_must_log_in_in_time() {
     run(async {
         let limits =
@@ -286,6 +289,7 @@ fn requests_of_other_websites_are_rejected() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn clients_that_accept_no_bytes_are_disconnected() {
     run(async {
         let limits = ConnectionLimits { write_timeout_ms: 200, ..ConnectionLimits::default() };
@@ -406,18 +410,21 @@ fn the_service_drops_requests_whose_client_has_gone() {
         let server = start(ConnectionLimits::default(), TlsPolicy::Off, service.clone()).await;
         let mut http1 = server.connect().await;
         http1.write_all(b"GET /never HTTP/1.1\r\n\r\n").await.unwrap();
-        runtime::time::sleep(Duration::from_millis(20)).await;
+        service.started.notified().await;
         drop(http1);
         service.dropped.notified().await;
 
         let http2 = connect_http2(&server).await;
-        let request = send(&http2, "/never", Bytes::new());
-        assert!(runtime::time::timeout(Duration::from_millis(20), request).await.is_none());
+        runtime::select! {
+            _ = send(&http2, "/never", Bytes::new()) => panic!("the request has an answer"),
+            () = service.started.notified() => {}
+        }
         service.dropped.notified().await;
     });
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn requests_in_flight_have_a_limited_time_to_end_at_shutdown() {
     run(async {
         let service = TestService::default();

@@ -290,6 +290,7 @@ fn clients_without_a_login_share_half_of_the_memory() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn a_silent_connection_is_closed_only_before_the_handshake() {
     run(async {
         let server =
@@ -330,6 +331,7 @@ fn a_client_that_never_reads_is_dropped_and_others_are_served() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn a_connection_with_a_blocked_write_is_closed() {
     run(async {
         let limits = ConnectionLimits {
@@ -369,6 +371,7 @@ fn requests_in_flight_are_answered_before_the_server_stops() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn responses_arrive_even_if_the_client_still_sends_during_shutdown() {
     run(async {
         let server = start_server(ConnectionLimits::default()).await;
@@ -472,9 +475,9 @@ fn another_thread_may_send_the_response() {
             assert_eq!(read_exactly(&mut client, 2).await, b"in");
         }
         client.write_all(b"\x04away").await.unwrap();
-        runtime::time::sleep(Duration::from_millis(20)).await;
+        assert_eq!(read_exactly(&mut client, 2).await, b"aw");
         server.trigger.trigger();
-        assert_eq!(read_exactly(&mut client, 4).await, b"away");
+        assert_eq!(read_exactly(&mut client, 2).await, b"ay");
         assert!(is_closed(&mut client).await);
     });
 }

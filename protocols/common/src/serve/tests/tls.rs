@@ -322,7 +322,7 @@ fn an_invalid_tls_record_gets_an_alert() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long delays"]
 fn an_endless_handshake_is_closed_and_frees_its_permit() {
     let limits =
         ConnectionLimits { login_timeout_ms: 3_000, max_tls_handshakes: 2, ..ConnectionLimits::default() };
