@@ -12,30 +12,28 @@ use mimalloc::MiMalloc;
 use crate::request_memory::count;
 
 /// The global allocator of the server.
+///
+/// Its methods lack `#[inline]` on purpose. Compiled in the crate `server`, they make requests 5 % more costly.
 pub struct Allocator;
 
 #[allow(unsafe_code, reason = "an allocator has no safe interface")]
 // SAFETY: Each method passes its arguments to mimalloc, which has the same contract. Counting allocates nothing.
 unsafe impl GlobalAlloc for Allocator {
-    #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size().cast_signed());
         unsafe { MiMalloc.alloc(layout) }
     }
 
-    #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count(layout.size().cast_signed());
         unsafe { MiMalloc.alloc_zeroed(layout) }
     }
 
-    #[inline]
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         count(-layout.size().cast_signed());
         unsafe { MiMalloc.dealloc(pointer, layout) }
     }
 
-    #[inline]
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         count(new_size.cast_signed() - layout.size().cast_signed());
         unsafe { MiMalloc.realloc(pointer, layout, new_size) }
