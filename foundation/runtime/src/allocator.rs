@@ -13,7 +13,7 @@ use crate::request_memory::count;
 
 /// The global allocator of the server.
 ///
-/// Its methods lack `#[inline]` on purpose. Compiled in the crate `server`, they make requests 5 % more costly.
+/// Do not mark its methods `#[inline]`. The crate `server` would optimize them less, and requests would need 5 % more instructions.
 pub struct Allocator;
 
 #[allow(unsafe_code, reason = "an allocator has no safe interface")]

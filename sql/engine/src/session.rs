@@ -5,7 +5,7 @@
 //! `timed` has the transactions of Spanner, and `key_operations` its reads and mutations.
 //! `supervisor` applies the limits of time and memory. `streams` runs long queries, and `result_reads` loads their rows.
 //!
-//! The main methods return boxed futures. Each crate that awaits an `async fn` compiles it again, with all that it awaits.
+//! The main methods return boxed futures to shorten the build. Otherwise, each crate that calls them would compile them again.
 
 mod analysis;
 mod bulk;
