@@ -12,14 +12,15 @@ use super::{
 };
 use crate::target;
 
-/// Runs `jobs`, which are all tests of `size`. Then records their times, or checks that the records describe these tests.
+/// Runs `jobs`, which are all tests of `size`. Then records their times if asked, and checks that the records describe these tests.
 pub(crate) fn run_size(root: &Path, size: Size, jobs: Vec<Job>, is_recording: bool, report: &mut Report) {
     let outcomes = execute(root, jobs, report);
-    let result = if is_recording {
+    let recorded = if is_recording {
         TestTimes::update(root, |times| times.record_size(size, outcomes))
     } else {
-        TestTimes::read(root).and_then(|times| times.check_complete(size, outcomes))
+        Ok(())
     };
+    let result = recorded.and_then(|()| TestTimes::read(root)?.check_complete(size, outcomes));
     report.step("recorded times", || TestCount::of(result));
 }
 

@@ -81,13 +81,13 @@ impl TestTimes {
     }
 
     /// Records the tests that get their own line, and keeps all other lines.
+    ///
+    /// It records nothing for a skipped test, whose time would be too short for a machine that has its tools.
     pub(crate) fn record_tests(&mut self, outcomes: &[JobOutcome]) {
-        for outcome in outcomes.iter().filter(|outcome| gets_own_line(outcome)) {
-            let time = self.0.entry((outcome.size.name(), outcome.name.clone())).or_default();
-            // A skipped test keeps its time from a machine that has its tools.
-            if outcome.count.skipped == 0 {
-                *time = TestTime { elapsed: outcome.elapsed, cpu: outcome.cpu };
-            }
+        for outcome in outcomes.iter().filter(|outcome| gets_own_line(outcome) && outcome.count.skipped == 0)
+        {
+            let time = TestTime { elapsed: outcome.elapsed, cpu: outcome.cpu };
+            self.0.insert((outcome.size.name(), outcome.name.clone()), time);
         }
     }
 
@@ -123,7 +123,10 @@ impl TestTimes {
         if differences.is_empty() {
             return Ok(());
         }
-        Err(format!("{FILE} is outdated\n{differences}`{} --record` updates it", size.command()))
+        Err(format!(
+            "{FILE} is outdated\n{differences}`{} --record` records each test that is not skipped",
+            size.command()
+        ))
     }
 
     /// Estimates the time of the tests of `size` on two cores. The cores, the queue's slots or the slowest test decide it.
@@ -182,6 +185,14 @@ mod tests {
             "more\tm\t7.0\t6.0\nquick\t(all others)\t2.0\t2.0\nquick\tc\t3.0\t3.0\nquick\tit::s\t5.0\t4.0\n"
         );
         Ok(())
+    }
+
+    #[test]
+    fn a_test_that_was_always_skipped_stays_new() {
+        let mut times = TestTimes::default();
+        let outcomes = [JobOutcome { count: TestCount::SKIPPED, ..outcome("it::s", 0) }];
+        times.record_size(Size::Quick, &outcomes);
+        assert!(times.check_complete(Size::Quick, &outcomes).is_err_and(|why| why.contains("it::s")));
     }
 
     #[test]
