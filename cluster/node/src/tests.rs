@@ -138,7 +138,7 @@ impl TestedStore for ManualStore {
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long models"]
 fn a_manual_node_passes_the_conformance_tests() {
     for seed in 0..150 {
         let env = simulated_env(Disk::in_memory(), seed);

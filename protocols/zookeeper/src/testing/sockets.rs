@@ -1,4 +1,4 @@
-//! Tests with real sockets and the real clock.
+//! Tests with real sockets or background tasks.
 #![allow(clippy::unwrap_used)]
 
 use std::{net::SocketAddr, time::Duration};
@@ -13,9 +13,13 @@ use crate::wire::{
     request::opcode,
 };
 
+/// Timeout of a session that must not expire.
+const LONG_TIMEOUT_MS: i32 = 180_000;
+
 /// Starts a server with ticks of 50 ms. Returns its address, the trigger that stops it, and its task.
 async fn start_server() -> (SocketAddr, protocol_common::ShutdownTrigger, runtime::task::JoinHandle<()>) {
-    let settings = Settings { tick_ms: 50, expiry_check_ms: 20, ..Settings::default() };
+    let settings =
+        Settings { tick_ms: 50, expiry_check_ms: 20, max_session_ticks: 100_000, ..Settings::default() };
     let (machine, server) = crate::serve::create(settings, Clock::real(), Entropy::real());
     let machines = TestGroup::new(machine, MemoryState::default());
     let store = store_of(&machines, Authorizer::allow_all(), Arc::new(RoleCatalog::default()));
@@ -71,21 +75,22 @@ fn error_of(reply: &[u8]) -> i32 {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long delays"]
 fn an_ephemeral_znode_is_deleted_when_its_session_expires() {
     runtime::task::runtime(1).unwrap().block_on(async {
         let (address, trigger, serving) = start_server().await;
         let mut holder = session(address, 200).await;
-        let mut watcher = session(address, 1000).await;
-        let made = ask(&mut holder, &request(1, opcode::CREATE, &create("/lock", None, &EVERYONE, 1))).await;
-        assert_eq!(error_of(&made), 0);
+        let mut watcher = session(address, LONG_TIMEOUT_MS).await;
         let clock = Clock::real();
         let silent_since = clock.time_since_boot();
+        let made = ask(&mut holder, &request(1, opcode::CREATE, &create("/lock", None, &EVERYONE, 1))).await;
+        assert_eq!(error_of(&made), 0);
         let seen = ask(&mut watcher, &request(1, opcode::EXISTS, &look("/lock", true))).await;
         assert_eq!(error_of(&seen), 0);
         let event = next_frame(&mut watcher).await;
         assert_eq!(event[..4], (-1i32).to_be_bytes());
         let silence = clock.time_since_boot() - silent_since;
-        assert!(silence >= Duration::from_millis(190), "deleted after {silence:?}");
+        assert!(silence >= Duration::from_millis(199), "deleted after {silence:?}");
         let gone = ask(&mut watcher, &request(2, opcode::EXISTS, &look("/lock", false))).await;
         assert_eq!(error_of(&gone), -101);
         assert_eq!(holder.read(&mut [0; 8]).await.unwrap(), 0, "the expired client is disconnected");
@@ -94,38 +99,35 @@ fn an_ephemeral_znode_is_deleted_when_its_session_expires() {
     });
 }
 
-#[test]
-fn sessions_get_a_full_timeout_after_the_process_was_suspended() {
-    runtime::task::runtime(1).unwrap().block_on(async {
-        let server = TestServer::new(Settings { tick_ms: 50, ..Settings::default() });
-        let mut client = Client::connect(&server, 100, SessionCredentials::default());
-        assert_eq!(client.receive(), ["connected timeout=100"]);
-        let expiry = runtime::task::spawn(crate::serve::run_session_expiry(server.service.clone()));
-        let pause = || runtime::time::sleep(Duration::from_millis(120));
+#[tokio::test(start_paused = true)]
+async fn sessions_get_a_full_timeout_after_the_process_was_suspended() {
+    let server = TestServer::new(Settings { tick_ms: 50, ..Settings::default() });
+    let mut client = Client::connect(&server, 100, SessionCredentials::default());
+    assert_eq!(client.receive(), ["connected timeout=100"]);
+    let expiry = runtime::task::spawn(crate::serve::run_session_expiry(server.service.clone()));
+    let pause = || runtime::time::sleep(Duration::from_millis(120));
+    pause().await;
+    server.clock.advance(Duration::from_secs(3600));
+    pause().await;
+    assert_eq!(client.receive(), [""; 0], "after an hour in which the process was suspended");
+    let mut received = Vec::new();
+    for _ in 0..6 {
+        server.clock.advance(Duration::from_millis(30));
         pause().await;
-        server.clock.advance(Duration::from_secs(3600));
-        pause().await;
-        assert_eq!(client.receive(), [""; 0], "after an hour in which the process was suspended");
-        // On a busy machine the session expires late, so the number of steps is not checked.
-        let mut received = Vec::new();
-        for _ in 0..100 {
-            server.clock.advance(Duration::from_millis(30));
-            pause().await;
-            received = client.receive();
-            if !received.is_empty() {
-                break;
-            }
+        received = client.receive();
+        if !received.is_empty() {
+            break;
         }
-        assert_eq!(received, ["connection closed"], "after a full timeout without a request");
-        expiry.abort();
-    });
+    }
+    assert_eq!(received, ["connection closed"], "after a full timeout without a request");
+    expiry.abort();
 }
 
 #[test]
 fn every_request_of_a_pipelined_burst_gets_a_response() {
     runtime::task::runtime(1).unwrap().block_on(async {
         let (address, trigger, serving) = start_server().await;
-        let client = session(address, 1000).await;
+        let client = session(address, LONG_TIMEOUT_MS).await;
         let mut burst = Vec::new();
         for xid in 0..5000 {
             let body = if xid % 2 == 0 {
@@ -156,7 +158,7 @@ fn every_request_of_a_pipelined_burst_gets_a_response() {
 fn an_empty_container_is_deleted() {
     runtime::task::runtime(1).unwrap().block_on(async {
         let (address, trigger, serving) = start_server().await;
-        let mut client = session(address, 1000).await;
+        let mut client = session(address, LONG_TIMEOUT_MS).await;
         for (path, code, mode) in [("/c", opcode::CREATE_CONTAINER, 4), ("/c/x", opcode::CREATE, 0)] {
             let made = ask(&mut client, &request(1, code, &create(path, None, &EVERYONE, mode))).await;
             assert_eq!(error_of(&made), 0);

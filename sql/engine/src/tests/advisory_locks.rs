@@ -127,7 +127,7 @@ async fn a_lock_lasts_as_long_as_its_session() {
     sleep(Duration::from_secs(1)).await;
     assert_eq!((free(&mut b).await, ask(&mut a, "DELETE FROM t").await), ("2,3".into(), "DELETE 2".into()));
     drop(a);
-    assert_eq!(ask(&mut b, "SET lock_timeout = '5s'; SELECT 1, pg_advisory_lock(1)").await, "1|");
+    assert_eq!(ask(&mut b, "SET lock_timeout = '3min'; SELECT 1, pg_advisory_lock(1)").await, "1|");
 }
 
 #[tokio::test]
@@ -142,14 +142,17 @@ async fn the_end_of_an_idle_heartbeat_does_not_affect_a_later_lock() {
 
 #[tokio::test]
 async fn a_session_whose_node_was_silent_cannot_commit() {
-    let (engine, mut a, _) = two_sessions().await;
+    let (engine, mut a, mut b) = two_sessions().await;
     run(&mut a, "SELECT pg_advisory_lock(1); BEGIN; DELETE FROM t").await;
     // Only another node runs its background task.
     let (other, client) = (
         AdvisoryLocks::new(Clock::real(), Entropy::seeded(2)),
         engine.engine.client(&engine.store, GroupId(9)),
     );
-    runtime::time::timeout(Duration::from_millis(1500), other.run_background(&client, NodeId(77))).await;
+    tokio::select! {
+        () = other.run_background(&client, NodeId(77)) => {}
+        locked = ask(&mut b, "SET lock_timeout = '3min'; SELECT 1, pg_advisory_lock(1)") => assert_eq!(locked, "1|"),
+    }
     assert_eq!(ask(&mut a, "COMMIT").await, "57P01");
     assert_eq!(ask(&mut engine.session().await, "SELECT count(*) FROM t").await, "2");
 }

@@ -185,7 +185,7 @@ fn transactions_commit_abort_fence_and_time_out() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long clients"]
 fn version_2_of_transactions_adds_partitions_and_rejects_late_requests() {
     passes("kafka_epochs.py", &[]);
 }
