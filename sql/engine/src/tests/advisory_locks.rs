@@ -2,7 +2,7 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use core_types::{GroupId, NodeId};
+use core_types::{GroupId, NodeId, ReadTier};
 use runtime::{Clock, Entropy, task, time::sleep};
 
 use super::{
@@ -11,7 +11,12 @@ use super::{
     locks::until_it_waits,
     run,
 };
-use crate::{SqlSession, advisory::AdvisoryLocks, with_statement_threads};
+use crate::{
+    SqlSession,
+    advisory::AdvisoryLocks,
+    keys::{HEARTBEATS, prefix_range},
+    with_statement_threads,
+};
 
 /// Returns which of the locks 1 to 3 are free.
 async fn free(session: &mut SqlSession) -> String {
@@ -142,16 +147,22 @@ async fn the_end_of_an_idle_heartbeat_does_not_affect_a_later_lock() {
 
 #[tokio::test]
 async fn a_session_whose_node_was_silent_cannot_commit() {
-    let (engine, mut a, mut b) = two_sessions().await;
+    let (engine, mut a, _) = two_sessions().await;
     run(&mut a, "SELECT pg_advisory_lock(1); BEGIN; DELETE FROM t").await;
     // Only another node runs its background task.
     let (other, client) = (
         AdvisoryLocks::new(Clock::real(), Entropy::seeded(2)),
         engine.engine.client(&engine.store, GroupId(9)),
     );
+    let (from, to) = prefix_range(HEARTBEATS.to_vec());
+    let removal = async {
+        while client.begin_local().scan(&from, &to, ReadTier::Disk).unwrap().next().is_some() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
     tokio::select! {
         () = other.run_background(&client, NodeId(77)) => {}
-        locked = ask(&mut b, "SET lock_timeout = '3min'; SELECT 1, pg_advisory_lock(1)") => assert_eq!(locked, "1|"),
+        removed = runtime::time::timeout(Duration::from_secs(180), removal) => removed.expect("the heartbeat is removed"),
     }
     assert_eq!(ask(&mut a, "COMMIT").await, "57P01");
     assert_eq!(ask(&mut engine.session().await, "SELECT count(*) FROM t").await, "2");
