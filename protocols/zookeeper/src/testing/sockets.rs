@@ -99,28 +99,30 @@ fn an_ephemeral_znode_is_deleted_when_its_session_expires() {
     });
 }
 
-#[tokio::test(start_paused = true)]
-async fn sessions_get_a_full_timeout_after_the_process_was_suspended() {
-    let server = TestServer::new(Settings { tick_ms: 50, ..Settings::default() });
-    let mut client = Client::connect(&server, 100, SessionCredentials::default());
-    assert_eq!(client.receive(), ["connected timeout=100"]);
-    let expiry = runtime::task::spawn(crate::serve::run_session_expiry(server.service.clone()));
-    let pause = || runtime::time::sleep(Duration::from_millis(120));
-    pause().await;
-    server.clock.advance(Duration::from_secs(3600));
-    pause().await;
-    assert_eq!(client.receive(), [""; 0], "after an hour in which the process was suspended");
-    let mut received = Vec::new();
-    for _ in 0..6 {
-        server.clock.advance(Duration::from_millis(30));
+#[test]
+fn sessions_get_a_full_timeout_after_the_process_was_suspended() {
+    runtime::simulation::run(async {
+        let server = TestServer::new(Settings { tick_ms: 50, ..Settings::default() });
+        let mut client = Client::connect(&server, 100, SessionCredentials::default());
+        assert_eq!(client.receive(), ["connected timeout=100"]);
+        let expiry = runtime::task::spawn(crate::serve::run_session_expiry(server.service.clone()));
+        let pause = || runtime::time::sleep(Duration::from_millis(120));
         pause().await;
-        received = client.receive();
-        if !received.is_empty() {
-            break;
+        server.clock.advance(Duration::from_secs(3600));
+        pause().await;
+        assert_eq!(client.receive(), [""; 0], "after an hour in which the process was suspended");
+        let mut received = Vec::new();
+        for _ in 0..6 {
+            server.clock.advance(Duration::from_millis(30));
+            pause().await;
+            received = client.receive();
+            if !received.is_empty() {
+                break;
+            }
         }
-    }
-    assert_eq!(received, ["connection closed"], "after a full timeout without a request");
-    expiry.abort();
+        assert_eq!(received, ["connection closed"], "after a full timeout without a request");
+        expiry.abort();
+    });
 }
 
 #[test]
