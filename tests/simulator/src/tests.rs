@@ -65,36 +65,25 @@ const DIRECTED_SEEDS: u64 = 200;
 
 #[test]
 #[ignore = "cargo xtask test --long bugs"]
-fn the_first_half_of_the_other_bugs_is_found_in_their_own_scenarios() {
-    find_in_own_scenarios(other_bugs().step_by(2));
-}
-
-#[test]
-#[ignore = "cargo xtask test --long bugs"]
-fn the_second_half_of_the_other_bugs_is_found_in_their_own_scenarios() {
-    find_in_own_scenarios(other_bugs().skip(1).step_by(2));
-}
-
-/// Returns the bugs outside of Kafka and transactions. Two tests share them, so that the search uses two cores.
-fn other_bugs() -> impl Iterator<Item = &'static Bug> {
-    Bug::ALL.iter().filter(|bug| bug.as_injected_kafka_bug().is_none() && !bug.is_about_transactions())
+fn every_other_bug_is_found_in_its_own_scenario() {
+    find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_none() && !bug.is_about_transactions());
 }
 
 #[test]
 #[ignore = "cargo xtask test --long bugs"]
 fn every_bug_of_transactions_is_found_in_its_own_scenario() {
-    find_in_own_scenarios(Bug::ALL.iter().filter(|bug| bug.is_about_transactions()));
+    find_in_own_scenarios(|bug| bug.is_about_transactions());
 }
 
 #[test]
 #[ignore = "cargo xtask test --long bugs"]
 fn every_bug_of_kafka_is_found_in_its_own_scenario() {
-    find_in_own_scenarios(Bug::ALL.iter().filter(|bug| bug.as_injected_kafka_bug().is_some()));
+    find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_some());
 }
 
-fn find_in_own_scenarios(bugs: impl Iterator<Item = &'static Bug>) {
+fn find_in_own_scenarios(is_selected: fn(&&Bug) -> bool) {
     silence_panics();
-    for bug in bugs {
+    for bug in Bug::ALL.iter().filter(is_selected) {
         let violation = |seed, bug: Option<Bug>, scenario: &Bug| {
             run_with::<ManualNode>(&scenario.scenario(seed), Options { bug, ..Options::default() }).violation
         };
