@@ -80,7 +80,7 @@ fn an_ephemeral_znode_is_deleted_when_its_session_expires() {
     runtime::task::runtime(1).unwrap().block_on(async {
         let (address, trigger, serving) = start_server().await;
         let mut holder = session(address, 200).await;
-        let mut watcher = session(address, LONG_TIMEOUT_MS).await;
+        let mut watcher = session(address, 1000).await;
         let clock = Clock::real();
         let silent_since = clock.time_since_boot();
         let made = ask(&mut holder, &request(1, opcode::CREATE, &create("/lock", None, &EVERYONE, 1))).await;
