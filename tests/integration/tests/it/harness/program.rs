@@ -118,7 +118,7 @@ impl Program {
     pub(crate) fn tell(&mut self, line: &str) {
         let input = self.input.as_mut().expect("open until `close_input`");
         writeln!(input, "{line}")
-            .unwrap_or_else(|error| panic!("{} does not read its input: {error}", self.name));
+            .unwrap_or_else(|error| self.fail(&format!("does not read its input: {error}")));
     }
 
     /// Closes the program's standard input, then waits as [`Program::finish`] does.
