@@ -3,7 +3,7 @@
 //! The task is dropped when the connection ends. This rolls back the session's transaction, also while a statement
 //! waits for a lock or runs on a statement thread.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use protocol_common::{ConnectionContext, ConnectionHandler, Shutdown, spawn_request_task};
 use sql::with_statement_threads;
@@ -44,9 +44,12 @@ pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> Box<dy
                 "terminating connection due to administrator command",
             );
             outbox.write(|out| backend::error_response(out, &failure));
+            outbox.close();
         };
+        // The session outlives `end`. Dropping it cancels its statement, whose thread would otherwise send a second error.
+        let session = pin!(with_statement_threads(session));
         runtime::select! {
-            _ = with_statement_threads(session) => {}
+            _ = session => {}
             () = terminated.notified() => end(),
             () = wait_for_shutdown(shutdown, idle) => end(),
         }

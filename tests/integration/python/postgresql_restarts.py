@@ -22,11 +22,13 @@ rejects(db, "INSERT INTO notes (text) VALUES ('note 7')", "23505")
 assert value(db, "INSERT INTO notes (text) VALUES ('new') RETURNING id") > 50
 db.execute("UPDATE notes SET text = 'committed' WHERE id = 1")
 
-idle, waiting, busy = Wire(), Wire(), Wire()
-waiting.send(message("Q", "SELECT pg_sleep(600)"))
+idle, busy, *waiting = clients = [Wire() for _ in range(60)]
+# A cancelled statement races with the end of its connection, and must not send the error a second time.
+for client in waiting:
+    client.send(message("Q", "SELECT pg_sleep(600)"))
 busy.send(message("Q", ENDLESS))
 say("stop")
-expect([idle.ask(), waiting.ask(), busy.ask()], ["57P01 closed"] * 3)
+expect({client.ask() for client in clients}, {"57P01 closed"})
 wait_for_line("restarted")
 expect(value(connect(), "SELECT text FROM notes WHERE id = 1"), "committed")
 say("done")
