@@ -56,6 +56,7 @@ use self::{
 };
 use crate::{
     context::{Event, LogsContext, LogsEvent, PendingEntry, not_leader},
+    entry::Entry,
     partition_log::SharedLog,
     partition_state::ReplicaId,
     recovery::RecoveredLogs,
@@ -370,6 +371,12 @@ impl Partitions {
         else {
             return completion.complete(Err(not_leader()));
         };
+        if let Ok(Entry::Append { time_ms, header, .. }) = Entry::decode(&entry)
+            && !partition.log.lock().state.producers.has_room_for(header.producer_id, time_ms)
+        {
+            return completion
+                .complete(Err(Error::busy("the partition has too many active idempotent producers")));
+        }
         partition.replica.propose_as_leader(entry, completion, uncommitted);
         self.reservations.push(Box::new(unsynced));
     }

@@ -15,6 +15,10 @@ const REMEMBERED_BATCHES: usize = 5;
 pub(crate) const PRODUCER_EXPIRY_MS: u64 = 86_400_000;
 /// Maximum number of producers of a partition. A further one replaces the producer that was idle longest.
 pub(crate) const MAX_PRODUCERS: usize = 5000;
+/// Time for which a producer may repeat a batch, in milliseconds. It is the default of Kafka's `delivery.timeout.ms`.
+const REPEAT_MS: u64 = 120_000;
+/// Maximum number of producers that may still repeat a batch. It leaves room for those whose entries are not applied yet.
+const MAX_ACTIVE_PRODUCERS: usize = MAX_PRODUCERS - 500;
 
 /// The last batches of the producers of one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -63,6 +67,16 @@ impl Producers {
         }
         let expected = batches.last().map_or(0, |last| last.next_sequence);
         (header.base_sequence != expected).then_some(AppendOutcome::OutOfSequence)
+    }
+
+    /// Returns `false` for a new producer that could replace an active one, whose repeated batch would be stored twice.
+    pub(crate) fn has_room_for(&self, producer_id: i64, now_ms: u64) -> bool {
+        if self.by_id.len() < MAX_ACTIVE_PRODUCERS || producer_id < 0 || self.by_id.contains_key(&producer_id)
+        {
+            return true;
+        }
+        let idlest = self.by_time.iter().nth(self.by_id.len() - MAX_ACTIVE_PRODUCERS);
+        idlest.is_none_or(|(appended_ms, _)| now_ms.abs_diff(*appended_ms) >= REPEAT_MS)
     }
 
     /// Remembers a batch that was appended at `offset`.
@@ -171,6 +185,17 @@ mod tests {
             assert_eq!(check(epoch, sequence), Some(AppendOutcome::OutOfSequence), "{epoch} {sequence}");
         }
         assert_eq!((check(2, 12), check(4, 0)), (Some(AppendOutcome::OldEpoch), None));
+    }
+
+    #[test]
+    fn a_new_producer_waits_until_another_one_cannot_repeat_its_batch() {
+        let mut producers = Producers::default();
+        for id in 0..MAX_ACTIVE_PRODUCERS as i64 {
+            assert!(producers.has_room_for(id, id as u64));
+            producers.record(&header(id, 0, 0), 0, id as u64);
+        }
+        assert_eq!([-1, 7, 9_999].map(|id| producers.has_room_for(id, REPEAT_MS - 1)), [true, true, false]);
+        assert!(producers.has_room_for(9_999, REPEAT_MS));
     }
 
     #[test]
