@@ -456,7 +456,11 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// Versions that this build supports.
-    pub const BUILD: VersionRange = VersionRange { min: 3, max: 3 };
+    pub const BUILD: VersionRange = VersionRange { min: 3, max: 4 };
+
+    /// First cluster version without nodes of release 0.1.0. These cannot read a list of more than 64 learners, and
+    /// refuse the permission `Authorize` on objects.
+    pub const AFTER_FIRST_RELEASE: u32 = 4;
 
     /// Returns whether a build with this range can join a cluster of this `version`.
     pub fn supports(self, version: u32) -> bool {

@@ -163,7 +163,24 @@ pub fn decide(
             node.id
         )));
     }
+    if replaces.is_none() {
+        check_room(cluster.remaining_nodes().count(), cluster.version)?;
+    }
     Ok(JoinDecision::Assign { replaces: replaces.map(|node| node.id) })
+}
+
+/// Fails if a cluster with this many nodes may get no further one. Each node is a member of several Raft groups.
+pub(crate) fn check_room(nodes: usize, version: u32) -> Result<(), Error> {
+    let (max, until) = match version < VersionRange::AFTER_FIRST_RELEASE {
+        true => (64, " while one of them has version 0.1.0"),
+        false => (128, ""),
+    };
+    if nodes >= max {
+        return Err(Error::invalid(format!(
+            "a cluster may have at most {max} nodes{until}, including those that join or leave"
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the id of a node that claims to be a member, after checking the claim.
@@ -316,6 +333,24 @@ mod tests {
     fn verdict(join_request: &JoinRequest) -> Result<JoinDecision, String> {
         let is_alive = |node: NodeId| node.0 == 1;
         decide(&cluster(), join_request, NOW_US, &is_alive).map_err(|error| error.message.into_owned())
+    }
+
+    #[test]
+    fn a_full_cluster_only_replaces_nodes() {
+        for (version, max) in [(3, 64), (4, 128)] {
+            let join = |count, replaces| {
+                let member = |id| NodeDescriptor {
+                    addresses: listener_at(id as u16),
+                    ..node(id, "a", NodeState::Joining)
+                };
+                let cluster = Cluster { version, nodes: (1..=count).map(member).collect(), ..cluster() };
+                decide(&cluster, &JoinRequest { replaces, ..request_from(999, 7999) }, NOW_US, &|_| false)
+            };
+            assert!(join(max - 1, None).is_ok() && join(max, Some(NodeId(2))).is_ok());
+            assert!(
+                join(max, None).is_err_and(|error| error.message.contains(&format!("at most {max} nodes")))
+            );
+        }
     }
 
     #[test]

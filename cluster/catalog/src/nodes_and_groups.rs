@@ -155,6 +155,11 @@ impl CatalogState {
         if reserved_id.is_none() {
             self.check_node_count()?;
         }
+        // Several nodes may have passed this check together, before their commands. Older versions do not repeat it.
+        if self.version >= VersionRange::AFTER_FIRST_RELEASE && replaces.is_none() {
+            let remaining = self.nodes.iter().filter(|node| node.state != NodeState::Removed);
+            crate::join::check_room(remaining.count(), self.version)?;
+        }
         let mut tokens = Vec::new();
         if let Some(old) = replaces {
             // This command has always had the weaker rule, and replaying an entry must give the same result.
@@ -602,6 +607,16 @@ mod tests {
         state.set_node_state(NodeId(3), NodeState::Removed, &mut StateChanges::new()).unwrap();
         assert_eq!(define(&mut state, 1), None, "other nodes may have replicas of the group now");
         place(&mut state, &[1]).unwrap();
+    }
+
+    #[test]
+    fn joins_beyond_the_limit_fail_unless_an_older_version_has_accepted_them() {
+        for (version, nodes) in [(3, 130), (4, 128)] {
+            let (mut state, mut changes) = with_first_node(version);
+            let joined =
+                (2..=130).filter(|host| state.join(node(*host, version), None, &mut changes).is_ok());
+            assert_eq!(1 + joined.count(), nodes);
+        }
     }
 
     #[test]

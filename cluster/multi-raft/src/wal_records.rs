@@ -125,9 +125,6 @@ const INSTALLED: u8 = 9;
 const ENTRY_COPY: u8 = 10;
 const END_OF_COPIES: u8 = 11;
 
-/// Maximum number of members with the same role, such as voters or learners. Placements need far fewer.
-const MEMBERS_MAX: usize = 64;
-
 impl RaftRecord {
     /// Encodes the record for the WAL.
     pub fn encode(&self) -> Bytes {
@@ -299,13 +296,7 @@ pub(crate) fn put_members(out: &mut Encoder, members: &ConfState) {
 }
 
 pub fn take_members(reader: &mut Decoder<'_>) -> Result<ConfState, DecodeError> {
-    let mut ids = || {
-        let count = reader.count("members")?;
-        if count > MEMBERS_MAX {
-            return Err(DecodeError("members"));
-        }
-        (0..count).map(|_| reader.varint("member")).collect::<Result<Vec<u64>, _>>()
-    };
+    let mut ids = || reader.list("members", |reader| reader.varint("member"));
     let members = ConfState {
         voters: ids()?,
         learners: ids()?,
@@ -401,7 +392,7 @@ mod tests {
         #[test]
         fn records_round_trip(
             a: u64, b: u64, c: u64, data: Vec<u8>, context: Vec<u8>, auto_leave: bool,
-            ids in proptest::collection::vec(proptest::collection::vec(any::<u64>(), 0..5), 4),
+            ids in proptest::collection::vec(proptest::collection::vec(any::<u64>(), 0..200), 4),
         ) {
             let mut entry = Entry { index: a, term: b, ..Entry::default() };
             entry.data = data.into();

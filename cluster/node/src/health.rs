@@ -81,7 +81,8 @@ fn judge(census: &Census) -> Health {
     if problems.is_empty() && !census.is_catalog_current {
         problems.push("the leader of the catalog has not answered in time".to_owned());
     }
-    let warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
+    let mut warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
+    warnings.extend(nodes::warnings(census));
     Health { problems, warnings, advice: nodes::advice(census), nodes: Vec::new() }
 }
 

@@ -35,6 +35,8 @@ pub struct Settings {
     pub locality: Locality,
     /// Cluster versions that this node supports. Tests change this range to simulate different builds.
     pub version_range: VersionRange,
+    /// Number of other nodes for which this node has file descriptors. Default `None`, which stands for no limit.
+    pub max_peers: Option<usize>,
     /// Limits of Raft groups.
     pub groups: RaftSettings,
     /// `true` if clients of this node must log in, and may do only what was granted to their roles. Default `false`.
@@ -65,6 +67,7 @@ impl Default for Settings {
             cluster_name: "holdfast".to_owned(),
             locality: Locality::default(),
             version_range: VersionRange::BUILD,
+            max_peers: None,
             groups: RaftSettings::default(),
             requires_login: false,
             row_age_max: Duration::from_secs(600),

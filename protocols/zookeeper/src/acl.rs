@@ -257,7 +257,9 @@ mod tests {
         let texts: Vec<String> = (0..=MAX_ENTRIES).map(|n| format!("u{n}:h")).collect();
         let many: Vec<_> = texts.iter().map(|id| Ace { perms: 1, scheme: "digest", id }).collect();
         assert_eq!(Acl::from_entries(&many, &[]), Err(ErrorCode::INVALID_ACL));
-        assert_eq!(Acl::from_entries(&many[1..], &[]).unwrap().entries().len(), MAX_ENTRIES);
+        let mut longest = Encoder::new();
+        Acl::from_entries(&many[1..], &[]).unwrap().write(&mut longest);
+        assert_eq!(Acl::read(&mut Decoder::new(&longest.into_vec())).unwrap().entries().len(), MAX_ENTRIES);
         let long = format!("u:{}", "h".repeat(MAX_BYTES));
         assert_eq!(
             Acl::from_entries(&[Ace { perms: 1, scheme: "digest", id: &long }], &[]),

@@ -31,7 +31,7 @@ pub(crate) struct StatusArgs {
     /// Wait until the node runs and the cluster is healthy, for at most this number of seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 0)]
     wait: u64,
-    /// Fail also after a warning that the cluster would not survive the loss of some node.
+    /// Fail also after a warning, such as that the cluster would not survive the loss of some node.
     #[arg(long)]
     strict: bool,
 }

@@ -13,6 +13,8 @@ const OWN_MAX: usize = 2_048;
 /// Maximum number of connections to the HTTP API. They count towards the node's own descriptors, so that operators can
 /// connect when clients use all of theirs.
 const HTTP_MAX: usize = 256;
+/// Number of descriptors for each other node: three connections in each direction.
+const PER_PEER: usize = 6;
 
 /// Limits the files and connections of all components, so that the process never needs more than `limit` descriptors.
 pub(crate) fn divide(limit: u64, components: &mut ComponentSettings) {
@@ -29,6 +31,7 @@ pub(crate) fn divide(limit: u64, components: &mut ComponentSettings) {
     tree.max_open_files = tree.max_open_files.min(own / 4).max(1);
     let peers = &mut components.transport.max_inbound_connections;
     *peers = (*peers).min(own as u32 / 2).max(1);
+    components.node.max_peers = Some(own / 2 / PER_PEER);
 }
 
 #[cfg(test)]

@@ -44,6 +44,9 @@ pub(crate) struct NodeReport {
     /// `None` if the node keeps its data in memory.
     #[serde(default)]
     pub(crate) disk: Option<DiskReport>,
+    /// See [`crate::Settings::max_peers`].
+    #[serde(default)]
+    pub(crate) max_peers: Option<usize>,
 }
 
 /// The size of the device with a node's data directory: see [`runtime::DiskSpace`].
@@ -189,6 +192,7 @@ impl Reporter {
         NodeReport {
             leaders: status.groups.iter().chain(&status.ranges).filter(is_led).count(),
             disk: None,
+            max_peers: self.context.settings.max_peers,
             is_disk_full: self.context.lacks_space(&self.log),
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),
             replicas: status.groups.into_iter().map(replica).collect(),

@@ -28,6 +28,15 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     problems
 }
 
+/// Names the nodes that have too few file descriptors for the connections with all others.
+pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
+    let peers = census.cluster.remaining_nodes().count().saturating_sub(1);
+    census.reports.iter().filter_map(move |(id, report)| {
+        let max = report.max_peers.filter(|max| *max < peers)?;
+        Some(format!("node {id} has file descriptors for only {max} of its {peers} peers: raise its limit of open files"))
+    })
+}
+
 /// Says what to do about the nodes that no other node hears from.
 pub(super) fn advice(census: &Census) -> Vec<String> {
     let ids = census.cluster.remaining_nodes().map(|node| node.id);

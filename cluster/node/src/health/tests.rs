@@ -89,6 +89,15 @@ fn a_healthy_cluster_names_the_nodes_that_it_cannot_lose() {
 }
 
 #[test]
+fn a_node_with_too_few_descriptors_for_its_peers_gets_a_warning() {
+    let mut census = healthy(7);
+    report(&mut census).max_peers = Some(6);
+    assert_eq!(judge(&census), Health::default());
+    report(&mut census).max_peers = Some(5);
+    assert!(judge(&census).warnings[0].starts_with("node 2 has file descriptors for only 5 of its 6 peers"));
+}
+
+#[test]
 fn each_node_must_report_and_hear_the_others() {
     assert_eq!(problems_after(|it| stop(it, 2)), "node 2 does not respond");
     assert_eq!(problems_after(|it| _ = it.reports.remove(&NodeId(2))), "node 2 has not reported its state");

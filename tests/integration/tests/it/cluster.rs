@@ -223,12 +223,12 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
     let mut nodes = three("upgrade", certificates.path());
     for at in 0..3 {
         assert!(
-            nodes.iter().all(|node| version(node) == 3),
+            nodes.iter().all(|node| version(node) == 4),
             "the cluster uses a version that some nodes do not support"
         );
         nodes[at].stop("TERM");
         nodes[at].use_debug_build();
-        nodes[at].set_flag("--pretend-version", "4");
+        nodes[at].set_flag("--pretend-version", "5");
         nodes[at].restart();
         make(&nodes[(at + 1) % 3], &format!("with_{at}"));
         eventually("nodes of both versions replicate to each other", LIMIT, || {
@@ -236,7 +236,7 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
         });
     }
     for node in &nodes {
-        eventually("the cluster uses the new version", LIMIT, || (version(node) == 4).then_some(()));
+        eventually("the cluster uses the new version", LIMIT, || (version(node) == 5).then_some(()));
     }
 
     // A downgrade is impossible, because an older build cannot read what the cluster writes from now on.
@@ -244,7 +244,7 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
     nodes[2].drop_flag("--pretend-version");
     let newcomer = launch("upgrade-old", certificates.path(), "d", Some(nodes[0].node()));
     for (code, output) in [nodes[2].refused(), newcomer.refused()] {
-        assert!(code == 65 && output.contains("the cluster has version 4"), "{code}: {output}");
+        assert!(code == 65 && output.contains("the cluster has version 5"), "{code}: {output}");
     }
 }
 
