@@ -215,6 +215,11 @@ impl ResourceName {
         }
     }
 
+    /// Returns whether the resource consists of objects.
+    pub fn is_objects(&self) -> bool {
+        matches!(self, ResourceName::Data(protocol, _) if protocol == crate::OBJECTS)
+    }
+
     /// Returns the permissions that make sense on this resource.
     pub fn applicable(&self) -> Permissions {
         use Permission::{Alter, Authorize, Create, Describe, Drop, Read, Write};
@@ -226,6 +231,9 @@ impl ResourceName {
             ResourceName::Roles => [Create, Alter, Drop, Authorize, Describe].into_iter().collect(),
             ResourceName::Role(_) => [Alter, Drop, Authorize, Describe].into_iter().collect(),
             ResourceName::Znodes(_) | ResourceName::Keys(_) => [Read, Write].into_iter().collect(),
+            ResourceName::Data(..) if self.is_objects() => {
+                [Create, Alter, Drop, Read, Write, Authorize, Describe].into_iter().collect()
+            }
             ResourceName::Data(..) => [Create, Alter, Drop, Read, Write, Describe].into_iter().collect(),
             ResourceName::Cluster => [Alter, Describe].into_iter().collect(),
         }

@@ -186,6 +186,22 @@ impl Authorizer {
         self.rules.as_ref()?.observer.get()
     }
 
+    /// Tells the observer that a request was refused by another rule than a missing grant.
+    pub fn report_refusal(&self, principal: &Principal, permission: Permission, resource: &ResourceName) {
+        if let Some(observer) = self.observer() {
+            observer.on_refused(principal, permission, resource);
+        }
+    }
+
+    /// Returns the name under which `principal` gets its share of memory and threads. If clients must log in, all
+    /// anonymous ones share a name that no user can have.
+    pub fn share_name<'a>(&self, principal: &'a Principal) -> Option<&'a str> {
+        match principal {
+            Principal::Anonymous if self.requires_login() => Some(":anonymous"),
+            _ => principal.user_name(),
+        }
+    }
+
     /// Returns whether clients must log in.
     pub fn requires_login(&self) -> bool {
         self.rules().is_some()
@@ -420,6 +436,12 @@ impl Authorizer {
             }
             AccessChange::RequireLogin { .. } if !is_superuser => {
                 refuse("Only superusers can decide whether clients must log in")
+            }
+            // On objects, AUTHORIZE only bypasses retentions.
+            AccessChange::Grant { resource, .. } | AccessChange::Revoke { resource, .. }
+                if resource.is_objects() && !is_superuser =>
+            {
+                refuse("Only superusers can grant or revoke permissions on objects")
             }
             // Nobody can grant a permission without having it.
             AccessChange::Grant { resource, permissions, .. }

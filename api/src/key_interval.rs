@@ -36,12 +36,7 @@ impl KeyInterval {
         if prefix.is_empty() {
             return KeyInterval::all();
         }
-        let end = prefix.iter().rposition(|byte| *byte < u8::MAX).map(|last| {
-            let mut end = prefix[..=last].to_vec();
-            end[last] += 1;
-            end
-        });
-        KeyInterval { start: prefix.to_vec(), end }
+        KeyInterval { start: prefix.to_vec(), end: core_types::key_encoding::prefix_end(prefix) }
     }
 
     /// Returns whether the interval contains no key.

@@ -121,16 +121,12 @@ impl Store {
         self.objects.as_deref().ok_or_else(|| Error::unsupported("this node stores no objects"))
     }
 
-    /// Returns a client of the objects that checks no grants, and whose long work counts for `user`.
+    /// Returns [`Objects::client`] for `principal`.
     ///
     /// # Errors
     /// Those of [`Store::objects`].
-    pub fn object_client(&self, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
-        let all = || ObjectName::default().prefix_resource();
-        self.objects()?.client(
-            self.authorizer.authorize_state(&Principal::Node, Action::Write, OBJECTS_GROUP, all)?,
-            user,
-        )
+    pub fn object_client(&self, principal: &Principal) -> Result<Arc<dyn ObjectClient>, Error> {
+        Ok(self.objects()?.client(self.authorizer.clone(), principal.clone()))
     }
 
     /// Returns [`RaftStatus::is_cut_off`] for a Raft group. A protocol then sends its clients to other nodes.

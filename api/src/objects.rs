@@ -23,7 +23,7 @@ pub use object::{
 };
 pub use upload::{MultipartUpload, NewPart, ObjectPart, UploadId};
 
-use crate::{FileCaller, FileClient, FileFault, Permit};
+use crate::{Authorizer, FileCaller, FileClient, FileFault, Principal};
 
 /// Name of the Raft group with the index of objects. Grants have the form `data:objects:BUCKET/PREFIX*`.
 pub const OBJECTS: &str = "objects";
@@ -79,12 +79,9 @@ pub type ObjectResult<T> = Result<T, ObjectError>;
 /// Gives access to the objects of the cluster.
 #[async_trait]
 pub trait Objects: Send + Sync {
-    /// Returns a client whose long work counts for `user`. Needs a `Write` permit on the state machine
-    /// [`OBJECTS_GROUP`]. The protocol must check the grants for each name ([`ObjectName::resource`]).
-    ///
-    /// # Errors
-    /// `Bug` if the permit is for something else.
-    fn client(&self, permit: Permit, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error>;
+    /// Returns a client that checks the grants of `principal` in each change. The protocol checks those for reads,
+    /// which a bucket's policy may allow too. It also refuses strangers early, so that they learn nothing and send no body.
+    fn client(&self, authorizer: Arc<Authorizer>, principal: Principal) -> Arc<dyn ObjectClient>;
 
     /// Returns a client that sees the objects as files. It checks the caller's grants itself.
     fn files(&self, caller: FileCaller) -> Arc<dyn FileClient>;
@@ -144,10 +141,12 @@ pub trait ObjectClient: Send + Sync {
     ) -> ObjectResult<ObjectVersion>;
 
     /// Works like [`ObjectClient::copy`], for an object that consists of several contents, each with its size.
+    /// The `deletions` in its bucket happen in the same step, except those with a false condition.
     async fn compose(
         &self,
         write: ObjectWrite,
         contents: Vec<(ObjectContent, u64)>,
+        deletions: Vec<ObjectDeletion>,
     ) -> ObjectResult<ObjectVersion>;
 
     /// Deletes the newest version of a key, and stores it under another key of its bucket, in one step. Both conditions

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, mem};
 
 use api::Proposal;
-use core_types::{Error, ErrorKind, key_encoding::after_prefix};
+use core_types::{Error, ErrorKind};
 use futures_util::future::join_all;
 
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
     error::{KvError, is_refusal},
     group_link::GroupLink,
     ranges::{Range, RangeMap},
-    records::{AttemptId, RangeId},
+    records::{AttemptId, RangeId, prefix_limit},
 };
 
 /// Size up to which a commit that drops a prefix is accepted although memory or disk are full, in bytes.
@@ -191,7 +191,7 @@ fn parts_of<'a>(map: &RangeMap, commit: &Commit<'a>, further: &[Range]) -> Vec<(
     commit.unchanged.iter().chain(&commit.not_deleted).for_each(|span| add(span.from, span.to));
     commit.writes.iter().for_each(|(key, _)| add(key, &[]));
     commit.created.iter().for_each(|(prefix, _)| add(prefix, &[]));
-    commit.dropped.iter().for_each(|prefix| add(prefix, &after_prefix(prefix)));
+    commit.dropped.iter().for_each(|prefix| add(prefix, &prefix_limit(prefix)));
     if !commit.enqueued.is_empty() || !has_changes(commit) {
         add(&[], &[]);
     }
@@ -201,7 +201,7 @@ fn parts_of<'a>(map: &RangeMap, commit: &Commit<'a>, further: &[Range]) -> Vec<(
 /// Returns the checks and changes that concern `range`. The new keys must have been loaded before.
 fn part_in<'a>(range: &Range, commit: &Commit<'a>) -> Commit<'a> {
     let spans = |all: &[Span<&'a [u8]>]| all.iter().copied().filter(|span| range.overlaps(span)).collect();
-    let has_keys_under = |prefix: &&[u8]| range.overlaps(&Span { from: prefix, to: &after_prefix(prefix) });
+    let has_keys_under = |prefix: &&[u8]| range.overlaps(&Span { from: prefix, to: &prefix_limit(prefix) });
     let position = |bound: &[u8]| commit.writes.partition_point(|(key, _)| *key < bound);
     Commit {
         unchanged: spans(&commit.unchanged),

@@ -20,7 +20,7 @@ use crate::{
     large_writes::LargeWrites,
     local_node::LocalNode,
     ranges::{Range, RangeMap},
-    records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key},
+    records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key, prefix_limit},
     timestamp_fields::possible_keys,
 };
 
@@ -59,7 +59,7 @@ impl Footprint {
         part_bytes: usize,
         tier: ReadTier,
     ) -> Result<Part, KvError> {
-        let end = [prefix, &[u8::MAX; MAX_KEY_BYTES + 1]].concat();
+        let end = prefix_limit(prefix);
         let (mut part, mut bytes) = (Vec::new(), 0);
         for found in self.changes.range(ScanDirection::Forward, from, &end, tier)? {
             let (key, Some(value)) = found? else { continue };

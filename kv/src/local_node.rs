@@ -80,7 +80,7 @@ impl LocalNode {
             metadata_changed_at: AtomicU64::new(0),
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
-            process: entropy.u64(),
+            process: entropy.id(),
             sessions: AtomicU64::new(0),
             entropy,
         }

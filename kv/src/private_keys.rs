@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, ops::Bound, sync::Arc};
 
 use bytes::Bytes;
-use core_types::{ScanDirection, key_encoding::after_prefix};
+use core_types::ScanDirection;
 use replicated_state::Merge;
 use runtime::sync::Mutex;
 
-use crate::error::KvError;
+use crate::{error::KvError, records::prefix_limit};
 
 /// The first byte of all private keys. They follow commits, rollbacks and savepoints, and end with their session.
 pub const PRIVATE_KEYS: u8 = 0xfe;
@@ -43,7 +43,7 @@ impl PrivateKeys {
     }
 
     fn remove_prefix(&mut self, prefix: &[u8]) {
-        let end = after_prefix(prefix);
+        let end = prefix_limit(prefix);
         let range = self.values.range::<[u8], _>((Bound::Included(prefix), Bound::Excluded(&end[..])));
         for key in Vec::from_iter(range.map(|(key, _)| key.clone())) {
             self.set(&key, None);

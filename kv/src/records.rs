@@ -76,12 +76,12 @@ pub(crate) fn current_key(key: &[u8]) -> Vec<u8> {
 
 /// Returns the first record key after the current versions of all keys with `prefix`.
 pub(crate) fn current_end(prefix: &[u8]) -> Vec<u8> {
-    let mut end = current_key(prefix);
-    while end.pop_if(|last| *last == u8::MAX).is_some() {}
-    if let Some(last) = end.last_mut() {
-        *last += 1;
-    }
-    end
+    prefix_limit(&current_key(prefix))
+}
+
+/// Returns the lowest bound above all keys with `prefix`.
+pub(crate) fn prefix_limit(prefix: &[u8]) -> Vec<u8> {
+    core_types::key_encoding::prefix_end(prefix).unwrap_or_else(|| vec![u8::MAX; MAX_KEY_BYTES + 1])
 }
 
 pub(crate) fn replaced_key(key: &[u8], replaced_at: u64) -> Vec<u8> {

@@ -4,7 +4,7 @@
 //! such a field counts as a write of all keys that it may become.
 
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder, key_encoding::after_prefix};
+use core_types::{DecodeError, Decoder, Encoder, key_encoding::after_components};
 
 use crate::entry_parts::{MAX_TIME_US, Span, Write};
 
@@ -97,7 +97,7 @@ pub(crate) fn possible_keys(fields: &Fields<'_>, after: u64) -> Vec<Span<Bytes>>
             [after + 1, MAX_TIME_US].map(|time| [&key[..field.offset], &field.bytes(time)].concat());
         ends.sort();
         let [first, last] = ends;
-        Span { from: Bytes::from(first), to: after_prefix(&last).into() }
+        Span { from: Bytes::from(first), to: after_components(&last).into() }
     };
     let first_fields = fields
         .chunk_by(|one, other| one.0 == other.0)

@@ -20,7 +20,8 @@ use crate::{
     held_locks::HeldLocks,
     lock_modes::LockMode,
     private_keys::{PrivateChanges, is_private},
-    records::{MAX_KEY_BYTES, TransactionId, shortened},
+    read_set::ReadSet,
+    records::{MAX_KEY_BYTES, TransactionId, prefix_limit, shortened},
     snapshot::{Snapshot, with_changes},
     snapshot_pins::SnapshotPin,
     sorted_keys::SortedKeys,
@@ -95,6 +96,13 @@ impl KvTransaction {
         let (link, footprint) = (self.fetcher.link.clone(), self.footprint.clone());
         let (locks, private) = (HeldLocks::new(link.clone(), id), self.private.reader());
         KvTransaction { locks, fetcher: Fetcher::new(link), id, snapshot, validated_at, footprint, private }
+    }
+
+    /// Works like [`KvTransaction::reader`], at the latest snapshot that this node's replica of the first range can read.
+    /// Returns `None` if that replica has no commit after the transaction's snapshot.
+    pub fn latest_reader(&self) -> Option<KvTransaction> {
+        let snapshot = self.fetcher.link.node.replica.newest();
+        (snapshot > self.snapshot).then(|| KvTransaction { snapshot, ..self.reader() })
     }
 
     /// Keeps the current snapshot readable for up to six times [`history_ms`](crate::Settings::history_ms).
@@ -199,7 +207,7 @@ impl KvTransaction {
     /// Like [`KvTransaction::check_key`], for all keys with `from <= key < to`.
     pub fn check_range(&mut self, from: &[u8], to: &[u8]) {
         if !is_private(from)
-            && self.footprint.changes.new_prefix_of(from).is_none_or(|prefix| !to.starts_with(prefix))
+            && self.footprint.changes.new_prefix_of(from).is_none_or(|prefix| *to > *prefix_limit(prefix))
         {
             self.extend_footprint().checks.add_range(shortened(from), shortened(to));
         }
@@ -308,9 +316,9 @@ impl KvTransaction {
         self.locks.release_from(since.locks);
     }
 
-    /// Returns whether the transaction has taken a lock that makes this one unnecessary.
+    /// Returns whether the transaction has taken a lock that makes this one unnecessary, or nobody else can change the key.
     pub fn holds(&self, key: &[u8], mode: LockMode) -> bool {
-        self.locks.holds(key, mode)
+        self.locks.holds(key, mode) || !self.is_shared(key)
     }
 
     /// Returns the number of the keys that it has locked.
@@ -407,7 +415,7 @@ impl KvTransaction {
             let mut footprint = Footprint::default();
             for (key, mode) in part {
                 if mode.is_of_table() {
-                    footprint.checks.add_range(key, &core_types::key_encoding::after_prefix(key));
+                    footprint.checks.add_range(key, &prefix_limit(key));
                     continue;
                 }
                 let demand = if matches!(mode, LockMode::KeyShare | LockMode::Presence) {
@@ -420,6 +428,16 @@ impl KvTransaction {
             validate(&self.fetcher.link, &Arc::new(footprint), (self.snapshot, latest)).await?;
         }
         Ok(())
+    }
+
+    /// Fails if a commit since the snapshot that this node knows of has changed one of the `reads`.
+    ///
+    /// # Errors
+    /// Those of [`KvTransaction::validate`].
+    pub async fn validate_reads(&mut self, reads: ReadSet) -> Result<(), KvError> {
+        let (link, footprint) =
+            (&self.fetcher.link, Arc::new(Footprint { checks: reads.0, ..Footprint::default() }));
+        validate(link, &footprint, (self.snapshot, link.node.latest())).await.map(drop)
     }
 
     /// Validates the transaction, and moves its snapshot to the latest one that this node knows of.

@@ -20,7 +20,7 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 22] = [
+const RULES: [Rule; 23] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
     ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
@@ -28,6 +28,7 @@ const RULES: [Rule; 22] = [
     ("one integration-test binary", layers::test_binaries),
     ("only `runtime` uses clock, randomness, files, sockets and threads", forbidden_words::runtime_calls),
     ("only tests, tools and `runtime` have a clippy.toml of their own", forbidden_words::clippy_files),
+    ("a session of SQL answers each interruption", forbidden_words::unanswered_interruptions),
     ("no marks of unfinished work", forbidden_words::unfinished),
     ("no path of a machine, no host of a package registry", forbidden_words::machines),
     ("a source file begins with a module comment", documents::module_comments),

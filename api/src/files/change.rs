@@ -28,6 +28,11 @@ pub enum FileChange {
     },
     /// Creates an empty file, and opens it.
     Create(NewFile),
+    /// Opens an empty file that nobody else sees, or fails as [`FileChange::Create`] would. The file is deleted if it is
+    /// closed, or if its lease expires.
+    Stage(NewFile),
+    /// Closes a staged file, and gives it its path by the rules of [`FileChange::Create`].
+    Publish(FileLease, NewFile),
     /// Opens a file for the holder with this name.
     Append(FilePath, String),
     /// Closes a file. Fails if it has fewer than this number of bytes.

@@ -14,6 +14,9 @@ pub struct FilePath(
 );
 
 impl FilePath {
+    /// Maximum length of a path, in bytes.
+    pub const MAX_BYTES: usize = LIMITS.1;
+
     /// Reads a path. It may end with a slash.
     ///
     /// # Errors

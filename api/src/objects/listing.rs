@@ -15,7 +15,7 @@ pub struct ListQuery {
     pub after: String,
     /// Only objects with this key or a higher one are listed, and only their prefixes. Uploads ignore it.
     pub from: String,
-    /// Maximum number of items.
+    /// Maximum number of items. A page also ends when its keys have 1 MiB.
     pub limit: usize,
 }
 

@@ -194,7 +194,7 @@ pub enum VersionChange {
     },
     /// Sets or lifts the legal hold.
     LegalHold(bool),
-    /// Replaces [`ObjectDescription::attributes`], if the conditions are true for the version.
+    /// Replaces [`ObjectDescription::attributes`], if the conditions are true for the version and it is not locked.
     Attributes(BTreeMap<String, String>, WriteConditions),
 }
 
@@ -207,8 +207,10 @@ pub struct ObjectDeletion {
     pub version: Option<VersionId>,
     /// Conditions on that version, or on the newest one.
     pub conditions: WriteConditions,
-    /// `true` if a retention in the mode [`crate::RetentionMode::Governance`] does not stop the deletion.
+    /// Asks to bypass a retention in the mode [`crate::RetentionMode::Governance`]. This needs the permission `Authorize`.
     pub bypasses_governance: bool,
+    /// `true` if a delete marker replaces `version` if that is the newest one. No older version then takes its place.
+    pub hides_older: bool,
 }
 
 /// The outcome of a deletion.

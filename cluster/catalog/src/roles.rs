@@ -80,6 +80,15 @@ impl CatalogState {
             AccessChange::CreateRole { name, .. } | AccessChange::RequireLogin { protocol: name, .. } => {
                 check_name_length(name)?;
             }
+            AccessChange::Grant { resource, permissions, .. }
+                if resource.is_objects()
+                    && permissions.contains(api::Permission::Authorize)
+                    && self.version < api::VersionRange::AFTER_FIRST_RELEASE =>
+            {
+                return Err(Error::invalid(
+                    "AUTHORIZE on objects can be granted when no node has version 0.1.0",
+                ));
+            }
             AccessChange::Grant { resource, .. } | AccessChange::Revoke { resource, .. } => {
                 self.check_resource(resource)?;
             }

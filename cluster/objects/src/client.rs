@@ -5,8 +5,8 @@ use std::{ops::Range, sync::Arc};
 use api::{
     BucketChange, BucketInfo, ContentReader, ContentWriter, DeletedObject, FoundObject, ListQuery,
     ListedObject, MultipartUpload, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
-    ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, UploadId, VersionChange,
-    VersionId, WriteConditions,
+    ObjectError, ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, UploadId,
+    VersionChange, VersionId, WriteConditions,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -45,14 +45,14 @@ impl Client {
         self.index.run(if is_stale { Freshness::Local } else { Freshness::Current }, body).await
     }
 
-    /// Runs `body` with the bucket and the key of `name`.
+    /// Runs `body` with the bucket and the key of an upload.
     async fn run_on<T: Send + 'static>(
         &self,
         name: &ObjectName,
         body: impl Fn(&mut IndexTransaction, &Bucket, &str) -> IndexResult<T> + Send + Sync + 'static,
     ) -> ObjectResult<T> {
         let name = name.clone();
-        self.run(move |it| buckets::find(it, &name.bucket).and_then(|bucket| body(it, &bucket, &name.key)))
+        self.run(move |it| buckets::find_to_write(it, &name).and_then(|bucket| body(it, &bucket, &name.key)))
             .await
     }
 }
@@ -70,8 +70,7 @@ impl ObjectClient for Client {
 
     async fn create_bucket(&self, bucket: &str, settings: Vec<BucketChange>) -> ObjectResult<()> {
         let name = bucket.to_owned();
-        self.run(move |it| buckets::create(it, &name).and_then(|()| buckets::change(it, &name, &settings)))
-            .await
+        self.run(move |it| buckets::create(it, &name, &settings)).await
     }
 
     async fn delete_bucket(&self, bucket: &str) -> ObjectResult<()> {
@@ -137,9 +136,18 @@ impl ObjectClient for Client {
         &self,
         write: ObjectWrite,
         contents: Vec<(ObjectContent, u64)>,
+        deletions: Vec<ObjectDeletion>,
     ) -> ObjectResult<ObjectVersion> {
         self.run(move |it| {
-            extents::compose(it, &contents).and_then(|all| versions::put(it, &write, all.content, all.size))
+            let all = extents::compose(it, &contents)?;
+            let bucket = buckets::find(it, &write.name.bucket)?;
+            for deletion in &deletions {
+                match versions::delete(it, &bucket, deletion)? {
+                    Ok(_) | Err(ObjectError::ConditionFailed | ObjectError::NoObject) => {}
+                    Err(refusal) => return Err(refusal.into()),
+                }
+            }
+            versions::put(it, &write, all.content, all.size)
         })
         .await
     }

@@ -112,7 +112,7 @@ impl Context {
             .await?;
         }
         self.copy_placements().await?;
-        let registration = self.registrations.create(self.host.entropy.u64());
+        let registration = self.registrations.create(self.host.entropy.id());
         let (id, node) = (registration.id, self.host.published.local);
         self.index.run_task(Freshness::Local, move |it| copies::open_writer(it, id, node)).await?;
         self.registrations.set_current(registration.clone());

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use self::appender::{Appender, Session};
 use crate::{
     context::Context,
-    index::{files, files::reads},
+    index::{access::Caller, files, files::reads},
     reader::Reader,
 };
 
@@ -25,7 +25,8 @@ pub(crate) struct Files(Arc<Session>);
 
 impl Files {
     pub(crate) fn new(context: Arc<Context>, caller: FileCaller) -> Files {
-        let index = context.index.for_user(caller.principal.user_name()).repeating_unknown();
+        let FileCaller { authorizer, principal, .. } = caller.clone();
+        let index = context.index.for_caller(Caller { authorizer, principal }).repeating_unknown();
         Files(Arc::new(Session { context, index, caller: Arc::new(caller) }))
     }
 

@@ -3,12 +3,14 @@
 //! The modules below contain the bodies of the transactions. A body first runs on the calling thread. If it needs the
 //! disk or many records, it runs again on a compute thread.
 
+pub(crate) mod access;
 pub(crate) mod buckets;
 pub(crate) mod contents;
 pub(crate) mod copies;
 pub(crate) mod expiry;
 pub(crate) mod extents;
 pub(crate) mod files;
+mod key_lengths;
 pub(crate) mod listing;
 mod locks;
 #[cfg(test)]
@@ -20,6 +22,7 @@ pub(crate) mod versions;
 
 use std::{any::Any, sync::Arc, time::Duration};
 
+use access::Caller;
 use api::{ObjectError, ObjectResult, ReadTier};
 use core_types::Error;
 use kv::{KvClient, KvError, KvTransaction};
@@ -53,6 +56,8 @@ pub(crate) struct Index {
     entropy: Entropy,
     state: Arc<IndexState>,
     threads: Arc<ComputeQueue>,
+    caller: Arc<Caller>,
+    /// The name under which the caller gets threads and files.
     pub(crate) user: Option<Arc<str>>,
     /// `true` if a transaction is repeated after an unknown outcome too.
     repeats_unknown: bool,
@@ -61,11 +66,21 @@ pub(crate) struct Index {
 impl Index {
     pub(crate) fn new(kv: KvClient, clock: Clock, entropy: Entropy) -> Index {
         let (state, threads) = (Arc::new(IndexState::new(&entropy)), Arc::new(ComputeQueue::new(THREADS)));
-        Index { kv, clock, entropy, state, threads, user: None, repeats_unknown: false }
+        Index {
+            kv,
+            clock,
+            entropy,
+            state,
+            threads,
+            caller: Arc::new(Caller::node()),
+            user: None,
+            repeats_unknown: false,
+        }
     }
 
-    pub(crate) fn for_user(&self, user: Option<&str>) -> Index {
-        Index { user: user.map(Arc::from), ..self.clone() }
+    pub(crate) fn for_caller(&self, caller: Caller) -> Index {
+        let user = caller.authorizer.share_name(&caller.principal).map(Arc::from);
+        Index { caller: Arc::new(caller), user, ..self.clone() }
     }
 
     /// Returns an index that also repeats a transaction whose outcome is unknown. Each body must notice if an earlier
@@ -128,8 +143,9 @@ impl Index {
         };
         let (start, now_us, state) = (kv.savepoint(), self.clock.wall_micros(), self.state.clone());
         let body = body.clone();
+        let caller = self.caller.clone();
         let execute = move |kv: KvTransaction, tier| {
-            let mut transaction = IndexTransaction::new(kv, tier, now_us, state.clone());
+            let mut transaction = IndexTransaction::new(kv, tier, now_us, state.clone(), caller.clone());
             (body(&mut transaction), transaction.kv)
         };
         let (mut output, mut kv) = execute(kv, ReadTier::Memory);

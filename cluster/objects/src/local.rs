@@ -53,7 +53,7 @@ impl LocalObjects {
         let kv_settings = kv::Settings { history_ms: HISTORY_MS, ..kv::Settings::default() };
         LocalObjects {
             kv: KvStore::new(env.clock.clone(), env.entropy.clone(), kv_settings),
-            folder: ChunkFolder::new(env.disk.clone(), env.entropy.u64(), settings.max_open_files),
+            folder: ChunkFolder::new(env.disk.clone(), env.entropy.id(), settings.max_open_files),
             settings,
             defects: Mutex::default(),
             is_checking: AtomicBool::new(true),

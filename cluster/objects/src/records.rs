@@ -9,6 +9,8 @@
 //! e  directory id | name with a slash         id of a directory
 //! e  directory id | name without one          Entry: the newest version of an object
 //! D  directory id                             key of the directory's entry, or of its bucket
+//! L  directory id                             bound of the lengths of its keys, if these may be long
+//! s  id | path                                Entry of a staged file
 //! P  directory id                             key from which on the entries of a deleted directory remain
 //! o  directory id | name, escaped | !generation an older StoredVersion
 //! u  root id | key, escaped | upload id       MultipartUpload
@@ -50,6 +52,7 @@ pub(crate) const CLOSED_WRITERS: &[u8] = b"W";
 pub(crate) const UPLOAD_EXPIRIES: &[u8] = b"E";
 pub(crate) const PURGES: &[u8] = b"P";
 pub(crate) const OPEN_FILES: &[u8] = b"O";
+pub(crate) const STAGED_FILES: &[u8] = b"s";
 pub(crate) const RENEWALS: &[u8] = b"H";
 pub(crate) const CALLS: &[u8] = b"q";
 pub(crate) const FIRST_CALL_PERIOD: &[u8] = b"Q";
@@ -174,6 +177,14 @@ pub(crate) fn id_in(key: &[u8]) -> u128 {
 
 pub(crate) fn directory_link(directory: u128) -> Vec<u8> {
     key(b'D', directory, &[])
+}
+
+pub(crate) fn key_bound(directory: u128) -> Vec<u8> {
+    [b"L", &directory.to_be_bytes()[..]].concat()
+}
+
+pub(crate) fn staged_file(id: u128, path: &str) -> Vec<u8> {
+    [STAGED_FILES, &id.to_be_bytes(), path.as_bytes()].concat()
 }
 
 pub(crate) fn purge(directory: u128) -> Vec<u8> {

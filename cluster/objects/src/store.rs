@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use api::{Action, FileCaller, FileClient, OBJECTS_GROUP, ObjectClient, Objects, Permit, Resource};
+use api::{Authorizer, FileCaller, FileClient, ObjectClient, Objects, Principal};
 use core_types::{Error, NodeId};
 use futures_util::{
     StreamExt,
@@ -18,7 +18,7 @@ use crate::{
     client::Client,
     context::{Context, ObjectsHost},
     files::Files,
-    index::Freshness,
+    index::{Freshness, access::Caller},
     leader,
     local::LocalObjects,
     message::Request,
@@ -68,9 +68,9 @@ impl ObjectStore {
 
 #[async_trait::async_trait]
 impl Objects for ObjectStore {
-    fn client(&self, permit: Permit, user: Option<&str>) -> Result<Arc<dyn ObjectClient>, Error> {
-        permit.check(Action::Write, Resource::StateMachine(OBJECTS_GROUP))?;
-        Ok(Arc::new(Client { context: self.context.clone(), index: self.context.index.for_user(user) }))
+    fn client(&self, authorizer: Arc<Authorizer>, principal: Principal) -> Arc<dyn ObjectClient> {
+        let index = self.context.index.for_caller(Caller { authorizer, principal });
+        Arc::new(Client { context: self.context.clone(), index })
     }
 
     fn files(&self, caller: FileCaller) -> Arc<dyn FileClient> {

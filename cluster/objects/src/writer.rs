@@ -145,7 +145,7 @@ impl ContentWriter for Writer {
         let (name, NewPart { upload, number, etag, checksum, replaces }) = (self.name.clone(), new);
         let put = move |it: &mut IndexTransaction, layout, size| {
             let content = contents::create(it, layout)?;
-            let bucket = buckets::find(it, &name.bucket)?;
+            let bucket = buckets::find_to_write(it, &name)?;
             uploads::find(it, bucket.root, &name.key, upload)?;
             let part = ObjectPart {
                 number,

@@ -10,7 +10,7 @@
 //! ```
 //!
 //! A descending component is the ascending one with every bit inverted. The first byte of a component is therefore
-//! never 0x00 or 0xFF, and `prefix + [0xFF]` is above every key that begins with `prefix`: see [`after_prefix`].
+//! never 0x00 or 0xFF, and `prefix + [0xFF]` is above every key that adds components to `prefix`: see [`after_components`].
 
 use crate::DecodeError;
 
@@ -19,8 +19,18 @@ pub const EMPTY: u8 = 0x10;
 /// First byte of a value with a body.
 pub const VALUE: u8 = 0x20;
 
-/// Returns a key above every key that begins with `prefix`.
-pub fn after_prefix(prefix: &[u8]) -> Vec<u8> {
+/// Returns the lowest key above all keys that begin with `prefix`. There is none if `prefix` has only bytes 0xff, or is empty.
+pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
+    let last = prefix.iter().rposition(|byte| *byte < u8::MAX)?;
+    let mut end = prefix[..=last].to_vec();
+    end[last] += 1;
+    Some(end)
+}
+
+/// Returns a key above every key in which components or UTF-8 follow `prefix`. Neither begins with 0xff.
+///
+/// Use [`prefix_end`] if other bytes can follow, such as an id or a hash.
+pub fn after_components(prefix: &[u8]) -> Vec<u8> {
     let mut key = Vec::with_capacity(prefix.len() + 1);
     key.extend_from_slice(prefix);
     key.push(0xff);
@@ -102,7 +112,17 @@ mod tests {
         out
     }
 
+    fn extreme_bytes() -> impl Strategy<Value = Vec<u8>> {
+        prop::collection::vec(prop::sample::select(vec![0, 1, 0xfe, 0xff]), 0..4)
+    }
+
     proptest! {
+        #[test]
+        fn exactly_the_keys_with_a_prefix_lie_between_it_and_its_end(prefix in extreme_bytes(), key in extreme_bytes()) {
+            let is_between = prefix <= key && prefix_end(&prefix).is_none_or(|end| key < end);
+            prop_assert_eq!(is_between, key.starts_with(&prefix));
+        }
+
         #[test]
         fn escaped_keys_keep_their_order_and_round_trip(a: Vec<u8>, b: Vec<u8>, tail: Vec<u8>) {
             prop_assert_eq!(escaped(&a).cmp(&escaped(&b)), a.cmp(&b));
@@ -127,11 +147,11 @@ mod tests {
         }
 
         #[test]
-        fn after_prefix_is_above_every_key_with_the_prefix(prefix: Vec<u8>, tail: Vec<u8>) {
+        fn after_components_is_above_every_key_with_the_prefix(prefix: Vec<u8>, tail: Vec<u8>) {
             let mut key = prefix.clone();
             key.push(VALUE);
             key.extend_from_slice(&tail);
-            prop_assert!(key < after_prefix(&prefix));
+            prop_assert!(key < after_components(&prefix));
         }
     }
 }

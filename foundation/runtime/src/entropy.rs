@@ -53,15 +53,31 @@ impl Entropy {
         u64::from_le_bytes(self.bytes())
     }
 
+    /// Returns a random number that identifies something, and may become a part of a key.
+    ///
+    /// With a seed, a quarter of the ids begin with the byte 0x00 and another quarter with 0xff. Tests thus find wrong bounds of keys.
+    pub fn id(&self) -> u64 {
+        u64::from_be_bytes(self.with_extreme_start(self.u64().to_be_bytes()))
+    }
+
+    fn with_extreme_start<const N: usize>(&self, mut id: [u8; N]) -> [u8; N] {
+        match (&self.0, id[0]) {
+            (Kind::Sim(_), ..0x40) => id[0] = 0,
+            (Kind::Sim(_), 0xc0..) => id[0] = 0xff,
+            _ => {}
+        }
+        id
+    }
+
     /// Returns a random number below `bound`, which must not be 0. For bounds below 2^32, the bias of the modulo is
     /// below 2^-32.
     pub fn below(&self, bound: u64) -> u64 {
         self.u64() % bound
     }
 
-    /// Returns a random UUID (version 4, RFC 9562 section 5.4) as a big-endian number.
+    /// Returns a random UUID (version 4, RFC 9562 section 5.4) as a big-endian number. It begins like an [id](Entropy::id).
     pub fn uuid(&self) -> u128 {
-        let random = u128::from_be_bytes(self.bytes());
+        let random = u128::from_be_bytes(self.with_extreme_start(self.bytes()));
         random & !(0xf << 76) & !(0x3 << 62) | (4 << 76) | (2 << 62)
     }
 }
@@ -87,6 +103,15 @@ mod tests {
         };
         assert_eq!(draw(1), draw(1));
         assert_ne!(draw(1), draw(2));
+    }
+
+    #[test]
+    fn seeded_ids_often_begin_with_the_lowest_and_the_highest_byte() {
+        let entropy = Entropy::seeded(1);
+        for first in [0, 0xff] {
+            assert!((0..100).filter(|_| entropy.id().to_be_bytes()[0] == first).count() > 10);
+            assert!((0..100).filter(|_| entropy.uuid().to_be_bytes()[0] == first).count() > 10);
+        }
     }
 
     #[test]

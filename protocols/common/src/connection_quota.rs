@@ -3,6 +3,9 @@
 //! A client that has not logged in yet is a [`PendingLogin`]. If no connection is free, the server disconnects the client
 //! that has waited for its login the longest, and accepts the new one. It also disconnects clients if those without a
 //! login use too much memory. For a client that need not log in, the first complete request counts as the login.
+//!
+//! An *anonymous* client reads public data on a node that needs logins. Such clients have no time limit, but keep only
+//! connections that no user needs. They share these equally with the clients that wait for their login.
 
 use std::{
     cmp::Reverse,
@@ -40,6 +43,8 @@ struct Quota {
 struct PendingLogins {
     /// By protocol, and in the order in which they connected.
     clients: BTreeMap<ClientKey, PendingClient>,
+    /// The anonymous clients in the same order. They are not in `clients`.
+    anonymous: BTreeMap<ClientKey, PendingClient>,
     last: u64,
 }
 
@@ -60,9 +65,13 @@ impl PendingLogins {
         self.clients.range((protocol, 0)..=(protocol, u64::MAX))
     }
 
+    fn remove(&mut self, client: ClientKey) -> Option<PendingClient> {
+        self.clients.remove(&client).or_else(|| self.anonymous.remove(&client))
+    }
+
     /// Disconnects a client. Returns false if there is none.
     fn disconnect(&mut self, client: Option<ClientKey>) -> bool {
-        let removed = client.and_then(|client| self.clients.remove(&client));
+        let removed = client.and_then(|client| self.remove(client));
         removed.inspect(|client| client.disconnected.notify_one()).is_some()
     }
 }
@@ -109,11 +118,16 @@ impl ConnectionQuota {
 
     /// Disconnects the client of `protocol` that has waited for its login the longest. If there is none, and not
     /// `only_this_protocol`, disconnects one of another protocol. Returns false if there is none either.
+    /// Anonymous clients go first, unless they are fewer than the others.
     fn disconnect_oldest(&self, protocol: &'static str, only_this_protocol: bool) -> bool {
         let mut pending = self.pending();
-        let own = pending.of(protocol).next().map(|(client, _)| *client);
-        let other = pending.clients.keys().next().copied().filter(|_| !only_this_protocol);
-        pending.disconnect(own.or(other))
+        let mut groups = [&pending.anonymous, &pending.clients];
+        groups.sort_by_key(|group| Reverse(group.len()));
+        let oldest = groups.into_iter().find_map(|group| {
+            let own = group.range((protocol, 0)..=(protocol, u64::MAX)).next();
+            own.or(group.first_key_value().filter(|_| !only_this_protocol)).map(|(client, _)| *client)
+        });
+        pending.disconnect(oldest)
     }
 
     fn pending(&self) -> MutexGuard<'_, PendingLogins> {
@@ -142,6 +156,7 @@ pub(crate) struct PendingLogin {
     client: ClientKey,
     disconnected: Arc<Notify>,
     has_login: AtomicBool,
+    is_anonymous: AtomicBool,
 }
 
 impl PendingLogin {
@@ -160,13 +175,19 @@ impl PendingLogin {
             pending.clients.insert(client, PendingClient { disconnected, budget, memory });
             client
         };
-        Arc::new(PendingLogin { quota, client, disconnected, has_login: AtomicBool::new(false) })
+        Arc::new(PendingLogin {
+            quota,
+            client,
+            disconnected,
+            has_login: false.into(),
+            is_anonymous: false.into(),
+        })
     }
 
     /// Counts memory that the client uses, until it has logged in. If the clients of a protocol without a login use too
     /// much, the one that uses the most is disconnected, unless it is the only one.
     pub(crate) fn use_memory(&self, bytes: usize) {
-        if self.is_finished() {
+        if self.is_admitted() {
             return;
         }
         let mut pending = self.quota.pending();
@@ -188,9 +209,27 @@ impl PendingLogin {
         }
     }
 
+    /// Makes the client an anonymous one, unless it has logged in.
+    pub(crate) fn admit_anonymous(&self) {
+        if self.is_admitted() {
+            return;
+        }
+        self.is_anonymous.store(true, Ordering::Relaxed);
+        let mut pending = self.quota.pending();
+        if let Some(mut own) = pending.clients.remove(&self.client) {
+            own.memory.resize(0);
+            pending.anonymous.insert(self.client, own);
+        }
+    }
+
+    /// Returns whether the client has logged in, or is an anonymous one.
+    pub(crate) fn is_admitted(&self) -> bool {
+        self.is_finished() || self.is_anonymous.load(Ordering::Relaxed)
+    }
+
     /// Removes the client from those without a login.
     fn leave(&self) {
-        self.quota.pending().clients.remove(&self.client);
+        self.quota.pending().remove(self.client);
     }
 
     /// Returns whether the client has logged in.
@@ -235,8 +274,15 @@ impl LoginDeadline {
 
     /// Waits until the client must leave. This function is cancel safe.
     pub(crate) async fn wait(&mut self) -> LoginFailure {
+        let too_late = async {
+            (&mut self.time_limit).await;
+            if self.pending_login.is_anonymous.load(Ordering::Relaxed) {
+                self.time_limit = Box::pin(std::future::pending());
+                (&mut self.time_limit).await;
+            }
+        };
         runtime::select! {
-            () = &mut self.time_limit => LoginFailure::TooLate,
+            () = too_late => LoginFailure::TooLate,
             () = self.pending_login.disconnected.notified() => LoginFailure::Displaced,
         }
     }

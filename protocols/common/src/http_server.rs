@@ -80,8 +80,8 @@ const MAX_STREAMS: u32 = 10_000;
 /// Clients with HTTP/2 have this many times longer for their login. Many of them connect long before their first request,
 /// and connect again as soon as the server disconnects them.
 const HTTP2_LOGIN_FACTOR: u64 = 3;
-/// Maximum size of a request's headers, in bytes.
-const MAX_HEADER_BYTES: u32 = 16 << 10;
+/// Maximum size of a request's headers, in bytes. A URL may have the longest key of an object, with each byte escaped.
+const MAX_HEADER_BYTES: u32 = 32 << 10;
 /// Number of bytes of a request that a client with HTTP/2 may send before the service reads them.
 const STREAM_WINDOW: u32 = 256 << 10;
 /// The same limit for all requests of a connection together. It is four times as high, so three requests that the

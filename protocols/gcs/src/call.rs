@@ -82,7 +82,7 @@ impl Call {
         principal: Principal,
         request: Request,
     ) -> Outcome<Call> {
-        let objects = server.store.object_client(principal.user_name())?;
+        let objects = server.store.object_client(&principal)?;
         Ok(Call {
             server,
             client,

@@ -138,5 +138,7 @@ async fn respond(
     call.body = Body::new(std::mem::take(body), is_gzip);
     let response = ops::execute(&mut call, route).await;
     *body = call.body.network;
-    response
+    let mut response = response?;
+    response.body_mut().count_in(|| server.memory.of(call.principal.user_name()));
+    Ok(response)
 }

@@ -128,7 +128,9 @@ async fn answer(
     request.body = std::mem::take(body);
     let response = execute(&mut Call { caller: &caller, outbox: None, id, memory: None }, &mut request).await;
     *body = request.body;
-    response
+    let mut response = response?;
+    response.body_mut().count_in(|| server.result_memory.of(caller.principal.user_name()));
+    Ok(response)
 }
 
 /// Checks the parameter `delegation` or the header `Authorization`, and sets [`Request::user`].

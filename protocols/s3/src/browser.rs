@@ -68,7 +68,7 @@ impl S3Browser {
         }
         let mut call =
             Call::new(self.0.clone(), request.client.clone(), decoded, upload.map(HttpRequest::into_body))?;
-        call.objects = self.0.store.object_client(request.principal.user_name())?;
+        call.objects = self.0.store.object_client(&request.principal)?;
         call.principal = request.principal.clone();
         Ok(call)
     }

@@ -24,8 +24,6 @@ const SMALL_BYTES: usize = 32 << 10;
 const MEMORY_LIMIT: Duration = Duration::from_secs(2);
 /// Memory reserved per byte of an XML document, and the maximum, in bytes. Four bytes of XML can be a whole element.
 const DOCUMENT_MEMORY: (usize, usize) = (40, 24 << 20);
-/// User name under which anonymous clients share memory and threads if logins are required. No real user can have it.
-const ANONYMOUS: &str = ":anonymous";
 
 /// Returns the time in seconds since 1970.
 pub(crate) fn now_s(server: &ObjectServer) -> i64 {
@@ -53,7 +51,7 @@ impl Call {
         body: impl Into<Option<RequestBody>>,
     ) -> Outcome<Call> {
         Ok(Call {
-            objects: server.store.object_client(server.authenticator.is_required().then_some(ANONYMOUS))?,
+            objects: server.store.object_client(&Principal::Anonymous)?,
             body: body.into().map(|body| UploadBody::new(body, &request.sent_headers)).unwrap_or_default(),
             principal: Principal::Anonymous,
             signer: None,
@@ -71,7 +69,7 @@ impl Call {
             None => {}
             Some(signature) => {
                 (self.principal, self.signer) = signature.log_in(&self.server, &self.client)?;
-                self.objects = self.server.store.object_client(self.principal.user_name())?;
+                self.objects = self.server.store.object_client(&self.principal)?;
             }
         }
         Ok(())
@@ -83,7 +81,7 @@ impl Call {
             Code::AuthenticationRequired.with("Send a token from `holdfast user token` as the access token.")
         };
         self.principal = self.server.log_in(&self.client, &header).await.map_err(refused)?;
-        self.objects = self.server.store.object_client(self.principal.user_name())?;
+        self.objects = self.server.store.object_client(&self.principal)?;
         Ok(())
     }
 
@@ -92,8 +90,8 @@ impl Call {
     }
 
     /// Returns the name under which the client gets memory and threads.
-    fn user(&self) -> Option<&str> {
-        self.principal.user_name().or(self.server.authenticator.is_required().then_some(ANONYMOUS))
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.server.store.authorizer.share_name(&self.principal)
     }
 
     pub(crate) fn allow(&self, permission: Permission, resource: &ResourceName) -> Outcome<()> {
@@ -138,7 +136,7 @@ impl Call {
             Policy::parse(&json, &name.bucket).is_ok_and(|it| it.allows(action, &name.key))
         });
         if is_public {
-            self.client.confirm_login(&self.principal);
+            self.client.admit_anonymous();
         }
         Ok(is_public)
     }

@@ -68,7 +68,9 @@ impl Request {
         let in_host = protocol_common::subdomain(&host, host_names);
         let (bucket, key) =
             in_host.map(|bucket| (bucket, &*path)).or(path.split_once('/')).unwrap_or((&path, ""));
-        let name = ObjectName { bucket: bucket.to_owned(), key: checked_key(key)? };
+        let is_write = matches!(head.method, Method::PUT | Method::POST);
+        let key = if is_write { checked_key(key)? } else { stored_key(key)? };
+        let name = ObjectName { bucket: bucket.to_owned(), key };
         if name.bucket.contains('/') || (name.bucket.is_empty() && !name.key.is_empty()) {
             return Err(invalid_bucket_name());
         }
@@ -159,10 +161,20 @@ fn header_text(value: &HeaderValue) -> String {
     String::from_utf8(bytes.to_vec()).unwrap_or_else(|_| bytes.iter().map(|byte| char::from(*byte)).collect())
 }
 
+/// Returns a key that a request may write.
 pub(crate) fn checked_key(key: &str) -> Outcome<String> {
-    if key.len() > MAX_KEY_BYTES {
+    key_within(key, MAX_KEY_BYTES)
+}
+
+/// Returns a key that a request may read or delete. HDFS writes longer keys than S3.
+pub(crate) fn stored_key(key: &str) -> Outcome<String> {
+    key_within(key, api::FilePath::MAX_BYTES)
+}
+
+fn key_within(key: &str, max_bytes: usize) -> Outcome<String> {
+    if key.len() > max_bytes {
         let failure = Code::KeyTooLongError.with("Your key is too long");
-        return Err(failure.detail("Size", key.len()).detail("MaxSizeAllowed", MAX_KEY_BYTES));
+        return Err(failure.detail("Size", key.len()).detail("MaxSizeAllowed", max_bytes));
     }
     Ok(key.to_owned())
 }

@@ -147,6 +147,7 @@ async fn respond(
     if let Some(allowance) = allowance {
         response = allowance.add_to(response);
     }
+    response.0.body_mut().count_in(|| call.server.memory.of(call.user()));
     let has_ended = call.discard_body().await;
     response.header_if("connection", (is_http1 && !has_ended).then_some("close"))
 }

@@ -30,6 +30,11 @@ fn require_superuser(service: &Service, caller: &Caller) -> Outcome<()> {
     if service.store.authorizer.is_superuser(&caller.principal) {
         Ok(())
     } else {
+        service.store.authorizer.report_refusal(
+            &caller.principal,
+            api::Permission::Alter,
+            &api::ResourceName::Cluster,
+        );
         Err(Failure::new(Code::PermissionDenied, message))
     }
 }

@@ -179,11 +179,11 @@ async fn administer(service: Arc<Service>, caller: Caller, method: Method, reque
             encoded(Box::pin(instances::update(&service, &caller, decode(&request)?)).await)
         }
         Method::DeleteInstance => encoded(Box::pin(instances::delete(&service, &caller, &name()?)).await),
-        Method::GetOperation => encoded(operations::get(&service, &name()?).await),
+        Method::GetOperation => encoded(operations::get(&service, &caller, &name()?).await),
         Method::ListDatabaseOperations => {
-            encoded(operations::list_of_databases(&service, decode(&request)?).await)
+            encoded(operations::list_of_databases(&service, &caller, decode(&request)?).await)
         }
-        Method::ListOperations => encoded(operations::list(&service, decode(&request)?).await),
+        Method::ListOperations => encoded(operations::list(&service, &caller, decode(&request)?).await),
         _ => Err(Failure::new(Code::Internal, "the method belongs to a transaction")),
     }
 }

@@ -87,11 +87,11 @@ impl AccessRequest {
             AccessRequest::GrantRole { role, member } => AccessChange::GrantRole { role, member },
             AccessRequest::RevokeRole { role, member } => AccessChange::RevokeRole { role, member },
             AccessRequest::Grant(request) => {
-                let (role, resource, permissions) = request.parse()?;
+                let (role, resource, permissions) = request.parse(true)?;
                 AccessChange::Grant { role, resource, permissions }
             }
             AccessRequest::Revoke(request) => {
-                let (role, resource, permissions) = request.parse()?;
+                let (role, resource, permissions) = request.parse(false)?;
                 AccessChange::Revoke { role, resource, permissions }
             }
         })
@@ -118,7 +118,7 @@ fn check_kinds(verifiers: &BTreeMap<String, String>) -> Result<(), Error> {
 }
 
 impl GrantRequest {
-    fn parse(self) -> Result<(String, ResourceName, Permissions), Error> {
+    fn parse(self, is_grant: bool) -> Result<(String, ResourceName, Permissions), Error> {
         let resource: ResourceName = self.resource.parse()?;
         if let ResourceName::Data(name, _) = &resource
             && name != api::OBJECTS
@@ -129,6 +129,10 @@ impl GrantRequest {
         let mut permissions = Permissions::default();
         for name in &self.permissions {
             let named = match &*name.to_ascii_uppercase() {
+                // Only a grant that names it lets a user bypass retentions.
+                "ALL" if is_grant && resource.is_objects() => {
+                    resource.applicable().without(Permissions::from_iter([Permission::Authorize]))
+                }
                 "ALL" => resource.applicable(),
                 // The names of these permissions in CQL surprise users of other protocols.
                 "READ" => Permissions::from_iter([Permission::Read]),
@@ -221,9 +225,7 @@ pub(crate) fn check_superuser(authorizer: &Authorizer, principal: &Principal) ->
     if authorizer.is_superuser(principal) {
         return Ok(());
     }
-    if let Some(observer) = authorizer.observer() {
-        observer.on_refused(principal, Permission::Describe, &ResourceName::Roles);
-    }
+    authorizer.report_refusal(principal, Permission::Describe, &ResourceName::Roles);
     let why = "only superusers may make backups, because these contain the verifiers of all passwords";
     Err(Error::new(ErrorKind::PermissionDenied, why))
 }

@@ -24,7 +24,8 @@ pub(crate) const PREDEFINED_ROLES: [(u32, &str); 7] = [
 /// Owns an object, or has privileges on it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Holder {
-    /// Stands for a client that has not logged in, or for a client of Spanner. It has all privileges, and no members.
+    /// Stands for a client that has not logged in, or for a client of Spanner. It has no members.
+    /// Its privileges are all those within its database, and elsewhere those of the client.
     #[default]
     Unnamed,
     /// Every user.

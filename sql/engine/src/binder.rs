@@ -49,7 +49,10 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, TypeTree, coun
 use self::{collations::Derivation, notes::Notes, row_types::RowType, scope::Level};
 pub(crate) use self::{
     collations::resolve_collation,
-    definitions::{bind_index, bind_row_expression, bind_stored, store_expression, store_trigger_condition},
+    definitions::{
+        bind_index, bind_row_expression, bind_stored, bind_trigger_condition, store_expression,
+        store_trigger_condition,
+    },
     expression::column_name,
     locals::{LocalType, Locals},
     partitions::{partition_conditions, range_limits},
@@ -119,6 +122,8 @@ struct Binder<'a> {
     hidden_slots: BTreeSet<usize>,
     /// The key slot of the table whose new rows are visible. These have no key yet.
     written_key_slot: Option<usize>,
+    /// The slots that the statement has named as `ctid`.
+    ctid_slots: BTreeSet<usize>,
     /// `true` in `RETURNING` of an `INSERT`, where that slot is 1 for an updated row, and otherwise 0.
     is_insert: bool,
     /// The part of [`MAX_WORK`] that is used.
@@ -286,6 +291,7 @@ impl<'a> Binder<'a> {
             commit_timestamp_slots: Vec::new(),
             hidden_slots: BTreeSet::new(),
             written_key_slot: None,
+            ctid_slots: BTreeSet::new(),
             is_insert: false,
             work: Cell::new(0),
             stack: StackLimit::here(),

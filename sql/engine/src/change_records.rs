@@ -25,6 +25,7 @@ pub(crate) const COLUMNS: [(&str, SqlType); 11] = [
     ("written", SqlType::BOOL.array()),
 ];
 pub(crate) const KEY_COLUMNS: usize = 3;
+pub(crate) const TABLE_OID: usize = 1;
 /// The column is NULL in a record that an option excludes. The commit removes such a record.
 pub(crate) const TABLE_NAME: usize = 3;
 pub(crate) const OLD_VALUES: usize = 8;

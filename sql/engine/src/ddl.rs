@@ -53,7 +53,7 @@ use sql_syntax::{
     Dialect,
     ast::{CreateTable, CreateTableAs, SchemaStatement, TriggerTiming},
 };
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult};
 
 use self::change::Change;
 pub(crate) use self::copied_rows::{can_load, load_rows};
@@ -76,9 +76,10 @@ pub(crate) struct SchemaChangeOutcome {
 
 /// Fails if the client may not run the statement, whatever it names. The owners of objects are checked as it finds them.
 pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> SqlResult<()> {
+    state.rights.require_unrestricted(command_name(statement))?;
     match statement {
         SchemaStatement::CreateDatabase { .. } if !state.rights.has_option(CREATES_DATABASES) => {
-            Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, "permission denied to create database"))
+            Err(state.refusal("permission denied to create database"))
         }
         SchemaStatement::CreateComposite { .. }
         | SchemaStatement::CreateDomain { .. }

@@ -96,6 +96,9 @@ pub struct SqlEngine {
     pub(crate) advisory_locks: Arc<AdvisoryLocks>,
     pub(crate) activity: Arc<Activity>,
     pub(crate) listeners: Arc<Listeners>,
+    /// `true` if each statement runs again after its first complete run, as after a conflict.
+    #[cfg(test)]
+    pub(crate) discards_first_runs: bool,
     /// The schema that was loaded last, by the OID of its database.
     schemas: Arc<Mutex<BTreeMap<u32, Arc<DatabaseSchema>>>>,
 }
@@ -131,6 +134,8 @@ impl SqlEngine {
             listeners: Arc::default(),
             exported_snapshots: ExportedSnapshots::default(),
             threads: Arc::new(ComputeQueue::new(MAX_THREADS)),
+            #[cfg(test)]
+            discards_first_runs: false,
             schemas: Arc::default(),
         }
     }

@@ -130,7 +130,7 @@ pub(crate) fn write_of(row_key: &[u8], mut stored: &[u8]) -> SqlResult<KeyWrite>
 
 #[cfg(test)]
 mod tests {
-    use core_types::key_encoding::after_prefix;
+    use core_types::key_encoding::after_components;
 
     use super::*;
 
@@ -146,7 +146,7 @@ mod tests {
         let cut = rows.flat_map(|row| {
             Vec::from_iter((STORAGE_PREFIX_BYTES..=row.len()).map(|end| row[..end].to_vec()))
         });
-        for bound in cut.flat_map(|bound| [after_prefix(&bound), bound]) {
+        for bound in cut.flat_map(|bound| [after_components(&bound), bound]) {
             let first = first_key_from(&bound);
             for key in &keys {
                 assert_eq!(

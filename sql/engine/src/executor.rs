@@ -4,6 +4,7 @@
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
+mod acting;
 mod aggregates;
 mod built_in_triggers;
 mod cached_plan;
@@ -24,6 +25,7 @@ mod key_ranges;
 mod key_reads;
 mod key_set;
 mod large_values;
+mod late_reads;
 mod loader;
 mod locks;
 mod merge;
@@ -33,6 +35,7 @@ mod nesting;
 mod partitions;
 pub(crate) mod prepared_sql;
 mod references;
+mod replay;
 mod routines;
 mod routing;
 mod scalar;
@@ -60,7 +63,7 @@ use core_types::{ReadTier, RoleId};
 use kv::{KvTransaction, LockMode};
 use runtime::{Clock, compute::ComputeQueue, request_memory, sync::Mutex};
 use sql_functions::ResolvedFunction;
-use sql_syntax::ast::SchemaStatement;
+use sql_syntax::ast::{Expr, SchemaStatement};
 use sql_types::{
     BaseType, Datum, SqlError, SqlResult, SqlState, SqlType, count_bytes, count_long_work, count_steps,
     out_of_query_memory, pad, resolve_user_type,
@@ -82,6 +85,7 @@ use self::{
     frame::{Flow, Frame},
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
+    late_reads::LateReads,
     nesting::{Nesting, RunningStatement},
     references::ReferenceQueue,
     store::RowIds,
@@ -89,7 +93,6 @@ use self::{
     type_checks::BoundDomain,
 };
 use crate::{
-    access::{Holder, Privilege},
     advisory::SessionLocks,
     constraint_modes::ConstraintModes,
     exported_snapshots::{Export, ExportedSnapshots},
@@ -174,7 +177,7 @@ pub(crate) struct WriterState {
 
 impl WriterState {
     pub(crate) fn new(state: &SessionState, memory: &QueryMemory) -> WriterState {
-        let id = state.entropy.u64();
+        let id = state.entropy.id();
         WriterState {
             id,
             row_ids: RowIds::new(id),
@@ -218,6 +221,8 @@ pub(crate) enum CommitStep {
 #[derive(Default)]
 pub(crate) struct Attempts {
     pub(crate) parameters: Vec<Datum>,
+    /// The arguments of `EXECUTE`, if they have calls. Each run then computes its parameters from them.
+    pub(crate) arguments: Vec<Expr>,
     /// The rows of `COPY FROM`.
     pub(crate) input: Vec<Vec<Datum>>,
     /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
@@ -243,8 +248,10 @@ pub(crate) struct Attempts {
     pub(crate) earlier_checks: Weak<Vec<DeferredCheck>>,
     /// The procedure that goes on instead of the statement.
     pub(crate) resumed: Option<Box<Suspended>>,
-    /// `true` if the statement has explicitly asked for a lock that it did not have when its snapshot was taken.
+    /// `true` if the statement has got a lock or has slept since its snapshot was taken.
     pub(crate) has_new_lock: Cell<bool>,
+    /// `true` after a wait during which there may have been commits that this node does not know.
+    pub(crate) needs_barrier: Cell<bool>,
     has_topic_barrier: Cell<bool>,
     /// The numbers of the storage that earlier runs have created. A function may need numbers of a sequence that it creates.
     storage_numbers: RefCell<Vec<u64>>,
@@ -257,6 +264,9 @@ pub(crate) struct Attempts {
     slept: Cell<Duration>,
     /// The value of `slept` when a function last got a new snapshot after a sleep.
     slept_before_snapshot: Cell<Duration>,
+    has_corrected_clock: bool,
+    /// The first values that each random function has returned. The next run gets them again.
+    random_values: RefCell<BTreeMap<&'static str, Vec<Datum>>>,
     pub(crate) sequence_values: Arc<SequenceValues>,
     /// The numbers that earlier runs have taken from each sequence. The next run uses them again.
     drawn: RefCell<BTreeMap<StorageId, Vec<i64>>>,
@@ -273,6 +283,10 @@ impl Attempts {
 
     /// Remembers the outcome of a wait, so that later runs need not wait for it.
     pub(crate) fn record(&self, wait: Wait, is_granted: bool) {
+        if is_granted && matches!(wait, Wait::Sleep(_) | Wait::Advisory(..)) {
+            self.has_new_lock.set(true);
+            self.needs_barrier.set(true);
+        }
         match wait {
             Wait::Sleep(time) => self.slept.set(self.slept.get() + time),
             Wait::Etcd => self.has_etcd_barrier.set(true),
@@ -281,8 +295,8 @@ impl Attempts {
                 _ = self.refused_advisory_locks.borrow_mut().insert(name)
             }
             Wait::Topics => self.has_topic_barrier.set(true),
-            Wait::Advisory(..) => self.has_new_lock.set(true),
-            Wait::RowLock(..) => {}
+            Wait::RowLock(..) => self.has_new_lock.set(true),
+            Wait::Advisory(..) => {}
         }
     }
 
@@ -328,8 +342,7 @@ pub(crate) struct Effects {
     /// The `LISTEN` (`true`) and `UNLISTEN` of functions, each with its channel unless it is for all.
     pub(crate) subscriptions: Vec<(bool, Option<String>)>,
     pub(crate) suspended: Option<Box<Suspended>>,
-    /// `true` if a function has read rows after a [new lock](Attempts::has_new_lock).
-    pub(crate) reads_after_lock: bool,
+    pub(crate) late_reads: LateReads,
     /// The shortest `lock_timeout` with which a function has changed or locked something.
     pub(crate) lock_timeout: Option<Duration>,
     /// The statements within which another one may be running, outermost first.
@@ -345,6 +358,9 @@ pub(crate) struct Effects {
     pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
     /// Sum of the calls of `pg_sleep`.
     sleep: Duration,
+    has_read_clock: bool,
+    /// For each function, the count of its [`Attempts::random_values`] that this run has used.
+    used_random_values: BTreeMap<&'static str, usize>,
     /// The calls of `setval`: the sequence, the number, and whether this number counts as used.
     pub(crate) set_values: Vec<(Arc<Sequence>, i64, bool)>,
     pub(crate) sequence_values: Option<SequenceValues>,
@@ -411,8 +427,6 @@ pub(crate) struct Executor<'a> {
     allows_changes: Cell<bool>,
     /// The value of [`Effects::changing_statements`] at the start of the statement.
     seen_changes: u64,
-    /// The owner of a table, while the functions of its definition must not run with the privileges of the client.
-    acting_owner: Cell<Option<Holder>>,
     effects: Rc<RefCell<Effects>>,
     /// Accounts for the effects.
     memory: Rc<RefCell<Reservation>>,
@@ -420,8 +434,8 @@ pub(crate) struct Executor<'a> {
     row_memory: RefCell<Reservation>,
     after_triggers: RefCell<AfterTriggers>,
     large_values: RefCell<LargeValues>,
-    /// The expressions of the indexes that the run has needed so far.
-    bound_indexes: RefCell<BTreeMap<StorageId, Rc<BoundIndex>>>,
+    /// The expressions of the indexes that the run has needed so far, each with `true` if they need rights.
+    bound_indexes: RefCell<BTreeMap<StorageId, (Rc<BoundIndex>, bool)>>,
     measurements: Option<RefCell<Measurements>>,
     stack: StackLimit,
 }
@@ -450,11 +464,12 @@ impl<'a> Executor<'a> {
                 trigger_depth: 0,
                 read_view: None,
                 may_end_transaction: attempts.may_end_transaction,
+                has_foreign_path: false,
+                reads_late: false,
                 start: StackLimit::here(),
             },
             allows_changes: Cell::new(false),
             seen_changes: 0,
-            acting_owner: Cell::new(None),
             effects: Rc::default(),
             memory: Rc::new(RefCell::new(services.memory.reservation())),
             row_memory: RefCell::new(services.memory.reservation()),
@@ -495,6 +510,21 @@ impl<'a> Executor<'a> {
         self.effects.take()
     }
 
+    /// Computes the parameters of a plan from [`Attempts::arguments`], and keeps them in `values`.
+    pub(crate) fn compute_parameters(&mut self, plan: &Plan, values: &'a mut Vec<Datum>) -> RunResult<()> {
+        if self.attempts.arguments.is_empty() {
+            return Ok(());
+        }
+        *values = self.with_changes(true, || {
+            self.evaluate_arguments(&self.attempts.arguments, &plan.parameter_types)
+        })?;
+        if self.effects.borrow().schema.is_some() {
+            return Err(SqlError::unsupported("a schema change in an argument of EXECUTE").into());
+        }
+        self.parameters = values;
+        Ok(())
+    }
+
     pub(crate) fn run_plan(&mut self, plan: &Plan) -> RunResult<PlanOutput> {
         let began = self.measurements.as_ref().map(|_| self.services.clock.time_since_boot());
         let (mut rows, is_nested) = (RowBuffer::new(&self.services.spill), self.locals().is_some());
@@ -511,7 +541,15 @@ impl<'a> Executor<'a> {
         }
         let changed = match self.attempts.resumed.as_ref().filter(|_| !is_nested) {
             Some(suspended) => keep(self.resume(suspended)?).map(|()| 0)?,
-            None => self.as_statement(plan, |executor| executor.run_actions(plan, &mut keep))?,
+            None => self.as_statement(plan, |executor| {
+                let frame = executor.begin(plan)?;
+                match plan.action.parts().0.filter(|_| executor.state.rights.is_node()) {
+                    Some(expired) => {
+                        executor.as_owner(&expired.table, |owner| owner.run_actions(plan, frame, &mut keep))
+                    }
+                    None => executor.run_actions(plan, frame, &mut keep),
+                }
+            })?,
         };
         if plan.columns.is_some() {
             self.check_no_placeholders(&plan.layout.read_commit_timestamps)?;
@@ -524,11 +562,13 @@ impl<'a> Executor<'a> {
     }
 
     /// Runs the changes inside `WITH`, the statement's own action, and then what all these cause. Returns the number of changed rows.
-    fn run_actions(&self, plan: &Plan, sink: RowSink<'_>) -> RunResult<u64> {
-        let (mut frame, mut queue) = (self.begin(plan)?, ReferenceQueue::new());
-        let earlier_checks = self.effects.borrow().deferred_checks.len();
+    fn run_actions<'p>(&self, plan: &'p Plan, mut frame: Frame<'p>, sink: RowSink<'_>) -> RunResult<u64> {
+        let (mut queue, earlier_checks) =
+            (ReferenceQueue::new(), self.effects.borrow().deferred_checks.len());
+        self.begin_action(&plan.action, &plan.layout)?;
         for (position, subplan) in plan.layout.subplans.iter().enumerate() {
             let Some(action) = &subplan.change else { continue };
+            self.begin_action(action, &plan.layout)?;
             let mut rows = RowBuffer::new(&self.services.spill);
             self.run_action(action, &mut frame, &mut queue, &mut |row| Ok(rows.push(row)?))?;
             frame.common_rows.insert(position, Rc::new(rows.finish()?));
@@ -622,21 +662,17 @@ impl<'a> Executor<'a> {
         }
         for ViewAccess { owner, table, privilege, .. } in &layout.view_accesses {
             let schema = &self.state.schema;
-            let of_owner = owner.map(|owner| self.state.rights.of_owner(&schema.database, owner));
+            let of_owner = owner.map(|owner| self.state.rights.of_owner(owner));
             let rights = of_owner.as_ref().unwrap_or(&self.state.rights);
             // An owner who may change all definitions could also grant the privilege.
             if owner.is_none() || !rights.may_change_all(&schema.database) {
                 rights.require(schema, Protected::table(table), *privilege)?;
             }
         }
-        for namespace in layout.used_namespaces.iter().filter_map(|oid| self.state.schema.namespaces.get(oid))
-        {
-            self.state.rights.require(
-                &self.state.schema,
-                Protected::namespace(namespace),
-                Privilege::Usage,
-            )?;
-        }
+        layout
+            .used_namespaces
+            .iter()
+            .try_for_each(|oid| self.state.rights.require_usage(&self.state.schema, *oid))?;
         self.check_no_placeholders(&layout.read_commit_timestamps)?;
         if self.is_serializable() {
             layout.used_tables().try_for_each(|oid| self.use_definition(oid, None))?;

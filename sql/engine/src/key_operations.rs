@@ -157,14 +157,12 @@ pub(crate) fn find_table<'s>(
     let table = in_namespace(PUBLIC, name).or_else(qualified).ok_or_else(|| {
         undefined_relation(&QualifiedName::new(None, name.to_owned(), 0)).without_position()
     })?;
-    rights.refuse_if_restricted(&schema.database, table, "reading or changing rows by their keys")?;
+    rights.refuse_policies(&schema.database, table, "reading or changing rows by their keys")?;
     let mut watched = schema
         .tables
         .values()
         .filter(|other| table.change_stream.is_some() && other.watchers.contains(&table.oid));
-    watched.try_for_each(|other| {
-        rights.refuse_if_restricted(&schema.database, other, "reading a change stream of a table")
-    })?;
+    watched.try_for_each(|other| rights.require_changes(schema, other.oid))?;
     let message = || format!("table \"{name}\" has no primary key");
     table
         .primary_key()

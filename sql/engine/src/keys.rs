@@ -24,7 +24,7 @@
 //!
 //! A storage is the OIDs of a database and a table, and a number. So all keys that a change of one row writes are neighbors.
 
-use core_types::key_encoding::after_prefix;
+use core_types::key_encoding::prefix_end;
 use kv::{PRIVATE_KEYS, TransactionId};
 
 use crate::schema::{StorageId, is_temporary};
@@ -102,7 +102,8 @@ pub(crate) fn summary_key(storage: StorageId) -> Vec<u8> {
 
 /// Returns the first key with this prefix, and the first key after all of them.
 pub(crate) fn prefix_range(prefix: Vec<u8>) -> (Vec<u8>, Vec<u8>) {
-    let end = after_prefix(&prefix);
+    // No key begins with 0xff.
+    let end = prefix_end(&prefix).unwrap_or_else(|| vec![u8::MAX]);
     (prefix, end)
 }
 

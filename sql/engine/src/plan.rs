@@ -155,6 +155,8 @@ pub(crate) struct TableRules {
     pub(crate) trigger_conditions: Vec<Option<Scalar>>,
     /// The fields of the rows that triggers get. Empty without triggers.
     pub(crate) fields: Arc<[RecordField]>,
+    /// `true` if the table has triggers, domains, or expressions that [need rights](Scalar::needs_rights).
+    pub(crate) needs_rights: bool,
 }
 
 #[derive(Debug)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{AccessChange, AccessRules, NO_INHERIT, Permission, ResourceName, SchemaChange};
+use api::{AccessChange, AccessRules, NO_INHERIT, Permission, ResourceName};
 use core_types::{Error, ErrorKind};
 use credentials::{MAX_PASSWORD_BYTES, PASSWORD_KINDS};
 use sql_syntax::ast::{RoleAction, RoleName, RoleOptions};
@@ -27,21 +27,10 @@ pub(crate) fn run_role_statement(
     if state.variables.is_read_only() {
         return Err(read_only_error(tag));
     }
-    // The store checks the permissions of the client, and not those of the role that it has set.
-    if (rights.role.is_some() || rights.is_of_owner()) && !rights.is_superuser() {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            format!("permission denied for {tag} after SET ROLE"),
-        ));
-    }
+    rights.require_role_statement(tag, name)?;
     let (committed, mut all, mut notices) = (rights.roles(), state.role_changes.clone(), Vec::new());
     for change in access_changes(state, name, action)? {
-        let wanted = SchemaChange::ChangeAccess(change.clone());
-        rights
-            .store
-            .authorizer
-            .check_change(&rights.principal, &wanted)
-            .map_err(|error| role_error(&error))?;
+        rights.check_access_change(&change).map_err(|error| role_error(&error))?;
         match check_change(&all, &committed, &change, action)? {
             Some(notice) => notices.push(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, notice)),
             None => all.add(change)?,

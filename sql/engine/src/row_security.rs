@@ -11,18 +11,13 @@ pub(crate) fn chosen_policies(
     owner: Option<Holder>,
 ) -> SqlResult<Option<Vec<usize>>> {
     let database = &state.schema.database;
-    let of_owner = owner.map(|owner| state.rights.of_owner(database, owner));
+    let of_owner = owner.map(|owner| state.rights.of_owner(owner));
     let rights = of_owner.as_ref().unwrap_or(&state.rights);
-    if !rights.is_restricted(database, table) {
-        return Ok(None);
-    } else if !state.variables.allows_row_security() {
+    let policies = rights.policies(database, table)?;
+    if policies.is_some() && !state.variables.allows_row_security() {
         let message =
             format!("query would be affected by row-level security policy for table \"{}\"", table.name);
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
-    let policies = table.row_security.policies.iter().enumerate();
-    let chosen = policies.filter(|(_, policy)| {
-        policy.roles.iter().any(|role| *role == Holder::Public || rights.is_member(database, *role))
-    });
-    Ok(Some(chosen.map(|(position, _)| position).collect()))
+    Ok(policies)
 }

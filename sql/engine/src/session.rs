@@ -2,6 +2,7 @@
 //!
 //! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
 //! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
+//! `retry` provides what an interrupted run has lacked.
 //! `timed` has the transactions of Spanner, and `key_operations` its reads and mutations.
 //! `supervisor` applies the limits of time and memory. `streams` runs long queries, and `result_reads` loads their rows.
 //!
@@ -25,8 +26,10 @@ mod notifications;
 mod prepared;
 mod ranges;
 mod result_reads;
+mod retry;
 mod roles;
 mod run;
+mod schemas;
 mod snapshots;
 mod streams;
 mod supervisor;

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use api::{Principal, Store};
 use core_types::GroupId;
+use kv::testing::{MemoryState, TestGroup, store_with};
 use runtime::{Clock, Disk, Entropy};
 use sql_syntax::{Dialect, ast::SchemaStatement};
 use sql_types::SqlResult;
@@ -13,6 +14,8 @@ use crate::{ParsedStatement, ResultRows, SessionStart, Settings, SqlEngine, SqlS
 pub(crate) struct TestEngine {
     pub(crate) engine: SqlEngine,
     pub(crate) store: Store,
+    #[cfg(test)]
+    pub(crate) stored: MemoryState,
 }
 
 impl TestEngine {
@@ -22,7 +25,13 @@ impl TestEngine {
 
     pub(crate) fn on(disk: Disk, settings: Settings) -> TestEngine {
         let engine = SqlEngine::new(Clock::real(), Entropy::seeded(1), disk, settings);
-        TestEngine { store: kv::testing::store_of(engine.state_machine()), engine }
+        let stored = MemoryState::default();
+        TestEngine {
+            store: store_with(TestGroup::new(engine.state_machine(), stored.same())),
+            engine,
+            #[cfg(test)]
+            stored,
+        }
     }
 
     pub(crate) async fn session(&self) -> SqlSession {

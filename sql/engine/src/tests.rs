@@ -1,5 +1,6 @@
 //! Tests of whole sessions, on a store in memory.
 
+mod actors;
 mod advisory_locks;
 mod compatibility;
 mod concurrency;
@@ -16,6 +17,8 @@ mod monitoring;
 mod partitions;
 mod plans;
 mod privileges;
+mod repeated_runs;
+mod revocations;
 mod row_security;
 mod schema_changes;
 mod scripts;

@@ -66,7 +66,7 @@ pub use collations::{Collation, text_of_key_function};
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
     extension_of_function, extension_of_overload, function_names, is_aggregate, is_set_returning,
-    operator_symbols, overloading_extension, resolve_defined, resolve_function, resolve_operator,
-    resolve_variadic,
+    operator_symbols, overloading_extension, parameter_lists, resolve_defined, resolve_function,
+    resolve_operator, resolve_variadic,
 };
 pub use signature::Declared;

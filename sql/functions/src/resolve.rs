@@ -247,6 +247,17 @@ pub fn function_names() -> impl Iterator<Item = &'static str> {
     SIGNATURES.functions.keys().copied()
 }
 
+/// Lists the parameters of each overload of a function or an aggregate, spelled as in the type `regprocedure`.
+pub fn parameter_lists(name: &str) -> impl Iterator<Item = String> + use<> {
+    let spell = |declared: &Declared| match declared {
+        Declared::Type(sql_type) => sql_type.to_string(),
+        Declared::Any => "\"any\"".to_owned(),
+        Declared::Compatible | Declared::CompatibleArray => format!("any{declared:?}").to_lowercase(),
+        _ => format!("{declared:?}").to_lowercase(),
+    };
+    function_overloads(name).iter().map(move |own| Vec::from_iter(own.parameters.iter().map(spell)).join(","))
+}
+
 /// Lists the symbols of all operators other than the six comparisons.
 pub fn operator_symbols() -> impl Iterator<Item = &'static str> {
     SIGNATURES.operators.keys().copied()

@@ -11,6 +11,7 @@ import etcd3
 import grpc
 import kafka_checks
 import psycopg
+import requests
 from checks import expect, refused, say, wait_for_line
 from postgresql_checks import HOST, PORT, Wire, connect, message, rejects, rows, startup, value
 
@@ -116,9 +117,20 @@ for statement in ["TABLE notes", "ALTER ROLE gateway INHERIT", "ALTER ROLE gatew
     rejects(gateway, statement, "42501")
 gateway.execute("SET ROLE eve")
 expect(rows(gateway, "TABLE notes"), [("eve",)])
+admin.execute("CREATE INDEX by_owner ON notes (owner)")
+admin.execute("ALTER INDEX by_owner SPLIT AT VALUES ('other')")
+expect(["other" in str(rows(db, "SHOW RANGES")) for db in (admin, gateway)], [True, False])
 admin.execute("ALTER ROLE eve BYPASSRLS")
 expect(value(gateway, "SELECT count(*) FROM notes"), 2)
 admin.execute("DROP TABLE notes")
+
+# A view that a superuser opens in the console gets only its owner's privileges, and can pass nothing on.
+admin.execute("CREATE SCHEMA lure AUTHORIZATION eve")
+for attempt, is_refused in [("1", False), ("count(*) FROM etcd.kv", True), ("1 FROM pg_advisory_lock(1)", True), ("1 FROM pg_advisory_xact_lock(1)", True)]:
+    eve.execute(f"""CREATE OR REPLACE FUNCTION lure.act() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT {attempt}); END';
+                    CREATE OR REPLACE VIEW lure.bait AS SELECT lure.act()""")
+    page = requests.get(f"http://{os.environ['HOLDFAST_HTTP']}/data/postgresql", {"path": ["postgres", "lure", "bait"]}, auth=(ADMIN, PASSWORD))
+    expect(page.status_code, 403 if is_refused else 200, f"{attempt}: {page.text}")
 
 eve.execute("BEGIN; LOCK secret IN ACCESS SHARE MODE")
 rejects(ann, f"SELECT pg_terminate_backend({eve.info.backend_pid})", "42501")

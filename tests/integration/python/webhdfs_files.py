@@ -1,12 +1,15 @@
 """Tests WebHDFS with the packages `hdfs` and fsspec, and with raw requests for what both packages lack."""
 
+import contextlib
 import os
 import pathlib
+import socket
 import tempfile
 from urllib.parse import urlsplit
 
 import fsspec
 import requests
+import s3_checks
 from checks import expect, refused, say, soon
 from hdfs import HdfsError, InsecureClient
 from probes import split
@@ -178,6 +181,32 @@ def errors():
     expect((hdfs.list("errors"), read("errors/file")), (["file"], SMALL))
 
 
+def failed_uploads():
+    hdfs.write("kept", SMALL)
+    for name in ["kept", "never/there"]:
+        path = f"/webhdfs/v1/web/{name}?op=CREATE&overwrite=true&data=true"
+        with contextlib.closing(s3_checks.begin("PUT", path, {"content-length": 9, "expect": "100-continue"}, ADDRESS)) as upload:
+            # The server asks for the body after it has opened the file.
+            assert upload.sock.recv(100).startswith(b"HTTP/1.1 100")
+            upload.send(b"half")
+            upload.sock.shutdown(socket.SHUT_WR)
+            upload.sock.recv(100)
+    expect((read("kept"), hdfs.status("never", strict=False)), (SMALL, None))
+
+
+def long_paths():
+    folder, s3 = "long/" + "/".join(['"' * 250] * 31), s3_checks.client()
+    for name in "ab":
+        hdfs.write(f"{folder}/{name}", SMALL)
+    refused(lambda: hdfs.rename("long", "x" * 250), HdfsError, "at most 8000 bytes")
+    for operation in ["list_objects", "list_objects_v2"]:
+        pages = s3.get_paginator(operation).paginate(Bucket="web", Prefix="long/", MaxKeys=33)
+        expect([entry["Key"] for page in pages for entry in page["Contents"]][32:], [f"{folder}/a", f"{folder}/b"])
+    expect(s3_checks.read(s3, "web", f"{folder}/a"), SMALL)
+    s3.delete_object(Bucket="web", Key=f"{folder}/a")
+    expect(hdfs.list(folder), ["b"])
+
+
 def differences_from_hadoop():
     refused(lambda: hdfs.write("/file-in-root", b""), HdfsError)
     for op, query in [("SETACL", {"aclspec": "user::rwx,user:bob:r--,group::r--,other::---"}),
@@ -187,6 +216,6 @@ def differences_from_hadoop():
 
 
 for test in [reads_and_writes, redirects, listings, renames_and_deletions, checksums, attributes, folders,
-             changes_of_length, through_fsspec, errors, differences_from_hadoop]:
+             changes_of_length, through_fsspec, errors, failed_uploads, long_paths, differences_from_hadoop]:
     test()
 say("done")

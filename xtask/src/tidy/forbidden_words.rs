@@ -103,6 +103,17 @@ pub(super) fn clippy_files(sources: &Sources) -> Vec<String> {
     broken
 }
 
+/// Checks that a session passes interruptions to `session/retry.rs`, and makes no errors of them (ADR 70). The two
+/// exempt files run work that cannot be repeated.
+pub(super) fn unanswered_interruptions(sources: &Sources) -> Vec<String> {
+    let is_checked = |file: &SourceFile| {
+        file.path
+            .strip_prefix("sql/engine/src/session")
+            .is_some_and(|rest| !["/streams.rs", "/supervisor.rs"].contains(&rest))
+    };
+    find(sources, is_checked, &["into_error".to_owned()])
+}
+
 /// Checks that there are no marks of unfinished work. The marks are joined at run time, so that this file passes its
 /// own rule.
 pub(super) fn unfinished(sources: &Sources) -> Vec<String> {

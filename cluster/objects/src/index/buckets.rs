@@ -1,9 +1,10 @@
 //! Creates, changes and deletes buckets.
 
-use api::{BucketChange, BucketInfo, MultipartUpload, ObjectError, Versioning};
+use api::{BucketChange, BucketInfo, MultipartUpload, ObjectError, ObjectName, Permission, Versioning};
 use bytes::Bytes;
 
 use super::{
+    key_lengths,
     transaction::{IndexResult, IndexTransaction},
     uploads,
 };
@@ -17,17 +18,29 @@ pub(crate) fn find(transaction: &mut IndexTransaction, name: &str) -> IndexResul
     Ok(transaction.get_checked(&records::bucket(name))?.ok_or(ObjectError::NoBucket)?)
 }
 
+/// Works like [`find`], for the bucket of an object that the caller must be allowed to write.
+pub(crate) fn find_to_write(transaction: &mut IndexTransaction, name: &ObjectName) -> IndexResult<Bucket> {
+    transaction.caller.allow(Permission::Write, name)?;
+    find(transaction, &name.bucket)
+}
+
 pub(crate) fn list(transaction: &IndexTransaction) -> IndexResult<Vec<BucketInfo>> {
     let buckets = transaction.records::<Bucket>(BUCKETS, &[], usize::MAX)?;
     Ok(buckets.into_iter().map(|(_, bucket)| bucket.info).collect())
 }
 
-pub(crate) fn create(transaction: &mut IndexTransaction, name: &str) -> IndexResult<()> {
-    add(transaction, name, transaction.new_id()).map(drop)
+pub(crate) fn create(
+    transaction: &mut IndexTransaction,
+    name: &str,
+    settings: &[BucketChange],
+) -> IndexResult<()> {
+    add(transaction, name, transaction.new_id())?;
+    configure(transaction, name, settings)
 }
 
 /// Creates a bucket whose root is the directory `root`.
 pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) -> IndexResult<Bucket> {
+    transaction.caller.allow_bucket(Permission::Create, name)?;
     if transaction.get::<Bucket>(&records::bucket(name))?.is_some() {
         return Err(ObjectError::BucketExists.into());
     }
@@ -49,6 +62,7 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
 
 /// Takes a step in the deletion of an empty bucket. Returns `false` if it has only aborted some uploads.
 pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexResult<bool> {
+    transaction.caller.allow_bucket(Permission::Drop, name)?;
     let bucket = find(transaction, name)?;
     let (entries, all_uploads) = (records::entry(bucket.root, &[]), records::all_uploads(bucket.root));
     if transaction.has_any(&entries, &[])? {
@@ -59,12 +73,14 @@ pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexRes
     }
     transaction.check_prefix(&entries);
     transaction.check_prefix(&all_uploads);
+    key_lengths::forget(transaction, bucket.root)?;
     remove(transaction, &bucket).map(|()| true)
 }
 
 /// Removes a bucket and its settings. Its entries and uploads stay.
 pub(super) fn remove(transaction: &mut IndexTransaction, bucket: &Bucket) -> IndexResult<()> {
     let name = &bucket.info.name;
+    transaction.caller.allow_bucket(Permission::Drop, name)?;
     transaction.delete(records::directory_link(bucket.root))?;
     transaction.delete_prefix(&records::document(bucket.root, ""), usize::MAX)?;
     transaction.delete(records::rules(name))?;
@@ -78,6 +94,11 @@ pub(crate) fn change(
     name: &str,
     changes: &[BucketChange],
 ) -> IndexResult<()> {
+    transaction.caller.allow_bucket(Permission::Alter, name)?;
+    configure(transaction, name, changes)
+}
+
+fn configure(transaction: &mut IndexTransaction, name: &str, changes: &[BucketChange]) -> IndexResult<()> {
     let mut bucket = find(transaction, name)?;
     for change in changes {
         match change {
@@ -94,7 +115,13 @@ pub(crate) fn change(
                 }
             }
             BucketChange::Expiry(rules) if rules.is_empty() => transaction.delete(records::rules(name))?,
-            BucketChange::Expiry(rules) => transaction.put(records::rules(name), rules)?,
+            BucketChange::Expiry(rules) => {
+                transaction.caller.allow_bucket(Permission::Write, name)?;
+                if rules.iter().any(|rule| rule.noncurrent_days.is_some()) {
+                    transaction.caller.allow_bucket(Permission::Drop, name)?;
+                }
+                transaction.put(records::rules(name), rules)?;
+            }
             BucketChange::Lock(lock) => bucket.info.lock = Some(*lock),
         }
     }

@@ -46,6 +46,8 @@ fn apply(
 ) -> IndexResult<Option<FileStatus>> {
     match change {
         FileChange::Create(new) => return writes::create(it, caller, new).map(Some),
+        FileChange::Stage(new) => return writes::stage(it, caller, new).map(Some),
+        FileChange::Publish(lease, new) => writes::publish(it, caller, lease, new),
         FileChange::Append(path, holder) => return writes::open(it, caller, path, holder).map(Some),
         FileChange::Close(lease, size) => writes::close(it, caller, lease, *size),
         FileChange::Fence(lease, generation) => leases::fence(it, caller, lease, *generation),

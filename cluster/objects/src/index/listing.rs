@@ -3,7 +3,7 @@
 use api::{
     ListQuery, ListedItem, ListedObject, MultipartUpload, ObjectListing, UploadId, VersionId, Versioning,
 };
-use core_types::key_encoding::after_prefix;
+use core_types::key_encoding::after_components;
 
 use super::{
     buckets,
@@ -13,21 +13,27 @@ use super::{
 };
 use crate::records::{self, Entry, StoredVersion};
 
+/// Total length of the keys at which a page ends, in bytes. A full page of keys of S3 has less.
+const PAGE_KEY_BYTES: usize = 1 << 20;
+
 /// Collects the items of a page.
 struct Page<'a, T> {
     query: &'a ListQuery,
     listing: ObjectListing<T>,
+    key_bytes: usize,
 }
 
 impl<'a, T> Page<'a, T> {
     fn new(query: &'a ListQuery) -> Page<'a, T> {
-        Page { query, listing: ObjectListing { items: Vec::new(), is_truncated: false } }
+        Page { query, listing: ObjectListing { items: Vec::new(), is_truncated: false }, key_bytes: 0 }
     }
 
     /// Adds an item, or records that it does not fit.
     fn push(&mut self, item: ListedItem<T>) {
-        self.listing.is_truncated = self.listing.items.len() >= self.query.limit;
+        self.listing.is_truncated =
+            self.listing.items.len() >= self.query.limit || self.key_bytes >= PAGE_KEY_BYTES;
         if !self.listing.is_truncated {
+            self.key_bytes += item.name().len();
             self.listing.items.push(item);
         }
     }
@@ -171,7 +177,7 @@ pub(crate) fn uploads(
         }
         match page.push_prefix_of(&upload.key) {
             Some(common) => {
-                let from = records::uploads(root, &after_prefix(common.as_bytes()));
+                let from = records::uploads(root, &after_components(common.as_bytes()));
                 found = transaction.scan(&records::all_uploads(root), &from)?;
             }
             None => page.push(ListedItem::Key(upload.key.clone(), upload)),

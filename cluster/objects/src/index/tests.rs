@@ -37,7 +37,7 @@ impl Fixture {
         let store = kv::testing::store_of(kv.state_machine());
         let client = kv.client(GroupClient::new(&store, GroupId(5), || ResourceName::Cluster));
         let fixture = Fixture { index: Index::new(client, clock.clone(), entropy), clock };
-        fixture.run(|it| buckets::create(it, BUCKET)).await;
+        fixture.run(|it| buckets::create(it, BUCKET, &[])).await;
         fixture
     }
 

@@ -16,6 +16,7 @@ use kv::{KvError, KvTransaction};
 use runtime::{Entropy, sync::Mutex};
 use serde::{Serialize, de::DeserializeOwned};
 
+use super::access::Caller;
 use crate::records::end_of;
 
 /// Number of records that a body may read or write on the calling thread.
@@ -57,7 +58,7 @@ pub(crate) struct IndexState {
 
 impl IndexState {
     pub(super) fn new(entropy: &Entropy) -> IndexState {
-        IndexState { next_id: AtomicU64::new(entropy.u64()), placements: Mutex::default() }
+        IndexState { next_id: AtomicU64::new(entropy.id()), placements: Mutex::default() }
     }
 }
 
@@ -67,6 +68,7 @@ pub(crate) struct IndexTransaction {
     tier: ReadTier,
     records: Cell<usize>,
     pub(super) state: Arc<IndexState>,
+    pub(super) caller: Arc<Caller>,
     /// Time at which the transaction began, in microseconds since 1970.
     pub(crate) now_us: u64,
 }
@@ -84,8 +86,9 @@ impl IndexTransaction {
         tier: ReadTier,
         now_us: u64,
         state: Arc<IndexState>,
+        caller: Arc<Caller>,
     ) -> IndexTransaction {
-        IndexTransaction { kv, tier, records: Cell::new(0), state, now_us }
+        IndexTransaction { kv, tier, records: Cell::new(0), state, caller, now_us }
     }
 
     /// Returns a new id. It begins with the time, so that new records are close to each other.

@@ -4,15 +4,19 @@
 //! slash only at its end, so a depth-first walk finds the keys in the order of their bytes. A directory exists as long
 //! as it has an entry.
 
+use api::ObjectName;
 use bytes::Bytes;
 
-use super::transaction::{IndexResult, IndexTransaction, Scan, decode};
+use super::{
+    key_lengths,
+    transaction::{IndexResult, IndexTransaction, Scan, decode},
+};
 use crate::records::{self, NAME_AT};
 
 /// Number of entries that [`find_sibling`] looks ahead, to pick an entry that concurrent deletions rarely remove.
 const SIBLING_DISTANCE: usize = 32;
 
-/// Maximum length of a path that a [`Walker`] visits, in bytes. Only renames of directories can make longer ones.
+/// Maximum length of a path that a [`Walker`] visits, in bytes. Only renames in version 0.1.0 have made longer ones.
 const MAX_PATH_BYTES: usize = 16 << 10;
 
 /// Splits a key into the names of its directories, and its last name.
@@ -39,9 +43,13 @@ pub(super) fn find(
     Ok(Some(path))
 }
 
-/// Creates the missing directories of `key`, and returns the index key of the object's entry.
-pub(super) fn create(transaction: &mut IndexTransaction, root: u128, key: &str) -> IndexResult<Vec<u8>> {
-    let ((directories, name), mut directory) = (split(key.as_bytes()), root);
+/// Creates the missing directories of an object, and returns the index key of its entry.
+pub(super) fn create(
+    transaction: &mut IndexTransaction,
+    root: u128,
+    object: &ObjectName,
+) -> IndexResult<Vec<u8>> {
+    let ((directories, name), mut directory) = (split(object.key.as_bytes()), root);
     for name in directories {
         let entry = records::entry(directory, name);
         directory = match transaction.get_checked(&entry)? {
@@ -52,6 +60,7 @@ pub(super) fn create(transaction: &mut IndexTransaction, root: u128, key: &str) 
             }
         };
     }
+    key_lengths::admit(transaction, object)?;
     Ok(records::entry(directory, name))
 }
 
@@ -75,6 +84,7 @@ pub(super) fn remove(transaction: &mut IndexTransaction, path: &[Vec<u8>]) -> In
         }
         transaction.check_prefix(&entry[..NAME_AT]);
         transaction.delete(records::directory_link(records::id_in(entry)))?;
+        key_lengths::forget(transaction, records::id_in(entry))?;
     }
     Ok(())
 }
@@ -176,7 +186,7 @@ impl<'a> Walker<'a> {
             *self = Walker::seek(
                 self.transaction,
                 self.root,
-                &core_types::key_encoding::after_prefix(prefix.as_bytes()),
+                &core_types::key_encoding::after_components(prefix.as_bytes()),
             )?;
         }
         Ok(())

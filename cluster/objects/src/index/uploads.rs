@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use api::{MultipartUpload, ObjectDescription, ObjectError, ObjectPart, UploadId};
+use api::{MultipartUpload, ObjectDescription, ObjectError, ObjectName, ObjectPart, UploadId};
 
 use super::{
     contents, locks,
@@ -17,7 +17,8 @@ pub(crate) fn create(
     description: ObjectDescription,
     lifetime: Option<std::time::Duration>,
 ) -> IndexResult<UploadId> {
-    locks::of_new_version(&bucket.info, description.lock, transaction.now_us)?;
+    let name = ObjectName { bucket: bucket.info.name.clone(), key: key.to_owned() };
+    locks::of_new_version(transaction, &bucket.info, &name, description.lock)?;
     let id = UploadId(transaction.new_id());
     let expires_us = lifetime.map(|lifetime| transaction.now_us + lifetime.as_micros() as u64);
     if let Some(expires_us) = expires_us {

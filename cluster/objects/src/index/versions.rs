@@ -4,7 +4,7 @@
 
 use api::{
     BucketInfo, DeletedObject, FoundObject, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError,
-    ObjectName, ObjectVersion, ObjectWrite, VersionChange, VersionId, VersionLock, Versioning,
+    ObjectName, ObjectVersion, ObjectWrite, Permission, VersionChange, VersionId, VersionLock, Versioning,
     WriteConditions,
 };
 use bytes::Bytes;
@@ -142,8 +142,8 @@ fn open(
 }
 
 pub(crate) fn check_write(transaction: &mut IndexTransaction, write: &ObjectWrite) -> IndexResult<()> {
-    let bucket = buckets::find(transaction, &write.name.bucket)?;
-    locks::of_new_version(&bucket.info, write.description.lock, transaction.now_us)?;
+    let bucket = buckets::find_to_write(transaction, &write.name)?;
+    locks::of_new_version(transaction, &bucket.info, &write.name, write.description.lock)?;
     let object = Object::find(transaction, &bucket, &write.name.key)?;
     Ok(check(&write.conditions, object.as_ref().map(|object| &object.entry.newest))?)
 }
@@ -155,11 +155,11 @@ pub(crate) fn put(
     content: u128,
     size: u64,
 ) -> IndexResult<ObjectVersion> {
-    let bucket = buckets::find(transaction, &write.name.bucket)?;
-    let key = tree::create(transaction, bucket.root, &write.name.key)?;
+    let bucket = buckets::find_to_write(transaction, &write.name)?;
+    let key = tree::create(transaction, bucket.root, &write.name)?;
     let entry: Option<Entry> = transaction.get(&key)?;
     check(&write.conditions, entry.as_ref().map(|entry| &entry.newest))?;
-    let lock = locks::of_new_version(&bucket.info, write.description.lock, transaction.now_us)?;
+    let lock = locks::of_new_version(transaction, &bucket.info, &write.name, write.description.lock)?;
     let description = ObjectDescription { lock, ..write.description.clone() };
     add(transaction, &bucket, (key, entry), description, Some((content, size)))
 }
@@ -220,30 +220,57 @@ fn add(
     Ok(entry.newest.version)
 }
 
-/// Deletes an object or a version. A false condition or a lock is the inner error, and changes nothing.
+/// Deletes an object or a version. A refusal is the inner error, and changes nothing.
 pub(crate) fn delete(
     transaction: &mut IndexTransaction,
     bucket: &Bucket,
     deletion: &ObjectDeletion,
 ) -> IndexResult<Result<DeletedObject, ObjectError>> {
-    let object = Object::find(transaction, bucket, &deletion.key)?;
+    let name = ObjectName { bucket: bucket.info.name.clone(), key: deletion.key.clone() };
+    let mut object = Object::find(transaction, bucket, &name.key)?;
     let stored =
         object.as_ref().map(|object| object.version(transaction, deletion.version)).transpose()?.flatten();
-    if let Err(error) = check(&deletion.conditions, stored.as_ref()) {
-        return Ok(Err(error));
+    let versioning = bucket.info.versioning;
+    let newest = object.as_ref().map(|object| object.entry.newest.version.id);
+    let adds_marker = versioning != Versioning::Off
+        && (deletion.version.is_none() || (deletion.hides_older && deletion.version == newest));
+    let removes_kept = match deletion.version {
+        // The marker replaces this version, as any write would.
+        Some(VersionId::NULL) if adds_marker && versioning == Versioning::Suspended => false,
+        version => version.is_some() && versioning != Versioning::Off,
+    };
+    if let Err(refusal) = check_deletion(transaction, &name, deletion, stored.as_ref(), removes_kept) {
+        return Ok(Err(refusal));
     }
-    if deletion.version.is_none() && bucket.info.versioning != Versioning::Off {
-        let entry =
-            (tree::create(transaction, bucket.root, &deletion.key)?, object.map(|object| object.entry));
+    if adds_marker {
+        let entry = (tree::create(transaction, bucket.root, &name)?, object.map(|object| object.entry));
         let marker = add(transaction, bucket, entry, ObjectDescription::default(), None)?;
-        return Ok(Ok(DeletedObject { delete_marker: Some(marker.id) }));
+        if !removes_kept {
+            return Ok(Ok(DeletedObject { delete_marker: Some(marker.id) }));
+        }
+        object = Object::find(transaction, bucket, &name.key)?;
     }
     let Some((object, stored)) = object.zip(stored) else { return Ok(Ok(DeletedObject::default())) };
-    if !stored.version.description.lock.allows_removal(transaction.now_us, deletion.bypasses_governance) {
-        return Ok(Err(ObjectError::Locked));
-    }
     object.remove(transaction, &stored)?;
     Ok(Ok(DeletedObject { delete_marker: stored.version.is_delete_marker.then_some(stored.version.id) }))
+}
+
+/// Checks the grants, the conditions and the lock. `removes_kept` is `true` for a version that no write would remove.
+fn check_deletion(
+    transaction: &IndexTransaction,
+    name: &ObjectName,
+    deletion: &ObjectDeletion,
+    stored: Option<&StoredVersion>,
+    removes_kept: bool,
+) -> Result<(), ObjectError> {
+    let IndexTransaction { caller, now_us, .. } = transaction;
+    caller.allow(Permission::Write, name)?;
+    if removes_kept {
+        caller.allow(Permission::Drop, name)?;
+    }
+    check(&deletion.conditions, stored)?;
+    let lock = stored.filter(|_| removes_kept).map(|it| it.version.description.lock).unwrap_or_default();
+    caller.check_lock(name, deletion.bypasses_governance, |bypasses| lock.allows_removal(*now_us, bypasses))
 }
 
 pub(crate) fn rename(
@@ -251,6 +278,7 @@ pub(crate) fn rename(
     (from, conditions): &(ObjectName, WriteConditions),
     (key, new_conditions): &(String, WriteConditions),
 ) -> IndexResult<ObjectVersion> {
+    transaction.caller.allow(Permission::Read, from)?;
     let FoundObject { version, content, .. } = find(transaction, from, None)?;
     if version.is_delete_marker {
         return Err(ObjectError::NoObject.into());
@@ -276,9 +304,19 @@ pub(crate) fn change(
     id: Option<VersionId>,
     change: &VersionChange,
 ) -> IndexResult<ObjectVersion> {
+    let permission = match change {
+        VersionChange::Tags(_) | VersionChange::Attributes(..) => Permission::Write,
+        VersionChange::LegalHold(_) | VersionChange::Retention { .. } => Permission::Alter,
+    };
+    transaction.caller.allow(permission, name)?;
     let (mut object, mut stored, bucket) = find_version(transaction, name, id)?;
+    let lock = stored.version.description.lock;
     if let VersionChange::Attributes(_, conditions) = change {
         check(conditions, Some(&stored))?;
+        // Attributes such as the encoding or a wrapped key decide what a reader gets from the bytes.
+        transaction
+            .caller
+            .check_lock(name, false, |bypasses| lock.allows_removal(transaction.now_us, bypasses))?;
         stored.version.patches = Some((stored.version.metageneration(), transaction.now_us));
     }
     if !stored.version.is_delete_marker {
@@ -289,9 +327,9 @@ pub(crate) fn change(
             _ if bucket.lock.is_none() => return Err(ObjectError::NoBucketLock.into()),
             VersionChange::LegalHold(is_on) => description.lock.legal_hold = Some(is_on),
             VersionChange::Retention { retention, bypasses_governance } => {
-                if !description.lock.allows_retention(retention, transaction.now_us, bypasses_governance) {
-                    return Err(ObjectError::Locked.into());
-                }
+                transaction.caller.check_lock(name, bypasses_governance, |bypasses| {
+                    lock.allows_retention(retention, transaction.now_us, bypasses)
+                })?;
                 description.lock.retention = retention;
             }
         }

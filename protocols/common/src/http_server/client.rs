@@ -74,6 +74,12 @@ impl HttpClient {
         self.memory.pending_login.finish();
     }
 
+    /// Called by a service that needs logins when it executes a request that everyone may send. The connection then has
+    /// no time limit. Until a login, it may still have to make room for a new client.
+    pub fn admit_anonymous(&self) {
+        self.memory.pending_login.admit_anonymous();
+    }
+
     /// Runs `log_in`, which checks `credentials`, and confirms the login. Skips the check for a second after it has passed,
     /// so that a client's requests do not fill the audit log.
     ///

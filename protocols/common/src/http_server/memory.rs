@@ -147,7 +147,7 @@ impl RequestMemory {
     pub(super) fn charge(&mut self, headers: &HeaderMap) -> bool {
         let size = || REQUEST_BYTES + headers.values().map(|value| HEADER_BYTES + value.len()).sum::<usize>();
         let pending_login = &self.connection.pending_login;
-        if !pending_login.is_finished() {
+        if !pending_login.is_admitted() {
             pending_login.use_memory(size());
         }
         let is_free = self.connection.requests.load(Ordering::Relaxed) <= FREE_REQUESTS;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
-use core_types::Error;
+use core_types::{Error, MemoryPool, MemoryReservation};
 use futures_util::{StreamExt, stream::BoxStream};
 use http::HeaderMap;
 use hyper::body::{Body, Frame, SizeHint};
@@ -20,6 +20,9 @@ use crate::grpc::Responses;
 
 /// Maximum number of parts that are produced before the client has accepted earlier ones.
 const QUEUED_PARTS: usize = 4;
+
+/// Size up to which a socket usually takes a response at once, in bytes.
+const SMALL_BYTES: usize = 16 << 10;
 
 /// The body of a response.
 #[derive(Default)]
@@ -45,6 +48,18 @@ struct PartStream {
     producer: Option<BoxFuture<HeaderMap>>,
 }
 
+/// Bytes that count in a pool until they are dropped.
+struct CountedBytes {
+    bytes: Bytes,
+    _memory: MemoryReservation,
+}
+
+impl AsRef<[u8]> for CountedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
+}
+
 impl ResponseBody {
     /// Creates a body without content.
     pub fn empty() -> ResponseBody {
@@ -55,6 +70,15 @@ impl ResponseBody {
     pub fn full(content: impl Into<Bytes>) -> ResponseBody {
         let content: Bytes = content.into();
         ResponseBody { whole: (!content.is_empty()).then_some(content), ..ResponseBody::default() }
+    }
+
+    /// Counts the content of [`ResponseBody::full`] in `pool` until it is sent, unless it is small. So a user who reads
+    /// no responses gets no memory for further ones.
+    pub fn count_in(&mut self, pool: impl FnOnce() -> MemoryPool) {
+        if let Some(bytes) = self.whole.take_if(|bytes| bytes.len() > SMALL_BYTES) {
+            self.whole =
+                Some(Bytes::from_owner(CountedBytes { _memory: pool().reserve(bytes.len()), bytes }));
+        }
     }
 
     /// Creates a body whose parts are sent one by one. It ends when the sender is dropped. The sender waits while the

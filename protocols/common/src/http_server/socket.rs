@@ -156,7 +156,7 @@ impl HttpSocket {
     }
 
     fn has_login(&self) -> bool {
-        self.memory.pending_login.is_finished()
+        self.memory.pending_login.is_admitted()
     }
 
     /// Writes the output. Returns `Pending` if the socket does not accept all of it.

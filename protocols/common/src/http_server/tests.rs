@@ -70,6 +70,10 @@ impl HttpService for TestService {
             if head.uri.path() == "/public" {
                 return HttpResponse::new(ResponseBody::full("ok"));
             }
+            if head.uri.path() == "/anonymous" {
+                client.admit_anonymous();
+                return HttpResponse::new(ResponseBody::empty());
+            }
             client.confirm_login(&api::Principal::Anonymous);
             HttpResponse::new(match head.uri.path() {
                 "/echo" => ResponseBody::full(body),
@@ -241,6 +245,8 @@ fn clients_must_log_in_in_time() {
         let (logged_in, silent) = (connect_http2(&server).await, connect_http2(&server).await);
         assert_eq!(send(&logged_in, "/zeros/1", Bytes::new()).await.0.status, 200);
         assert_eq!(send(&silent, "/public", Bytes::new()).await.0.status, 200);
+        let anonymous = connect_http2(&server).await;
+        send(&anonymous, "/anonymous", Bytes::new()).await;
         let mut clients = Vec::new();
         for (sent, received) in [
             ("", ""),
@@ -262,8 +268,33 @@ fn clients_must_log_in_in_time() {
         // Clients with HTTP/2 have more time.
         runtime::time::sleep(Duration::from_millis(800)).await;
         assert!(silent.ready().await.is_err(), "the connection has ended");
+        assert_eq!(send(&anonymous, "/anonymous", Bytes::new()).await.0.status, 200);
         assert_eq!(read_rest(send(&logged_in, "/zeros/1", Bytes::new()).await.1).await.0, b"\0");
         assert!(get_http1(&mut http1, "/zeros/1").await.ends_with('\0'));
+    });
+}
+
+#[test]
+fn anonymous_clients_keep_only_the_connections_that_no_user_needs() {
+    run(async {
+        let limits =
+            ConnectionLimits { quota: crate::ConnectionQuota::new(4), ..ConnectionLimits::default() };
+        let server = start_plaintext(limits).await;
+        let connect = async |path| {
+            let client = connect_http2(&server).await;
+            assert_eq!(send(&client, path, Bytes::new()).await.0.status, 200);
+            client
+        };
+        let later_user = connect("/anonymous").await;
+        send(&later_user, "/zeros/1", Bytes::new()).await;
+        let before_login = connect("/public").await;
+        let mut anonymous = Vec::new();
+        for _ in 0..10 {
+            anonymous.push(connect("/anonymous").await);
+        }
+        for user in [later_user, before_login, connect("/zeros/1").await, connect("/zeros/1").await] {
+            assert_eq!(send(&user, "/zeros/1", Bytes::new()).await.0.status, 200);
+        }
     });
 }
 

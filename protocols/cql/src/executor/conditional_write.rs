@@ -149,7 +149,7 @@ impl ConditionalWrite {
             key,
             slices: rows.into_iter().map(Slice::row).collect(),
             now_seconds,
-            condition: partition.decide(evaluated, executor.entropy.u64()),
+            condition: partition.decide(evaluated, executor.entropy.id()),
             serial,
             commit: request.consistency,
         };

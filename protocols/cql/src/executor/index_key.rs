@@ -12,7 +12,7 @@
 use bytes::Bytes;
 use core_types::{
     Token,
-    key_encoding::{after_prefix, order_signed, put_escaped, take_escaped},
+    key_encoding::{after_components, order_signed, prefix_end, put_escaped, take_escaped},
     token_of,
 };
 
@@ -72,7 +72,7 @@ pub(super) fn first_location(token: Token) -> [u8; 8] {
 /// Returns the lower bound of all locations after the row with this location. If the row's clustering key is empty,
 /// this is the end of the partition.
 pub(super) fn after_location(location: &[u8]) -> Vec<u8> {
-    after_prefix(location)
+    after_components(location)
 }
 
 /// Returns the partition key and the clustering key of the row at a location. Returns `None` if `location` is invalid.
@@ -94,11 +94,8 @@ pub(super) fn split_entry_key(key: &[u8]) -> Option<(&[u8], &[u8])> {
 
 /// Returns the upper bound (exclusive) of all entries with this value. Returns `None` if there is no bound.
 pub(super) fn after_value(value: &[u8]) -> Option<Vec<u8>> {
-    // `after_prefix` is not sufficient, because a location may begin with the byte 0xff.
-    let last = value.iter().rposition(|byte| *byte < 0xff)?;
-    let mut bound = value[..=last].to_vec();
-    bound[last] += 1;
-    Some(bound)
+    // `after_components` is not sufficient, because a location may begin with the byte 0xff.
+    prefix_end(value)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 
 use api::Slice;
 use bytes::Bytes;
-use core_types::{MAX_CLUSTERING_KEY_BYTES, key_encoding::after_prefix};
+use core_types::{MAX_CLUSTERING_KEY_BYTES, key_encoding::after_components};
 
 use crate::{
     cql_error::CqlError,
@@ -299,7 +299,7 @@ pub(super) fn slices(
         let within = |bound: &Option<(Vec<u8>, bool)>, after_when: bool| {
             bound.as_ref().map(|(key, inclusive)| {
                 let key = [&prefix[..], key].concat();
-                if *inclusive == after_when { after_prefix(&key) } else { key }
+                if *inclusive == after_when { after_components(&key) } else { key }
             })
         };
         let from: Bytes = within(&first, false).map_or_else(|| prefix.clone(), Bytes::from);
@@ -359,7 +359,7 @@ fn slices_beyond(
         extend(&mut equal, column, value)?;
         // In a descending column, larger values come first.
         slices.push(if above != column.is_descending() {
-            Slice { from: after_prefix(&equal.key).into(), to: end_of(&before) }
+            Slice { from: after_components(&equal.key).into(), to: end_of(&before) }
         } else {
             Slice { from: before, to: Some(equal.key.clone().into()) }
         });
@@ -383,5 +383,5 @@ fn intersection(a: &Slice, b: &Slice) -> Option<Slice> {
 /// Returns the upper bound (exclusive) of all keys that begin with `prefix`. Returns `None` if there is no bound
 /// because the prefix is empty.
 fn end_of(prefix: &[u8]) -> Option<Bytes> {
-    (!prefix.is_empty()).then(|| after_prefix(prefix).into())
+    (!prefix.is_empty()).then(|| after_components(prefix).into())
 }

@@ -186,7 +186,7 @@ impl EvaluatedWrite {
             size.add(WriteSize { changes: 0, bytes: partitions.iter().map(Bytes::len).sum() })?;
         }
         let list_keys = match edit.adds_to_lists() {
-            true => ListKeys::new(executor.next_timestamp(), executor.entropy.u64()),
+            true => ListKeys::new(executor.next_timestamp(), executor.entropy.id()),
             false => ListKeys::new(0, 0),
         };
         Ok(EvaluatedWrite { partitions, edit, timestamp, list_keys, requested_now })

@@ -38,7 +38,7 @@ pub(crate) fn lease_grant(
     Box::pin(async move {
         let mut request: LeaseGrantRequest = decode(request)?;
         while request.id == 0 {
-            request.id = (service.entropy.u64() >> 1) as i64;
+            request.id = (service.entropy.id() >> 1) as i64;
         }
         request.ttl = request.ttl.max(service.settings.min_lease_ttl_s);
         let (revision, response) = service.propose(&caller, Command::LeaseGrant(request)).await?;

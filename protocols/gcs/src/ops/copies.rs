@@ -78,9 +78,6 @@ pub(super) async fn rewrite(call: &mut Call, source: &ObjectName, target: &Objec
 
 pub(super) async fn rename(call: &mut Call, source: ObjectName, target: &ObjectName) -> Outcome<Reply> {
     let write = new_write(call, target)?;
-    [Permission::Read, Permission::Write]
-        .into_iter()
-        .try_for_each(|permission| call.allow(permission, &source.resource()))?;
     if source == *target {
         return Err(invalid("Source and destination object names must be different."));
     }
@@ -121,7 +118,7 @@ pub(super) async fn compose(call: &mut Call, target: &ObjectName) -> Outcome<Rep
             find_source(call, &mut write, (&name, generation_in(&source["generation"])?), &conditions)
                 .await?;
         if deletes_sources && name != *target {
-            call.allow(Permission::Write, &name.resource())?;
+            // A source that changes in the meantime stays.
             let conditions = conditions::unchanged(&found.version);
             deletions.push(ObjectDeletion { key: name.key, conditions, ..ObjectDeletion::default() });
         }
@@ -137,10 +134,6 @@ pub(super) async fn compose(call: &mut Call, target: &ObjectName) -> Outcome<Rep
     }
     hashes.describe(&mut write.description, call.server.setup.entropy.uuid());
     write.description.attributes.insert(COMPONENT_COUNT.to_owned(), count.to_string());
-    let version = call.objects.compose(write, contents).await?;
-    // A source that has changed in the meantime stays.
-    if !deletions.is_empty() {
-        call.objects.delete(&target.bucket, deletions).await?;
-    }
+    let version = call.objects.compose(write, contents, deletions).await?;
     Ok(Reply::ok(&call.describe(target, &version)))
 }

@@ -44,22 +44,15 @@ pub(super) async fn change(call: &mut Call, name: &ObjectName) -> Outcome<Reply>
 pub(super) async fn delete(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
     call.allow(Permission::Write, &name.resource())?;
     let conditions = WriteConditions { etag: Some("*".to_owned()), ..conditions::of_write(&call.request)? };
-    let mut deletions =
-        vec![ObjectDeletion { key: name.key.clone(), conditions, ..ObjectDeletion::default() }];
+    let mut deletion =
+        ObjectDeletion { key: name.key.clone(), conditions, hides_older: true, ..ObjectDeletion::default() };
     if let Some(generation) = call.request.number("generation")? {
-        let found = call.find_unchecked(name, Some(generation)).await?;
-        conditions::check(&deletions[0].conditions, &found.version)?;
-        if found.is_versioned
-            && !found.version.description.lock.allows_removal(call.server.setup.clock.wall_micros(), false)
-        {
-            return Err(ObjectError::Locked.into());
-        }
-        // The first deletion adds a delete marker if the version is the live one. Otherwise, an older one would be live.
-        deletions[0].conditions.generation = conditions::unchanged(&found.version).generation;
-        deletions.push(ObjectDeletion { version: Some(found.version.id), ..deletions[0].clone() });
+        let version = call.find_unchecked(name, Some(generation)).await?.version;
+        conditions::check(&deletion.conditions, &version)?;
+        deletion.conditions.generation = conditions::unchanged(&version).generation;
+        deletion.version = Some(version.id);
     }
-    let outcomes = call.objects.delete(&name.bucket, deletions).await?;
-    match outcomes.into_iter().reduce(Result::or) {
+    match call.objects.delete(&name.bucket, vec![deletion]).await?.pop() {
         Some(Err(ObjectError::NoObject)) => Err(not_found(format!("No such object: {name}"))),
         Some(Err(error)) => Err(error.into()),
         Some(Ok(_)) | None => Ok(Reply::no_content()),

@@ -175,7 +175,7 @@ async fn log_in(call: &mut Call) -> Outcome<(Session, ObjectName)> {
             protocol: NAME,
             address: call.client.peer.ip(),
         }));
-        call.objects = call.server.store.object_client(call.principal.user_name())?;
+        call.objects = call.server.store.object_client(&call.principal)?;
     }
     let name = ObjectName { bucket: session.bucket.clone(), key: session.key.clone() };
     call.allow(Permission::Write, &name.resource())?;

@@ -37,6 +37,13 @@ async fn open(call: &Call<'_>, holder: &str, change: FileChange) -> Outcome<(Fil
 }
 
 pub(crate) async fn create(call: &Call<'_>, request: Create) -> Outcome<StatusResult> {
+    let new = new_file(request)?;
+    let holder = new.holder.clone();
+    Ok(StatusResult { status: Some(open(call, &holder, FileChange::Create(new)).await?.1) })
+}
+
+/// Checks the arguments of `create`.
+pub(crate) fn new_file(request: Create) -> Outcome<NewFile> {
     let Create { path, mode, holder, flags, makes_parents, block_bytes, erasure_coding } = request;
     if !matches!(&*erasure_coding, "" | "replication") {
         return Err(Exception::refusal("erasure coding"));
@@ -47,9 +54,7 @@ pub(crate) async fn create(call: &Call<'_>, request: Create) -> Outcome<StatusRe
     }
     let (path, holder, mode) = (FilePath::parse(&path)?, short(holder)?, mode.stored());
     let (overwrites, must_exist) = (flags & OVERWRITE != 0, flags & CREATE == 0);
-    let new =
-        NewFile { path, holder: holder.clone(), mode, block_bytes, overwrites, must_exist, makes_parents };
-    Ok(StatusResult { status: Some(open(call, &holder, FileChange::Create(new)).await?.1) })
+    Ok(NewFile { path, holder, mode, block_bytes, overwrites, must_exist, makes_parents })
 }
 
 pub(crate) async fn append(call: &Call<'_>, Append { path, holder }: Append) -> Outcome<AppendResult> {

@@ -87,8 +87,11 @@ pub(super) async fn create(call: &Call<'_>, request: &mut Request) -> Outcome<Ht
         return Ok(response);
     }
     let _memory = call.caller.reserve_transfer().await?;
-    let lease = writers::create(call, create).await?.status.unwrap_or_default().file_id;
-    OpenFile::new(call, lease).receive(request).await?;
+    // The old file stays until all bytes have arrived. So an upload that fails or comes late cannot empty it.
+    let new = writers::new_file(create)?;
+    let staged = call.caller.files.change(call.id, FileChange::Stage(new.clone())).await?;
+    let file = OpenFile::new(call, staged.and_then(|status| status.lease).unwrap_or_default());
+    file.receive(request, |lease| FileChange::Publish(lease, new)).await?;
     Ok(json::nothing(()).with_status(StatusCode::CREATED))
 }
 
@@ -101,10 +104,10 @@ pub(super) async fn append(call: &Call<'_>, request: &mut Request) -> Outcome<Ht
         .await?
         .status
         .file_id;
-    OpenFile::new(call, lease).receive(request).await.map(json::nothing)
+    OpenFile::new(call, lease).receive(request, |lease| FileChange::Close(lease, 0)).await.map(json::nothing)
 }
 
-/// A file that a request has opened. It is closed even if the request is dropped, and keeps what was flushed.
+/// A file that a request has opened. It is closed even if the request is dropped.
 struct OpenFile {
     caller: Caller,
     /// Id of the call that closes the file.
@@ -123,8 +126,12 @@ impl OpenFile {
         }
     }
 
-    /// Appends the body of the request, and closes the file.
-    async fn receive(mut self, request: &mut Request) -> Outcome<()> {
+    /// Appends the body of the request, and closes the file with the change that `close` returns.
+    async fn receive(
+        mut self,
+        request: &mut Request,
+        close: impl FnOnce(FileLease) -> FileChange,
+    ) -> Outcome<()> {
         let (files, clock) = (&self.caller.files, &self.caller.server.setup.clock);
         let (mut appender, mut unflushed, mut flushed_at) =
             (files.appender(&self.lease, None).await?, 0, clock.time_since_boot());
@@ -152,7 +159,7 @@ impl OpenFile {
             }
         }
         appender.flush().await?;
-        files.change(self.id, FileChange::Close(self.lease.clone(), 0)).await?;
+        files.change(self.id, close(self.lease.clone())).await?;
         self.is_closed = true;
         Ok(())
     }

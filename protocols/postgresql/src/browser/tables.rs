@@ -56,6 +56,7 @@ impl Cursor {
 /// Serves the paths `[]`, `[DATABASE]` and `[DATABASE, SCHEMA, TABLE]`.
 pub(super) async fn list(session: &mut SqlSession, request: &DataRequest) -> Result<DataPage, Error> {
     let mut cursor = request.parse_cursor(Cursor::parse)?.unwrap_or_default();
+    session.restrict();
     query(session, BEGIN, 1).await.map_err(store_error)?;
     // The first `name_count` cells of a row continue the path.
     let (select, key, name_count) = match &request.path[..] {

@@ -143,11 +143,6 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
         "lifecycle" => {
             let mut root = call.xml(MAX_LIFECYCLE_BYTES).await?;
             let rules = lifecycle::rules(&mut root)?;
-            // A rule deletes only what its author may delete.
-            call.allow_here(Permission::Write)?;
-            if rules.iter().any(|rule| rule.noncurrent_days.is_some()) {
-                call.allow_here(Permission::Drop)?;
-            }
             changes.push(BucketChange::Expiry(rules));
             changes.push(stored(lifecycle::DOCUMENT, "LifecycleConfiguration", &root));
             response = response.header(TRANSITION_HEADER.0, TRANSITION_HEADER.1);

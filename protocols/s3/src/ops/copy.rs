@@ -17,7 +17,7 @@ use crate::{
     error::{Code, Failure, Outcome, invalid_argument, precondition_failed},
     google,
     payload::{MAX_BYTES, Payload, Received},
-    request::{Request, checked_key},
+    request::{Request, stored_key},
     response::Response,
     text,
     xml::Xml,
@@ -41,7 +41,7 @@ fn source_name(request: &Request) -> Outcome<(ObjectName, Option<VersionId>)> {
         invalid_argument(SOURCE, header, "Copy Source must mention the source bucket and key")
     })?;
     Ok((
-        ObjectName { bucket: bucket.to_owned(), key: checked_key(key)? },
+        ObjectName { bucket: bucket.to_owned(), key: stored_key(key)? },
         version.map(text::parse_version).transpose()?,
     ))
 }

@@ -1,13 +1,13 @@
 //! Deletes one object, or up to 1,000 of them.
 
-use api::{DeletedObject, ObjectDeletion, ObjectName, Permission, WriteConditions};
+use api::{DeletedObject, ObjectDeletion, Permission, WriteConditions};
 
 use super::locks;
 use crate::{
     call::Call,
     conditions,
     error::{Code, Failure, Outcome, malformed_xml, not_implemented},
-    request::checked_key,
+    request::stored_key,
     response::Response,
     text,
     xml::{Element, Xml},
@@ -17,22 +17,13 @@ const MAX_KEYS: usize = 1_000;
 /// Maximum size of the list of keys, in bytes. Each byte of a key may be escaped.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Checks the permission, and sets whether the deletion bypasses a retention. Removing a version also needs DROP, so that
-/// versions protect against a user who may only write.
-fn allow(call: &Call, deletion: ObjectDeletion) -> Outcome<ObjectDeletion> {
-    let name = ObjectName { bucket: call.request.name.bucket.clone(), key: deletion.key.clone() };
-    call.allow(Permission::Write, &name.resource())?;
-    if deletion.version.is_some() {
-        call.allow(Permission::Drop, &name.resource())?;
-    }
-    Ok(ObjectDeletion { bypasses_governance: locks::bypasses_governance(call, &name), ..deletion })
-}
-
 pub(super) async fn one(call: &mut Call) -> Outcome<Response> {
+    call.allow_here(Permission::Write)?;
     let request = &call.request;
     let (version, conditions) = (request.version()?, conditions::of_write(request)?);
     let key = request.name.key.clone();
-    let deletion = allow(call, ObjectDeletion { key, version, conditions, bypasses_governance: false })?;
+    let bypasses_governance = locks::bypasses_governance(call);
+    let deletion = ObjectDeletion { key, version, conditions, bypasses_governance, hides_older: false };
     let deleted = call
         .objects
         .delete(&call.request.name.bucket, vec![deletion])
@@ -54,10 +45,9 @@ pub(super) async fn many(call: &mut Call) -> Outcome<Response> {
     if !(1..=MAX_KEYS).contains(&objects.len()) || objects.iter().any(|it| it.text_of("Key").is_none()) {
         return Err(malformed_xml());
     }
-    let checked: Vec<Outcome<ObjectDeletion>> =
-        objects.iter().map(|it| deletion(it).and_then(|it| allow(call, it))).collect();
-    let allowed = checked.iter().flatten().cloned().collect();
-    let mut outcomes = call.objects.delete(&call.request.name.bucket, allowed).await?.into_iter();
+    let checked: Vec<Outcome<ObjectDeletion>> = objects.iter().map(|it| deletion(call, it)).collect();
+    let valid = checked.iter().flatten().cloned().collect();
+    let mut outcomes = call.objects.delete(&call.request.name.bucket, valid).await?.into_iter();
 
     let (is_quiet, mut xml) = (
         root.text_of("Quiet").is_some_and(|it| it.trim().eq_ignore_ascii_case("true")),
@@ -83,11 +73,11 @@ pub(super) async fn many(call: &mut Call) -> Outcome<Response> {
     Ok(Response::xml(&mut xml))
 }
 
-fn deletion(object: &Element) -> Outcome<ObjectDeletion> {
+fn deletion(call: &Call, object: &Element) -> Outcome<ObjectDeletion> {
     if object.allow_only(&["Key", "VersionId", "ETag"]).is_err() {
         return Err(not_implemented("conditions on the size or the time of an object"));
     }
-    let key = checked_key(object.required("Key")?)?;
+    let key = stored_key(object.required("Key")?)?;
     if key.is_empty() {
         return Err(Code::InvalidArgument.with("A key must not be empty."));
     }
@@ -98,6 +88,7 @@ fn deletion(object: &Element) -> Outcome<ObjectDeletion> {
         key,
         version: version.map_err(|_| api::ObjectError::NoVersion)?,
         conditions: WriteConditions { etag, ..WriteConditions::default() },
-        bypasses_governance: false,
+        bypasses_governance: locks::bypasses_governance(call),
+        hides_older: false,
     })
 }

@@ -1,6 +1,6 @@
-//! Reads and changes the retention and the legal hold of a version, and checks the permissions for them.
+//! Reads and changes the retention and the legal hold of a version.
 
-use api::{ObjectDescription, ObjectError, ObjectName, Permission, VersionChange, VersionLock};
+use api::{ObjectDescription, ObjectError, Permission, VersionChange, VersionLock};
 
 use super::get;
 use crate::{
@@ -15,14 +15,9 @@ use crate::{
 /// Maximum size of a retention or a legal hold, in bytes.
 const MAX_BYTES: usize = 4 << 10;
 
-/// Returns the protections that the request asks for its new version. They need ALTER, because they can fill a disk for
-/// years.
+/// Returns the protections that the request asks for its new version.
 pub(super) fn of_new_version(call: &Call) -> Outcome<VersionLock> {
-    let lock = object_lock::in_headers(&call.request, call.now_s())?;
-    if !lock.is_unset() {
-        call.allow_here(Permission::Alter)?;
-    }
-    Ok(lock)
+    object_lock::in_headers(&call.request, call.now_s())
 }
 
 /// Returns the description of a new object with its protections, but without its ETag and checksum.
@@ -30,13 +25,10 @@ pub(super) fn describe_new_version(call: &Call) -> Outcome<ObjectDescription> {
     Ok(ObjectDescription { lock: of_new_version(call)?, ..description::of_request(&call.request)? })
 }
 
-/// Returns whether the request asks to bypass a governance retention of this object, and may do so.
-///
-/// A request without the permission goes on, because many clients send the header with each deletion.
-pub(super) fn bypasses_governance(call: &Call, name: &ObjectName) -> bool {
+/// Returns whether the request asks to bypass a governance retention.
+pub(super) fn bypasses_governance(call: &Call) -> bool {
     let header = call.request.header("x-amz-bypass-governance-retention");
     header.is_some_and(|value| value.eq_ignore_ascii_case("true"))
-        && call.has_permission(Permission::Authorize, &name.resource())
 }
 
 pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
@@ -60,7 +52,7 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
     let change = match routing::subresource(&call.request) {
         "retention" => VersionChange::Retention {
             retention: object_lock::retention_in(&root, call.now_s())?,
-            bypasses_governance: bypasses_governance(call, &call.request.name),
+            bypasses_governance: bypasses_governance(call),
         },
         _ => VersionChange::LegalHold(object_lock::legal_hold_in(&root)?),
     };

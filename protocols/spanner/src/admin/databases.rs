@@ -141,7 +141,7 @@ pub(crate) async fn create(
         &NameRequest { name: database.full.clone() },
     );
     let response = Any::of(DATABASE_TYPE, &describe(&service, &database).await?);
-    Ok(operations::done(&service, &database.full, metadata, response).await)
+    Ok(operations::done(&service, &caller, &database.full, metadata, response).await)
 }
 
 pub(crate) async fn update(
@@ -169,7 +169,7 @@ pub(crate) async fn update(
         "google.spanner.admin.database.v1.UpdateDatabaseMetadata",
         &UpdateDatabaseMetadata { request },
     );
-    Ok(operations::done(service, &database.full, metadata, Any::of(DATABASE_TYPE, &response)).await)
+    Ok(operations::done(service, caller, &database.full, metadata, Any::of(DATABASE_TYPE, &response)).await)
 }
 
 pub(super) async fn refuse_protected(service: &Service, database: &DatabaseName) -> Outcome<()> {

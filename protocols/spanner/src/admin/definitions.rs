@@ -128,7 +128,7 @@ pub(crate) async fn update(
     let name = operations::name(&service, &database.full, &operation_id);
     let mut operation =
         Operation { name, metadata: metadata(stored_statements.clone(), Vec::new()), ..Operation::default() };
-    operations::store(&service, &operation, true).await?;
+    operations::store(&service, &caller, &operation, true).await?;
 
     let (timestamps, outcome) = batch.apply().await;
     operation.done = true;
@@ -138,7 +138,7 @@ pub(crate) async fn update(
         Err(failure) => operation.error = Some(failure.to_message()),
     }
     // The client gets the outcome anyway.
-    let _ = operations::store(&service, &operation, false).await;
+    let _ = operations::store(&service, &caller, &operation, false).await;
     Ok(Operation { metadata: metadata(statements, timestamps), ..operation })
 }
 

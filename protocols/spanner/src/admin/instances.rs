@@ -124,13 +124,14 @@ fn encode(instance: &Instance) -> Outcome<Option<Vec<u8>>> {
 }
 
 /// Returns the operation that has made `instance`. `verb` is the first word in the name of its metadata.
-async fn operation(service: &Service, verb: &str, instance: Instance) -> Operation {
+async fn operation(service: &Service, caller: &Caller, verb: &str, instance: Instance) -> Operation {
     let time = instance.update_time.clone();
     let metadata =
         InstanceMetadata { instance: Some(instance.clone()), start_time: time.clone(), end_time: time };
     let metadata = Any::of(&format!("google.spanner.admin.instance.v1.{verb}InstanceMetadata"), &metadata);
     operations::done(
         service,
+        caller,
         &instance.name,
         metadata,
         Any::of("google.spanner.admin.instance.v1.Instance", &instance),
@@ -159,7 +160,7 @@ pub(crate) async fn create(
         false => encode(&instance),
     };
     service.records.update(&key(&instance.name), add).await?;
-    Ok(operation(service, "Create", instance).await)
+    Ok(operation(service, caller, "Create", instance).await)
 }
 
 pub(crate) async fn update(
@@ -195,7 +196,7 @@ pub(crate) async fn update(
         encode(&instance)
     };
     service.records.update(&key(&given.name), change).await?;
-    Ok(operation(service, "Update", instance).await)
+    Ok(operation(service, caller, "Update", instance).await)
 }
 
 /// Deletes an instance and all its databases, unless one of them is protected.

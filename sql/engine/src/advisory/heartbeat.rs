@@ -57,7 +57,7 @@ pub(super) async fn epoch(client: &KvClient, key: &[u8]) -> SqlResult<Option<u64
 
 impl Heartbeat {
     pub(super) fn new(clock: Clock, entropy: Entropy) -> Heartbeat {
-        Heartbeat { clock, process: entropy.u64(), entropy }
+        Heartbeat { clock, process: entropy.id(), entropy }
     }
 
     pub(super) fn key(&self, node: NodeId) -> Vec<u8> {

@@ -121,7 +121,11 @@ impl Binder<'_> {
         };
         check_use(function, call, is_procedure)?;
         self.layout.has_calls = true;
-        self.layout.used_namespaces.extend((!self.is_stored).then_some(function.namespace));
+        if !self.is_stored {
+            // Definitions and arguments have no plan whose runs would check this.
+            self.state.rights.require_usage(&self.state.schema, function.namespace)?;
+            self.layout.used_namespaces.insert(function.namespace);
+        }
         if let Some(notes) = &mut self.notes {
             notes.functions.insert(at, function.oid);
         }

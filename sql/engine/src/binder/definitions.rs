@@ -180,7 +180,7 @@ pub(crate) fn store_trigger_condition(
     Ok((print_expression(&binder, &notes, expr)?, reads))
 }
 
-pub(super) fn bind_trigger_condition(
+pub(crate) fn bind_trigger_condition(
     state: &SessionState,
     table: &Table,
     stored: &StoredExpression,

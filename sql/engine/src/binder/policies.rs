@@ -52,7 +52,9 @@ impl Binder<'_> {
     /// Returns the positions of the policies that apply to a table, unless all its rows are open.
     fn policies_of(&mut self, target: &TableSlots) -> SqlResult<Option<Vec<usize>>> {
         // A definition only needs the columns.
-        if !target.table.row_security.is_enabled || self.is_defining {
+        if self.is_defining
+            || !(target.table.row_security.is_enabled || self.state.rights.schema_update.is_some())
+        {
             return Ok(None);
         }
         let (table, owner) = (target.table.clone(), self.view_owner());

@@ -68,7 +68,7 @@ pub(crate) fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<
             next_value(state, *oid, column)
         }
     };
-    let defaults = table.columns.iter().map(default).collect::<SqlResult<_>>()?;
+    let defaults = table.columns.iter().map(default).collect::<SqlResult<Vec<_>>>()?;
     let mut generated = Vec::new();
     for (position, column) in table.live_columns() {
         if let ColumnDefault::Generated(expression) = &column.default {
@@ -93,7 +93,17 @@ pub(crate) fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<
         partition_conditions(state, &state.schema, &table, 0)?,
         state.schema.leaves(&table).into_iter().map(|leaf| leaf.oid).collect(),
     );
+    let mut scalars = defaults
+        .iter()
+        .chain(&bounds)
+        .chain(generated.iter().map(|own| &own.1))
+        .chain(checks.iter().map(|own| &own.1));
+    let has_domain =
+        |column: &Column| column.domain.is_some() || state.schema.has_domains_in(column.sql_type);
     Ok(TableRules {
+        needs_rights: !table.triggers.is_empty()
+            || table.columns.iter().any(has_domain)
+            || scalars.any(Scalar::needs_rights),
         table,
         defaults,
         generated,

@@ -98,7 +98,7 @@ impl Binder<'_> {
             }
             Readable::System(_) => {
                 let message = format!("permission denied: \"{}\" is a system catalog", name.name);
-                return Err(error_at(SqlState::INSUFFICIENT_PRIVILEGE, message, name.position));
+                return Err(self.state.refusal(message).at(name.position));
             }
         };
         let event = match privileges[0] {

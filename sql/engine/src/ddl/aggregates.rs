@@ -86,7 +86,8 @@ fn find_step(
         .map_or_else(|| resolve_function(&name.name, types), Ok)?;
     match named.iter().find(|own| Some(own.oid) == found.defined_oid()) {
         Some(own) => change
-            .require_privilege(own.oid, Privilege::Execute)
+            .require_privilege(own.namespace, Privilege::Usage)
+            .and_then(|()| change.require_privilege(own.oid, Privilege::Execute))
             .map(|()| (Callee::Defined(own.oid), found.result, own.is_strict)),
         None if matches!(found.body, FunctionBody::Scalar(_)) => {
             Ok((Callee::BuiltIn(name.name.clone()), found.result, found.is_strict))

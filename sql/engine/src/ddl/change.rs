@@ -207,7 +207,9 @@ impl<'a, 'e> Change<'a, 'e> {
             oid @ (PG_CATALOG | INFORMATION_SCHEMA | GOOGLESQL_INFORMATION_SCHEMA) => {
                 let namespace = self.schema.namespace_name(oid);
                 let message = format!("permission denied to create \"{namespace}.{}\"", name.name);
-                Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
+                Err(self
+                    .state
+                    .refusal(message)
                     .with_detail("System catalog modifications are currently disallowed."))
             }
             oid => self.require_privilege(oid, Privilege::Create).map(|()| oid),
@@ -237,7 +239,7 @@ impl<'a, 'e> Change<'a, 'e> {
         for namespace in self.schema.namespaces_for(name, self.state.search_path()) {
             if find_relation(namespace, &name.name).is_some() {
                 let message = format!("permission denied: \"{}\" is a system catalog", name.name);
-                return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+                return Err(self.state.refusal(message));
             }
             if let Some(relation) = self.schema.relation_in(namespace, &name.name) {
                 return Ok(Some(match relation {
@@ -265,7 +267,7 @@ impl<'a, 'e> Change<'a, 'e> {
 
     /// Fails unless the client owns a definition. Only an owner may keep writers waiting while the statement fails.
     pub(super) fn require_owner(&self, oid: u32) -> SqlResult<()> {
-        self.state.rights.require_owner(&self.schema.database, self.protected(oid)?)?;
+        self.state.rights.require_owner(&self.schema, self.protected(oid)?)?;
         self.executor.lock_after_failure(oid, self.mode);
         Ok(())
     }

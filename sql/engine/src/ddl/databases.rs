@@ -90,10 +90,10 @@ fn require_database_owner(executor: &Executor<'_>, database: &Database) -> SqlRe
     if executor.state.rights.is_member(database, database.access.owner) {
         return Ok(());
     }
-    Err(SqlError::new(
-        SqlState::INSUFFICIENT_PRIVILEGE,
-        format!("must be owner of database {}", database.name),
-    ))
+    Err(executor
+        .state
+        .rights
+        .refused_change(database, format!("must be owner of database {}", database.name)))
 }
 
 /// Drops a database even if other sessions use it. Their next statements fail.

@@ -130,10 +130,7 @@ pub(super) fn find_function<'a>(
 fn require_author<'a>(change: &Change<'_, '_>, function: &'a Function) -> SqlResult<&'a Function> {
     change.require_owner(function.oid)?;
     if !change.state.rights.is_member(&change.schema.database, function.access.owner) {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            format!("must be owner of {} {}", function.noun(), function.name),
-        ));
+        return Err(change.state.refusal(format!("must be owner of {} {}", function.noun(), function.name)));
     }
     Ok(function)
 }
@@ -354,10 +351,7 @@ fn check_replacement(change: &Change<'_, '_>, old: &Function, new: &Function) ->
 
 fn apply_options(state: &SessionState, function: &mut Function, options: &FunctionOptions) -> SqlResult<()> {
     if options.is_leakproof == Some(true) && !state.rights.is_superuser() {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
-            "only superuser can define a leakproof function",
-        ));
+        return Err(state.refusal("only superuser can define a leakproof function"));
     }
     function.volatility = options.volatility.unwrap_or(function.volatility);
     function.is_strict = options.is_strict.unwrap_or(function.is_strict);

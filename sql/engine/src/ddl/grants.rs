@@ -49,9 +49,7 @@ impl Edit {
         for role in &statement.grantees {
             let grantee = holder(change.state, role)?;
             // A superuser may grant everything, so the option needs no record.
-            if statement.has_grant_option
-                && !change.state.rights.of_owner(&change.schema.database, grantee).is_superuser()
-            {
+            if statement.has_grant_option && !change.state.rights.of_owner(grantee).is_superuser() {
                 return Err(SqlError::unsupported("WITH GRANT OPTION for a role that is no superuser"));
             }
             grantees.extend((!grantees.contains(&grantee)).then_some(grantee));

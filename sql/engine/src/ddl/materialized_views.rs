@@ -42,7 +42,7 @@ pub(super) fn refresh(
         let (view, executor) = (change.table(oid)?, &*change.executor);
         // The query gets the privileges of the owner, and not those of a superuser who refreshes the view.
         executor
-            .in_session_of_owner(&view, |executor| {
+            .as_owner(&view, |executor| {
                 let mut query = bind_view(executor.state, &view)?;
                 complete_plan(&mut query, executor.state.variables.switches(), executor)?;
                 executor.load(&view, |loader| executor.query_rows(&query, &mut |row| loader.add_row(&row)))

@@ -40,7 +40,7 @@ pub(super) fn holder(state: &SessionState, role: &RoleName) -> SqlResult<Holder>
 
 /// Returns the owner of a new object: the named role, of which the client must be a member, or else the current user.
 pub(super) fn new_owner(state: &SessionState, role: Option<&RoleName>) -> SqlResult<Holder> {
-    if state.dialect != Dialect::Postgresql {
+    if state.dialect != Dialect::Postgresql && role.is_none() {
         return Ok(Holder::Unnamed);
     }
     match holder(state, role.unwrap_or(&RoleName::CurrentUser))? {
@@ -48,7 +48,7 @@ pub(super) fn new_owner(state: &SessionState, role: Option<&RoleName>) -> SqlRes
         owner if state.rights.is_member(&state.schema.database, owner) => Ok(owner),
         _ => {
             let name = if let Some(RoleName::Named(name)) = role { name } else { &state.user };
-            Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be member of role \"{name}\"")))
+            Err(state.rights.refused_role(name, format!("must be member of role \"{name}\"")))
         }
     }
 }
@@ -144,7 +144,7 @@ pub(super) fn set_owner(
     if !rights.may_change_all(&change.schema.database) {
         match old.kind {
             ObjectKind::Schema => rights.require_on_database(&change.schema.database, Privilege::Create)?,
-            _ => rights.of_owner(&change.schema.database, owner).require(
+            _ => rights.of_owner(owner).require(
                 &change.schema,
                 change.protected(old.namespace)?,
                 Privilege::Create,

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     access::Privilege,
-    binder::store_trigger_condition,
+    binder::{bind_trigger_condition, store_trigger_condition},
     interruption::RunResult,
     schema::{BUILT_IN_TRIGGERS, ParameterType, Table, Trigger},
 };
@@ -35,6 +35,13 @@ pub(super) fn run(
                 change.require_privilege(partition.oid, Privilege::Trigger)?;
             }
             let mut trigger = define_trigger(change, &*change.table(oid)?, name, create)?;
+            if let Some(stored) = &trigger.condition {
+                let condition = bind_trigger_condition(change.state, &*change.table(oid)?, stored)?;
+                // In an action of a foreign key, the condition has the privileges of the table's owner.
+                if condition.has_call() || (condition.needs_rights() && condition.is_volatile()) {
+                    change.require_owner(oid)?;
+                }
+            }
             if let Some(place) = position(&*change.table(oid)?, name).ok().filter(|_| create.may_replace) {
                 change.require_owner(oid)?;
                 let old = change.table_mut(oid)?.triggers.remove(place);
@@ -259,6 +266,14 @@ pub(super) fn set_firing(
     choice: &TriggerChoice,
     firing: char,
 ) -> SqlResult<()> {
+    // A row could otherwise get another key, and so escape its check.
+    if matches!(choice, TriggerChoice::All) && firing == 'D' && change.executor.has_deferred_checks(oid) {
+        let message = format!(
+            "cannot ALTER TABLE \"{}\" because it has pending trigger events",
+            change.table(oid)?.name
+        );
+        return Err(SqlError::new(SqlState::OBJECT_IN_USE, message));
+    }
     let has_references =
         !change.table(oid)?.foreign_keys.is_empty() || change.schema.references_to(oid).next().is_some();
     let is_superuser = change.state.rights.is_superuser();
@@ -271,7 +286,7 @@ pub(super) fn set_firing(
         }
         TriggerChoice::All if has_references => {
             let message = "permission denied: only a superuser may switch the triggers of foreign keys";
-            return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+            return Err(change.state.refusal(message));
         }
         TriggerChoice::All | TriggerChoice::User => 0..table.triggers.len(),
     };

@@ -26,8 +26,8 @@ pub(crate) fn estimated_memory(text_bytes: usize) -> usize {
 pub(crate) struct CachedPlan {
     pub(crate) plan: Arc<Plan>,
     pub(crate) assumptions: Assumptions,
-    /// The schema's version, the generation of the statistics, and the session's switches.
-    versions: (u64, u64, Switches),
+    /// The versions of the snapshot's schema and of a newer one, the generation of the statistics, and the session's switches.
+    versions: (u64, Option<u64>, u64, Switches),
     /// The time since boot at which the plan was made.
     made_at: Duration,
     search_path: Arc<[String]>,
@@ -35,8 +35,9 @@ pub(crate) struct CachedPlan {
     _memory: MemoryReservation,
 }
 
-fn versions(state: &SessionState, services: &Services) -> (u64, u64, Switches) {
-    (state.schema.version, services.statistics.generation(), state.variables.switches())
+fn versions(state: &SessionState, services: &Services) -> (u64, Option<u64>, u64, Switches) {
+    let current = state.rights.schema_update.as_ref().map(|update| update.current.version);
+    (state.schema.version, current, services.statistics.generation(), state.variables.switches())
 }
 
 impl CachedPlan {
@@ -48,7 +49,7 @@ impl CachedPlan {
     ) -> SqlResult<CachedPlan> {
         let (state, services) = (executor.state, executor.services);
         let (versions, search_path) = (versions(state, services), state.variables.search_path().clone());
-        let assumptions = complete_plan(&mut plan, versions.2, executor)?;
+        let assumptions = complete_plan(&mut plan, versions.3, executor)?;
         let path_bytes: usize = search_path.iter().map(|name| size_of::<String>() + name.len()).sum();
         let _memory =
             services.memory.keep((plan.expanded_bytes + path_bytes).saturating_sub(covered_bytes), 0)?;

@@ -3,6 +3,8 @@
 //! A deferred check names only a key, and looks at the rows as they are when it runs. So it stays right after later
 //! changes of rows and definitions, and may run more than once.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use kv::LockMode;
 use sql_syntax::ast::TriggerEvent;
@@ -13,6 +15,7 @@ use crate::{
     index_entries::index_prefix,
     interruption::RunResult,
     keys::prefix_range,
+    privileges::Rights,
     rows::StoredRow,
     schema::{Deferral, ForeignKey, Index, Table},
     system::SessionState,
@@ -40,7 +43,8 @@ pub(super) enum DeferredCause {
     /// A new entry duplicates a unique key, or belongs to an exclusion constraint.
     Duplicate,
     /// A constraint trigger has not fired yet. The values are its old and its new row.
-    Trigger(TriggerEvent),
+    /// It keeps the rights with which the row was changed.
+    Trigger(TriggerEvent, Arc<Rights>),
 }
 
 impl DeferredCheck {
@@ -50,7 +54,7 @@ impl DeferredCheck {
 
     /// Returns whether the check must run only once.
     pub(crate) fn is_trigger(&self) -> bool {
-        matches!(self.cause, DeferredCause::Trigger(_))
+        matches!(self.cause, DeferredCause::Trigger(..))
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
@@ -91,13 +95,14 @@ impl Executor<'_> {
     pub(super) fn defer_trigger(
         &self,
         TriggerCall { table, trigger, event, rows, .. }: TriggerCall<'_>,
+        rights: Arc<Rights>,
     ) -> RunResult<()> {
         self.defer(DeferredCheck {
             table: table.oid,
             constraint: trigger.oid,
             deferral: trigger.deferral,
             values: rows.into(),
-            cause: DeferredCause::Trigger(event),
+            cause: DeferredCause::Trigger(event, rights),
         })
     }
 
@@ -151,6 +156,12 @@ impl Executor<'_> {
         Ok(has_more)
     }
 
+    /// Returns whether a constraint of this table has checks that wait for the commit.
+    pub(crate) fn has_deferred_checks(&self, table: u32) -> bool {
+        let earlier = self.attempts.earlier_checks.upgrade().unwrap_or_default();
+        earlier.iter().chain(&self.effects.borrow().deferred_checks).any(|check| check.table == table)
+    }
+
     /// Runs the checks that wait only for the end of their statement. The `earlier` ones belong to other statements.
     pub(super) fn run_due_checks(&self, earlier: usize) -> RunResult<()> {
         let due = Vec::from_iter(
@@ -165,7 +176,7 @@ impl Executor<'_> {
         for check in checks {
             self.count_row()?;
             let Some(table) = schema.tables.get(&check.table) else { continue };
-            if let (DeferredCause::Trigger(event), [old, new]) = (&check.cause, &check.values[..])
+            if let (DeferredCause::Trigger(event, rights), [old, new]) = (&check.cause, &check.values[..])
                 && let Some(trigger) = table.triggers.iter().find(|trigger| trigger.oid == check.constraint)
             {
                 let call = TriggerCall {
@@ -175,7 +186,8 @@ impl Executor<'_> {
                     rows: [old.clone(), new.clone()],
                     transitions: Default::default(),
                 };
-                self.with_changes(true, || self.call_trigger(call))?;
+                let rights = self.state.rights.of_queued(rights);
+                self.with_changes(true, || self.with_rights(rights, |executor| executor.call_trigger(call)))?;
             }
             match table.index(check.constraint) {
                 Some(index) if index.is_exclusion() => self.check_exclusion(table, index, &check.values)?,

@@ -145,7 +145,7 @@ impl Executor<'_> {
         rights.require_keys(Permission::Write, &KeyInterval::single(&write.key))?;
         if write.lease != 0 {
             self.etcd_revision()?;
-            rights.etcd()?.authorize_lease(&rights.principal, write.lease, self.tier).map_err(read_error)?;
+            rights.authorize_lease(write.lease, self.tier)?.map_err(read_error)?;
         }
         Ok(row)
     }

@@ -6,11 +6,9 @@ use sql_types::{Datum, SqlResult, count_long_work};
 
 use super::Executor;
 use crate::{
-    access::Privilege,
     interruption::sql_error,
     optimizer::{DEFAULT_ROWS, Facts},
     plan::Scalar,
-    privileges::Protected,
     schema::Table,
     statistics::TableStatistics,
 };
@@ -40,8 +38,8 @@ impl Facts for Executor<'_> {
         else {
             return Ok((rows > DEFAULT_ROWS).then_some(TableStatistics { rows, summary: None }));
         };
-        // The optimizer tests conditions on the values of a summary, and the time for that could reveal them.
-        let may_read = self.state.rights.has(schema, Protected::table(table), Privilege::Select);
+        // The optimizer tests conditions on the values of a summary, and its estimates would reveal them.
+        let may_read = self.state.rights.may_see_all(schema, table);
         Ok(Some(TableStatistics { rows, summary: may_read.then_some(summary) }))
     }
 

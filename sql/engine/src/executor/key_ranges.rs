@@ -1,7 +1,7 @@
 //! Turns the values of an access path into a range of keys.
 
 use api::KeyInterval;
-use core_types::key_encoding::after_prefix;
+use core_types::key_encoding::after_components;
 use sql_types::Datum;
 
 use crate::{
@@ -56,7 +56,7 @@ impl PathValues {
                 None if path.skips_nulls && nulls_first == is_start => (&[Datum::Null][..], false),
                 None => (&[][..], true),
             };
-            if is_inclusive == is_start { key_of(values) } else { after_prefix(&key_of(values)) }
+            if is_inclusive == is_start { key_of(values) } else { after_components(&key_of(values)) }
         };
         let (mut from, mut to) = (end(true), end(false));
         if let Some((pattern, prefix)) = self.pattern.as_ref().and_then(|it| Some((it, pattern_prefix(it)?)))

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use core_types::key_encoding::after_prefix;
+use core_types::key_encoding::after_components;
 use sql_types::{BaseType, Datum, SqlError, SqlResult, SqlState, SqlType, count_bytes, pad, sort_in_steps};
 
 use super::{
@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     access::Privilege,
+    change_records::TABLE_OID,
     index_entries::index_prefix,
     interruption::RunResult,
     key_operations::{Encoded, KeyRead, KeySpan, SpanEnd, find_columns, find_named, find_table},
@@ -121,6 +122,11 @@ impl Executor<'_> {
         let (mut values, mut count) = (vec![Datum::Null; table.columns.len()], 0);
         self.visit_keys(table, &table.indexes[*index], &*read.keys, &mut |_, stored| {
             decode_into(&self.state.schema, table, &stored, &mut values, |position| is_needed[position])?;
+            if read.is_of_stream {
+                // The stream may no longer watch the table of this record.
+                let oid = values[TABLE_OID].as_int().unwrap_or_default() as u32;
+                self.state.rights.require_changes(&self.state.schema, oid)?;
+            }
             let value = |position: &usize| match &table.columns[*position] {
                 column if column.sql_type.base == BaseType::Bpchar => {
                     pad(values[*position].clone(), column.modifier)
@@ -164,7 +170,7 @@ impl Executor<'_> {
         let types: Vec<SqlType> = index.columns.iter().map(|column| column.sql_type(table)).collect();
         let bound = |end: SpanEnd, is_start: bool| {
             let key = index_prefix(table, index, &end.values);
-            if end.is_inclusive == is_start { key } else { after_prefix(&key) }
+            if end.is_inclusive == is_start { key } else { after_components(&key) }
         };
         let mut ranges = Vec::new();
         for span in keys.decode(&types, self.state) {
@@ -175,7 +181,7 @@ impl Executor<'_> {
                 KeySpan::Key(values) => {
                     let from = index_prefix(table, index, &values);
                     let is_single = index.is_unique() && index.forbids_duplicates_of(&values);
-                    KeyRange { to: after_prefix(&from), from, is_single }
+                    KeyRange { to: after_components(&from), from, is_single }
                 }
             };
             self.count_row()?;

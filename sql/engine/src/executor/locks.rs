@@ -43,7 +43,7 @@ impl Executor<'_> {
     /// A statement that changes very many existing rows locks the table instead. A transaction with very many locks takes
     /// no further ones, so a concurrent change of these keys fails its commit.
     pub(super) fn needs_row_lock(&self, table: &Table, mode: LockMode) -> bool {
-        let Effects { locks, changed_rows, .. } = &mut *self.effects.borrow_mut();
+        let Effects { locks, changed_rows, late_reads, .. } = &mut *self.effects.borrow_mut();
         let changed = changed_rows.entry(table.oid).or_default();
         if matches!(mode, LockMode::NoKeyUpdate | LockMode::Removal) {
             *changed += 1;
@@ -52,6 +52,7 @@ impl Executor<'_> {
                 let prefix = table_prefix(table.storage);
                 locks.retain(|(key, _)| !key.starts_with(&prefix));
                 locks.insert(0, (self.definition_key(table.oid), LockMode::Exclusive));
+                late_reads.held_counts = [0; 3];
             }
         }
         mode == LockMode::Presence
@@ -95,7 +96,6 @@ impl Executor<'_> {
                         &format!("relation \"{}\"", name.name),
                     )?;
                 }
-                self.note_explicit_lock(&self.definition_key(oid), mode);
                 self.use_definition(oid, Some(mode))?;
                 announce_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
                 check_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
@@ -106,15 +106,8 @@ impl Executor<'_> {
 
     /// Takes a lock of `NOWAIT` within a function, whose handlers may expect the error.
     fn lock_at_once(&self, key: &[u8], mode: LockMode, object: &str) -> RunResult<()> {
-        self.note_explicit_lock(key, mode);
         let is_refused = self.attempts.skipped.borrow().contains(key);
         if is_refused || !self.try_lock(key, mode)? { Err(lock_not_available(object).into()) } else { Ok(()) }
-    }
-
-    fn note_explicit_lock(&self, key: &[u8], mode: LockMode) {
-        if !self.attempts.has_new_lock.get() && !self.transaction().holds(key, mode) {
-            self.attempts.has_new_lock.set(true);
-        }
     }
 
     /// Locks a definition that a schema change changes in this `mode`. Without a mode, the change only uses it.
@@ -172,9 +165,6 @@ impl Executor<'_> {
             let key = frame.row_key(target).to_vec();
             let check = if *mode == LockMode::KeyShare { ReadCheck::NotDeleted } else { ReadCheck::Key };
             self.check(check(key.clone()))?;
-            if *wait != LockWait::SkipLocked {
-                self.note_explicit_lock(&key, *mode);
-            }
             let mut effects = self.effects.borrow_mut();
             if *mode == LockMode::KeyShare {
                 effects.key_shared_rows.push(key.clone());
@@ -190,6 +180,12 @@ impl Executor<'_> {
 
     /// Calls a function of advisory locks. No argument is NULL.
     pub(super) fn call_advisory(&self, call: AdvisoryCall, arguments: &[Datum]) -> RunResult<Datum> {
+        // Others can see a lock, so it could pass on what the queries of the console read.
+        if !matches!(call, AdvisoryCall::Lock { is_of_transaction: true, .. })
+            || self.state.variables.is_read_only()
+        {
+            self.state.rights.require_unrestricted("this function of advisory locks")?;
+        }
         let key = advisory_key(self.state.schema.database.oid, arguments.iter().filter_map(Datum::as_int));
         let locks = || self.services.advisory_locks.lock();
         Ok(match call {

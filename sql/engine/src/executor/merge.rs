@@ -18,6 +18,15 @@ use crate::{
     rows::StoredRow,
 };
 
+/// Returns the positions of the columns that any branch updates.
+pub(super) fn assigned_columns(plan: &MergePlan) -> Vec<usize> {
+    plan.branches
+        .iter()
+        .filter(|branch| branch.is_matched)
+        .flat_map(|branch| positions(Some(&branch.assignments)))
+        .collect()
+}
+
 impl Executor<'_> {
     /// Returns the number of changed rows.
     pub(super) fn merge<'p>(
@@ -27,17 +36,7 @@ impl Executor<'_> {
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<u64> {
         let (target, rules) = (&plan.target, rules_of(frame.layout, plan.target.table.oid)?);
-        let assigned = Vec::from_iter(
-            plan.branches
-                .iter()
-                .filter(|branch| branch.is_matched)
-                .flat_map(|branch| positions(Some(&branch.assignments))),
-        );
-        for event in [TriggerEvent::Insert, TriggerEvent::Update, TriggerEvent::Delete] {
-            if plan.branches.iter().any(|branch| branch.event == Some(event)) {
-                self.begin_change(rules, event, &assigned)?;
-            }
-        }
+        let assigned = assigned_columns(plan);
         let (layout, mut count) = (frame.layout, 0);
         let mut write = |old: Option<StoredRow>,
                          mut new: Option<Vec<Datum>>,

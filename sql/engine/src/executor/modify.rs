@@ -60,8 +60,6 @@ impl Executor<'_> {
         let rules = rules_of(frame.layout, plan.target.table.oid)?;
         let update = plan.on_conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
         let (mut written, assigned) = (BTreeSet::new(), positions(update.map(|update| &update.assignments)));
-        self.begin_change(rules, TriggerEvent::Insert, &[])?;
-        update.map(|_| self.begin_change(rules, TriggerEvent::Update, &assigned)).transpose()?;
         let mut count = 0;
         let mut write = |mut row: Vec<Datum>, frame: &mut Frame<'p>| -> RunResult<()> {
             let (named, rules) = (rules, self.route(frame.layout, rules, &mut row)?);
@@ -211,7 +209,7 @@ impl Executor<'_> {
             let holds = self.holds(std::slice::from_ref(condition), frame);
             frame.slots[target.columns()].swap_with_slice(row);
             if !holds? {
-                return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).into());
+                return Err(self.state.refusal(message).into());
             }
         }
         Ok(())
@@ -243,12 +241,6 @@ impl Executor<'_> {
     ) -> RunResult<u64> {
         let (layout, target) = (frame.layout, &plan.target);
         let (rules, assigned) = (rules_of(layout, target.table.oid)?, positions(plan.assignments.as_ref()));
-
-        self.begin_change(
-            rules,
-            if plan.assignments.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete },
-            &assigned,
-        )?;
         // `RETURNING` may also read the rows of other tables.
         let source_slots = plan.returning.iter().flat_map(|_| Vec::from_iter(plan.source.slots().iter()));
         let other_slots = Vec::from_iter(source_slots.filter(|slot| !target.columns().contains(slot)));
@@ -320,6 +312,10 @@ impl Executor<'_> {
         assigned: &[usize],
     ) -> RunResult<Option<[&'p TableRules; 2]>> {
         let from = old.map(|old| home_of(layout, named, old)).transpose()?;
+        if let Some((from, old)) = from.zip(old) {
+            let event = if new.is_some() { TriggerEvent::Update } else { TriggerEvent::Delete };
+            self.lock_for_triggers(&from.table, old, event, assigned)?;
+        }
         let old = old.map(|old| &old.values[..]);
         let is_deleted = |from| self.fire_before_row(from, old, None, &[]);
         let Some(new) = new else {

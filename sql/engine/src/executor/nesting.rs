@@ -21,15 +21,13 @@ use super::{
     scan::RowVisitor,
 };
 use crate::{
-    access::Holder,
     binder::Locals,
-    interruption::{Interruption, RunResult},
+    interruption::RunResult,
     limits::{Reservation, StackLimit},
     plan::Plan,
     rows::StoredRow,
     schema::{DatabaseSchema, Table},
     system::SessionState,
-    variables::Isolation,
 };
 
 /// Maximum number of keys, and of bytes, that a scan reads before it lets functions run.
@@ -46,6 +44,10 @@ pub(super) struct Nesting<'a> {
     pub(super) read_view: Option<usize>,
     /// `true` if the statement is `CALL` or `DO`, and all its callers may end the transaction.
     pub(super) may_end_transaction: bool,
+    /// `true` if someone with fewer privileges has chosen the search path, so that a function must not use it.
+    pub(super) has_foreign_path: bool,
+    /// `true` if the reads of the statement are [late reads](super::late_reads).
+    pub(super) reads_late: bool,
     /// Measures the stack that was used since the client's statement began.
     pub(super) start: StackLimit,
 }
@@ -93,7 +95,6 @@ impl Executor<'_> {
             nesting,
             allows_changes: Cell::new(allows_changes),
             seen_changes,
-            acting_owner: Cell::new(None),
             effects: self.effects.clone(),
             memory: self.memory.clone(),
             row_memory: RefCell::new(self.services.memory.reservation()),
@@ -118,59 +119,12 @@ impl Executor<'_> {
         result
     }
 
-    /// Runs `body`, whose functions get the privileges of the owner of `table` instead of those of the client.
-    pub(super) fn as_owner<T>(&self, table: &Table, body: impl FnOnce() -> T) -> T {
-        let earlier = self.acting_owner.replace(Some(table.access.owner));
-        let result = body();
-        self.acting_owner.set(earlier);
-        result
-    }
-
-    /// Runs `body` in a session of the owner of `table`. Variables that its functions set do not reach the client's session.
-    pub(crate) fn in_session_of_owner<T>(&self, table: &Table, body: impl FnOnce(&Executor<'_>) -> T) -> T {
-        self.in_session_of(table.access.owner, body)
-    }
-
-    /// Runs a built-in function that needs privileges. Within [`Executor::as_owner`], it runs in a session of that owner.
-    pub(super) fn with_acting_rights<T>(&self, body: impl FnOnce(&Executor<'_>) -> T) -> T {
-        match self.acting_owner.get() {
-            Some(owner) => self.in_session_of(owner, body),
-            None => body(self),
-        }
-    }
-
-    fn in_session_of<T>(&self, owner: Holder, body: impl FnOnce(&Executor<'_>) -> T) -> T {
-        let state = SessionState {
-            rights: Arc::new(self.state.rights.of_owner(&self.state.schema.database, owner)),
-            ..self.state.copy()
-        };
-        // `current_setting` must still show what the statement has set.
-        state.deferred_settings.lock().clone_from(&self.state.deferred_settings.lock());
-        self.nested(&state, self.nesting, |executor| body(executor))
-    }
-
-    /// Lets a function that sleeps see newer commits, for which it may be waiting. That needs a new run, so the intervals double.
-    pub(super) fn after_sleep(&self) -> RunResult<()> {
-        if self.locals().is_none() || self.state.variables.isolation() != Isolation::ReadCommitted {
-            return Ok(());
-        }
-        let (slept, earlier) = (self.attempts.slept.get(), &self.attempts.slept_before_snapshot);
-        self.attempts.has_new_lock.set(true);
-        if slept <= 2 * earlier.get() {
-            return Ok(());
-        }
-        earlier.set(slept);
-        Err(Interruption::NeedsSnapshot)
-    }
-
     /// Runs `body` as the statement with this plan.
     pub(super) fn as_statement<T>(&mut self, plan: &Plan, body: impl FnOnce(&Self) -> T) -> T {
         let (layout, outer_read_view) = (&plan.layout, self.nesting.read_view);
         let has_read_view = outer_read_view.is_none() && plan.reads_after_changes();
         let mut effects = self.effects.borrow_mut();
         effects.changing_statements += u64::from(!layout.rules.is_empty());
-        effects.reads_after_lock |=
-            self.nesting.locals.is_some() && self.attempts.has_new_lock.get() && !layout.accesses.is_empty();
         self.seen_changes = effects.changing_statements;
         let position = effects.running.len();
         if has_read_view

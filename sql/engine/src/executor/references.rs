@@ -242,9 +242,11 @@ impl Executor<'_> {
                         ForeignKeyAction::Restrict => {
                             self.check_unreferenced(child, key, parent, &row.values, false)?
                         }
-                        action => self.as_owner(child, || {
-                            self.change_children(layout, &task, parent, action, &mut queue)
-                        })?,
+                        action if rules_of(layout, child.oid)?.needs_rights => self
+                            .as_owner(child, |owner| {
+                                owner.change_children(layout, &task, parent, action, &mut queue)
+                            })?,
+                        action => self.change_children(layout, &task, parent, action, &mut queue)?,
                     }
                 }
             }
@@ -404,6 +406,7 @@ impl Executor<'_> {
         )?;
         for old in self.children(child, key, &row.values, false)? {
             if deletes {
+                self.lock_for_triggers(child, &old, TriggerEvent::Delete, &[])?;
                 if self.fire_before_row(rules, Some(&old.values), None, &[])? {
                     self.delete_row(rules, old, queue)?;
                 }

@@ -46,12 +46,11 @@ impl Executor<'_> {
     /// Checks the privilege and the arguments of a call, and gives the parameters their values.
     fn begin_call(
         &self,
-        oid: u32,
+        function: &Arc<Function>,
         resolved: &ResolvedFunction,
         arguments: &[Datum],
     ) -> RunResult<RoutineFrame> {
-        let function = self.find_function(oid)?;
-        self.state.rights.require(&self.state.schema, Protected::function(&function), Privilege::Execute)?;
+        self.state.rights.require(&self.state.schema, Protected::function(function), Privilege::Execute)?;
         let (element, mut arguments) = (function.element_type(&resolved.arguments), arguments.iter());
         let mut variables = Vec::new();
         for parameter in
@@ -64,7 +63,7 @@ impl Executor<'_> {
         }
         let result = DeclaredType { sql_type: resolved.result, ..function.result.in_call(element) };
         let outputs = function.returns_outputs().then(|| function.output_fields(element));
-        Ok(RoutineFrame::new(self.compiled(&function, 0)?, variables, result, outputs))
+        Ok(RoutineFrame::new(self.compiled(function, 0)?, variables, result, outputs))
     }
 
     /// Calls a function that returns one value, or a procedure.
@@ -74,8 +73,9 @@ impl Executor<'_> {
         resolved: &ResolvedFunction,
         arguments: &[Datum],
     ) -> RunResult<Datum> {
-        let frame = self.begin_call(oid, resolved, arguments)?;
-        Interpreter::new(self, frame).run()
+        let function = self.find_function(oid)?;
+        let frame = self.begin_call(&function, resolved, arguments)?;
+        self.as_function(&function, |executor| Interpreter::new(executor, frame).run())
     }
 
     /// Calls a function that returns a set. Each row has one value.
@@ -85,10 +85,13 @@ impl Executor<'_> {
         resolved: &ResolvedFunction,
         arguments: &[Datum],
     ) -> RunResult<RowCursor> {
-        let mut rows = RowBuffer::new(&self.services.spill);
-        let frame = self.begin_call(oid, resolved, arguments)?;
-        Interpreter::new(self, frame).returning_to(&mut rows).run()?;
-        Ok(RowCursor::new(rows.finish()?))
+        let function = self.find_function(oid)?;
+        let frame = self.begin_call(&function, resolved, arguments)?;
+        self.as_function(&function, |executor| {
+            let mut rows = RowBuffer::new(&executor.services.spill);
+            Interpreter::new(executor, frame).returning_to(&mut rows).run()?;
+            Ok(RowCursor::new(rows.finish()?))
+        })
     }
 
     /// Runs the text of `DO`.
@@ -131,6 +134,8 @@ impl Executor<'_> {
         let frame = RoutineFrame::new(self.compiled(&function, trigger.oid)?, variables, result.into(), None);
         let names = trigger.transition_tables.iter().zip(TRANSITION_VARIABLES);
         let tables = Vec::from_iter(names.filter_map(|(name, variable)| Some((name.as_deref()?, variable))));
-        Interpreter::new(self, frame).of_trigger(table, &tables).run()
+        self.as_function(&function, |executor| {
+            Interpreter::new(executor, frame).of_trigger(table, &tables).run()
+        })
     }
 }

@@ -13,7 +13,7 @@ use super::{
     frame::{Flow, Frame},
 };
 use crate::{
-    interruption::{Interruption, RunResult, Wait},
+    interruption::{Interruption, RunResult},
     notifications::Notification,
     plan::{
         Comparison, ElementTest, Layout, Quantified, Scalar, SpecialFunction, StoredFunction, Subquery,
@@ -88,11 +88,7 @@ impl Executor<'_> {
                     count_long_work()?;
                 }
                 let is_null = function.0.is_strict && values.iter().any(Datum::is_null);
-                Ok(if is_null {
-                    Datum::Null
-                } else {
-                    self.with_acting_rights(|executor| (function.0.body)(executor.state, &values))?
-                })
+                Ok(if is_null { Datum::Null } else { (function.0.body)(self.state, &values)? })
             }
             Scalar::Special(SpecialFunction::Safe, list) if let [Scalar::Call(call)] = &list[..] => {
                 match self.call(&call.function, &self.values(&call.arguments, frame)?) {
@@ -230,7 +226,12 @@ impl Executor<'_> {
             }
             FunctionBody::Scalar(body) => {
                 self.count_call(function, values)?;
-                body(&self.function_call(function, values))?
+                let value = body(&self.function_call(function, values))?;
+                if function.is_volatile && values.is_empty() {
+                    self.as_in_earlier_runs(function.name, value)
+                } else {
+                    value
+                }
             }
             FunctionBody::Defined(oid) => self.call_defined(oid, function, values)?,
             _ => return Err(SqlError::internal(format!("{} returns no single value", function.name)).into()),
@@ -369,6 +370,7 @@ impl Executor<'_> {
             }
             _ if values.iter().any(Datum::is_null) => Datum::Null,
             SpecialFunction::Reshape => self.reshape(&values[0], &values[1])?,
+            SpecialFunction::TupleId => row_key_bound(&values[0])?,
             SpecialFunction::RunBlock => self.run_block(values[0].as_str().unwrap_or_default())?,
             SpecialFunction::TriggerDepth => Datum::Int(self.nesting.trigger_depth as i64),
             SpecialFunction::Sort => {
@@ -388,28 +390,38 @@ impl Executor<'_> {
             {
                 Datum::Null
             }
-            SpecialFunction::Stored(function) => {
-                self.with_acting_rights(|executor| executor.call_stored(function, &values[0]))?
-            }
+            SpecialFunction::Stored(function) => self.call_stored(function, &values[0])?,
             SpecialFunction::TransactionNumber { is_optional } => {
                 self.transaction_number(is_optional)?.into()
             }
             SpecialFunction::ExportSnapshot => self.export_snapshot().into(),
             SpecialFunction::Sleep => {
                 let seconds = if let Datum::Float(seconds) = values[0] { seconds.min(1e8) } else { 0.0 };
-                self.effects.borrow_mut().sleep += Duration::try_from_secs_f64(seconds).unwrap_or_default();
-                let rest = self.effects.borrow().sleep.saturating_sub(self.attempts.slept.get());
-                if !rest.is_zero() {
-                    self.wait(Wait::Sleep(rest))?;
-                }
-                self.after_sleep()?;
+                self.sleep(Duration::try_from_secs_f64(seconds).unwrap_or_default())?;
                 Datum::from("")
             }
             SpecialFunction::Advisory(call) => self.call_advisory(call, &values)?,
-            sequence_function => Datum::Int(
-                self.with_acting_rights(|executor| executor.call_sequence(sequence_function, &values))?,
-            ),
+            sequence_function => Datum::Int(self.call_sequence(sequence_function, &values)?),
         })
+    }
+}
+
+/// Returns the value with which a `ctid` is compared. Rows have no pages, so only the first and the last tuple id have a meaning.
+fn row_key_bound(value: &Datum) -> SqlResult<Datum> {
+    match value {
+        Datum::Array(_) => value
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(row_key_bound)
+            .collect::<SqlResult<_>>()
+            .map(Datum::array),
+        Datum::Bytes(text) if **text == *b"(0,0)" => Ok(Datum::bytes(&[][..])),
+        Datum::Bytes(text) if text.starts_with(b"(4294967295,") => Ok(Datum::bytes(&[u8::MAX][..])),
+        Datum::Bytes(text) if text.starts_with(b"(") => {
+            Err(SqlError::unsupported("a ctid with the number of a page"))
+        }
+        _ => Ok(value.clone()),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads rows of a table, directly or through an index. A serializable transaction remembers what it has read.
+//! Reads rows of a table, directly or through an index. It records the reads that must be validated.
 
 use bytes::Bytes;
 use core_types::ScanDirection;
@@ -34,8 +34,8 @@ impl Executor<'_> {
         self.count_row()?;
         if is_etcd_key(key) {
             return self.read_etcd_key(key);
-        } else if self.is_serializable() {
-            self.check(ReadCheck::Key(key.to_vec()))?;
+        } else if self.records_reads() {
+            self.record_read(ReadCheck::Key(key.to_vec()))?;
         }
         self.lock_read(key)?;
         self.old_value(read_view, key).map_or_else(|| Ok(self.transaction().get(key, self.tier)?), Ok)
@@ -55,10 +55,10 @@ impl Executor<'_> {
         } else if is_etcd_key(&from) {
             return self.read_etcd_range((&from, &to), direction, visit);
         }
-        let (is_serializable, mut last) = (self.is_serializable(), Bytes::new());
+        let (is_recorded, mut last) = (self.records_reads(), Bytes::new());
         let mut visit = |key: Bytes, value| {
             self.count_row()?;
-            if is_serializable {
+            if is_recorded {
                 last = key.clone();
             }
             self.lock_read(&key)?;
@@ -71,13 +71,13 @@ impl Executor<'_> {
                 visit(key, value)
             }),
         };
-        if is_serializable {
+        if is_recorded {
             match (&result, direction) {
                 (Ok(Flow::Stop), ScanDirection::Forward) => to = [&last[..], &[0]].concat(),
                 (Ok(Flow::Stop), ScanDirection::Backward) => from = last.to_vec(),
                 _ => {}
             }
-            self.check(ReadCheck::Range(from, to))?;
+            self.record_read(ReadCheck::Range(from, to))?;
         }
         result
     }

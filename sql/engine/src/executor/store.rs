@@ -13,13 +13,12 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, quote_identifier,
 
 use super::{Executor, ReadCheck};
 use crate::{
-    access::Privilege,
     binder::bind_index,
     etcd_table::is_etcd_key,
     index_entries::{IndexEntry, index_prefix, split_value, unique_key},
     interruption::RunResult,
     keys::{storage_prefix, summary_key},
-    privileges::Protected,
+    plan::Scalar,
     rows::{StoredRow, encode},
     schema::{Index, StorageId, Table, is_temporary},
     system::SessionState,
@@ -50,7 +49,7 @@ impl Executor<'_> {
             (self.attempts.storage_numbers.borrow_mut(), self.effects.borrow_mut());
         if effects.used_storage_numbers == numbers.len() {
             // The highest number belongs to the keys of references.
-            numbers.push(self.state.entropy.u64().min(u64::MAX - 1));
+            numbers.push(self.state.entropy.id().min(u64::MAX - 1));
         }
         let number = numbers[effects.used_storage_numbers];
         effects.used_storage_numbers += 1;
@@ -202,25 +201,33 @@ impl Executor<'_> {
         let Some(storage) = index.storage.filter(|_| !index.is_plain()) else {
             return Ok(Some(index.positions().map(|position| row[position].clone()).collect()));
         };
-        let bound = match self.bound_indexes.borrow_mut().entry(storage) {
+        let (bound, needs_rights) = match self.bound_indexes.borrow_mut().entry(storage) {
             Entry::Occupied(known) => known.get().clone(),
-            Entry::Vacant(place) => place.insert(Rc::new(bind_index(self.state, table, index, 0)?)).clone(),
+            Entry::Vacant(place) => {
+                let bound = bind_index(self.state, table, index, 0)?;
+                let needs_rights = bound.keys.iter().chain(&bound.predicate).any(Scalar::needs_rights);
+                place.insert((Rc::new(bound), needs_rights)).clone()
+            }
         };
         let mut row = row.to_vec();
-        let mut evaluate = || {
+        let mut evaluate = |executor: &Executor<'_>| {
             for condition in &bound.predicate {
-                if self.value_for_row(condition, &mut row)?.as_bool() != Some(true) {
+                if executor.value_for_row(condition, &mut row)?.as_bool() != Some(true) {
                     return Ok(None);
                 }
             }
-            bound.keys.iter().map(|key| self.value_for_row(key, &mut row)).collect::<RunResult<_>>().map(Some)
+            bound
+                .keys
+                .iter()
+                .map(|key| executor.value_for_row(key, &mut row))
+                .collect::<RunResult<_>>()
+                .map(Some)
         };
         // The row and its entries are written one after the other, so nothing else may change the table now.
-        let settings = self.state.deferred_settings.lock().clone();
-        let values = self.with_changes(false, || self.as_owner(table, &mut evaluate));
-        // The owner's code must not set the variables of another user, such as `search_path`.
-        *self.state.deferred_settings.lock() = settings;
-        values
+        self.with_changes(
+            false,
+            || if needs_rights { self.as_owner(table, evaluate) } else { evaluate(self) },
+        )
     }
 
     /// Returns the entry that a row has in a secondary index, if it has one.
@@ -337,8 +344,8 @@ impl Executor<'_> {
         values: impl Iterator<Item = (&'v Datum, SqlType)>,
     ) -> String {
         let SessionState { rights, schema, .. } = self.state;
-        let may_read = rights.has(schema, Protected::table(table), Privilege::Select)
-            && !rights.is_restricted(&schema.database, table);
+        // The client gets the errors of restricted work.
+        let may_read = rights.may_see_all(schema, table) && !rights.is_restricted();
         let describe = |(value, sql_type): (&Datum, SqlType)| match value {
             _ if !may_read => "?".to_owned(),
             Datum::Null => "null".to_owned(),

@@ -1,13 +1,22 @@
 //! Fires the triggers of the tables that a statement changes. Those with `AFTER` wait until it has changed all its rows.
 
+use std::sync::Arc;
+
+use kv::LockMode;
 use sql_syntax::ast::{TriggerEvent, TriggerTiming};
 use sql_types::{Datum, SqlError, SqlRecord, SqlResult, SqlState};
 
-use super::{Executor, modify::rules_of};
+use super::{
+    Executor, ReadCheck,
+    merge::assigned_columns,
+    modify::{positions, rules_of},
+};
 use crate::{
     binder::table_rules,
     interruption::RunResult,
-    plan::{Layout, TableRules},
+    plan::{Action, Layout, TableRules},
+    privileges::Rights,
+    rows::StoredRow,
     schema::{Table, Trigger},
 };
 
@@ -38,6 +47,8 @@ struct ChangedTable {
     is_partition: bool,
     /// The old and the new rows, if a trigger has transition tables.
     rows: [Vec<Datum>; 2],
+    /// The rights with which the change has begun, for the triggers of the statement.
+    rights: Arc<Rights>,
 }
 
 /// A call of a row's trigger that has not run yet.
@@ -47,6 +58,8 @@ struct RowEvent {
     /// The position among the table's triggers.
     trigger: usize,
     rows: [Datum; 2],
+    /// The rights with which the row was changed.
+    rights: Arc<Rights>,
 }
 
 /// The old and the new row of a change, with a value for each column. An insert lacks the first, and a deletion the second.
@@ -126,6 +139,53 @@ impl Executor<'_> {
         Ok(())
     }
 
+    /// Calls [`Executor::begin_change`] for each kind of change that an action can make.
+    pub(super) fn begin_action(&self, action: &Action, layout: &Layout) -> RunResult<()> {
+        use TriggerEvent::{Delete, Insert, Update};
+        let Some(target) = action.parts().0.filter(|target| !target.table.triggers.is_empty()) else {
+            return Ok(());
+        };
+        let rules = rules_of(layout, target.table.oid)?;
+        let (events, assigned) = match action {
+            Action::Insert(plan) => {
+                match plan.on_conflict.as_ref().and_then(|conflict| conflict.update.as_ref()) {
+                    Some(update) => (vec![Insert, Update], positions(Some(&update.assignments))),
+                    None => (vec![Insert], Vec::new()),
+                }
+            }
+            Action::Change(plan) => (
+                vec![if plan.assignments.is_some() { Update } else { Delete }],
+                positions(plan.assignments.as_ref()),
+            ),
+            Action::Merge(plan) => {
+                let has_branch = |event: &_| plan.branches.iter().any(|branch| branch.event == Some(*event));
+                ([Insert, Update, Delete].into_iter().filter(has_branch).collect(), assigned_columns(plan))
+            }
+            Action::Select(_) => return Ok(()),
+        };
+        events.into_iter().try_for_each(|event| self.begin_change(rules, event, &assigned))
+    }
+
+    /// Locks a row for the triggers before its change, so that they see what the last holder of the lock has committed.
+    pub(super) fn lock_for_triggers(
+        &self,
+        table: &Table,
+        row: &StoredRow,
+        event: TriggerEvent,
+        assigned: &[usize],
+    ) -> RunResult<()> {
+        if self.triggers_for(table, (TriggerTiming::Before, true), event, assigned).next().is_some() {
+            self.lock_in(
+                table,
+                &row.key,
+                if event == TriggerEvent::Delete { LockMode::Update } else { LockMode::NoKeyUpdate },
+            )?;
+            // A trigger may leave the row out, which is then not written.
+            self.check(ReadCheck::Key(row.key.to_vec()))?;
+        }
+        Ok(())
+    }
+
     /// Notes that the statement changes a table in this way. The first such call fires the triggers before the statement.
     pub(super) fn begin_change(
         &self,
@@ -143,6 +203,7 @@ impl Executor<'_> {
             assigned: assigned.to_vec(),
             is_partition: false,
             rows: Default::default(),
+            rights: self.state.rights.clone(),
         };
         let is_first = self.locals().is_some() || !self.attempts.follows_batch;
         self.fire_statement(rules, TriggerTiming::Before, &change, |_| is_first)?;
@@ -160,6 +221,7 @@ impl Executor<'_> {
                 assigned: assigned.to_vec(),
                 is_partition: true,
                 rows: Default::default(),
+                rights: self.state.rights.clone(),
             };
             self.after_triggers.borrow_mut().tables.push(change);
         }
@@ -262,6 +324,7 @@ impl Executor<'_> {
             change,
             trigger,
             rows: rows.clone(),
+            rights: self.state.rights.clone(),
         }));
         Ok(())
     }
@@ -270,7 +333,7 @@ impl Executor<'_> {
     pub(super) fn fire_after(&self, layout: &Layout) -> RunResult<()> {
         let AfterTriggers { tables, rows } = self.after_triggers.take();
         let transitions = Vec::from_iter(tables.iter().map(|change| change.rows.clone().map(Datum::array)));
-        for RowEvent { change, trigger, rows } in rows {
+        for RowEvent { change, trigger, rows, rights } in rows {
             let (table, event) = (&*rules_of(layout, tables[change].oid)?.table, tables[change].event);
             let call = TriggerCall {
                 table,
@@ -280,9 +343,9 @@ impl Executor<'_> {
                 transitions: transitions[change].clone(),
             };
             if self.state.constraint_modes.defers(call.trigger.oid, call.trigger.deferral) {
-                self.defer_trigger(call)?;
+                self.defer_trigger(call, rights)?;
             } else {
-                self.call_trigger(call)?;
+                self.with_rights(rights, |executor| executor.call_trigger(call))?;
             }
         }
         let is_last = self.locals().is_some() || !self.attempts.precedes_batch;
@@ -290,7 +353,10 @@ impl Executor<'_> {
             // Each batch of a COPY has transition tables of its own.
             let is_wanted =
                 |trigger: &Trigger| is_last || (trigger.has_transitions() && !change.rows[1].is_empty());
-            self.fire_statement(rules_of(layout, change.oid)?, TriggerTiming::After, change, is_wanted)?;
+            let rules = rules_of(layout, change.oid)?;
+            self.with_rights(change.rights.clone(), |executor| {
+                executor.fire_statement(rules, TriggerTiming::After, change, is_wanted)
+            })?;
         }
         Ok(())
     }
@@ -307,6 +373,7 @@ impl Executor<'_> {
                     assigned: Vec::new(),
                     is_partition: false,
                     rows: Default::default(),
+                    rights: self.state.rights.clone(),
                 };
                 let rules = table_rules(self.state, table.clone())?;
                 self.with_changes(true, || self.fire_statement(&rules, timing, &change, |_| true))?;

@@ -23,9 +23,20 @@ pub(crate) struct Measurements {
     /// Maps the address of each step to its measurement.
     by_step: BTreeMap<usize, Measurement>,
     pub(crate) time: Duration,
+    /// `true` if a step without a measurement may have run.
+    is_partial: bool,
 }
 
 impl Measurements {
+    /// Removes the measurements of all steps but the last one that `EXPLAIN` shows for this tree.
+    pub(crate) fn keep_only(&mut self, mut node: &Node) {
+        while let NodeKind::Compute { input, .. } | NodeKind::Renew { input, .. } = &node.kind {
+            node = input;
+        }
+        self.by_step.retain(|step, _| *step == std::ptr::from_ref(node).addr());
+        self.is_partial = true;
+    }
+
     pub(crate) fn of(&mut self, node: &Node) -> &mut Measurement {
         self.by_step.entry(std::ptr::from_ref(node).addr()).or_default()
     }
@@ -118,7 +129,9 @@ fn entry(node: &Node, measurements: &mut Option<Measurements>) -> Entry {
         NodeKind::Combine(combine) => format!("{:?}", combine.operator),
         NodeKind::Recursive(_) => "Recursive Union".into(),
     };
-    let measurement = measurements.as_mut().map(|all| *all.of(node));
+    let measurement = measurements
+        .as_mut()
+        .and_then(|all| Some(*all.of(node)).filter(|own| own.runs > 0 || !all.is_partial));
     let inputs = node.inputs().into_iter().map(|input| entry(input, measurements)).collect();
     Entry { title, estimate: node.estimate, measurement, inputs }
 }

@@ -161,6 +161,8 @@ pub(crate) enum SpecialFunction {
     CheckType(DeclaredType),
     /// Takes a row, and gives it the fields of a second one.
     Reshape,
+    /// Converts the text of a tuple id to a bound for the keys of rows.
+    TupleId,
     TriggerDepth,
     /// `txid_current`. An optional call gives NULL for a transaction that has no number and no changes.
     TransactionNumber {
@@ -413,6 +415,18 @@ impl Scalar {
             Scalar::Call(call) => call.function.defined_oid().is_some(),
             other => matches!(other, Scalar::Special(SpecialFunction::CheckType(_), _)),
         })
+    }
+
+    /// Returns whether the value or the effect of the expression may depend on who is acting.
+    pub(crate) fn needs_rights(&self) -> bool {
+        use SpecialFunction::{Advisory, NextValue, SetValue, Stored};
+        self.has_call()
+            || self.any(&mut |part| {
+                matches!(
+                    part,
+                    Scalar::System(..) | Scalar::Special(Advisory(_) | NextValue | SetValue | Stored(_), _)
+                )
+            })
     }
 
     pub(crate) fn has_subquery(&self) -> bool {

@@ -7,8 +7,7 @@ use super::{PreparedSql, SqlSession, control::OpenTransaction, run::JobOutput};
 use crate::{
     access::Privilege,
     executor::{Attempts, Executor},
-    interruption::Interruption,
-    plan::explain,
+    plan::{Layout, explain},
     privileges::Protected,
     schema::{Relation, undefined_relation},
     statistics::TableSummary,
@@ -27,7 +26,11 @@ impl SqlSession {
             let JobOutput::Plan(plan, output) = self.run_job(prepared, attempts, false).await? else {
                 return Err(SqlError::internal("the statement has no plan"));
             };
-            (plan, output.measurements)
+            let mut measurements = output.measurements;
+            if self.hides_rows(&plan.layout) {
+                measurements.iter_mut().for_each(|all| all.keep_only(plan.action.parts().1));
+            }
+            (plan, measurements)
         } else {
             self.take_snapshot().await?;
             let plan = self.plan(prepared, &mut attempts).await?;
@@ -38,6 +41,19 @@ impl SqlSession {
         };
         self.supervisor().leave_worker().await?;
         Ok(explain(&plan, options, measurements))
+    }
+
+    /// Returns whether the inner steps of a plan may count rows that a policy or a security barrier hides from the user.
+    fn hides_rows(&self, layout: &Layout) -> bool {
+        let (schema, rights) = (&self.state.schema, &self.state.rights);
+        let mut tables = layout
+            .used_tables()
+            .chain(layout.changed_views.iter().copied())
+            .filter_map(|oid| schema.tables.get(&oid));
+        let has_barrier = tables.any(|table| table.is_barrier)
+            && layout.view_accesses.iter().any(|access| !rights.may_see_all(schema, &access.table));
+        (has_barrier || layout.secured_tables.iter().any(|table| table.policies.is_some()))
+            && !rights.is_login_superuser()
     }
 
     /// Checks that the relations exist. With `gathers`, renews the summaries of those tables that the user may read, or of
@@ -61,7 +77,6 @@ impl SqlSession {
                 count_long_work()?;
                 let (entropy, now_us) = (&executor.state.entropy, executor.state.clock.wall_micros());
                 TableSummary::gather(&executor.transaction(), &executor.state.schema, table, entropy, now_us)
-                    .map_err(Interruption::into_error)
             };
             let summary = self.with_executor(&mut Attempts::default(), gather).await?;
             if let Some(OpenTransaction { writer, .. }) = &mut self.block().open {

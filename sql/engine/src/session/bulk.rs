@@ -12,7 +12,6 @@ use crate::{
     access::Privilege,
     change_records::COLUMNS,
     executor::{Attempts, Executor},
-    interruption::Interruption,
     key_operations::{Encoded, KeyRead, KeySpan, Partition, SpanEnd, Splitting, find_table},
     privileges::Protected,
     results::ResultRows,
@@ -76,8 +75,7 @@ impl SqlSession {
         storage: StorageId,
         splitting: &Splitting,
     ) -> SqlResult<Vec<Partition>> {
-        let split =
-            |executor: &Executor<'_>| executor.split(storage, splitting).map_err(Interruption::into_error);
+        let split = |executor: &Executor<'_>| executor.split(storage, splitting);
         self.with_executor(&mut Attempts::default(), split).await
     }
 

@@ -12,8 +12,8 @@ use crate::{
     activity::shown_text,
     binder::{bind_arguments, resolve_type},
     command_names::must_run_alone,
-    executor::{Attempts, Executor},
-    interruption::{Interruption, read_only_error},
+    executor::{Attempts, Executor, prepared_sql::check_argument_count},
+    interruption::read_only_error,
     kept_cursors::undefined_cursor,
     results::{CommandTag, LaterRows, ResultColumn, ResultRows},
     schema::{Relation, undefined_relation},
@@ -65,10 +65,18 @@ impl SqlSession {
             Statement::Execute { name, arguments } => {
                 let named = self.prepared(name)?;
                 prepared.check_columns(named.columns())?;
-                let parameters = self.evaluate_arguments(name, &named, arguments).await?;
-                let _memory =
-                    self.services.memory.keep(parameters.iter().map(Datum::memory_bytes).sum(), 0)?;
-                self.run_statement(&named, Attempts::with(parameters, Vec::new()), is_last).await
+                check_argument_count(name, arguments.len(), named.parameter_types().len())?;
+                self.take_snapshot().await?;
+                (attempts.parameters, attempts.arguments) =
+                    match self.evaluate_constants(arguments, named.parameter_types()).await? {
+                        Some(values) => (values, Vec::new()),
+                        None => (Vec::new(), arguments.clone()),
+                    };
+                let _memory = self
+                    .services
+                    .memory
+                    .keep(attempts.parameters.iter().map(Datum::memory_bytes).sum(), 0)?;
+                self.run_statement(&named, attempts, is_last).await
             }
             Statement::Declare { name, with_hold, can_scroll, .. } => {
                 self.declare(name, *with_hold, *can_scroll, prepared, attempts).await
@@ -322,7 +330,11 @@ impl SqlSession {
         self.take_snapshot().await?;
         let types: Vec<_> = types
             .iter()
-            .map(|name| Ok(Some(resolve_type(&self.state, name)?.sql_type)))
+            .map(|name| match resolve_type(&self.state, name)? {
+                declared if declared.domain.is_none() => Ok(Some(declared.sql_type)),
+                // A parameter has only a base type, so nothing would check its value.
+                _ => Err(SqlError::unsupported("a domain in the list of types of PREPARE")),
+            })
             .collect::<SqlResult<_>>()?;
         let prepared = self.prepare(statement, &types).await?;
         self.add_prepared(name, prepared.clone())?;
@@ -330,39 +342,19 @@ impl SqlSession {
         Ok(StatementOutcome::done("PREPARE"))
     }
 
-    async fn evaluate_arguments(
-        &mut self,
-        name: &str,
-        prepared: &PreparedSql,
-        arguments: &[Expr],
-    ) -> SqlResult<Vec<Datum>> {
-        crate::executor::prepared_sql::check_argument_count(
-            name,
-            arguments.len(),
-            prepared.parameter_types().len(),
-        )?;
-        self.take_snapshot().await?;
-        self.evaluate_constants(arguments, prepared.parameter_types(), "EXECUTE").await
-    }
-
-    /// Returns the values that a `command` has got, converted to `types`. The transaction must have a snapshot.
+    /// Returns the values of `arguments`, converted to `types`, unless they may read tables or have effects.
+    /// The transaction must have a snapshot.
     pub(super) async fn evaluate_constants(
         &mut self,
         arguments: &[Expr],
         types: &[SqlType],
-        command: &str,
-    ) -> SqlResult<Vec<Datum>> {
+    ) -> SqlResult<Option<Vec<Datum>>> {
         let evaluate = |executor: &Executor<'_>| {
             let scalars = bind_arguments(executor.state, arguments, types)?;
-            if scalars.iter().any(|scalar| scalar.is_volatile()) {
-                return Err(SqlError::unsupported(format!(
-                    "a volatile function as an argument of {command}"
-                )));
-            }
-            scalars
-                .iter()
-                .map(|scalar| executor.evaluate(scalar, &[]).map_err(Interruption::into_error))
-                .collect()
+            let are_constant = !scalars.iter().any(|scalar| scalar.is_volatile() || scalar.has_call());
+            are_constant
+                .then(|| scalars.iter().map(|scalar| executor.evaluate(scalar, &[])).collect())
+                .transpose()
         };
         self.with_executor(&mut Attempts::default(), evaluate).await
     }

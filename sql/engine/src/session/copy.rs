@@ -17,7 +17,6 @@ use super::{
 use crate::{
     ddl::can_load,
     executor::{Attempts, CopyStep, Executor},
-    interruption::Interruption,
     keys::definition_key,
     plan::{Action, Plan},
     results::ResultColumn,
@@ -77,8 +76,7 @@ impl SqlSession {
         let table = &insert.target.table;
         if !std::mem::replace(&mut copy.has_begun, true) && !is_last && can_load(&self.state, table) {
             self.supervisor().leave_worker().await?;
-            let is_empty =
-                |executor: &Executor<'_>| executor.is_empty(table).map_err(Interruption::into_error);
+            let is_empty = |executor: &Executor<'_>| executor.is_empty(table);
             copy.collected = self.with_executor(&mut attempts, is_empty).await?.then(Vec::new);
         }
         let Some(blocks) = &mut copy.collected else {

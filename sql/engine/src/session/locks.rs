@@ -30,7 +30,7 @@ pub(super) struct EarlierLocks {
     pub(super) start: KvSavepoint,
     /// The locks that the last run has waited for, in their order.
     taken: Vec<(Vec<u8>, LockMode)>,
-    releases: usize,
+    pub(super) releases: usize,
     /// `true` if the statement is a query, so that all its locks of rows come from clauses such as `FOR UPDATE`.
     pub(super) is_query: bool,
 }

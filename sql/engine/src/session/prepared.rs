@@ -3,20 +3,18 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::MemoryReservation;
-use core_types::ReadTier;
 use futures_util::future::BoxFuture;
 
 use sql_syntax::{Dialect, STEPS_PER_TEXT_BYTE, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
 
-use super::{SqlSession, control::OpenTransaction, run::lost_error};
+use super::SqlSession;
 use crate::{
     activity::shown_text,
     binder::bind_statement,
     executor::{
         Attempts, CachedPlan, Executor, estimated_memory,
         prepared_sql::{ParsedStatement, PreparedSql, undefined_statement},
-        refuse_waits,
     },
     limits::{QueryMemory, Reservation},
     plan::Plan,
@@ -204,36 +202,13 @@ impl SqlSession {
         let plan = |executor: &Executor<'_>| {
             count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
             let plan = bind_statement(executor.state, &parsed.statement, prepared.declared_types.as_deref())?;
-            CachedPlan::new(plan, executor, estimated_memory(parsed.text_bytes) / 2)
+            Ok(CachedPlan::new(plan, executor, estimated_memory(parsed.text_bytes) / 2)?)
         };
         let known = Arc::new(
             self.with_executor(attempts, plan).await.map_err(|error| self.state.schema.name_types(error))?,
         );
         *parsed.plan.lock() = Some((known.clone(), prepared.declared_types.clone()));
         Ok(known.plan.clone())
-    }
-
-    /// Runs `work` with an executor that can evaluate expressions and read, but cannot wait.
-    pub(super) async fn with_executor<T>(
-        &mut self,
-        attempts: &mut Attempts,
-        mut work: impl FnMut(&Executor<'_>) -> SqlResult<T>,
-    ) -> SqlResult<T> {
-        let (supervisor, state, services) = (self.supervisor(), &self.state, &*self.services);
-        let OpenTransaction { transaction, writer, .. } =
-            self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
-        let run = move || {
-            work(&Executor::new(
-                transaction,
-                writer,
-                state,
-                services,
-                attempts,
-                &refuse_waits,
-                ReadTier::Disk,
-            ))
-        };
-        supervisor.run(run).await
     }
 
     /// Remembers a statement under a name. The statement with the empty name is replaced.

@@ -8,11 +8,9 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, is_key_readable, 
 
 use super::SqlSession;
 use crate::{
-    access::Privilege,
     index_entries::{index_prefix, take_value},
     interruption::{read_only_error, sql_error},
     keys::{owner_of, prefix_range, storage_prefix, table_prefix},
-    privileges::Protected,
     results::ResultColumn,
     schema::{Index, Relation, Table, is_temporary, undefined_relation},
 };
@@ -71,11 +69,10 @@ impl SqlSession {
                     format!("SPLIT AT has more values than \"{}\" has columns", index.name),
                 ));
             };
-            starts.push(index_prefix(
-                table,
-                index,
-                &self.evaluate_constants(values, types, "SPLIT AT").await?,
-            ));
+            let values = self.evaluate_constants(values, types).await?;
+            let values = values
+                .ok_or_else(|| SqlError::unsupported("a volatile or user-defined function in SPLIT AT"))?;
+            starts.push(index_prefix(table, index, &values));
         }
         // From the end, each key is copied only once.
         starts.sort_unstable();
@@ -137,7 +134,7 @@ impl SqlSession {
 
     /// Returns the column values in `key` as text. Ends with `?` at a value that cannot be decoded, or that the user may not read.
     fn describe_values(&self, table: &Table, index: &Index, mut key: &[u8]) -> Vec<String> {
-        let may_read = self.state.rights.has(&self.state.schema, Protected::table(table), Privilege::Select);
+        let may_read = self.state.rights.may_see_all(&self.state.schema, table);
         let mut texts = Vec::new();
         for column in &index.columns {
             let sql_type = column.sql_type(table);

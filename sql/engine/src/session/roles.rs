@@ -56,11 +56,7 @@ impl SqlSession {
         for (position, change) in changes.into_iter().enumerate() {
             let created =
                 if let AccessChange::CreateRole { name, .. } = &change { Some(name.clone()) } else { None };
-            rights
-                .store
-                .change_access(&rights.principal, change)
-                .await
-                .map_err(|error| role_error(&error))?;
+            rights.change_access(change).await.map_err(|error| role_error(&error))?;
             ids.extend(
                 created.and_then(|name| Some((placeholder(position), rights.roles().roles.get(&name)?.id))),
             );
@@ -71,10 +67,16 @@ impl SqlSession {
         self.run_without_statement(Job::BeforeCommit(CommitStep::NewRoles(ids))).await
     }
 
+    /// Treats all further statements as restricted work (ADR 70), because a program has written them for the user.
+    /// The functions of other users then get only those privileges of the client that their owners have too.
+    pub fn restrict(&mut self) {
+        Arc::make_mut(&mut self.state.rights).restrict();
+    }
+
     /// Gives the next statement the privileges of the variable `role`, which a rollback may have changed.
     pub(super) fn adopt_role(&mut self) {
-        if self.state.rights.role.as_ref() != self.state.variables.role() {
-            Arc::make_mut(&mut self.state.rights).role = self.state.variables.role().cloned();
+        if self.state.rights.role() != self.state.variables.role() {
+            Arc::make_mut(&mut self.state.rights).set_role(self.state.variables.role().cloned());
         }
     }
 }

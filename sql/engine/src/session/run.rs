@@ -2,24 +2,24 @@
 //!
 //! 1. The executor runs the statement on a snapshot, and collects the locks that it needs.
 //! 2. The session takes these locks, and waits for them if necessary.
-//! 3. If no other transaction has changed the locked rows since the snapshot, the statement is complete.
+//! 3. If no other transaction has changed the locked rows or the late reads since the snapshot, the statement is complete.
 //! 4. Otherwise the session undoes the statement and goes back to step 1 with a newer snapshot. It keeps the locks, so
 //!    the same rows cannot change again. REPEATABLE READ must keep its snapshot, and fails instead. SERIALIZABLE fails
 //!    only if something has changed that an earlier statement has read.
 //!
 //! A run that fails because of the rows it has found takes the same steps. Its error counts only if step 3 confirms them.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use core_types::ReadTier;
-use kv::{KvError, KvTransaction, LockMode};
-use runtime::{compute::is_compute_thread, request_memory::unmeasured};
+use kv::{KvError, KvTransaction};
+use runtime::compute::is_compute_thread;
 use sql_syntax::{Dialect, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction, host::StatementHost,
-    locks::EarlierLocks, streams::RowSource,
+    PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction, locks::EarlierLocks, retry::Retry,
+    streams::RowSource,
 };
 use crate::{
     command_names::command_name,
@@ -31,23 +31,17 @@ use crate::{
     interruption::{Interruption, RunResult, Wait, read_only_error, sql_error},
     kept_cursors::duplicate_cursor,
     key_operations::{KeyRead, Mutations},
-    keys::schema_key,
     plan::{Action, Plan},
     results::{CommandTag, Notice, ResultRows},
     schema::is_temporary,
-    schema_store::{load_schema, merge_header, schema_version, temporary_version, with_temporary_objects},
     spill::Extent,
     system::SessionState,
     variables::Isolation,
 };
 
-/// Time for which a statement waits until it may wait on its thread. Those who may could be waiting for its locks.
-const PLACE_PATIENCE: Duration = Duration::from_millis(100);
-/// Number of times that a statement runs again with data from other nodes. Then it waits for them on a thread instead.
-const MAX_FETCHES: u32 = 8;
 /// Memory of waiting notices beyond which the session drops further ones.
 const MAX_NOTICE_BYTES: usize = 4 << 20;
-/// Number of times that a statement runs again because its functions have read rows after they have taken a lock.
+/// Number of times that a statement runs again because its late reads are stale. Then it fails.
 const MAX_LATE_SNAPSHOTS: u32 = 8;
 
 /// The work that one run executes.
@@ -93,10 +87,14 @@ fn run_once(
     host: Host<'_>,
     tier: ReadTier,
 ) -> (RunResult<JobOutput>, Effects) {
+    let mut parameters = Vec::new();
     let mut executor =
         Executor::new(&mut open.transaction, &mut open.writer, state, services, attempts, host, tier);
     let output = match job {
-        Job::Plan(plan) => executor.run_plan(plan).map(|output| JobOutput::Plan(plan.clone(), output)),
+        Job::Plan(plan) => executor
+            .compute_parameters(plan, &mut parameters)
+            .and_then(|()| executor.run_plan(plan))
+            .map(|output| JobOutput::Plan(plan.clone(), output)),
         Job::IndexBuild(build) => match build.stage {
             BuildStage::Fill { .. } => {
                 ddl::continue_index_build(&mut executor, build).map(JobOutput::IndexBuild)
@@ -241,14 +239,15 @@ impl SqlSession {
         attempts: &mut Attempts,
     ) -> SqlResult<(JobOutput, Effects)> {
         self.take_snapshot().await?;
-        let mut tier = match work {
+        let mut retry = Retry::new(match work {
             Work::Statement(prepared) => self.admit(prepared, attempts).await?,
             Work::Job(Job::Copy(..)) => ReadTier::Disk,
             Work::Read(_) | Work::Job(_) => ReadTier::Memory,
-        };
-        let (mut has_waited, mut has_newest_rows, mut place, mut fetches) = (false, false, None, 0);
+        });
         let mut earlier = EarlierLocks::new(self.transaction()?.savepoint());
-        let mut late_snapshots = 0;
+        let (mut has_newest_rows, mut late_snapshots) = (false, 0);
+        #[cfg(test)]
+        let mut discards_run = self.engine.discards_first_runs;
         let advisory_start = self.services.advisory_locks.lock().position();
         loop {
             let job = match &work {
@@ -258,18 +257,20 @@ impl SqlSession {
             };
             self.state.deferred_settings.lock().clear();
             self.services.advisory_locks.lock().undo_run(advisory_start);
-            let is_plan = matches!(job, Job::Plan(_));
-            earlier.is_query = matches!(&job, Job::Plan(plan) if plan.layout.rules.is_empty() && !plan.layout.has_calls && !plan.writes_topic());
+            let (mut may_take_other_rows, releases) = (matches!(job, Job::Plan(_)), earlier.releases);
+            earlier.is_query = attempts.arguments.is_empty()
+                && matches!(&job, Job::Plan(plan) if plan.layout.rules.is_empty() && !plan.layout.has_calls && !plan.writes_topic());
             if matches!(&job, Job::Plan(plan) if plan.is_long()) {
-                tier = ReadTier::Disk;
+                retry.tier = ReadTier::Disk;
             }
-            let is_long = tier == ReadTier::Disk || is_compute_thread();
+            let is_long = retry.tier == ReadTier::Disk || is_compute_thread();
             let locks_reads = attempts.is_exclusive
                 || self.block().open.as_ref().is_some_and(|open| open.writer.locks_reads);
             if is_long
                 && !attempts.is_measured
                 && !attempts.keeps_rows
                 && !locks_reads
+                && attempts.arguments.is_empty()
                 && let Some(source) = RowSource::of(&job)
             {
                 let parameters = Attempts::with(std::mem::take(&mut attempts.parameters), Vec::new());
@@ -277,10 +278,11 @@ impl SqlSession {
                 return Ok((JobOutput::Stream(rows), Effects::default()));
             }
             let _pin = if is_long { Some(self.transaction()?.pin_snapshot()) } else { None };
-            if tier == ReadTier::Disk {
+            if retry.tier == ReadTier::Disk {
                 self.supervisor().leave_worker().await?;
             }
-            let (output, mut effects) = self.run_supervised(&job, attempts, tier, place.is_some())?;
+            let (output, mut effects) =
+                self.run_supervised(&job, attempts, retry.tier, retry.place.is_some())?;
             let has_failed = output.is_err();
             // Numbers of sequences never roll back, so `currval` also knows those of a statement that fails.
             if let (Err(Interruption::Error(_)), Some(values)) = (&output, &effects.sequence_values)
@@ -295,42 +297,26 @@ impl SqlSession {
             let has_conflict = match output {
                 Err(Interruption::Error(error)) if !has_newest_rows && self.needs_newest_rows(&error) => {
                     has_newest_rows = true;
-                    self.barrier().await?;
+                    attempts.needs_barrier.set(true);
                     true
                 }
                 Err(Interruption::Error(error)) if !may_depend_on_others(&error, &job) => {
                     return Err(self.failure(error, effects));
                 }
-                Err(Interruption::NeedsWait(wait)) => {
-                    let is_granted = Box::pin(self.wait(&wait)).await?;
-                    attempts.record(wait, is_granted);
-                    // A statement that waits again gets a thread to wait on. Its runs may never ask for the same lock twice.
-                    if std::mem::replace(&mut has_waited, true) && place.is_none() {
-                        let free_place = self.services.waiting_threads.acquire(self.services.user.as_deref());
-                        place = Box::pin(runtime::time::timeout(PLACE_PATIENCE, free_place)).await;
-                        tier = ReadTier::Disk;
-                    }
+                Err(Interruption::NeedsSnapshot) => true,
+                Err(
+                    need @ (Interruption::NeedsThread
+                    | Interruption::NeedsNumbers(..)
+                    | Interruption::NeedsWait(_)),
+                ) => {
+                    Box::pin(self.provide(need, &mut retry, attempts)).await?;
                     false
                 }
-                Err(Interruption::NeedsSnapshot) => {
-                    self.barrier().await?;
-                    true
-                }
-                Err(Interruption::NeedsThread) => {
-                    fetches += 1;
-                    if fetches > MAX_FETCHES || !Box::pin(self.fetch_missing()).await? {
-                        tier = ReadTier::Disk;
-                    }
-                    false
-                }
-                Err(Interruption::NeedsNumbers(sequence, wanted)) => {
-                    if is_temporary(sequence.oid) {
-                        self.admit_temporary_sequence()?;
-                    }
-                    Box::pin(self.engine.sequences.reserve(&self.client, sequence, wanted)).await?;
-                    false
-                }
+                #[cfg(test)]
+                Ok(_) if std::mem::take(&mut discards_run) => false,
+                _ if attempts.correct_clock(&effects) => false,
                 _ if effects.needs_locks() && !self.take_locks(&effects, attempts, &mut earlier).await? => {
+                    attempts.has_new_lock.set(true);
                     false
                 }
                 _ if effects.needs_locks()
@@ -338,11 +324,11 @@ impl SqlSession {
                 {
                     true
                 }
-                _ if effects.reads_after_lock
-                    && late_snapshots < MAX_LATE_SNAPSHOTS
-                    && self.refresh_after_locks(attempts).await? =>
+                _ if effects.late_reads.relies_on_held_locks && earlier.releases > releases => true,
+                _ if !effects.late_reads.reads.is_empty()
+                    && Box::pin(self.has_stale_reads(&mut effects, attempts)).await? =>
                 {
-                    late_snapshots += 1;
+                    (late_snapshots, may_take_other_rows) = (late_snapshots + 1, false);
                     true
                 }
                 Ok(output) => return Ok((output, effects)),
@@ -351,15 +337,18 @@ impl SqlSession {
             self.transaction()?.undo(earlier.start);
             self.supervisor().check_stop()?;
             if has_conflict {
-                fetches = 0;
-                if !self.may_refresh() {
+                if !self.may_refresh() || late_snapshots > MAX_LATE_SNAPSHOTS {
                     return Err(sql_error(KvError::Conflict));
                 }
                 // `SKIP LOCKED` may take other rows now, and must not hide the earlier ones from others.
-                if is_plan && !effects.optional_locks.is_empty() {
+                if may_take_other_rows && !effects.optional_locks.is_empty() {
                     self.release_earlier(&mut earlier)?;
                 }
+                if attempts.needs_barrier.take() {
+                    self.barrier().await?;
+                }
                 self.refresh().await?;
+                (retry.fetches, attempts.has_new_lock) = (0, false.into());
             }
         }
     }
@@ -370,18 +359,14 @@ impl SqlSession {
         self.state.schema.name_types(error)
     }
 
-    /// Returns whether the statement must run again, so that its functions see what the earlier holders of their locks have committed.
-    async fn refresh_after_locks(&mut self, attempts: &mut Attempts) -> SqlResult<bool> {
-        if self.state.variables.isolation() != Isolation::ReadCommitted {
-            return Ok(false);
+    /// Returns whether a commit since the snapshot has changed what the late reads of a run have found.
+    async fn has_stale_reads(&mut self, effects: &mut Effects, attempts: &mut Attempts) -> SqlResult<bool> {
+        if attempts.needs_barrier.take() {
+            self.barrier().await?;
         }
-        attempts.has_new_lock.set(false);
-        self.barrier().await?;
-        let transaction = self.transaction()?;
-        let snapshot = transaction.snapshot_timestamp();
-        match transaction.refresh().await {
+        match self.transaction()?.validate_reads(std::mem::take(&mut effects.late_reads.reads)).await {
             Err(KvError::Conflict) => Ok(true),
-            other => other.map(|()| transaction.snapshot_timestamp() != snapshot).map_err(sql_error),
+            other => other.map(|()| false).map_err(sql_error),
         }
     }
 
@@ -402,30 +387,6 @@ impl SqlSession {
         matches!(error.code, SqlState::NO_DATA | SqlState::FOREIGN_KEY_VIOLATION)
             && self.state.dialect != Dialect::Postgresql
             && self.state.variables.isolation() == Isolation::Serializable
-    }
-
-    /// Gets what the last run has lacked from another node. Returns `false` if it has lacked nothing of this kind.
-    async fn fetch_missing(&mut self) -> SqlResult<bool> {
-        let supervisor = self.supervisor();
-        supervisor.wait_for(self.transaction()?.fetch_missing()).await?.map_err(sql_error)
-    }
-
-    /// Waits without a thread, between two runs of a statement.
-    async fn wait(&mut self, wait: &Wait) -> SqlResult<bool> {
-        let open = self.block.as_ref().and_then(|block| block.open.as_ref()).ok_or_else(lost_error)?;
-        self.host().wait(&open.transaction, wait).await
-    }
-
-    fn host(&self) -> StatementHost<'_> {
-        StatementHost {
-            services: &self.services,
-            supervisor: self.supervisor(),
-            client: &self.client,
-            rights: &self.state.rights,
-            advisory_locks: &self.engine.advisory_locks,
-            node: self.node,
-            lock_timeout: self.state.variables.lock_timeout(),
-        }
     }
 
     async fn job(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Job> {
@@ -502,54 +463,6 @@ impl SqlSession {
     pub(super) async fn refresh(&mut self) -> SqlResult<()> {
         self.transaction()?.refresh().await.map_err(sql_error)?;
         self.load_schema().await
-    }
-
-    pub(super) async fn load_schema(&mut self) -> SqlResult<()> {
-        let (known, transaction) = (self.state.schema.clone(), self.transaction()?);
-        let version = schema_version(transaction, &known.database, ReadTier::Memory);
-        if version
-            .and_then(|shared| Ok(shared ^ temporary_version(transaction)?))
-            .is_ok_and(|v| v == known.version)
-        {
-            return Ok(());
-        }
-        let (engine, supervisor, transaction) =
-            (self.engine.clone(), self.supervisor(), &*self.transaction()?);
-        let load = |tier| -> RunResult<_> {
-            let read = || {
-                let version = schema_version(transaction, &known.database, tier)?;
-                if let Some(schema) = engine.cached_schema(known.database.oid, version) {
-                    return with_temporary_objects(transaction, schema);
-                }
-                let schema = Arc::new(load_schema(transaction, &known.database, tier)?);
-                engine.cache_schema(schema.clone());
-                with_temporary_objects(transaction, schema)
-            };
-            // All sessions share the schema, so it is not this user's memory.
-            supervisor.attempt(tier == ReadTier::Memory, || unmeasured(read))?
-        };
-        let mut schema = load(ReadTier::Memory);
-        if matches!(schema, Err(Interruption::NeedsThread)) {
-            supervisor.leave_worker().await?;
-            schema = load(ReadTier::Disk);
-        }
-        self.state.schema = schema.map_err(Interruption::into_error)?;
-        Ok(())
-    }
-
-    /// Prepares the commit of a transaction that has changed the schema. Such commits take turns.
-    pub(super) async fn merge_schema_version(&mut self) -> SqlResult<()> {
-        let (database, supervisor) = (self.state.schema.database.clone(), self.supervisor());
-        let (transaction, turn) =
-            (self.transaction()?, [(schema_key(database.oid), LockMode::AccessExclusive)]);
-        // The wait is short, so `lock_timeout` does not apply.
-        supervisor.wait_for(transaction.lock(&turn, true)).await?.map_err(sql_error)?;
-        transaction.refresh().await.map_err(sql_error)?;
-        match merge_header(transaction, &database, ReadTier::Memory) {
-            Err(Interruption::NeedsThread) => supervisor.leave_worker().await?,
-            merged => return merged.map_err(Interruption::into_error),
-        }
-        merge_header(transaction, &database, ReadTier::Disk).map_err(Interruption::into_error)
     }
 
     /// Applies the effects of a complete statement. Its locks are taken already.

@@ -10,7 +10,7 @@ use sql_types::{Datum, SqlError, SqlResult};
 use super::{PreparedSql, SqlSession, StatementOutcome};
 use crate::{
     executor::Attempts,
-    interruption::{Interruption, sql_error},
+    interruption::sql_error,
     keys::fence_key,
     system::{googlesql_definitions, spanner_definitions},
 };
@@ -138,9 +138,7 @@ impl SqlSession {
                 .delete(fence_key(u128::from_be_bytes(self.state.entropy.bytes())))
                 .map_err(sql_error)?;
         }
-        let find = |executor: &crate::executor::Executor<'_>| {
-            executor.pending_work().map_err(Interruption::into_error)
-        };
+        let find = |executor: &crate::executor::Executor<'_>| executor.pending_work();
         let work = Box::pin(self.with_executor(&mut Attempts::default(), find)).await?;
         for key in work.excluded_records {
             self.transaction()?.delete(key).map_err(sql_error)?;

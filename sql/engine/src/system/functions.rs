@@ -18,7 +18,7 @@ use super::{
     session_state::SessionState,
     sessions::{blocking_process_ids, signal},
     triggers::{all_triggers, trigger_text},
-    type_facts::procedures,
+    type_facts::procedure,
 };
 use crate::schema::{self, PG_CATALOG, PG_TEMP_NAME};
 
@@ -306,7 +306,7 @@ fn is_type_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
 fn is_function_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     match state.schema.functions.get(&oid(values)) {
         Some(function) => Ok(state.names().is_function_visible(function).into()),
-        None => built_in(procedures().any(|own| own.oid == oid(values))),
+        None => built_in(procedure(oid(values)).is_some()),
     }
 }
 
@@ -317,7 +317,7 @@ fn describe(
     text: impl Fn(&schema::Function) -> Datum,
 ) -> SqlResult<Datum> {
     match state.schema.functions.get(&oid(values)) {
-        None if procedures().any(|own| own.oid == oid(values)) => refuse("describing a built-in function"),
+        None if procedure(oid(values)).is_some() => refuse("describing a built-in function"),
         found => Ok(found.map(|function| text(function)).into()),
     }
 }
@@ -341,7 +341,7 @@ fn row_security_active(state: &SessionState, values: &[Datum]) -> SqlResult<Datu
         .schema
         .tables
         .get(&oid(values))
-        .is_some_and(|table| state.rights.is_restricted(&state.schema.database, table))
+        .is_some_and(|table| state.rights.has_policies(&state.schema.database, table))
         .into())
 }
 

@@ -6,7 +6,7 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType, quote_identifi
 use super::{
     layouts::{LAYOUTS, find_layout},
     routines::built_in_name,
-    type_facts::procedures,
+    type_facts::{procedure, procedures},
 };
 use crate::{
     schema::{DatabaseSchema, Function, Index, PG_CATALOG, PSEUDO_TYPES, Relation, Table, TypeKind},
@@ -147,10 +147,8 @@ impl<'a> Names<'a> {
                 Some(format!("{}({})", self.function_name(oid)?, self.type_list(function.input_types())))
             }
             BaseType::RegType => self.schema.type_with_oid(oid).map(|sql_type| self.type_name(sql_type, -1)),
-            BaseType::RegProc => procedures().find(|own| own.oid == oid).map(|own| own.name),
-            BaseType::RegProcedure => {
-                procedures().find(|own| own.oid == oid).map(|own| format!("{}({})", own.name, own.arguments))
-            }
+            BaseType::RegProc => procedure(oid).map(|own| own.name.clone()),
+            BaseType::RegProcedure => procedure(oid).map(|own| format!("{}({})", own.name, own.arguments)),
             _ => Some(self.schema.namespace_name(oid)).filter(|name| !name.is_empty()).map(quote_identifier),
         }
     }
@@ -190,15 +188,13 @@ impl<'a> Names<'a> {
                 .collect::<SqlResult<Vec<_>>>()?;
             defined.retain(|function| function.input_types() == types);
         }
+        let ambiguous = || {
+            SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("more than one function named \"{text}\""))
+        };
         match defined[..] {
             [] => {}
             [only] => return Ok(only.oid),
-            _ => {
-                return Err(SqlError::new(
-                    SqlState::AMBIGUOUS_FUNCTION,
-                    format!("more than one function named \"{text}\""),
-                ));
-            }
+            _ => return Err(ambiguous()),
         }
         let spell = |given: &str| {
             type_oid(self, given)
@@ -206,14 +202,19 @@ impl<'a> Names<'a> {
                 .and_then(SqlType::from_oid)
                 .map_or(given.trim().to_owned(), |found| found.to_string())
         };
-        let arguments = arguments.map(|list| Vec::from_iter(list.split(',').take(4).map(spell)).join(","));
+        let arguments = arguments.map(|list| Vec::from_iter(list.split(',').take(16).map(spell)).join(","));
         let is_built_in = namespace.is_none_or(|namespace| namespace == "pg_catalog");
-        let found = procedures().find(|own| {
+        let mut found = procedures().iter().filter(|own| {
             is_built_in && own.name == name && arguments.as_ref().is_none_or(|given| *given == own.arguments)
         });
-        found.map(|own| own.oid).ok_or_else(|| {
-            SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function \"{text}\" does not exist"))
-        })
+        match (found.next(), found.next()) {
+            (Some(only), None) => Ok(only.oid),
+            (None, _) => Err(SqlError::new(
+                SqlState::UNDEFINED_FUNCTION,
+                format!("function \"{text}\" does not exist"),
+            )),
+            _ => Err(ambiguous()),
+        }
     }
 
     pub(super) fn namespace_oid(self, name: &str) -> SqlResult<u32> {

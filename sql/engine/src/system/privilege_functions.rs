@@ -143,5 +143,5 @@ fn rights_of(state: &SessionState, role: Option<&Datum>) -> SqlResult<Rights> {
         None if name == state.user => Holder::Unnamed,
         None => Holder::DatabaseOwner,
     };
-    Ok(state.rights.of_owner(&state.schema.database, holder))
+    Ok(state.rights.of_owner(holder))
 }

@@ -70,15 +70,10 @@ impl<'a> VisibleRoles<'a> {
         let others = self.by_id.values().filter(|role| role.name != state.user);
         let others = others
             .map(move |role| (self.oid(role), &*role.name, all.is_superuser(&role.name), role.can_login));
-        std::iter::once((
-            OWNER,
-            &*state.user,
-            state.rights.store.authorizer.is_superuser(&state.rights.principal),
-            true,
-        ))
-        .chain(others)
-        .chain([(DATABASE_OWNER_OID, DATABASE_OWNER, false, false)])
-        .chain(PREDEFINED_ROLES.map(|(oid, name)| (oid, name, false, false)))
+        std::iter::once((OWNER, &*state.user, state.rights.is_login_superuser(), true))
+            .chain(others)
+            .chain([(DATABASE_OWNER_OID, DATABASE_OWNER, false, false)])
+            .chain(PREDEFINED_ROLES.map(|(oid, name)| (oid, name, false, false)))
     }
 
     /// Returns the OID and the name of a holder, unless its role is dropped or not visible.

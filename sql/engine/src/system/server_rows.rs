@@ -122,8 +122,16 @@ pub(super) fn pg_proc(state: &SessionState, rows: &mut Rows) {
     add_to_pg_proc(state, rows);
     let types = BTreeMap::from_iter(SqlType::all().map(|sql_type| (sql_type.to_string(), sql_type.oid())));
     for Procedure { oid, name, arguments } in procedures() {
-        let arguments = types.get(&arguments).map(|oid| Datum::vector(vec![(*oid).into()]));
-        rows.add().set("oid", oid).set("proname", name).set("proargtypes", arguments);
+        let oids = Vec::from_iter(
+            arguments.split_terminator(',').map(|name| types.get(name).map(|oid| Datum::from(*oid))),
+        );
+        let kind = if sql_functions::is_aggregate(name) { "a" } else { "f" };
+        let mut row = rows.add();
+        row.set("oid", *oid)
+            .set("proname", name.as_str())
+            .set("prokind", kind)
+            .set("pronargs", oids.len() as i64);
+        row.set("proargtypes", oids.into_iter().collect::<Option<_>>().map(Datum::vector));
     }
 }
 
@@ -264,7 +272,9 @@ pub(super) fn pg_settings(state: &SessionState, rows: &mut Rows) {
         row.set("context", if definition.domain == Domain::Constant { "internal" } else { "user" });
         match definition.domain {
             Domain::Bool | Domain::DefaultBool => row.set("vartype", "bool"),
-            Domain::Milliseconds | Domain::Kilobytes | Domain::FloatDigits => row.set("vartype", "integer"),
+            Domain::Milliseconds | Domain::Kilobytes | Domain::Pages | Domain::FloatDigits => {
+                row.set("vartype", "integer")
+            }
             Domain::Words(words, _) => row
                 .set("vartype", "enum")
                 .set("enumvals", Datum::array(words.iter().copied().map(Datum::from).collect())),

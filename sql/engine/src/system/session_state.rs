@@ -107,7 +107,7 @@ impl SessionState {
 
     /// Returns the name of the role whose privileges apply.
     pub(crate) fn current_user(&self) -> &str {
-        self.rights.role.as_deref().unwrap_or(&self.user)
+        self.rights.role().map_or(&self.user, |name| name)
     }
 
     pub(crate) fn now(&self) -> i64 {
@@ -149,15 +149,17 @@ impl SessionState {
         Ok(variables)
     }
 
+    /// Records a refusal in the audit log, and returns its error.
+    pub(crate) fn refusal(&self, message: impl Into<String>) -> SqlError {
+        self.rights.refused_change(&self.schema.database, message)
+    }
+
     /// Fails within a function that runs as its owner, which must not change the role of its caller.
     pub(crate) fn check_set_role(&self) -> SqlResult<()> {
         if self.rights.is_of_owner() {
-            return Err(SqlError::new(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                "cannot set parameter \"role\" within security-definer function",
-            ));
+            return Err(self.refusal("cannot set parameter \"role\" within security-definer function"));
         }
-        Ok(())
+        self.rights.require_unrestricted("SET ROLE")
     }
 
     /// Checks a value, records it for the end of the statement, and returns it as `SHOW` will.

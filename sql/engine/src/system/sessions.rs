@@ -3,24 +3,14 @@
 use std::collections::BTreeMap;
 
 use kv::{LockMode, ReportedLock, session_of};
-use sql_types::{Datum, Inet, SqlError, SqlResult, SqlState, count_long_work};
+use sql_types::{Datum, Inet, SqlResult, count_long_work};
 
 use super::{
     layouts::{PG_NAMESPACE, Row, Rows},
     roles::VisibleRoles,
     session_state::SessionState,
 };
-use crate::{
-    activity::SessionActivity,
-    keys::{LockTarget, lock_target},
-};
-
-/// Returns whether the client may see the statements of a session, and end it.
-fn is_own(state: &SessionState, session: &SessionActivity) -> bool {
-    let rights = &state.rights;
-    rights.is_superuser()
-        || rights.role.as_deref().or(rights.principal.user_name()) == session.login.as_deref()
-}
+use crate::keys::{LockTarget, lock_target};
 
 /// Returns the kind of a lock in `pg_locks`. Whoever waits for a row waits for the end of a transaction.
 fn lock_type(lock: &ReportedLock) -> &'static str {
@@ -41,7 +31,7 @@ pub(super) fn pg_stat_activity(state: &SessionState, rows: &mut Rows) {
         row.set("pid", session.process_id)
             .set("datid", session.database.oid)
             .set("datname", session.database.name.as_str());
-        if !is_own(state, &session) {
+        if !state.rights.owns_sessions_of(session.login.as_deref()) {
             row.set("query", "<insufficient privilege>");
             continue;
         }
@@ -121,15 +111,20 @@ pub(super) fn blocking_process_ids(state: &SessionState, process_id: i64) -> Sql
 
 /// Cancels the statement of a session, or closes its connection. Returns `false` if this node has no such session.
 pub(super) fn signal(state: &SessionState, process_id: i64, terminates: bool) -> SqlResult<Datum> {
+    state.rights.require_unrestricted(if terminates {
+        "pg_terminate_backend"
+    } else {
+        "pg_cancel_backend"
+    })?;
     // A short run could be abandoned after the effect.
     count_long_work()?;
     let mut sessions = state.activity.sessions().into_values();
     let Some(session) = sessions.find(|session| i64::from(session.process_id) == process_id) else {
         return Ok(false.into());
     };
-    if !is_own(state, &session) {
-        return Err(SqlError::new(
-            SqlState::INSUFFICIENT_PRIVILEGE,
+    if !state.rights.owns_sessions_of(session.login.as_deref()) {
+        return Err(state.rights.refused_role(
+            &session.user,
             "must be a superuser or the same user to end a session or its statement",
         ));
     }

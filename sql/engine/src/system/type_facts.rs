@@ -1,7 +1,12 @@
 //! The facts about types that only the catalog shows: storage, operator classes and I/O functions.
 
 use sql_functions::Collation;
+use std::{collections::BTreeSet, sync::LazyLock};
+
+use sql_functions::{extension_of_function, function_names, parameter_lists};
 use sql_types::{BaseType, SqlType};
+
+use crate::schema::FIRST_USER_OID;
 
 use crate::{
     operator_classes::find_class,
@@ -140,8 +145,35 @@ pub(super) struct Procedure {
     pub(super) arguments: String,
 }
 
-/// Lists the I/O functions, and `lower`, which Rails looks for. No other function has an OID.
-pub(super) fn procedures() -> impl Iterator<Item = Procedure> {
+/// Returns the built-in functions, in the order of their OIDs. Those of extensions and of the session are missing.
+pub(super) fn procedures() -> &'static [Procedure] {
+    /// PostgreSQL gives the OIDs from here on to objects whose numbers may differ between versions.
+    const FIRST_UNSTABLE_OID: u32 = 14_000;
+    static ALL: LazyLock<Vec<Procedure>> = LazyLock::new(|| {
+        let mut all = Vec::from_iter(fixed_procedures());
+        let names = function_names().filter(|name| extension_of_function(name).is_none());
+        let overloads =
+            names.flat_map(|name| parameter_lists(name).map(move |arguments| (name.to_owned(), arguments)));
+        let is_new = |(name, arguments): &(String, String)| {
+            !arguments.contains("citext")
+                && !all.iter().any(|own| (&own.name, &own.arguments) == (name, arguments))
+        };
+        let others =
+            BTreeSet::from_iter(overloads.filter(is_new)).into_iter().zip(FIRST_UNSTABLE_OID..FIRST_USER_OID);
+        all.extend(others.map(|((name, arguments), oid)| Procedure { oid, name, arguments }));
+        all.sort_by_key(|own| own.oid);
+        all.dedup_by_key(|own| own.oid);
+        all
+    });
+    &ALL
+}
+
+pub(super) fn procedure(oid: u32) -> Option<&'static Procedure> {
+    procedures().binary_search_by_key(&oid, |own| own.oid).ok().map(|position| &procedures()[position])
+}
+
+/// Lists the functions that have the same OIDs as in PostgreSQL: the I/O functions, and `lower`, which Rails looks for.
+fn fixed_procedures() -> impl Iterator<Item = Procedure> {
     let has_own = |sql_type: &SqlType| {
         sql_type.category() != b'R'
             && !sql_type.is_array

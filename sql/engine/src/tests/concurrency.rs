@@ -339,3 +339,17 @@ async fn a_serializable_read_of_the_last_row_conflicts_only_with_later_keys() {
         assert_eq!(ask(&mut a, "COMMIT").await, expected, "{id}");
     }
 }
+
+#[tokio::test]
+async fn a_parent_stays_whatever_the_id_of_the_transaction_of_its_new_child_is() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    run(&mut a, "CREATE TABLE child (id int REFERENCES t)").await;
+    // A quarter of the seeded ids begin with 0xff.
+    for id in 3..40 {
+        run(&mut a, &format!("INSERT INTO t VALUES ({id})")).await;
+        begin(&mut b, "REPEATABLE READ").await;
+        run(&mut a, &format!("INSERT INTO child VALUES ({id})")).await;
+        assert_eq!(ask(&mut b, &format!("DELETE FROM t WHERE id = {id}")).await, "40001");
+        run(&mut b, "ROLLBACK").await;
+    }
+}

@@ -28,7 +28,7 @@ pub(super) fn role(id: u64, name: &str) -> Role {
 }
 
 pub(super) struct Setup {
-    test: TestEngine,
+    pub(super) test: TestEngine,
     roles: Arc<RoleCatalog>,
 }
 
@@ -50,6 +50,13 @@ impl Setup {
         let mut rules = AccessRules::clone(&self.roles.schema().access);
         rules.roles.insert(role.name.clone(), Arc::new(role));
         self.roles.set_roles(rules);
+    }
+
+    /// Replaces the permissions that the store gives to a role.
+    pub(super) fn grant(&self, name: &str, permission: Permission, tables: &str) {
+        let grant =
+            (format!("data:postgresql:{tables}").parse().unwrap(), [permission].into_iter().collect());
+        self.put(Role { grants: [grant].into(), ..Role::clone(&self.roles.schema().access.roles[name]) });
     }
 
     fn principal(&self, name: &str) -> Principal {
@@ -133,7 +140,7 @@ async fn an_old_snapshot_cannot_change_rows_after_a_revoke() {
     run(&mut admin, "GRANT ALL ON t TO ann").await;
     run(&mut ann, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM t").await;
     run(&mut admin, "REVOKE ALL ON t FROM ann").await;
-    assert_eq!(ask(&mut ann, "INSERT INTO t VALUES (1)").await, "40001");
+    assert_eq!(ask(&mut ann, "INSERT INTO t VALUES (1)").await, DENIED);
 }
 
 #[tokio::test]
@@ -169,8 +176,7 @@ async fn a_client_without_the_permission_neither_changes_nor_locks_the_schema() 
         assert_eq!(ask(&mut ann, statement).await, DENIED, "{statement}");
     }
     run(&mut admin, "COMMIT").await;
-    let grants = [("data:postgresql:postgres/*".parse().unwrap(), [Permission::Write].into_iter().collect())];
-    setup.put(Role { grants: grants.into(), ..role(2, "ann") });
+    setup.grant("ann", Permission::Write, "postgres/*");
     assert_eq!(ask(&mut ann, "CREATE TABLE v AS SELECT * FROM u").await, DENIED);
     assert_eq!(ask(&mut ann, "GRANT SELECT ON u TO CURRENT_USER; SELECT count(*) FROM u").await, "0");
     let refused =

@@ -157,13 +157,38 @@ async fn a_temporary_table_cannot_replace_one_that_a_policy_reads() {
 async fn a_change_stream_does_not_show_rows_that_policies_hide() {
     let (setup, _admin, mut ann) = with_notes().await;
     run(&mut setup.log_in_to_spanner("admin").await, "CREATE CHANGE STREAM changes FOR notes").await;
-    let everything =
-        ("data:postgresql:postgres/*".parse().unwrap(), [Permission::Read].into_iter().collect());
-    setup.put(Role { grants: [everything].into(), ..role(2, "ann") });
+    setup.grant("ann", Permission::Read, "postgres/*");
 
     run(&mut ann, "SELECT 1").await;
     assert!(
         ann.change_stream_start("changes")
             .is_err_and(|error| error.to_string().contains("change stream of a table"))
     );
+}
+
+#[tokio::test]
+async fn explain_does_not_tell_the_values_of_hidden_rows() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    run(
+        &mut admin,
+        "INSERT INTO notes SELECT generate_series(4, 300), 'bob'; INSERT INTO t (a) VALUES (1), (2); ANALYZE",
+    )
+    .await;
+    run(
+        &mut admin,
+        "CREATE VIEW v WITH (security_barrier) AS SELECT id FROM t WHERE a = 1; GRANT ALL ON v TO ann",
+    )
+    .await;
+    run(&mut ann, "SET enable_seqscan = off").await;
+    for (query, present, absent) in [
+        ("SELECT FROM notes WHERE id <", "200", "2"),
+        ("SELECT FROM notes WHERE owner =", "'bob'", "'eve'"),
+        ("SELECT FROM notes WHERE id =", "2", "999"),
+        ("SELECT FROM v WHERE id =", "2", "999"),
+    ] {
+        let text = |value| format!("EXPLAIN (ANALYZE, TIMING off, SUMMARY off) {query} {value}");
+        let plan = ask(&mut ann, &text(present)).await;
+        assert!(plan.contains("actual rows"), "{plan}");
+        assert_eq!(plan, ask(&mut ann, &text(absent)).await);
+    }
 }

@@ -60,13 +60,20 @@ async fn answer(session: &mut SqlSession, statement: &str) -> (Vec<String>, Stri
 
 #[tokio::test]
 async fn scripts_get_the_answers_of_postgresql() {
-    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT", None, answer).await;
+    run_scripts(&std::env::var("HOLDFAST_SCRIPT").unwrap_or_default(), "SELECT", |_| {}, answer).await;
 }
 
 #[tokio::test]
 #[ignore = "cargo xtask test --long models"]
 async fn answers_do_not_depend_on_the_memory() {
-    run_scripts("", "SELECT", Some(300), answer).await;
+    run_scripts("", "SELECT", |test| test.engine.step_bytes = 300, answer).await;
+}
+
+#[tokio::test]
+#[ignore = "cargo xtask test --long models"]
+async fn answers_do_not_depend_on_interrupted_and_repeated_runs() {
+    run_scripts("", "SELECT", |test| test.stored.set_cold(100), answer).await;
+    run_scripts("", "SELECT", |test| test.engine.discards_first_runs = true, answer).await;
 }
 
 #[tokio::test]
@@ -78,9 +85,9 @@ async fn answers_do_not_depend_on_rules_and_methods() {
         "SET enable_seqscan = off; SET enable_sort = off; SET enable_hashjoin = off",
         "SET enable_indexscan = off; SET enable_nestloop = off",
     ] {
-        run_scripts("optimizer", settings, None, answer).await;
-        run_scripts("random", settings, None, answer).await;
-        run_scripts("rows", settings, None, answer).await;
+        run_scripts("optimizer", settings, |_| {}, answer).await;
+        run_scripts("random", settings, |_| {}, answer).await;
+        run_scripts("rows", settings, |_| {}, answer).await;
     }
 }
 
@@ -99,7 +106,7 @@ async fn queries_give_the_same_rows_as_views() {
         "values",
         "windows",
     ] {
-        run_scripts(name, "SELECT", None, answer_through_view).await;
+        run_scripts(name, "SELECT", |_| {}, answer_through_view).await;
     }
 }
 
@@ -142,11 +149,11 @@ async fn answer_through_view(session: &mut SqlSession, statement: &str) -> (Vec<
 }
 
 /// Runs the scripts whose names begin with `only`, each in a new database and after the statements `settings`.
-/// `step_bytes` replaces the memory beyond which a step spills.
+/// `configure` changes each engine first.
 async fn run_scripts(
     only: &str,
     settings: &str,
-    step_bytes: Option<usize>,
+    configure: fn(&mut TestEngine),
     answer: impl AsyncFn(&mut SqlSession, &str) -> (Vec<String>, String),
 ) {
     let (mut differences, mut count) = (String::new(), 0);
@@ -157,7 +164,7 @@ async fn run_scripts(
             continue;
         }
         let mut engine = TestEngine::new(Settings::default());
-        engine.engine.step_bytes = step_bytes.unwrap_or(engine.engine.step_bytes);
+        configure(&mut engine);
         let mut session = engine.session().await;
         super::run(&mut session, settings).await;
         for Case { line, statement, recorded, replaced } in cases(&std::fs::read_to_string(&path).unwrap()) {

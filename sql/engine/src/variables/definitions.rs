@@ -15,6 +15,8 @@ pub(crate) enum Domain {
     Text,
     Milliseconds,
     Kilobytes,
+    /// A size in units of 8 KiB.
+    Pages,
     FloatDigits,
     Encoding,
     DateStyle,
@@ -94,7 +96,7 @@ pub(super) static DEFINITIONS: &[Definition] = definitions! {
     "default_transaction_isolation" = "read committed", ISOLATION, "Selects the level of new transactions.";
     "default_transaction_read_only" = "off", Bool, "Forbids changes in new transactions.";
     "default_with_oids" = "off", DefaultBool, "Gives rows an OID.";
-    "effective_cache_size" = "524288", Text, NO_EFFECT;
+    "effective_cache_size" = "524288", Pages, NO_EFFECT;
     "enable_bitmapscan" = "on", Bool, NO_EFFECT;
     "enable_hashagg" = "on", Bool, NO_EFFECT;
     "enable_hashjoin" = "on", Bool, "Lets plans join through hash tables.";
@@ -135,7 +137,7 @@ pub(super) static DEFINITIONS: &[Definition] = definitions! {
     "max_index_keys" = "32", Constant, "Limits the columns of an index.";
     "max_parallel_workers_per_gather" = "0", Text, NO_EFFECT;
     "max_prepared_transactions" = "0", Constant, "Is zero, because two-phase commit is not supported.";
-    "min_parallel_table_scan_size" = "1024", Text, NO_EFFECT;
+    "min_parallel_table_scan_size" = "1024", Pages, NO_EFFECT;
     "parallel_setup_cost" = "1000", Text, NO_EFFECT;
     "parallel_tuple_cost" = "0.1", Text, NO_EFFECT;
     "password_encryption" = "scram-sha-256", Words(&["scram-sha-256"], &["md5"]), "Hashes passwords.";

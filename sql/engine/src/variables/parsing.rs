@@ -13,19 +13,25 @@ impl Definition {
     fn units(&self) -> Units {
         match self.domain {
             Domain::Milliseconds => TIME_UNITS,
-            Domain::Kilobytes => MEMORY_UNITS,
+            Domain::Kilobytes | Domain::Pages => MEMORY_UNITS,
             _ => &[],
         }
     }
 
     /// Returns the unit of the stored value.
     pub(crate) fn unit(&self) -> Option<&'static str> {
-        self.units().last().map(|(unit, _)| *unit)
+        if self.domain == Domain::Pages { Some("8kB") } else { self.units().last().map(|(unit, _)| *unit) }
+    }
+
+    /// Returns the size of the stored unit, in the smallest of [`Definition::units`].
+    fn scale(&self) -> i64 {
+        if self.domain == Domain::Pages { 8 } else { 1 }
     }
 
     /// Spells a stored value for `SHOW`: a quantity gets the largest unit that divides it.
     pub(super) fn display(&self, value: &str) -> String {
         let with_unit = value.parse::<i64>().ok().filter(|number| *number > 0).and_then(|number| {
+            let number = number * self.scale();
             let (unit, size) = self.units().iter().find(|(_, size)| number % size == 0)?;
             Some(format!("{}{unit}", number / size))
         });
@@ -60,7 +66,7 @@ impl Definition {
                 let printable = |byte: u8| if matches!(byte, b' '..=b'~') { char::from(byte) } else { '?' };
                 Ok(truncate_name(value).bytes().map(printable).collect())
             }
-            Domain::Milliseconds => Ok(self.parse_number(value, 0, i32::MAX)?.to_string()),
+            Domain::Milliseconds | Domain::Pages => Ok(self.parse_number(value, 0, i32::MAX)?.to_string()),
             Domain::Kilobytes => Ok(self.parse_number(value, 64, i32::MAX)?.to_string()),
             Domain::FloatDigits => {
                 let digits = self.parse_number(value, -15, 3)?;
@@ -101,12 +107,17 @@ impl Definition {
     fn parse_number(&self, value: &str, min: i32, max: i32) -> SqlResult<i32> {
         let digits = value.trim().trim_end_matches(|last: char| last.is_ascii_alphabetic());
         let size = match (&value.trim()[digits.len()..], self.domain) {
-            ("", _) => Some(1.0),
+            ("", _) => Some(self.scale() as f64),
             ("us", Domain::Milliseconds) => Some(0.001),
-            ("B", Domain::Kilobytes) => Some(1.0 / 1024.0),
+            ("B", Domain::Kilobytes | Domain::Pages) => Some(1.0 / 1024.0),
             (unit, _) => self.units().iter().find(|(name, _)| *name == unit).map(|(_, size)| *size as f64),
         };
-        let number = digits.trim().parse::<f64>().ok().zip(size).map(|(number, size)| number * size);
+        let number = digits
+            .trim()
+            .parse::<f64>()
+            .ok()
+            .zip(size)
+            .map(|(number, size)| number * size / self.scale() as f64);
         let number = number.map(f64::round_ties_even).filter(|number| number.abs() <= f64::from(i32::MAX));
         let number = number.ok_or_else(|| self.invalid(value))? as i32;
         if !(min..=max).contains(&number) {

@@ -189,17 +189,8 @@ impl ReadView {
     /// Returns the filter prefix that all keys with `from <= key < to` share, if there is one.
     fn shared_prefix<'k>(&self, from: &'k [u8], to: Option<&[u8]>) -> Option<&'k [u8]> {
         let prefix = self.super_version.merge_operator.filter_prefix(from)?;
-        // Computes the first key after all keys that begin with the prefix.
-        let mut end = prefix.to_vec();
-        while end.pop_if(|last| *last == u8::MAX).is_some() {}
-        match (end.last_mut(), to) {
-            (None, _) => Some(prefix),
-            (Some(_), None) => None,
-            (Some(last), Some(to)) => {
-                *last += 1;
-                (to <= end.as_slice()).then_some(prefix)
-            }
-        }
+        let end = core_types::key_encoding::prefix_end(prefix);
+        end.is_none_or(|end| to.is_some_and(|to| *to <= *end)).then_some(prefix)
     }
 }
 

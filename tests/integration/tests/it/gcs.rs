@@ -57,3 +57,22 @@ fn the_xml_api_checks_signatures_and_grants() {
     need_python!();
     assert_eq!(Program::run(&start_with_grants("gcs-xml-logins"), "gcs_xml.py", &[PASSWORD]), ["done"]);
 }
+
+#[test]
+fn each_effect_on_objects_needs_the_same_permissions_through_each_protocol() {
+    need_python!();
+    let node = Server::start_with_users("objects-rules");
+    add_keys(&node, ADMIN);
+    for lacked in ["read", "write", "create", "drop", "alter", "authorize"] {
+        let user = &format!("no-{lacked}");
+        operate(&node, &["user", "add", user]);
+        add_keys(&node, user);
+        operate(&node, &["grant", user, "all", "data:objects:*"]);
+        if lacked != "authorize" {
+            operate(&node, &["grant", user, "authorize", "data:objects:*"]);
+            operate(&node, &["revoke", user, lacked, "data:objects:*"]);
+        }
+    }
+    let audit_log = node.data().join("audit/audit.jsonl");
+    assert_eq!(Program::run(&node, "objects_rules.py", &[PASSWORD, audit_log.to_str().unwrap()]), ["done"]);
+}

@@ -111,6 +111,10 @@ fn every_statement_needs_a_login_and_a_permission() {
     operate(&server, &["user", "add", "ann"]);
     let mut program = Program::start(&server, "postgresql_logins.py", &[ADMIN, PASSWORD]);
     program.expect("grant", LIMIT);
+    crate::harness::eventually("the audit log has the refusals", LIMIT, || {
+        let log = std::fs::read_to_string(server.data().join("audit/audit.jsonl")).unwrap();
+        ["postgres/public/mine", "topic/mine", "keys:/mine/a"].iter().all(|it| log.contains(it)).then_some(())
+    });
     operate(&server, &["grant", "ann", "read,write", "data:postgresql:postgres/public/mine"]);
     operate(&server, &["grant", "ann", "read", "data:postgresql:postgres/public/shared"]);
     operate(&server, &["grant", "ann", "write", "data:kafka:topic/mine*"]);

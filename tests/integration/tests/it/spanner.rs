@@ -78,13 +78,28 @@ fn results_are_exact_although_their_connection_is_cut() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
+fn all_programs_pass_with_their_tables_outside_the_first_range() {
+    crate::need_python!();
+    for program in ["api", "bulk", "cases", "googlesql", "rest", "sqlalchemy", "streams"] {
+        let interval_s = if program == "bulk" { 1 } else { 3_600 };
+        let setting = format!("spanner.row_deletion_interval_s={interval_s}");
+        let server =
+            ServerOptions::new(&format!("spanner-split-{program}")).flags(&["--set", &setting]).start();
+        Program::run(&server, "postgresql_split.py", &[]);
+        run(&server, &format!("spanner_{program}.py"), &[]);
+    }
+}
+
+#[test]
 #[ignore = "cargo xtask test --more"]
 fn every_call_needs_a_login_and_the_privileges_of_sql() {
     let server = ServerOptions::new("spanner-logins").requires_login().start();
     operate(&server, &["user", "add", ADMIN, "--superuser"]);
-    ["reader", "stranger"].iter().for_each(|user| drop(operate(&server, &["user", "add", user])));
-    [ADMIN, "reader", "stranger"].iter().for_each(|user| add_keys(&server, user));
+    ["reader", "stranger", "writer"].iter().for_each(|user| drop(operate(&server, &["user", "add", user])));
+    [ADMIN, "reader", "stranger", "writer"].iter().for_each(|user| add_keys(&server, user));
     operate(&server, &["grant", "reader", "read", "data:postgresql:test.test.logins/*"]);
+    operate(&server, &["grant", "writer", "all", "data:postgresql:test.test.logins/*"]);
     run(&server, "spanner_logins.py", &[ADMIN, PASSWORD]);
 }
 

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     index::{
-        buckets, contents,
+        buckets, contents, key_lengths,
         transaction::{IndexResult, IndexTransaction},
         tree,
     },
@@ -80,7 +80,6 @@ pub(super) fn keep_parent(transaction: &mut IndexTransaction, entry: &[u8]) -> I
 /// Makes the directory `id` the entry `name` of `parent`, with these attributes and this time.
 pub(super) fn attach(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
     (parent, name): (Option<u128>, &str),
     id: u128,
     state: (Option<FileAttributes>, u64),
@@ -92,7 +91,6 @@ pub(super) fn attach(
             Node::Directory(key, id)
         }
         None => {
-            access::allow_directory(caller, Permission::Create, &FilePath::default().join(name))?;
             // An object cannot have an empty key, so the bucket itself holds what a marker would.
             if let Some(marker) = transaction.get_checked::<Entry>(&records::entry(id, &[]))? {
                 if marker.newest.version.size > 0 {
@@ -127,19 +125,19 @@ pub(super) fn make_ancestors(
     for name in path.names().skip(existing).take(lookup.missing - 1) {
         // The owner must be able to add entries.
         let writable = FileAttributes { mode: attributes.mode & 0o777 | 0o300, ..attributes.clone() };
-        parent = Some(add(transaction, caller, (parent, name), writable)?);
+        parent = Some(add(transaction, (parent, name), writable)?);
     }
+    key_lengths::admit(transaction, &path.object())?;
     Ok((parent, attributes))
 }
 
 fn add(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
     place: (Option<u128>, &str),
     attributes: FileAttributes,
 ) -> IndexResult<u128> {
     let (id, state) = (transaction.new_id(), (Some(attributes), transaction.now_us));
-    attach(transaction, caller, place, id, state).map(|()| id)
+    attach(transaction, place, id, state).map(|()| id)
 }
 
 pub(super) fn make(
@@ -162,7 +160,7 @@ pub(super) fn make(
     }
     lookup.check_parent(path, makes_parents)?;
     let (parent, attributes) = make_ancestors(transaction, caller, path, &lookup, Some(mode))?;
-    add(transaction, caller, (parent, name), attributes).map(drop)
+    add(transaction, (parent, name), attributes).map(drop)
 }
 
 pub(super) fn set_attributes(

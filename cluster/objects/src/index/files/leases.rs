@@ -7,8 +7,11 @@ use bytes::Bytes;
 
 use super::{access, nodes};
 use crate::{
-    index::transaction::{IndexResult, IndexTransaction},
-    records::{self, BUCKETS, Bucket, Entry, NAME_AT, OPEN_FILES, OpenFile, RENEWALS},
+    index::{
+        contents,
+        transaction::{IndexResult, IndexTransaction},
+    },
+    records::{self, BUCKETS, Bucket, Entry, NAME_AT, OPEN_FILES, OpenFile, RENEWALS, STAGED_FILES},
 };
 
 /// Time without a renewal after which another client may take a file, in microseconds. HDFS calls it soft limit.
@@ -23,8 +26,8 @@ const RENEWAL_PAUSE_US: u64 = 5_000_000;
 /// Number of records that one search for ended leases looks at.
 const SEARCH_BATCH: usize = 100;
 
-/// Maximum number of directories above an open file. Only renames can exceed the limit of a [`FilePath`].
-const MAX_DEPTH: usize = 2_000;
+/// Maximum number of directories above an open file. Only renames in version 0.1.0 have made more.
+const MAX_DEPTH: usize = FilePath::MAX_BYTES / 2;
 
 /// An open file whose lease is valid.
 pub(super) struct Leased {
@@ -52,8 +55,18 @@ pub(super) fn grant(
 }
 
 /// Ends the lease on `entry`, if it has one. The caller stores the entry.
-pub(super) fn end(transaction: &mut IndexTransaction, entry: &mut Entry) -> IndexResult<()> {
+fn end(transaction: &mut IndexTransaction, entry: &mut Entry) -> IndexResult<()> {
     entry.lease.take().map_or(Ok(()), |lease| transaction.delete(lease))
+}
+
+/// Ends the lease on `entry`, and stores the entry under `key`. Deletes a file that is only staged.
+pub(super) fn close(transaction: &mut IndexTransaction, key: &[u8], mut entry: Entry) -> IndexResult<()> {
+    end(transaction, &mut entry)?;
+    if key.starts_with(STAGED_FILES) {
+        contents::release_file(transaction, &entry.newest)?;
+        return transaction.delete(key);
+    }
+    transaction.put(key, &entry)
 }
 
 /// Ends the lease on `entry` if its holder has stopped renewing it. Fails if the file still has a writer.
@@ -98,26 +111,30 @@ pub(super) fn find(
             .with(format!("{} is no longer the writer of this file", lease.holder))
             .into());
     };
-    let Some((entry, path, bucket)) = file_of(transaction, &key, &open)? else {
+    let Some((entry, path, versioning)) = file_of(transaction, &key, &open)? else {
         return Err(FileFault::NotFound
             .with("File does not exist: it was deleted or replaced while it was open")
             .into());
     };
     access::allow_file(caller, Permission::Write, &path)?;
-    if bucket.info.versioning != Versioning::Off {
+    if versioning != Versioning::Off {
         return Err(nodes::versioned().into());
     }
     Ok(Leased { key, open, entry, path })
 }
 
-/// Returns the entry, the path and the bucket of an open file. Returns `None` if the file was deleted or replaced.
+/// Returns the entry, the path and the versioning of an open file. Returns `None` if the file was deleted or replaced.
 fn file_of(
     transaction: &mut IndexTransaction,
     lease: &[u8],
     open: &OpenFile,
-) -> IndexResult<Option<(Entry, FilePath, Bucket)>> {
+) -> IndexResult<Option<(Entry, FilePath, Versioning)>> {
     let entry = transaction.get_checked::<Entry>(&open.entry)?;
     let Some(entry) = entry.filter(|entry| entry.lease.as_deref() == Some(lease)) else { return Ok(None) };
+    if open.entry.starts_with(STAGED_FILES) {
+        let path = FilePath::parse(&String::from_utf8_lossy(&open.entry[NAME_AT..]))?;
+        return Ok(Some((entry, path, Versioning::Off)));
+    }
     let (mut key, mut names) = (open.entry.clone(), Vec::new());
     while !key.starts_with(BUCKETS) {
         names.push(String::from_utf8_lossy(&key[NAME_AT..]).trim_end_matches('/').to_owned());
@@ -129,7 +146,7 @@ fn file_of(
     let Some(bucket) = transaction.get_checked::<Bucket>(&key)? else { return Ok(None) };
     names.push(bucket.info.name.clone());
     names.reverse();
-    Ok(Some((entry, FilePath::default().join(&names.join("/")), bucket)))
+    Ok(Some((entry, FilePath::default().join(&names.join("/")), bucket.info.versioning)))
 }
 
 pub(super) fn fence(
@@ -174,10 +191,9 @@ pub(crate) fn expire(transaction: &mut IndexTransaction, key: &[u8]) -> IndexRes
         return if is_old { transaction.delete(key) } else { Ok(()) };
     }
     let Some(open) = transaction.get::<OpenFile>(key)? else { return Ok(()) };
-    let Some((mut entry, ..)) = file_of(transaction, key, &open)? else { return transaction.delete(key) };
+    let Some((entry, ..)) = file_of(transaction, key, &open)? else { return transaction.delete(key) };
     if is_older(transaction, key, EXPIRY_US)? {
-        end(transaction, &mut entry)?;
-        transaction.put(open.entry, &entry)?;
+        close(transaction, &open.entry, entry)?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use crate::{
     index::{
-        contents,
+        contents, key_lengths,
         transaction::{IndexResult, IndexTransaction, decode},
         uploads,
     },
@@ -45,7 +45,10 @@ pub(crate) fn step(transaction: &mut IndexTransaction) -> IndexResult<bool> {
         }
         match entries.get(BATCH - 1) {
             Some((last, _)) => transaction.put(&task[..], last)?,
-            None => transaction.delete(&task[..])?,
+            None => {
+                key_lengths::forget(transaction, directory)?;
+                transaction.delete(&task[..])?;
+            }
         }
         if transaction.work() > STEP_WORK {
             break;

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     index::{
-        buckets, contents,
+        buckets, contents, key_lengths,
         transaction::{IndexResult, IndexTransaction},
         versions,
     },
@@ -29,7 +29,7 @@ pub(super) fn delete(
             .with(format!("`{path} is non empty': Directory is not empty"))
             .into());
     }
-    remove(transaction, caller, path, node)
+    remove(transaction, node)
 }
 
 /// Returns whether a node has entries besides an empty marker. If it has none, it must get none before the commit.
@@ -45,13 +45,8 @@ fn has_entries(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<b
 }
 
 /// Deletes a node. The entries of a directory are out of sight at once, and are purged later.
-pub(super) fn remove(
-    transaction: &mut IndexTransaction,
-    caller: &FileCaller,
-    path: &FilePath,
-    node: &Node,
-) -> IndexResult<()> {
-    detach(transaction, caller, path, node)?;
+pub(super) fn remove(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<()> {
+    detach(transaction, node)?;
     if let Node::File(_, entry) = node {
         contents::release_file(transaction, &entry.newest)?;
     }
@@ -59,20 +54,12 @@ pub(super) fn remove(
 }
 
 /// Takes a node out of its parent.
-fn detach(
-    transaction: &mut IndexTransaction,
-    caller: &FileCaller,
-    path: &FilePath,
-    node: &Node,
-) -> IndexResult<()> {
+fn detach(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<()> {
     let key = match node {
         Node::Root => {
             return Err(FileFault::Impossible.with("The root can be neither deleted nor replaced").into());
         }
-        Node::Bucket(bucket) => {
-            access::allow_directory(caller, Permission::Drop, path)?;
-            return buckets::remove(transaction, bucket);
-        }
+        Node::Bucket(bucket) => return buckets::remove(transaction, bucket),
         Node::Directory(key, id) => transaction.delete(records::directory_link(*id)).map(|()| key)?,
         Node::File(key, _) => key,
     };
@@ -124,7 +111,7 @@ pub(super) fn rename(
             return impossible("the destination directory is not empty");
         }
         Some(old) => {
-            remove(transaction, caller, to, old)?;
+            remove(transaction, old)?;
             match old {
                 Node::Directory(key, _) | Node::File(key, _) => Some(records::id_in(key)),
                 Node::Root | Node::Bucket(_) => None,
@@ -134,7 +121,7 @@ pub(super) fn rename(
     if has_settings(transaction, node)? {
         return impossible("the source is a bucket with settings or unfinished uploads of S3");
     }
-    detach(transaction, caller, from, node)?;
+    detach(transaction, node)?;
     if let Node::File(_, entry) = node {
         let key = records::entry(parent.ok_or_else(|| nodes::file_in_root(to))?, name.as_bytes());
         leases::follow(transaction, entry, &key)?;
@@ -143,10 +130,13 @@ pub(super) fn rename(
             target.found().and_then(|old| if let Node::File(_, old) = old { Some(&**old) } else { None });
         entry.newest.version.generation = versions::next_generation(transaction, Some(&entry))
             .max(versions::next_generation(transaction, replaced));
+        key_lengths::admit(transaction, &to.object())?;
         return transaction.put(key, &entry);
     }
     let state = nodes::directory_state(transaction, node)?;
-    node.directory().map_or(Ok(()), |id| directories::attach(transaction, caller, (parent, name), id, state))
+    let Some(id) = node.directory() else { return Ok(()) };
+    directories::attach(transaction, (parent, name), id, state)?;
+    key_lengths::admit_moved(transaction, id, &from.object(), &to.object())
 }
 
 /// Returns whether a node is a bucket with something that a rename would lose.

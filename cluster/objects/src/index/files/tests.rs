@@ -12,7 +12,7 @@ use runtime::Entropy;
 
 use super::{calls, leases, purge, reads, writes};
 use crate::{
-    index::{Freshness, buckets, contents, tests::Fixture, versions},
+    index::{Freshness, buckets, contents, listing, tests::Fixture, versions},
     records::Layout,
 };
 
@@ -29,15 +29,19 @@ fn path(key: &str) -> FilePath {
 }
 
 fn create(key: &str) -> FileChange {
+    FileChange::Create(new_file(key))
+}
+
+fn new_file(key: &str) -> NewFile {
     let (holder, block_bytes) = ("writer".to_owned(), 1 << 20);
-    FileChange::Create(NewFile {
+    NewFile {
         path: path(key),
         holder,
         block_bytes,
         overwrites: true,
         makes_parents: true,
         ..NewFile::default()
-    })
+    }
 }
 
 fn fault_of(error: ObjectError) -> FileFault {
@@ -290,5 +294,87 @@ fn a_directory_outlives_its_files_only_if_the_file_system_has_used_it() {
             .unwrap();
         assert_eq!((fixture.status("implied").await, fixture.status("used").await), (None, before));
         assert_eq!(fixture.run(|it| Ok(it.scan(b"D", &[])?.count())).await, 2);
+    });
+}
+
+#[test]
+fn a_staged_file_replaces_the_old_one_only_when_it_is_published() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        fixture.put("file").await;
+        let mut leases = Vec::new();
+        for bytes in [b"closed", b"silent", b"stored"] {
+            let lease = fixture.open(FileChange::Stage(new_file("file"))).await;
+            fixture.flush(&lease, bytes).await.unwrap();
+            leases.push(lease);
+        }
+        fixture.apply(FileChange::Close(leases[0].clone(), 0)).await.unwrap();
+        let exclusive = NewFile { overwrites: false, ..new_file("file") };
+        for change in
+            [FileChange::Stage(exclusive.clone()), FileChange::Publish(leases[2].clone(), exclusive)]
+        {
+            assert_eq!(fixture.apply(change).await, Err(FileFault::Exists));
+        }
+        fixture.clean_up().await;
+        assert_eq!(fixture.read("file").await, b"x");
+        fixture.apply(FileChange::Publish(leases[2].clone(), new_file("file"))).await.unwrap();
+        fixture.clock.advance(Duration::from_secs(1_201));
+        for _ in 0..2 {
+            fixture.clean_up().await;
+        }
+        assert_eq!(fixture.read("file").await, b"stored");
+        let counts = fixture.run(|it| Ok([b"s", b"O", b"c"].map(|kind| it.scan(kind, &[]).unwrap().count())));
+        assert_eq!(counts.await, [0, 0, 1]);
+    });
+}
+
+/// Returns a key below `directory` whose path has `bytes` bytes.
+fn long_key(directory: &str, bytes: usize) -> String {
+    let rest = bytes - format!("/bucket/{directory}/").len();
+    format!("{directory}/{}", String::from_iter((0..rest).map(|at| if at % 250 == 1 { '/' } else { 'x' })))
+}
+
+#[test]
+fn a_rename_fails_exactly_if_it_makes_a_path_too_long() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        let rename = |from: &str, to: &str| {
+            fixture.apply(FileChange::Rename(path(from), path(to), RenameMode::IntoDirectory))
+        };
+        let delete = |key: &str| fixture.apply(FileChange::Delete { path: path(key), is_recursive: true });
+        // Only short keys are written. Each rename adds 900 bytes.
+        fixture.put("0/file").await;
+        for step in 1..=9 {
+            let below = long_key(&step.to_string(), 907);
+            fixture.put(&format!("{below}/")).await;
+            let moved = rename(&(step - 1).to_string(), &below).await;
+            assert_eq!(moved, if step < 9 { Ok(None) } else { Err(FileFault::InvalidPath) }, "{step}");
+        }
+        fixture.open(create(&long_key("a/deep", FilePath::MAX_BYTES - 1))).await;
+        assert_eq!(rename("a", "abc").await, Err(FileFault::InvalidPath));
+        rename("a", "ab").await.unwrap();
+        assert_eq!(rename("ab/deep", "ab/deeps").await, Err(FileFault::InvalidPath));
+        delete("ab/deep").await.unwrap();
+        rename("ab", "abc").await.unwrap();
+        delete("").await.unwrap();
+        fixture.clean_up().await;
+        assert!(!fixture.run(|it| it.has_any(b"L", &[])).await);
+    });
+}
+
+#[test]
+fn a_rename_reads_none_of_its_keys_and_a_page_of_long_keys_ends_early() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        let below = long_key("long", 6_000);
+        for key in (0..300).map(|number| format!("many/{number}")).chain([format!("{below}/")]) {
+            fixture.put(&key).await;
+        }
+        let rename = FileChange::Rename(path("many"), path(&below), RenameMode::IntoDirectory);
+        let work = fixture.run(move |it| super::apply(it, &caller(), &rename).map(|_| it.work())).await;
+        assert!(work < 200, "{work} records");
+        let query = api::ListQuery { bucket: "bucket".to_owned(), limit: 1_000, ..Default::default() };
+        let page = fixture.run(move |it| listing::objects(it, &query, listing::Shown::Objects)).await;
+        assert_eq!((page.items.len(), page.is_truncated), (175, true));
     });
 }

@@ -49,6 +49,46 @@ pub(super) fn create(
     caller: &FileCaller,
     new: &NewFile,
 ) -> IndexResult<FileStatus> {
+    let mut entry = directories::empty_entry(transaction, (None, transaction.now_us))?;
+    let key = make_place(transaction, caller, new, &mut entry)?;
+    store_open(transaction, caller, &new.holder, (key, entry))
+}
+
+pub(super) fn stage(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    new: &NewFile,
+) -> IndexResult<FileStatus> {
+    let mut entry = directories::empty_entry(transaction, (None, transaction.now_us))?;
+    // This only finds errors before the client sends the bytes.
+    let unchanged = transaction.kv.savepoint();
+    make_place(transaction, caller, new, &mut entry)?;
+    transaction.kv.undo(unchanged);
+    let key = records::staged_file(transaction.new_id(), &new.path.to_string());
+    store_open(transaction, caller, &new.holder, (key, entry))
+}
+
+pub(super) fn publish(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    lease: &FileLease,
+    new: &NewFile,
+) -> IndexResult<()> {
+    let Leased { open, mut entry, .. } = leases::find(transaction, caller, lease)?;
+    debug_assert!(open.entry.starts_with(records::STAGED_FILES));
+    transaction.delete(open.entry)?;
+    let key = make_place(transaction, caller, new, &mut entry)?;
+    finish(transaction, &key, entry)
+}
+
+/// Creates the ancestors of a new file, or releases the file that it replaces. Gives `entry` its attributes and its
+/// generation, and returns its key.
+fn make_place(
+    transaction: &mut IndexTransaction,
+    caller: &FileCaller,
+    new: &NewFile,
+    entry: &mut Entry,
+) -> IndexResult<Vec<u8>> {
     let path = &new.path;
     access::allow_file(caller, Permission::Write, path)?;
     let lookup = nodes::Lookup::of(transaction, path)?;
@@ -86,9 +126,9 @@ pub(super) fn create(
         group,
         ..nodes::new_attributes(caller, new.mode, new.block_bytes, transaction.now_us)
     };
-    let mut entry = directories::empty_entry(transaction, (Some(attributes), transaction.now_us))?;
+    entry.attributes = Some(attributes);
     entry.newest.version.generation = generation;
-    store_open(transaction, caller, &new.holder, (key, entry))
+    Ok(key)
 }
 
 fn store_open(
@@ -154,9 +194,8 @@ pub(super) fn recover(
 
 /// Closes an open file.
 fn finish(transaction: &mut IndexTransaction, key: &[u8], mut entry: Entry) -> IndexResult<()> {
-    leases::end(transaction, &mut entry)?;
     entry.newest.version.modified_us = transaction.now_us;
-    transaction.put(key, &entry)
+    leases::close(transaction, key, entry)
 }
 
 fn bytes_of(entry: &Entry) -> Prefix {
@@ -243,7 +282,7 @@ pub(super) fn concat(
         files.push((source, Node::File(key, Box::new(entry))));
     }
     replace(transaction, target, &bytes)?;
-    files.iter().try_for_each(|(source, node)| renames::remove(transaction, caller, source, node))
+    files.iter().try_for_each(|(_, node)| renames::remove(transaction, node))
 }
 
 pub(crate) fn append_state(

@@ -47,7 +47,9 @@ impl Executor<'_> {
     }
 
     fn subscribe(&self, is_listen: bool, channel: Option<&String>, is_volatile: bool) -> SqlResult<()> {
-        self.admit_change(if is_listen { "LISTEN" } else { "UNLISTEN" }, is_volatile, false)?;
+        let command = if is_listen { "LISTEN" } else { "UNLISTEN" };
+        self.state.rights.require_unrestricted(command)?;
+        self.admit_change(command, is_volatile, false)?;
         self.memory
             .borrow_mut()
             .add(128)

@@ -8,32 +8,11 @@ use sql_syntax::Dialect;
 use sql_types::{SqlResult, quote_identifier};
 
 use super::interpreter::Interpreter;
-use crate::{access::Holder, system::SessionState};
+use crate::system::SessionState;
 
 impl Interpreter<'_, '_> {
     pub(super) fn state(&self) -> &SessionState {
         self.changed_state.as_ref().map_or(self.executor.state, |(state, _)| state)
-    }
-
-    /// Returns the role whose privileges replace those of the caller.
-    fn definer(&self) -> Option<Holder> {
-        let function = self.routine.function.as_ref()?;
-        let SessionState { rights, schema, .. } = self.executor.state;
-        // The node has all privileges, which the code of a user must not get.
-        let of_node =
-            || rights.is_node().then(|| self.table.map_or(function.access.owner, |table| table.access.owner));
-        match self.executor.acting_owner.get().or_else(of_node) {
-            _ if function.is_security_definer => Some(function.access.owner),
-            // Who may only attach a function to a table must not get the privileges of its owner that way.
-            Some(owner)
-                if !rights
-                    .of_owner(&schema.database, function.access.owner)
-                    .is_member(&schema.database, owner) =>
-            {
-                Some(function.access.owner)
-            }
-            owner => owner,
-        }
     }
 
     /// Lets the next statement see what earlier ones have changed.
@@ -54,7 +33,7 @@ impl Interpreter<'_, '_> {
                     self.routine.function.as_ref().is_none_or(|function| function.settings.is_empty());
                 settings.is_empty()
                     && is_plain
-                    && self.definer().is_none()
+                    && !self.executor.nesting.has_foreign_path
                     && caller.dialect == Dialect::Postgresql
                     && caller.partition.is_none()
             }
@@ -82,7 +61,7 @@ impl Interpreter<'_, '_> {
         variables.check_late_change(&caller.variables)?;
         if variables.role() != caller.variables.role() {
             state.check_set_role()?;
-            Arc::make_mut(&mut state.rights).role = variables.role().cloned();
+            Arc::make_mut(&mut state.rights).set_role(variables.role().cloned());
         }
         state.variables = variables;
         drop(effects);
@@ -90,16 +69,13 @@ impl Interpreter<'_, '_> {
         Ok(())
     }
 
-    /// Applies `SECURITY DEFINER` and the `SET` clauses of the function.
+    /// Gives the function its search path, and applies its `SET` clauses.
     fn apply_definition(&self, state: &mut SessionState) {
         let Some(function) = &self.routine.function else { return };
-        if let Some(owner) = self.definer() {
-            // Otherwise the caller could make a name in the body stand for an object of its own, and run code as the owner.
-            if !state.rights.is_member(&state.schema.database, owner) {
-                let own = quote_identifier(state.schema.namespace_name(function.namespace));
-                state.function_settings.push(("search_path".to_owned(), format!("{own}, public, pg_temp")));
-            }
-            state.rights = Arc::new(state.rights.of_owner(&state.schema.database, owner));
+        // Otherwise the caller could make a name in the body stand for an object of its own, and run code as the owner.
+        if self.executor.nesting.has_foreign_path {
+            let own = quote_identifier(state.schema.namespace_name(function.namespace));
+            state.function_settings.push(("search_path".to_owned(), format!("{own}, public, pg_temp")));
         }
         state.function_settings.extend(function.settings.iter().cloned());
     }

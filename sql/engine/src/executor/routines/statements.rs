@@ -89,7 +89,8 @@ impl Interpreter<'_, '_> {
                 read_view,
                 trigger_depth,
                 may_end_transaction,
-                start: outer.start,
+                has_foreign_path: false,
+                ..outer
             },
             body,
         )
@@ -201,6 +202,7 @@ impl Executor<'_> {
     }
 
     fn run_nested(&mut self, nested: &mut NestedStatement<'_>) -> RunResult<StatementResult> {
+        self.nesting.reads_late |= nested.is_volatile && self.follows_new_lock();
         match nested.statement {
             other
                 if other.is_query_or_change()
@@ -255,6 +257,14 @@ impl Executor<'_> {
         self.services.named_statements.lock().get(name).cloned().ok_or_else(|| undefined_statement(name))
     }
 
+    /// Returns the values of the arguments of `EXECUTE`, converted to `types`.
+    pub(crate) fn evaluate_arguments(&self, arguments: &[Expr], types: &[SqlType]) -> RunResult<Vec<Datum>> {
+        bind_arguments(self.state, arguments, types)?
+            .iter()
+            .map(|scalar| self.evaluate(scalar, &[]))
+            .collect()
+    }
+
     /// Runs `body` with a statement of `PREPARE`, and with an executor whose variables are the arguments.
     fn with_prepared<T>(
         &self,
@@ -266,10 +276,7 @@ impl Executor<'_> {
         let (statement, types) =
             (prepared.statement().ok_or_else(|| undefined_statement(name))?, prepared.parameter_types());
         check_argument_count(name, arguments.len(), types.len())?;
-        let values = bind_arguments(self.state, arguments, types)?
-            .iter()
-            .map(|scalar| self.evaluate(scalar, &[]))
-            .collect::<RunResult<Vec<_>>>()?;
+        let values = self.evaluate_arguments(arguments, types)?;
         let (program, types) = (
             Program::with_parameters(values.len()),
             Vec::from_iter(types.iter().copied().map(DeclaredType::from)),

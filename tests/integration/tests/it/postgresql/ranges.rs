@@ -52,6 +52,17 @@ fn statements_work_over_the_ranges_of_one_node_and_after_its_crash() {
     });
 }
 
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn the_golden_scripts_pass_on_a_node_that_lacks_the_range_of_their_tables() {
+    need_python!();
+    let cluster = Cluster::start("ranges-scripts", &["a", "b", "c", "d"]);
+    let replicas = Program::run(&cluster.nodes[0], "postgresql_split.py", &[]).concat();
+    let (_, node) = (1..).zip(&cluster.nodes).find(|(id, _)| !replicas.contains(&format!("{id}"))).unwrap();
+    let scripts = concat!(env!("CARGO_MANIFEST_DIR"), "/../../sql/engine/tests/golden");
+    assert_eq!(Program::run(node, "postgresql_scripts.py", &[scripts]), ["done"]);
+}
+
 /// Creates the tables of `pgbench` with 1,000 accounts, which are in ten ranges.
 fn create_accounts(node: &Server) {
     run(node, "pgbench", &["--initialize", "--init-steps=dtp", "--quiet"]);

@@ -1,0 +1,66 @@
+//! Records the late reads of a run: what its functions read at READ COMMITTED after a request for a new lock, or after a sleep.
+//!
+//! PostgreSQL would wait, and then take a new snapshot. So the session checks that these reads are current once it has the locks.
+
+use kv::{LockMode, ReadSet};
+use sql_types::SqlResult;
+
+use super::{Effects, Executor, ReadCheck};
+use crate::variables::Isolation;
+
+#[derive(Default)]
+pub(crate) struct LateReads {
+    pub(crate) reads: ReadSet,
+    /// `true` if a statement has recorded nothing, because the transaction had all requested locks before the snapshot.
+    pub(crate) relies_on_held_locks: bool,
+    /// For each list of locks in [`Effects`], the number of its first locks that the transaction has.
+    pub(super) held_counts: [usize; 3],
+    /// The highest memory use of `reads`, which the statement has reserved.
+    reserved_bytes: usize,
+}
+
+impl Executor<'_> {
+    /// Returns whether the reads of a statement that a volatile function begins now are late.
+    pub(super) fn follows_new_lock(&self) -> bool {
+        if !self.allows_changes.get() || self.state.variables.isolation() != Isolation::ReadCommitted {
+            return false;
+        } else if self.attempts.has_new_lock.get() {
+            return true;
+        }
+        let Effects { locks, immediate_locks, optional_locks, late_reads, .. } =
+            &mut *self.effects.borrow_mut();
+        // No transaction keeps a lock of the mode `Presence`.
+        let is_held =
+            |(key, mode): &&(Vec<u8>, _)| *mode == LockMode::Presence || self.transaction().holds(key, *mode);
+        for (list, held) in
+            [locks, immediate_locks, optional_locks].into_iter().zip(&mut late_reads.held_counts)
+        {
+            *held += list.iter().skip(*held).take_while(is_held).count();
+            if *held < list.len() {
+                return true;
+            }
+        }
+        late_reads.relies_on_held_locks |= late_reads.held_counts != [0; 3];
+        false
+    }
+
+    /// Returns whether reads must be passed to [`Executor::record_read`].
+    pub(super) fn records_reads(&self) -> bool {
+        self.nesting.reads_late || self.is_serializable()
+    }
+
+    /// Records a late read, or one that the commit of a serializable transaction checks.
+    pub(super) fn record_read(&self, read: ReadCheck) -> SqlResult<()> {
+        if self.is_serializable() {
+            return self.check(read);
+        }
+        let LateReads { reads, reserved_bytes, .. } = &mut self.effects.borrow_mut().late_reads;
+        match read {
+            ReadCheck::Key(key) | ReadCheck::NotDeleted(key) => reads.add_key(&key),
+            ReadCheck::Range(from, to) => reads.add_range(&from, &to),
+        }
+        let growth = reads.memory_bytes().saturating_sub(*reserved_bytes);
+        *reserved_bytes += growth;
+        self.memory.borrow_mut().add(growth)
+    }
+}

@@ -1,0 +1,109 @@
+//! Loads the schema of a snapshot, and the current one whose privileges apply. Merges the version of a changed schema.
+
+use std::sync::Arc;
+
+use core_types::ReadTier;
+use kv::{KvTransaction, LockMode};
+use runtime::request_memory::unmeasured;
+use sql_syntax::Dialect;
+use sql_types::SqlResult;
+
+use super::SqlSession;
+use crate::{
+    access::Privilege,
+    engine::SqlEngine,
+    executor::{Attempts, Executor},
+    interruption::{RunResult, sql_error},
+    keys::schema_key,
+    privileges::SchemaUpdate,
+    schema::DatabaseSchema,
+    schema_store::{load_schema, merge_header, schema_version, temporary_version, with_temporary_objects},
+    variables::Isolation,
+};
+
+/// Returns `true` if a read from memory shows that the transaction sees this schema.
+fn sees(transaction: &KvTransaction, schema: &DatabaseSchema) -> bool {
+    let version = schema_version(transaction, &schema.database, ReadTier::Memory);
+    version
+        .and_then(|shared| Ok(shared ^ temporary_version(transaction)?))
+        .is_ok_and(|version| version == schema.version)
+}
+
+/// Returns the schema that a transaction sees, without temporary objects. It may still be the `known` one.
+fn shared_schema(
+    engine: &SqlEngine,
+    transaction: &KvTransaction,
+    known: &Arc<DatabaseSchema>,
+    tier: ReadTier,
+) -> RunResult<Arc<DatabaseSchema>> {
+    let version = schema_version(transaction, &known.database, tier)?;
+    let is_known = (version == known.version).then(|| known.clone());
+    if let Some(schema) = engine.cached_schema(known.database.oid, version).or(is_known) {
+        return Ok(schema);
+    }
+    let schema = Arc::new(load_schema(transaction, &known.database, tier)?);
+    engine.cache_schema(schema.clone());
+    Ok(schema)
+}
+
+impl SqlSession {
+    pub(super) async fn load_schema(&mut self) -> SqlResult<()> {
+        let known = self.state.schema.clone();
+        if !sees(self.transaction()?, &known) {
+            let engine = self.engine.clone();
+            let load = |executor: &Executor<'_>| {
+                let transaction = &*executor.transaction();
+                with_temporary_objects(
+                    transaction,
+                    shared_schema(&engine, transaction, &known, executor.tier)?,
+                )
+            };
+            self.state.schema = Box::pin(self.load_shared(load)).await?;
+        }
+        let may_be_old =
+            self.state.variables.isolation() != Isolation::ReadCommitted && !self.state.rights.is_superuser();
+        let latest = if may_be_old { self.transaction()?.latest_reader() } else { None };
+        if let Some(latest) = latest.filter(|latest| !sees(latest, &self.state.schema)).map(Box::new) {
+            Box::pin(self.load_update(&latest)).await?;
+        } else if self.state.rights.schema_update.is_some() {
+            Arc::make_mut(&mut self.state.rights).schema_update = None;
+        }
+        // Spanner has no connections: its requests take their sessions from a pool.
+        if self.state.dialect != Dialect::Postgresql {
+            self.state.rights.require_on_database(&self.state.schema.database, Privilege::Connect)?;
+        }
+        Ok(())
+    }
+
+    /// Lets the grants and the policies that `latest` reads replace those of the snapshot.
+    async fn load_update(&mut self, latest: &KvTransaction) -> SqlResult<()> {
+        let (engine, old) = (self.engine.clone(), self.state.schema.clone());
+        let known = self.state.rights.schema_update.as_ref().map_or(&old, |update| &update.current).clone();
+        let current =
+            self.load_shared(|executor| shared_schema(&engine, latest, &known, executor.tier)).await?;
+        Arc::make_mut(&mut self.state.rights).schema_update = Some(SchemaUpdate { old, current });
+        Ok(())
+    }
+
+    /// Runs `load` without counting its memory for the user, because all sessions share a schema.
+    async fn load_shared(
+        &mut self,
+        load: impl Fn(&Executor<'_>) -> RunResult<Arc<DatabaseSchema>>,
+    ) -> SqlResult<Arc<DatabaseSchema>> {
+        self.with_executor(&mut Attempts::default(), |executor| unmeasured(|| load(executor))).await
+    }
+
+    /// Prepares the commit of a transaction that has changed the schema. Such commits take turns.
+    pub(super) async fn merge_schema_version(&mut self) -> SqlResult<()> {
+        let (turn, supervisor) =
+            ([(schema_key(self.state.schema.database.oid), LockMode::AccessExclusive)], self.supervisor());
+        let transaction = self.transaction()?;
+        // The wait is short, so `lock_timeout` does not apply.
+        supervisor.wait_for(transaction.lock(&turn, true)).await?.map_err(sql_error)?;
+        transaction.refresh().await.map_err(sql_error)?;
+        let merge = |executor: &Executor<'_>| {
+            merge_header(&mut executor.transaction_mut(), &executor.state.schema.database, executor.tier)
+        };
+        self.with_executor(&mut Attempts::default(), merge).await
+    }
+}
