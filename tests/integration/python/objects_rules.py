@@ -1,6 +1,6 @@
 """Tests each effect on objects through each protocol that has it, with and without each permission that it needs.
 
-The arguments are the password of all users, and the audit log.
+The arguments are the password of all users, the audit log, and the states whose rows of the table are tested.
 For each permission on objects, a user such as `no-drop` has all the others."""
 
 import itertools
@@ -40,7 +40,8 @@ def s3_removals(headers=None):
 
 WRITES = [*xml("PUT", "/{bucket}/key", "new"), way("GCS", "POST", f"/upload{OBJECTS}?name=key", "new")]
 DELETIONS = [*xml("DELETE", "/{bucket}/key"), way("GCS", "DELETE", OBJECTS + "/key")]
-REMOVALS = [*s3_removals(), *(way("GCS", "DELETE", path + "/key?generation={generation}") for path in [OBJECTS, "/{bucket}"])]
+BY_GENERATION = [way("GCS", "DELETE", path + "/key?generation={generation}") for path in [OBJECTS, "/{bucket}"]]
+REMOVALS = s3_removals() + BY_GENERATION
 MOVES = [way("GCS", "POST", OBJECTS + "/key/moveTo/o/new"),
          way("GCS", "POST", OBJECTS + "/new/compose", {"sourceObjects": [{"name": "key"}], "deleteSourceObjects": True})]
 PATCHES = [way("GCS", method, OBJECTS + "/key", {"metadata": {"wrapped-key": "forged"}}) for method in ["PATCH", "PUT"]]
@@ -53,8 +54,8 @@ TABLE = [
     ("missing", "create", [*xml("PUT", "/{bucket}"), way("GCS", "POST", "/storage/v1/b", {"name": "{bucket}"})]),
     ("missing", "create write", [hdfs("PUT", "?op=MKDIRS"), FILE_CHANGES[0]]),
     ("empty", "drop", [*xml("DELETE", "/{bucket}"), way("GCS", "DELETE", "/storage/v1/b/{bucket}")]),
-    ("plain", "write drop", [PURGE]),
-    ("plain", "write", WRITES + DELETIONS + REMOVALS + FILE_CHANGES),
+    ("plain", "write drop", [PURGE, *s3_removals()]),
+    ("plain", "write", WRITES + DELETIONS + BY_GENERATION + FILE_CHANGES),
     ("plain", "read write", [*MOVES, *PATCHES, FILE_MOVE]),
     ("versioned", "write drop", REMOVALS),
     ("versioned", "alter", [way("GCS", "PATCH", "/storage/v1/b/{bucket}", {"versioning": {"enabled": False}}),
@@ -111,7 +112,7 @@ def is_audited(user, bucket):
 
 
 refusals = []
-for state, needed, requests in TABLE:
+for state, needed, requests in (row for row in TABLE if row[0] in sys.argv[3:]):
     for request in requests:
         names = prepare(state)
         before = contents(names)

@@ -5,7 +5,7 @@
 //! | create, delete or configure a bucket | `Create`, `Drop` or `Alter` on the bucket |
 //! | write, delete or describe an object | `Write` |
 //! | move an object | also `Read` on its source |
-//! | remove a version that the bucket would keep | also `Drop` |
+//! | remove a version by its id | also `Drop` |
 //! | set a retention or a legal hold | `Alter` |
 //! | bypass a retention in the mode GOVERNANCE | also `Authorize` |
 //! | set an expiry rule | also those for what it deletes |

@@ -234,18 +234,19 @@ pub(crate) fn delete(
     let newest = object.as_ref().map(|object| object.entry.newest.version.id);
     let adds_marker = versioning != Versioning::Off
         && (deletion.version.is_none() || (deletion.hides_older && deletion.version == newest));
-    let removes_kept = match deletion.version {
-        // The marker replaces this version, as any write would.
-        Some(VersionId::NULL) if adds_marker && versioning == Versioning::Suspended => false,
-        version => version.is_some() && versioning != Versioning::Off,
-    };
-    if let Err(refusal) = check_deletion(transaction, &name, deletion, stored.as_ref(), removes_kept) {
+    // Unless the bucket adds versions, any write replaces the null version.
+    let is_plain = deletion.hides_older
+        && deletion.version == Some(VersionId::NULL)
+        && newest.is_none_or(|id| id == VersionId::NULL)
+        && versioning != Versioning::Enabled;
+    let removes_version = deletion.version.is_some() && !is_plain;
+    if let Err(refusal) = check_deletion(transaction, &name, deletion, stored.as_ref(), removes_version) {
         return Ok(Err(refusal));
     }
     if adds_marker {
         let entry = (tree::create(transaction, bucket.root, &name)?, object.map(|object| object.entry));
         let marker = add(transaction, bucket, entry, ObjectDescription::default(), None)?;
-        if !removes_kept {
+        if !removes_version {
             return Ok(Ok(DeletedObject { delete_marker: Some(marker.id) }));
         }
         object = Object::find(transaction, bucket, &name.key)?;
@@ -255,21 +256,21 @@ pub(crate) fn delete(
     Ok(Ok(DeletedObject { delete_marker: stored.version.is_delete_marker.then_some(stored.version.id) }))
 }
 
-/// Checks the grants, the conditions and the lock. `removes_kept` is `true` for a version that no write would remove.
+/// Checks the grants, the conditions and the lock. Removing a version needs `Drop`, so that versions protect against writers.
 fn check_deletion(
     transaction: &IndexTransaction,
     name: &ObjectName,
     deletion: &ObjectDeletion,
     stored: Option<&StoredVersion>,
-    removes_kept: bool,
+    removes_version: bool,
 ) -> Result<(), ObjectError> {
     let IndexTransaction { caller, now_us, .. } = transaction;
     caller.allow(Permission::Write, name)?;
-    if removes_kept {
+    if removes_version {
         caller.allow(Permission::Drop, name)?;
     }
     check(&deletion.conditions, stored)?;
-    let lock = stored.filter(|_| removes_kept).map(|it| it.version.description.lock).unwrap_or_default();
+    let lock = stored.filter(|_| removes_version).map(|it| it.version.description.lock).unwrap_or_default();
     caller.check_lock(name, deletion.bypasses_governance, |bypasses| lock.allows_removal(*now_us, bypasses))
 }
 

@@ -246,7 +246,7 @@ fn clients_must_log_in_in_time() {
         assert_eq!(send(&logged_in, "/zeros/1", Bytes::new()).await.0.status, 200);
         assert_eq!(send(&silent, "/public", Bytes::new()).await.0.status, 200);
         let anonymous = connect_http2(&server).await;
-        send(&anonymous, "/anonymous", Bytes::new()).await;
+        assert_eq!(send(&anonymous, "/anonymous", Bytes::new()).await.0.status, 200);
         let mut clients = Vec::new();
         for (sent, received) in [
             ("", ""),
@@ -286,7 +286,7 @@ fn anonymous_clients_keep_only_the_connections_that_no_user_needs() {
             client
         };
         let later_user = connect("/anonymous").await;
-        send(&later_user, "/zeros/1", Bytes::new()).await;
+        assert_eq!(send(&later_user, "/zeros/1", Bytes::new()).await.0.status, 200);
         let before_login = connect("/public").await;
         let mut anonymous = Vec::new();
         for _ in 0..10 {

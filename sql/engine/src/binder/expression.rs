@@ -137,7 +137,12 @@ impl Binder<'_> {
             ));
         };
         types.resize(types.len().max(number), None);
-        Ok(Typed::new(Scalar::Parameter(number - 1), types[number - 1].unwrap_or(SqlType::UNKNOWN), at))
+        let value =
+            Typed::new(Scalar::Parameter(number - 1), types[number - 1].unwrap_or(SqlType::UNKNOWN), at);
+        Ok(match self.declared.get(number - 1) {
+            Some(Some(tree)) => self.checked(value, self.state.schema.declared(tree.sql_type)?),
+            _ => value,
+        })
     }
 
     fn is_test(&mut self, operand: &Expr, test: IsTest, is_negated: bool) -> SqlResult<Scalar> {

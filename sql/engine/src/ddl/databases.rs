@@ -87,7 +87,7 @@ pub(super) fn store_database(change: &mut Change<'_, '_>, database: Database) ->
 
 /// Fails unless the client owns a database. The store's permission on its tables is not enough.
 fn require_database_owner(executor: &Executor<'_>, database: &Database) -> SqlResult<()> {
-    if executor.state.rights.is_member(database, database.access.owner) {
+    if executor.state.rights.owns_database(database) {
         return Ok(());
     }
     Err(executor

@@ -10,7 +10,7 @@ use core_types::{Error, ReadTier};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Rights, actor::Identity, protected::resource};
-use crate::{role_changes::undefined_role, variables::Variables};
+use crate::{role_changes::undefined_role, schema::Database, variables::Variables};
 
 impl Rights {
     /// Fails unless the actors may add records to a topic. The grants are those that apply to producers of Kafka.
@@ -84,10 +84,22 @@ impl Rights {
         self.store.change_access(&self.login, change).await.map(drop)
     }
 
-    /// Returns whether the client may see the statements of the sessions of a login, and end them.
-    pub(crate) fn owns_sessions_of(&self, login: Option<&str>) -> bool {
-        let is_clients = || self.is_login_superuser() || self.login.user_name() == login;
-        self.all(|actor| login.is_some() && actor.name == login) && (!self.is_restricted() || is_clients())
+    /// Returns whether the client may see the statements of a session of `login`, and end it. An owner's code gives this
+    /// only for its own database, because whoever may change that database can add views and defaults to the code.
+    pub(crate) fn owns_session(&self, login: Option<&str>, is_of_database: bool) -> bool {
+        let owns = |rights: &Rights| rights.all(|actor| login.is_some() && actor.name == login);
+        let needs_login = self.is_restricted() || (self.is_of_owner() && !is_of_database);
+        owns(self) && (!needs_login || owns(&self.of_login()))
+    }
+
+    /// Returns whether the actors own a database. For an owner's code, the login must own it too.
+    pub(crate) fn owns_database(&self, database: &Database) -> bool {
+        let owns = |rights: &Rights| rights.is_member(database, database.access.owner);
+        owns(self) && (!self.is_of_owner() || owns(&self.of_login()))
+    }
+
+    fn of_login(&self) -> Rights {
+        Rights::new(&self.store, self.login.clone())
     }
 
     /// Checks that the client may change its variables from `old` to `new`. A new session has no `old`.

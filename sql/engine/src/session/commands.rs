@@ -330,11 +330,7 @@ impl SqlSession {
         self.take_snapshot().await?;
         let types: Vec<_> = types
             .iter()
-            .map(|name| match resolve_type(&self.state, name)? {
-                declared if declared.domain.is_none() => Ok(Some(declared.sql_type)),
-                // A parameter has only a base type, so nothing would check its value.
-                _ => Err(SqlError::unsupported("a domain in the list of types of PREPARE")),
-            })
+            .map(|name| Ok(Some(resolve_type(&self.state, name)?.shown().0)))
             .collect::<SqlResult<_>>()?;
         let prepared = self.prepare(statement, &types).await?;
         self.add_prepared(name, prepared.clone())?;

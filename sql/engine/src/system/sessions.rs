@@ -31,7 +31,10 @@ pub(super) fn pg_stat_activity(state: &SessionState, rows: &mut Rows) {
         row.set("pid", session.process_id)
             .set("datid", session.database.oid)
             .set("datname", session.database.name.as_str());
-        if !state.rights.owns_sessions_of(session.login.as_deref()) {
+        if !state
+            .rights
+            .owns_session(session.login.as_deref(), session.database.oid == state.schema.database.oid)
+        {
             row.set("query", "<insufficient privilege>");
             continue;
         }
@@ -122,7 +125,8 @@ pub(super) fn signal(state: &SessionState, process_id: i64, terminates: bool) ->
     let Some(session) = sessions.find(|session| i64::from(session.process_id) == process_id) else {
         return Ok(false.into());
     };
-    if !state.rights.owns_sessions_of(session.login.as_deref()) {
+    if !state.rights.owns_session(session.login.as_deref(), session.database.oid == state.schema.database.oid)
+    {
         return Err(state.rights.refused_role(
             &session.user,
             "must be a superuser or the same user to end a session or its statement",

@@ -159,11 +159,28 @@ async fn the_trigger_of_another_user_stays_in_the_database_of_a_security_definer
         let (setup, _) = with_code(&format!("{}; {definer}", TRIGGERS[0]), ["ann", of_code]).await;
         let mut ann = setup.log_in("ann").await;
         assert!(permits(&mut ann, "CALL clear()", "TABLE t").await);
-        for attempt in
-            [ADMINISTRATIVE[1], PRIVILEGED[3], "CREATE FUNCTION own() RETURNS int SECURITY DEFINER RETURN 1"]
-        {
+        for attempt in [PRIVILEGED[3], "CREATE FUNCTION own() RETURNS int SECURITY DEFINER RETURN 1"] {
             assert_eq!(permits(&mut ann, "CALL clear()", attempt).await, of_code == "admin", "{attempt}");
         }
+    }
+}
+
+#[tokio::test]
+async fn a_default_below_a_security_definer_reaches_no_other_database() {
+    let definition = "ALTER TABLE child ALTER p SET DEFAULT act();
+        CREATE FUNCTION add() RETURNS void SECURITY DEFINER LANGUAGE sql AS 'INSERT INTO child VALUES (2)'";
+    let (setup, mut admin) = with_code(definition, ["ann", "admin"]).await;
+    run(&mut admin, "CREATE DATABASE bank").await;
+    let _other = setup.log_in_to("admin", "bank").await;
+    let mut ann = setup.log_in("ann").await;
+    for attempt in [
+        "ALTER DATABASE bank OWNER TO ann",
+        "ALTER DATABASE bank SET search_path = ann",
+        "GRANT ALL ON DATABASE bank TO ann",
+        "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE datname = 'bank'",
+    ] {
+        assert!(!permits(&mut ann, "SELECT add()", attempt).await, "{attempt}");
+        assert!(permits(&mut admin, "SELECT add()", attempt).await, "{attempt}");
     }
 }
 

@@ -1,6 +1,6 @@
 //! Tests of statements that need too much memory or stack.
 
-use super::{TestEngine, ask, run};
+use super::{TestEngine, ask, execute, run};
 use crate::Settings;
 
 #[tokio::test]
@@ -274,4 +274,19 @@ async fn a_change_through_many_views_with_deep_expressions_is_refused() {
     }
     assert_eq!(ask(&mut session, "UPDATE v12 SET id = id WHERE n >= 0").await, "54001");
     assert_eq!(ask(&mut session, "SELECT n FROM v12 WHERE id = 1").await, "10");
+}
+
+#[tokio::test]
+async fn the_deepest_value_that_can_be_stored_can_be_read() {
+    let mut session = TestEngine::new(Settings::default()).session().await;
+    run(&mut session, "CREATE TYPE c0 AS (a int4multirange[]); CREATE TABLE t0 AS SELECT ROW(ARRAY['{[1,2)}'::int4multirange])::c0 AS v").await;
+    for (inner, outer) in (0..).zip(1..) {
+        let nest = format!(
+            "CREATE TYPE c{outer} AS (a c{inner}); CREATE TABLE t{outer} AS SELECT ROW(v)::c{outer} AS v FROM t{inner}"
+        );
+        if let Err(error) = execute(&mut session, &nest).await {
+            return assert!(error.code.to_string() == "54000" && outer > 15, "{outer}: {error}");
+        }
+        assert_eq!(ask(&mut session, &format!("SELECT count(v) FROM t{outer}")).await, "1");
+    }
 }

@@ -69,7 +69,11 @@ impl Setup {
     }
 
     pub(super) async fn log_in(&self, name: &str) -> SqlSession {
-        self.test.session_of(self.principal(name), name, "postgres").await
+        self.log_in_to(name, "postgres").await
+    }
+
+    pub(super) async fn log_in_to(&self, name: &str, database: &str) -> SqlSession {
+        self.test.session_of(self.principal(name), name, database).await
     }
 }
 

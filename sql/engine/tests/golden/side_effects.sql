@@ -155,11 +155,7 @@ SELECT a FROM tenant.three;
 -- A parameter passes the checks of its domain.
 CREATE DOMAIN positive AS int NOT NULL CHECK (VALUE > 0);
 > CREATE DOMAIN
--- Holdfast would not check a parameter of this form, and so refuses it.
-PREPARE listed (positive) AS SELECT $1 + 1;
-> PREPARE
-~ ERROR 0A000
-PREPARE checked AS SELECT $1::positive + 1;
+PREPARE checked (positive) AS SELECT $1 + 1;
 > PREPARE
 EXECUTE checked (1);
 > [?column? int4]
@@ -168,6 +164,8 @@ EXECUTE checked (-1);
 > ERROR 23514
 EXECUTE checked (NULL);
 > ERROR 23502
+DO $$ BEGIN EXECUTE 'EXECUTE checked (-1)'; END $$;
+> ERROR 23514
 CREATE FUNCTION withdraw(amount positive) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN amount; END $$;
 > CREATE FUNCTION
 SELECT withdraw(-1);

@@ -60,8 +60,18 @@ fn the_xml_api_checks_signatures_and_grants() {
 
 #[test]
 fn each_effect_on_objects_needs_the_same_permissions_through_each_protocol() {
+    check_rules(&["missing", "empty", "plain", "versioned"]);
+}
+
+#[test]
+fn a_lock_protects_its_version_through_each_protocol() {
+    check_rules(&["held", "GOVERNANCE", "COMPLIANCE"]);
+}
+
+/// Tests some rows of the table in `objects_rules.py`. The audit log of one node names only 100 refusals in ten minutes.
+fn check_rules(states: &[&str]) {
     need_python!();
-    let node = Server::start_with_users("objects-rules");
+    let node = Server::start_with_users(&format!("objects-rules-{}", states[0]));
     add_keys(&node, ADMIN);
     for lacked in ["read", "write", "create", "drop", "alter", "authorize"] {
         let user = &format!("no-{lacked}");
@@ -74,5 +84,8 @@ fn each_effect_on_objects_needs_the_same_permissions_through_each_protocol() {
         }
     }
     let audit_log = node.data().join("audit/audit.jsonl");
-    assert_eq!(Program::run(&node, "objects_rules.py", &[PASSWORD, audit_log.to_str().unwrap()]), ["done"]);
+    assert_eq!(
+        Program::run(&node, "objects_rules.py", &[&[PASSWORD, audit_log.to_str().unwrap()], states].concat()),
+        ["done"]
+    );
 }

@@ -277,6 +277,11 @@ impl Executor<'_> {
             (prepared.statement().ok_or_else(|| undefined_statement(name))?, prepared.parameter_types());
         check_argument_count(name, arguments.len(), types.len())?;
         let values = self.evaluate_arguments(arguments, types)?;
+        for (value, listed) in values.iter().zip(prepared.declared_types.iter().flatten()) {
+            if let Some(listed) = listed {
+                self.check_type(value, self.state.schema.declared(listed.sql_type)?)?;
+            }
+        }
         let (program, types) = (
             Program::with_parameters(values.len()),
             Vec::from_iter(types.iter().copied().map(DeclaredType::from)),
