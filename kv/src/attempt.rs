@@ -81,6 +81,12 @@ impl Attempt {
         Attempt { metadata, ..Attempt::of_parts((RangeId::FIRST, decision), parts, |_| frees_memory) }
     }
 
+    /// Lets a node accept the decision although its disk is full.
+    pub(crate) fn despite_full_disk(mut self) -> Attempt {
+        self.decision.1.frees_memory = true;
+        self
+    }
+
     /// Creates an attempt from its parts. `frees_memory` gets the size of an entry.
     pub(crate) fn of_parts(
         (decider, own): (RangeId, Commit<'_>),

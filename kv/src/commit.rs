@@ -377,6 +377,15 @@ impl<'a> Committer<'a> {
             // The `Extend` entries add the data. Those that only delete are accepted although the disk is full.
             let frees_memory = is_large && changes.enqueued.is_empty();
             Attempt::preparing_all(map, commit, &large_ranges, metadata, frees_memory)
+        } else if self
+            .link
+            .node
+            .settings
+            .lock_fence
+            .is_some_and(|prefix| commit.writes.first().is_some_and(|(key, _)| key.starts_with(prefix)))
+        {
+            // Deletions need locks, and so the fence.
+            Attempt::new(map, commit, false, metadata_end).despite_full_disk()
         } else {
             Attempt::new(map, commit, changes.has_new_keys(), metadata_end)
         };

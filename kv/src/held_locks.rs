@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use crate::{
     error::KvError,
     group_link::{GroupLink, Patience},
+    lock_fence::{Fence, LockFences},
     lock_modes::{Conflicts, LockMode},
     lock_notes::{LockAnswer, LockNote, LockRequest},
     lock_report::{LockSource, ReportedLock},
@@ -43,6 +44,10 @@ struct State {
     awaited: Vec<ReportedLock>,
     requests: u64,
     bytes: usize,
+    /// The leader's timestamp at the first grant in the journal.
+    granted_at: u64,
+    /// See [`crate::KvTransaction::rely_on_locks`].
+    is_relied_on: bool,
 }
 
 impl State {
@@ -107,6 +112,20 @@ impl HeldLocks {
 
     pub(crate) fn holds(&self, key: &[u8], mode: LockMode) -> bool {
         self.state.lock().holds(key, mode)
+    }
+
+    pub(crate) fn rely_on(&self) {
+        self.state.lock().is_relied_on = true;
+    }
+
+    /// Returns the fence that the commit must pass, and the timestamp of the first grant. Returns `None` without locks.
+    pub(crate) fn fence(&self, is_written: impl Fn(&[u8]) -> bool) -> Option<(Fence, u64)> {
+        let state = self.state.lock();
+        let is_needed =
+            |(key, held): (&Arc<[u8]>, &Conflicts)| held.covers(LockMode::KeyShare) && !is_written(key);
+        let is_locker = state.is_relied_on && state.held.iter().any(is_needed);
+        (!state.held.is_empty())
+            .then_some((if is_locker { Fence::Lockers } else { Fence::Writers }, state.granted_at))
     }
 
     /// Called after a commit whose entry has released the locks.
@@ -204,20 +223,20 @@ impl Drop for UnfinishedRequest<'_> {
 ///
 /// `timeout` counts from the first answer that makes the request wait, so free locks never exceed it.
 async fn ask_until_granted(
-    link: &GroupLink,
+    link: &Arc<GroupLink>,
     request: &LockRequest<'_>,
     state: &Mutex<State>,
     timeout: Option<Duration>,
 ) -> Result<Vec<u64>, KvError> {
     let wakeup = Arc::new(Notify::new());
-    let (mut answer, mut leader_timestamp) = ask(link, request, &wakeup).await?;
+    let (mut answer, mut leader_timestamp) = ask_fenced(link, request, state, &wakeup).await?;
     if matches!(answer, LockAnswer::Waiting { .. }) {
         let _wait = IntendedWait::begin();
         let queue = async {
             while let LockAnswer::Waiting { behind } = answer {
                 state.lock().awaited = awaited_locks(request, behind);
                 pause(link, (request.transaction, behind), leader_timestamp, &wakeup).await;
-                (answer, leader_timestamp) = ask(link, request, &wakeup).await?;
+                (answer, leader_timestamp) = ask_fenced(link, request, state, &wakeup).await?;
             }
             Ok(())
         };
@@ -226,8 +245,8 @@ async fn ask_until_granted(
         limited.await.unwrap_or(Err(KvError::LockTimeout))?;
     }
     match (answer, leader_timestamp) {
-        (LockAnswer::Granted { refused }, None) => Ok(refused),
-        (LockAnswer::Granted { refused }, Some(timestamp)) => {
+        (LockAnswer::Granted { refused, .. }, None) => Ok(refused),
+        (LockAnswer::Granted { refused, .. }, Some(timestamp)) => {
             link.catch_up(timestamp).await.map(|()| refused)
         }
         (LockAnswer::Deadlock, _) => Err(KvError::Deadlock),
@@ -269,6 +288,34 @@ async fn pause(
     });
     if !has_committed {
         time::timeout(POLL_INTERVAL, wakeup.notified()).await;
+    }
+}
+
+/// Works like [`ask`], but returns a grant only if it has followed the fence of its generation.
+async fn ask_fenced(
+    link: &Arc<GroupLink>,
+    request: &LockRequest<'_>,
+    state: &Mutex<State>,
+    wakeup: &Arc<Notify>,
+) -> Result<(LockAnswer, Option<u64>), KvError> {
+    loop {
+        let fenced = link.node.locks.fenced();
+        let asked_at = link.node.latest();
+        let (answer, leader_timestamp) = ask(link, request, wakeup).await?;
+        match (&answer, LockFences::of(link)) {
+            (LockAnswer::Granted { generation: Some(generation), .. }, Some(fences))
+                if fenced != Some(*generation) =>
+            {
+                Box::pin(fences.enter(*generation)).await?;
+            }
+            _ => {
+                let mut state = state.lock();
+                if state.journal.is_empty() {
+                    state.granted_at = leader_timestamp.unwrap_or(asked_at);
+                }
+                return Ok((answer, leader_timestamp));
+            }
+        }
     }
 }
 

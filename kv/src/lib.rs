@@ -67,6 +67,7 @@ mod large_writes;
 mod leader;
 mod leader_tasks;
 mod local_node;
+mod lock_fence;
 mod lock_modes;
 mod lock_notes;
 mod lock_report;

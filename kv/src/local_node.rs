@@ -65,8 +65,9 @@ pub(crate) struct LocalNode {
 
 impl LocalNode {
     pub(crate) fn new(clock: Clock, entropy: Entropy, settings: Settings) -> LocalNode {
+        let process = entropy.id();
         LocalNode {
-            locks: Arc::new(NodeLocks::new(clock.clone())),
+            locks: Arc::new(NodeLocks::new(clock.clone(), process)),
             clock,
             settings,
             replica: Arc::new(Replica::new(RangeId::FIRST)),
@@ -80,7 +81,7 @@ impl LocalNode {
             metadata_changed_at: AtomicU64::new(0),
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
-            process: entropy.id(),
+            process,
             sessions: AtomicU64::new(0),
             entropy,
         }

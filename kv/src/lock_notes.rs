@@ -99,6 +99,8 @@ pub(crate) enum LockAnswer {
     /// The transaction has all locks, except those at the ascending positions `refused` of the request.
     Granted {
         refused: Vec<u64>,
+        /// See `lock_fence.rs`. `None` if the leader has never lost a lock, or has version 0.1.0.
+        generation: Option<u64>,
     },
     /// The transaction is queued. It should ask again when `behind` has ended.
     Waiting {
@@ -115,9 +117,10 @@ impl LockAnswer {
         let mut out = Encoder::with_capacity(32);
         out.u64(newest);
         match self {
-            LockAnswer::Granted { refused } => {
+            LockAnswer::Granted { refused, generation } => {
                 out.u8(1);
                 out.list(refused, |out, position| out.varint(*position));
+                generation.iter().for_each(|generation| out.u64(*generation));
             }
             LockAnswer::Waiting { behind } => {
                 out.u8(2);
@@ -134,7 +137,10 @@ impl LockAnswer {
         let reader = &mut Decoder::new(answer);
         let newest = reader.u64(WHAT)?;
         let answer = match reader.u8(WHAT)? {
-            1 => LockAnswer::Granted { refused: reader.list(WHAT, |reader| reader.varint(WHAT))? },
+            1 => LockAnswer::Granted {
+                refused: reader.list(WHAT, |reader| reader.varint(WHAT))?,
+                generation: reader.u64(WHAT).ok(),
+            },
             2 => LockAnswer::Waiting { behind: reader.u128(WHAT)? },
             3 => LockAnswer::Deadlock,
             4 => LockAnswer::Full,

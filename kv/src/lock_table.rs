@@ -83,9 +83,30 @@ pub(crate) struct LockTable {
     queues: BTreeMap<KeyHash, VecDeque<(TransactionId, LockMode)>>,
     owners: BTreeMap<TransactionId, Owner>,
     grants: usize,
+    /// See `lock_fence.rs`.
+    generation: Option<u64>,
+    /// Counts from a random number, so that no other table has the same generation.
+    next_generation: u64,
 }
 
 impl LockTable {
+    pub(crate) fn new(next_generation: u64) -> LockTable {
+        LockTable { next_generation, ..LockTable::default() }
+    }
+
+    /// Forgets all locks. `may_be_held` is `true` if transactions of other nodes may believe that they have some.
+    pub(crate) fn clear(&mut self, may_be_held: bool) {
+        *self = LockTable::new(self.next_generation);
+        if may_be_held {
+            self.begin_generation();
+        }
+    }
+
+    fn begin_generation(&mut self) {
+        self.generation = Some(self.next_generation);
+        self.next_generation = self.next_generation.wrapping_add(1);
+    }
+
     /// Takes the locks of `request` up to the first one for which it must wait.
     pub(crate) fn acquire(
         &mut self,
@@ -125,7 +146,7 @@ impl LockTable {
             }
         }
         self.cancel_wait(id);
-        LockAnswer::Granted { refused }
+        LockAnswer::Granted { refused, generation: self.generation }
     }
 
     fn holds(&self, key: KeyHash, id: TransactionId, mode: LockMode) -> bool {
@@ -343,6 +364,9 @@ impl LockTable {
     fn release_where(&mut self, has_ended: impl Fn(&Owner) -> bool) {
         let ended = self.owners.iter().filter(|(_, owner)| has_ended(owner));
         let ended: Vec<TransactionId> = ended.map(|(id, _)| *id).collect();
+        if ended.iter().any(|id| !self.owners[id].grants.is_empty()) {
+            self.begin_generation();
+        }
         ended.into_iter().for_each(|id| self.release(id, 0));
     }
 

@@ -454,7 +454,7 @@ impl StateMachine for KvMachine {
 
     fn on_role_change(&mut self, raft_role: RaftRole) {
         if self.is_first {
-            self.node.locks.set_leader(raft_role.is_leader());
+            self.node.locks.set_role(raft_role);
         }
         self.replica.set_leader(raft_role.is_leader());
     }

@@ -10,6 +10,7 @@ use std::{
     sync::Arc,
 };
 
+use api::RaftRole;
 use bytes::Bytes;
 use core_types::NodeId;
 use runtime::{
@@ -30,8 +31,10 @@ const MAX_UNRELEASED: usize = 4_096;
 
 #[derive(Default)]
 struct State {
-    is_leader: bool,
+    role: RaftRole,
     table: LockTable,
+    /// The last generation of locks that this node has seen in the fence.
+    fenced: Option<u64>,
     /// Transactions of this node that have requested locks.
     running: BTreeSet<TransactionId>,
     /// Transactions that have ended, but whose release the leader has not confirmed.
@@ -56,8 +59,9 @@ pub(crate) struct NodeLocks {
 }
 
 impl NodeLocks {
-    pub(crate) fn new(clock: Clock) -> NodeLocks {
-        NodeLocks { clock, state: Mutex::default(), pins: Arc::default() }
+    pub(crate) fn new(clock: Clock, process: u64) -> NodeLocks {
+        let state = Mutex::new(State { table: LockTable::new(process), ..State::default() });
+        NodeLocks { clock, state, pins: Arc::default() }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -65,15 +69,28 @@ impl NodeLocks {
     }
 
     pub(crate) fn is_leader(&self) -> bool {
-        self.state().is_leader
+        self.state().role.is_leader()
+    }
+
+    /// Returns whether this is the only node, whose transactions cannot lose their locks.
+    pub(crate) fn is_standalone(&self) -> bool {
+        self.state().role == RaftRole::Standalone
     }
 
     /// Called when the role of the replica changes. A new leader starts without locks.
-    pub(crate) fn set_leader(&self, is_leader: bool) {
+    pub(crate) fn set_role(&self, role: RaftRole) {
         let mut state = self.state();
-        if mem::replace(&mut state.is_leader, is_leader) != is_leader {
-            state.table = LockTable::default();
+        if mem::replace(&mut state.role, role).is_leader() != role.is_leader() {
+            state.table.clear(role != RaftRole::Standalone);
         }
+    }
+
+    pub(crate) fn fenced(&self) -> Option<u64> {
+        self.state().fenced
+    }
+
+    pub(crate) fn set_fenced(&self, generation: u64) {
+        self.state().fenced = Some(generation);
     }
 
     /// Called when the commit of `transaction` has become visible on this node.
@@ -112,7 +129,7 @@ impl NodeLocks {
     pub(crate) fn acquire_here(&self, request: &LockRequest<'_>, wakeup: &Arc<Notify>) -> Option<LockAnswer> {
         let (now, mut state) = (self.clock.time_since_boot(), self.state());
         state.running.insert(request.transaction);
-        state.is_leader.then(|| state.table.acquire(request, now, Requester::Local(wakeup)))
+        state.role.is_leader().then(|| state.table.acquire(request, now, Requester::Local(wakeup)))
     }
 
     /// Undoes the requests of `transaction` from the number `first` on. Returns `false` if another node
@@ -120,7 +137,7 @@ impl NodeLocks {
     pub(crate) fn release_here(&self, transaction: TransactionId, first: u64) -> bool {
         let mut state = self.state();
         state.table.release(transaction, first);
-        state.is_leader
+        state.role.is_leader()
     }
 
     /// Called when another node has answered a release, or has failed to.
@@ -147,7 +164,7 @@ impl NodeLocks {
         let (now, mut state) = (self.clock.time_since_boot(), self.state());
         let (running, ended) =
             (Vec::from_iter(state.running.iter().copied()), mem::take(&mut state.unreleased));
-        if state.is_leader {
+        if state.role.is_leader() {
             state.table.renew(&running, now);
             return None;
         }

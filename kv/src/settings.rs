@@ -11,6 +11,8 @@ pub struct Settings {
     pub part_keys: usize,
     /// Rules for further ranges. With `None`, the default, all keys stay in one range.
     pub splits: Option<SplitSettings>,
+    /// A prefix in the metadata that the store reserves for [`rely_on_locks`](crate::KvTransaction::rely_on_locks). Default `None`.
+    pub lock_fence: Option<&'static [u8]>,
     /// Bug to inject, for tests. Release builds ignore it.
     pub injected_bug: Option<InjectedKvBug>,
 }
@@ -22,6 +24,7 @@ impl Default for Settings {
             window_changes: 50_000,
             part_keys: 8_192,
             splits: None,
+            lock_fence: None,
             injected_bug: None,
         }
     }

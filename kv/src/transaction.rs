@@ -18,6 +18,7 @@ use crate::{
     footprint::{Footprint, validate},
     group_link::GroupLink,
     held_locks::HeldLocks,
+    lock_fence::LockFences,
     lock_modes::LockMode,
     private_keys::{PrivateChanges, is_private},
     read_set::ReadSet,
@@ -364,6 +365,24 @@ impl KvTransaction {
         self.lock_within(locks, wait, None).await
     }
 
+    /// Declares that the locks of rows protect more than these rows. The commit then fails with a conflict if such a lock may
+    /// have been lost, unless it writes all locked rows. This needs the setting [`lock_fence`](crate::Settings::lock_fence).
+    pub fn rely_on_locks(&self) {
+        self.locks.rely_on();
+    }
+
+    /// Lets the commit fail if it may have lost a lock on which it relies, or on which a later holder has relied.
+    async fn check_lock_fence(&mut self) -> Result<(), KvError> {
+        if let Some(fences) = LockFences::of(&self.fetcher.link)
+            && let Some((fence, granted_at)) =
+                self.locks.fence(|key| self.footprint.changes.get(key).is_some())
+        {
+            let [from, to] = fences.pass(fence, granted_at, self.snapshot).await?;
+            self.check_range(&from, &to);
+        }
+        Ok(())
+    }
+
     /// Works like [`KvTransaction::lock`], but limits the wait for other transactions to `timeout`.
     ///
     /// # Errors
@@ -458,6 +477,9 @@ impl KvTransaction {
     pub fn commit(mut self) -> BoxFuture<'static, Result<(), KvError>> {
         Box::pin(async move {
             if self.has_changes() || self.footprint.request.is_some() {
+                if !self.fetcher.link.node.locks.is_standalone() {
+                    Box::pin(self.check_lock_fence()).await?;
+                }
                 let (link, footprint) = (&self.fetcher.link, &self.footprint);
                 if Committer::new(link, self.id, footprint, self.validated_at).commit().await? {
                     self.locks.on_commit();

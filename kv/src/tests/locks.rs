@@ -239,6 +239,46 @@ async fn a_new_leader_starts_without_locks() {
 }
 
 #[tokio::test]
+async fn a_transaction_cannot_commit_after_it_has_lost_a_lock_on_which_it_relies() {
+    let losses: [fn(&TestCluster); 3] = [
+        |cluster| cluster.group().elect(1),
+        |cluster| cluster.group().nodes[0].machine.on_node_lost(core_types::NodeId(2)),
+        |cluster| {
+            cluster.clock.advance(Duration::from_secs(6));
+            cluster.client(0).link.renew_locks();
+        },
+    ];
+    for (lose, refreshes) in losses.into_iter().flat_map(|lose| [(lose, false), (lose, true)]) {
+        let cluster = TestCluster::with(crate::Settings { lock_fence: Some(b"!"), ..Default::default() }, 1);
+        let relying = async |node, locked, written| {
+            let mut transaction = holder(&cluster, node, locked, Update).await;
+            transaction.rely_on_locks();
+            set(&mut transaction, written, "1");
+            transaction
+        };
+        let commit = async |mut transaction: KvTransaction| {
+            if refreshes {
+                transaction.barrier().await?;
+                transaction.refresh().await?;
+            }
+            transaction.commit().await
+        };
+        let locker = relying(2, "a", "entry of a").await;
+        let writer = relying(2, "b", "b").await;
+        let worker = relying(2, "job", "job").await;
+        lose(&cluster);
+        let next_writer = relying(1, "a", "a").await;
+        let next_locker = relying(0, "b", "entry of b").await;
+        // A writer of all its locked rows may commit until a later holder has only locked a row.
+        assert_eq!(commit(worker).await, Ok(()));
+        assert_eq!(commit(locker).await, Err(KvError::Conflict));
+        assert_eq!(commit(next_locker).await, Ok(()));
+        assert_eq!(commit(writer).await, Err(KvError::Conflict));
+        assert_eq!(commit(next_writer).await, Ok(()));
+    }
+}
+
+#[tokio::test]
 async fn a_lock_beyond_the_limits_is_refused() {
     let cluster = TestCluster::new();
     let mut holders = Vec::new();

@@ -13,7 +13,7 @@ use crate::{
     activity::Activity,
     advisory::AdvisoryLocks,
     exported_snapshots::ExportedSnapshots,
-    keys::{DEFINITIONS_END, STORAGES},
+    keys::{DEFINITIONS_END, LOCK_FENCE, STORAGES},
     notifications::Listeners,
     privileges::resource,
     schema::DatabaseSchema,
@@ -112,7 +112,12 @@ impl SqlEngine {
             lowest_split: STORAGES.into(),
             metadata_end: DEFINITIONS_END.into(),
         });
-        let kv_settings = kv::Settings { history_ms: settings.history_ms, splits, ..kv::Settings::default() };
+        let kv_settings = kv::Settings {
+            history_ms: settings.history_ms,
+            splits,
+            lock_fence: Some(LOCK_FENCE),
+            ..kv::Settings::default()
+        };
         let store = KvStore::new(clock.clone(), entropy.clone(), kv_settings);
         SqlEngine {
             activity: Arc::new(Activity::new(store.clone(), sql_time(clock.wall_micros()))),

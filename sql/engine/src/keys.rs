@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! 0 name                               a database
+//! 1 0 ..                               the fences of lost locks
 //! 1 database                           the version of its schema
 //! 1 database OID                       the definition of a namespace, table, sequence, type or function
 //! 3 key of a definition, transaction   never has a value; deleted by a transaction that begins to use the definition
@@ -32,6 +33,8 @@ use crate::schema::{StorageId, is_temporary};
 /// Prefix of the keys of all databases.
 pub(crate) const DATABASES: [u8; 1] = [0];
 const SCHEMA: u8 = 1;
+/// See [`kv::Settings::lock_fence`]. No database has the OID 0.
+pub(crate) const LOCK_FENCE: &[u8] = &[SCHEMA, 0, 0, 0, 0];
 const USE: u8 = 3;
 pub(crate) const NEXT_DATABASE_OID: [u8; 1] = [4];
 

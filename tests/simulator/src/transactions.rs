@@ -152,6 +152,7 @@ impl<N: SimulatedNode> Simulation<N> {
             history_ms: self.plan.history_ms,
             window_changes: self.plan.window_changes,
             part_keys: self.plan.part_keys,
+            lock_fence: None,
             splits: self.plan.split_settings(),
             injected_bug: self.bug.and_then(Bug::as_injected_kv_bug),
         };

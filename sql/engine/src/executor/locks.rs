@@ -161,6 +161,7 @@ impl Executor<'_> {
                 return Ok(false);
             }
         }
+        self.transaction().rely_on_locks();
         for RowLock { target, mode, wait } in locks {
             let key = frame.row_key(target).to_vec();
             let check = if *mode == LockMode::KeyShare { ReadCheck::NotDeleted } else { ReadCheck::Key };

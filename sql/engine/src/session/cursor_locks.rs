@@ -52,6 +52,7 @@ impl SqlSession {
         let wanted = Vec::from_iter(keys().zip(locks.modes.iter().copied()));
         let before = self.transaction()?.savepoint();
         let unchanged = Vec::from_iter(keys().map(|key| (key, LockMode::Share)));
+        self.transaction()?.rely_on_locks();
         let is_taken = self.lock(&wanted, false).await?.is_empty()
             && match locks.declared.validate_locked(&unchanged).await {
                 Err(KvError::Conflict) => false,

@@ -133,6 +133,19 @@ fn every_statement_needs_a_login_and_a_permission() {
     assert_eq!(program.finish().last().unwrap(), "done");
 }
 
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn a_row_lock_never_has_two_holders_that_commit() {
+    need_python!();
+    let cluster = Cluster::start("postgresql-lost-locks", &["a", "b", "c"]);
+    let mut program = Program::start(&cluster.nodes[0], "postgresql_lost_locks.py", &[]);
+    program.expect("move", LIMIT);
+    let (has_moved, output) = tool(&["move-leaders"], cluster.nodes[cluster.leader("sql")].http());
+    assert!(has_moved, "{output}");
+    program.tell("moved");
+    assert_eq!(program.finish().last().unwrap(), "done");
+}
+
 /// Waits until `transfer.py` has made further transfers, and has checked all balances after them.
 fn expect_transfers(program: &mut Program) {
     while !program.is_silent_for(Duration::ZERO) {}
