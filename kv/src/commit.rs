@@ -371,20 +371,16 @@ impl<'a> Committer<'a> {
         }
         let metadata_end = self.link.node.settings.metadata_end();
         let large_ranges = if is_large { self.footprint.ranges(map, self.checked_at) } else { Vec::new() };
+        let writes_under = |prefix| commit.writes.first().is_some_and(|(key, _)| key.starts_with(prefix));
+        let raises_fence = self.link.node.settings.lock_fence.is_some_and(writes_under);
         let attempt = if self.prepares_all() {
             let metadata =
                 MetadataUse::of_writes(changes.writes.values.keys().next().map(|key| &**key), metadata_end);
             // The `Extend` entries add the data. Those that only delete are accepted although the disk is full.
             let frees_memory = is_large && changes.enqueued.is_empty();
             Attempt::preparing_all(map, commit, &large_ranges, metadata, frees_memory)
-        } else if self
-            .link
-            .node
-            .settings
-            .lock_fence
-            .is_some_and(|prefix| commit.writes.first().is_some_and(|(key, _)| key.starts_with(prefix)))
-        {
-            // Deletions need locks, and so the fence.
+        } else if raises_fence {
+            // A deletion that frees the disk needs locks, and gets them only after this commit.
             Attempt::new(map, commit, false, metadata_end).despite_full_disk()
         } else {
             Attempt::new(map, commit, changes.has_new_keys(), metadata_end)

@@ -291,7 +291,7 @@ async fn pause(
     }
 }
 
-/// Works like [`ask`], but returns a grant only if it has followed the fence of its generation.
+/// Works like [`ask`], but after a grant of a new generation, raises the fence and asks again.
 async fn ask_fenced(
     link: &Arc<GroupLink>,
     request: &LockRequest<'_>,

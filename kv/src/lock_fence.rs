@@ -23,7 +23,7 @@ use crate::{
 pub(crate) enum Fence {
     /// Stops the holders that rely on the lock of a row which they do not write. It rises before anyone uses a later lock.
     Lockers = 0,
-    /// Stops all other holders. It follows the first fence before a locker commits, which leaves no change to conflict with.
+    /// Stops all other holders. A locker raises it before its commit, because an unchanged row causes them no conflict.
     Writers = 1,
 }
 

@@ -317,7 +317,7 @@ impl KvTransaction {
         self.locks.release_from(since.locks);
     }
 
-    /// Returns whether the transaction has taken a lock that makes this one unnecessary, or nobody else can change the key.
+    /// Returns whether the transaction holds `key` in `mode` or a stronger one. A key that nobody else can change counts as held.
     pub fn holds(&self, key: &[u8], mode: LockMode) -> bool {
         self.locks.holds(key, mode) || !self.is_shared(key)
     }

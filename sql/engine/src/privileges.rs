@@ -24,14 +24,15 @@ use crate::{
     schema::{Database, DatabaseSchema},
 };
 
-/// Says how the running code was reached.
+/// Says what has started the running code.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum WorkKind {
-    /// The client has called it, or has named its table.
+    /// The client has called the code, or has named the table to which the code belongs.
     Explicit,
-    /// The definition of one of the client's tables has caused it.
+    /// A foreign key, an index or a refresh of the client's own table has started the code.
     Implicit,
-    /// A definition has caused it, and another user owns that definition or the code. It must not change roles, definitions or the session.
+    /// Works like `Implicit`, but another user owns the table or the code.
+    /// The code must not change roles, definitions or the session.
     Restricted,
 }
 
@@ -39,7 +40,7 @@ enum WorkKind {
 #[derive(Clone)]
 pub(crate) struct SchemaUpdate {
     pub(crate) old: Arc<DatabaseSchema>,
-    /// It has the transaction's own changes, but no temporary objects.
+    /// The newest schema. It has the transaction's own changes, but no temporary objects.
     pub(crate) current: Arc<DatabaseSchema>,
 }
 

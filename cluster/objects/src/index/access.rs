@@ -3,7 +3,7 @@
 //! | change | permissions |
 //! |---|---|
 //! | create, delete or configure a bucket | `Create`, `Drop` or `Alter` on the bucket |
-//! | write, delete or describe an object | `Write` |
+//! | write or delete an object, or change its metadata | `Write` |
 //! | move an object | also `Read` on its source |
 //! | remove a version by its id | also `Drop` |
 //! | set a retention or a legal hold | `Alter` |

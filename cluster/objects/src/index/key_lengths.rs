@@ -8,10 +8,10 @@ use api::{FileFault, FilePath, ObjectName};
 use super::transaction::{IndexResult, IndexTransaction, decode};
 use crate::records::{self, Bucket, NAME_AT};
 
-/// Bound of a directory that has stored none, in bytes. S3 and GCS create no longer keys.
+/// Bound of a directory that has stored none, in bytes. This is the maximum for new objects of S3 and GCS.
 const USUAL_BYTES: usize = 1_024;
 
-/// Maximum number of records that a rename reads if the bound of its directory is too high to allow it.
+/// Maximum number of records that a rename reads to find the longest key below its directory.
 const MEASURED_RECORDS: usize = 20_000;
 
 /// Returns the length of `/BUCKET/KEY`, in bytes.
@@ -33,7 +33,7 @@ pub(super) fn admit_moved(
 ) -> IndexResult<()> {
     let room = |name| FilePath::MAX_BYTES.saturating_sub(path_bytes(name));
     let bound = transaction.get_checked(&records::key_bound(directory))?.unwrap_or(USUAL_BYTES);
-    // The keys had room before. So a rename that makes them no longer always succeeds.
+    // The keys had room at the old path, so a rename to a path of at most that length succeeds.
     let mut below = room(from).min(1 + bound);
     if below > room(to) {
         below = measure(transaction, directory)?.unwrap_or(below);

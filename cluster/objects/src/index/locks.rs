@@ -11,7 +11,7 @@ pub(super) fn of_new_version(
     name: &ObjectName,
     asked: VersionLock,
 ) -> Result<VersionLock, ObjectError> {
-    // Protections can fill a disk for years.
+    // A lock needs more than `Write`, because it can keep a disk full for years.
     if !asked.is_unset() {
         transaction.caller.allow(Permission::Alter, name)?;
     }

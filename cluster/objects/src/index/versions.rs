@@ -220,7 +220,7 @@ fn add(
     Ok(entry.newest.version)
 }
 
-/// Deletes an object or a version. A refusal is the inner error, and changes nothing.
+/// Deletes an object or a version. Returns a missing grant, a false condition or a lock as the inner error, without any change.
 pub(crate) fn delete(
     transaction: &mut IndexTransaction,
     bucket: &Bucket,

@@ -26,7 +26,7 @@ pub(crate) fn estimated_memory(text_bytes: usize) -> usize {
 pub(crate) struct CachedPlan {
     pub(crate) plan: Arc<Plan>,
     pub(crate) assumptions: Assumptions,
-    /// The versions of the snapshot's schema and of a newer one, the generation of the statistics, and the session's switches.
+    /// Identifies what the plan depends on: the snapshot's schema, any newer schema, the statistics and the planner's settings.
     versions: (u64, Option<u64>, u64, Switches),
     /// The time since boot at which the plan was made.
     made_at: Duration,

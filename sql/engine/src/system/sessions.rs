@@ -10,7 +10,10 @@ use super::{
     roles::VisibleRoles,
     session_state::SessionState,
 };
-use crate::keys::{LockTarget, lock_target};
+use crate::{
+    activity::SessionActivity,
+    keys::{LockTarget, lock_target},
+};
 
 /// Returns the kind of a lock in `pg_locks`. Whoever waits for a row waits for the end of a transaction.
 fn lock_type(lock: &ReportedLock) -> &'static str {
@@ -19,6 +22,11 @@ fn lock_type(lock: &ReportedLock) -> &'static str {
         LockTarget::Advisory { .. } => "advisory",
         LockTarget::Other => "transactionid",
     }
+}
+
+/// Returns whether the client may see the statements of a session, and end it.
+fn is_own(state: &SessionState, session: &SessionActivity) -> bool {
+    state.rights.owns_session(session.login.as_deref(), session.database.oid == state.schema.database.oid)
 }
 
 pub(super) fn pg_stat_activity(state: &SessionState, rows: &mut Rows) {
@@ -31,10 +39,7 @@ pub(super) fn pg_stat_activity(state: &SessionState, rows: &mut Rows) {
         row.set("pid", session.process_id)
             .set("datid", session.database.oid)
             .set("datname", session.database.name.as_str());
-        if !state
-            .rights
-            .owns_session(session.login.as_deref(), session.database.oid == state.schema.database.oid)
-        {
+        if !is_own(state, &session) {
             row.set("query", "<insufficient privilege>");
             continue;
         }
@@ -125,8 +130,7 @@ pub(super) fn signal(state: &SessionState, process_id: i64, terminates: bool) ->
     let Some(session) = sessions.find(|session| i64::from(session.process_id) == process_id) else {
         return Ok(false.into());
     };
-    if !state.rights.owns_session(session.login.as_deref(), session.database.oid == state.schema.database.oid)
-    {
+    if !is_own(state, &session) {
         return Err(state.rights.refused_role(
             &session.user,
             "must be a superuser or the same user to end a session or its statement",

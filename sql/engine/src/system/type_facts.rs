@@ -1,13 +1,11 @@
 //! The facts about types that only the catalog shows: storage, operator classes and I/O functions.
 
-use sql_functions::Collation;
 use std::{collections::BTreeSet, sync::LazyLock};
 
-use sql_functions::{extension_of_function, function_names, parameter_lists};
+use sql_functions::{Collation, extension_of_function, function_names, parameter_lists};
 use sql_types::{BaseType, SqlType};
 
 use crate::schema::FIRST_USER_OID;
-
 use crate::{
     operator_classes::find_class,
     schema::{Column, Index},
