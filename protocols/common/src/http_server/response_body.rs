@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::{Buf, Bytes};
-use core_types::{Error, MemoryPool, MemoryReservation};
+use core_types::{Error, MemoryPool};
 use futures_util::{StreamExt, stream::BoxStream};
 use http::HeaderMap;
 use hyper::body::{Body, Frame, SizeHint};
@@ -16,7 +16,7 @@ use super::{
     BoxFuture, Upgrade,
     memory::{RequestMemory, ResponseChunk},
 };
-use crate::grpc::Responses;
+use crate::{grpc::Responses, keep_reserved};
 
 /// Maximum number of parts that are produced before the client has accepted earlier ones.
 const QUEUED_PARTS: usize = 4;
@@ -48,18 +48,6 @@ struct PartStream {
     producer: Option<BoxFuture<HeaderMap>>,
 }
 
-/// Bytes that count in a pool until they are dropped.
-struct CountedBytes {
-    bytes: Bytes,
-    _memory: MemoryReservation,
-}
-
-impl AsRef<[u8]> for CountedBytes {
-    fn as_ref(&self) -> &[u8] {
-        &self.bytes
-    }
-}
-
 impl ResponseBody {
     /// Creates a body without content.
     pub fn empty() -> ResponseBody {
@@ -76,8 +64,8 @@ impl ResponseBody {
     /// no responses gets no memory for further ones.
     pub fn count_in(&mut self, pool: impl FnOnce() -> MemoryPool) {
         if let Some(bytes) = self.whole.take_if(|bytes| bytes.len() > SMALL_BYTES) {
-            self.whole =
-                Some(Bytes::from_owner(CountedBytes { _memory: pool().reserve(bytes.len()), bytes }));
+            let memory = pool().reserve(bytes.len());
+            self.whole = Some(keep_reserved(bytes, memory));
         }
     }
 
