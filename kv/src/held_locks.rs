@@ -32,7 +32,7 @@ pub(crate) struct HeldLocks {
     transaction: TransactionId,
     /// Has a mutex, so that a statement can take locks while its scans borrow the transaction.
     state: Arc<Mutex<State>>,
-    is_committed: bool,
+    needs_release: bool,
 }
 
 #[derive(Default)]
@@ -94,7 +94,7 @@ impl LockSource for Mutex<State> {
 
 impl HeldLocks {
     pub(crate) fn new(link: Arc<GroupLink>, transaction: TransactionId) -> HeldLocks {
-        HeldLocks { link, transaction, state: Arc::default(), is_committed: false }
+        HeldLocks { link, transaction, state: Arc::default(), needs_release: true }
     }
 
     /// Returns the number of the next request, for [`HeldLocks::release_from`].
@@ -128,9 +128,9 @@ impl HeldLocks {
             .then_some((if is_locker { Fence::Lockers } else { Fence::Writers }, state.granted_at))
     }
 
-    /// Called after a commit whose entry has released the locks.
-    pub(crate) fn on_commit(&mut self) {
-        self.is_committed = true;
+    /// Leaves the release to the entry of the commit. If that does not release the locks, they expire.
+    pub(crate) fn skip_release(&mut self) {
+        self.needs_release = false;
     }
 
     /// Takes the locks that are not held yet. Without `waits`, skips the locks that are not free and returns
@@ -198,7 +198,7 @@ impl Drop for HeldLocks {
         if self.position() > 0 {
             self.link.node.locks.forget(self.transaction);
             self.link.node.lock_report.remove(self.transaction);
-            if !self.is_committed {
+            if self.needs_release {
                 self.link.release_locks(self.transaction, 0);
             }
         }

@@ -472,6 +472,8 @@ impl KvTransaction {
 
     /// Commits the transaction and releases its locks. A transaction without changes always succeeds.
     ///
+    /// Dropping the future releases the locks at once, although the commit may still take effect.
+    ///
     /// # Errors
     /// After every error except `OutcomeUnknown`, the transaction has had no effect and never will.
     pub fn commit(mut self) -> BoxFuture<'static, Result<(), KvError>> {
@@ -481,9 +483,12 @@ impl KvTransaction {
                     Box::pin(self.check_lock_fence()).await?;
                 }
                 let (link, footprint) = (&self.fetcher.link, &self.footprint);
-                if Committer::new(link, self.id, footprint, self.validated_at).commit().await? {
-                    self.locks.on_commit();
+                let has_released = Committer::new(link, self.id, footprint, self.validated_at).commit().await;
+                // A commit with an unknown outcome may still arrive. The expiry of its locks raises the fence against it.
+                if matches!(has_released, Ok(true) | Err(KvError::OutcomeUnknown(_))) {
+                    self.locks.skip_release();
                 }
+                has_released?;
             }
             if self.footprint.changes.position() > MAX_FREED_CHANGES {
                 let (store, footprint) = (self.fetcher.link.node.replica.store(), self.footprint);

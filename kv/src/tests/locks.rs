@@ -5,7 +5,7 @@ use std::{pin::pin, task::Poll, time::Duration};
 use api::ReadTier;
 use runtime::Entropy;
 
-use super::cluster::{NODES, TestCluster, contents, poll, set};
+use super::cluster::{Fault, NODES, TestCluster, contents, poll, set};
 use crate::{
     KvError, KvTransaction,
     LockMode::{self, KeyShare, NoKeyUpdate, Share, Update},
@@ -24,6 +24,10 @@ async fn holder(cluster: &TestCluster, node: usize, key: &str, mode: LockMode) -
 
 async fn is_free(cluster: &TestCluster, key: &str, mode: LockMode) -> bool {
     cluster.begin(0).await.lock(&[(key.into(), mode)], false).await.unwrap().is_empty()
+}
+
+fn cluster_with_fence() -> TestCluster {
+    TestCluster::with(crate::Settings { lock_fence: Some(b"!"), ..Default::default() }, 1)
 }
 
 fn table_bytes(cluster: &TestCluster) -> usize {
@@ -249,7 +253,7 @@ async fn a_transaction_cannot_commit_after_it_has_lost_a_lock_on_which_it_relies
         },
     ];
     for (lose, refreshes) in losses.into_iter().flat_map(|lose| [(lose, false), (lose, true)]) {
-        let cluster = TestCluster::with(crate::Settings { lock_fence: Some(b"!"), ..Default::default() }, 1);
+        let cluster = cluster_with_fence();
         let relying = async |node, locked, written| {
             let mut transaction = holder(&cluster, node, locked, Update).await;
             transaction.rely_on_locks();
@@ -276,6 +280,37 @@ async fn a_transaction_cannot_commit_after_it_has_lost_a_lock_on_which_it_relies
         assert_eq!(commit(writer).await, Err(KvError::Conflict));
         assert_eq!(commit(next_writer).await, Ok(()));
     }
+}
+
+#[tokio::test]
+async fn a_commit_with_an_unknown_outcome_cannot_arrive_after_the_next_holder_has_read() {
+    let cluster = cluster_with_fence();
+    let mut first = holder(&cluster, 1, "a", Update).await;
+    first.rely_on_locks();
+    set(&mut first, "entry of a", "1");
+    // The first proposal raises the fence of writers.
+    cluster.group().faults = [Fault::None, Fault::Late, Fault::Refused, Fault::Refused].into();
+    let mut commit = first.commit();
+    assert!(poll(commit.as_mut()).is_pending());
+    cluster.clock.advance(Duration::from_secs(10));
+    assert!(matches!(commit.await, Err(KvError::OutcomeUnknown(_))));
+    cluster.client(0).link.renew_locks();
+    let mut next = holder(&cluster, 2, "a", Update).await;
+    next.refresh().await.unwrap();
+    // The late entry follows the next one.
+    cluster.write(&[("b", "1")]).await;
+    let entry = |transaction: KvTransaction| transaction.get(b"entry of a", ReadTier::Disk);
+    assert_eq!(entry(next), entry(cluster.begin(0).await));
+}
+
+#[tokio::test]
+async fn a_full_disk_refuses_no_entry_of_a_deletion_that_raises_both_fences() {
+    let cluster = cluster_with_fence();
+    let mut transaction = holder(&cluster, 1, "a", Update).await;
+    transaction.rely_on_locks();
+    transaction.delete(b"entry of a".to_vec()).unwrap();
+    transaction.commit().await.unwrap();
+    assert_eq!(Vec::from_iter(cluster.group().log.iter().map(|proposal| proposal.frees_memory)), [true; 3]);
 }
 
 #[tokio::test]

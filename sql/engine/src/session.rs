@@ -29,6 +29,7 @@ mod result_reads;
 mod retry;
 mod roles;
 mod run;
+mod running_commit;
 mod schemas;
 mod snapshots;
 mod streams;

@@ -16,6 +16,8 @@ pub(crate) struct TestEngine {
     pub(crate) store: Store,
     #[cfg(test)]
     pub(crate) stored: MemoryState,
+    #[cfg(test)]
+    pub(crate) group: std::sync::Arc<TestGroup>,
 }
 
 impl TestEngine {
@@ -26,8 +28,11 @@ impl TestEngine {
     pub(crate) fn on(disk: Disk, settings: Settings) -> TestEngine {
         let engine = SqlEngine::new(Clock::real(), Entropy::seeded(1), disk, settings);
         let stored = MemoryState::default();
+        let group = TestGroup::new(engine.state_machine(), stored.same());
         TestEngine {
-            store: store_with(TestGroup::new(engine.state_machine(), stored.same())),
+            #[cfg(test)]
+            group: group.clone(),
+            store: store_with(group),
             engine,
             #[cfg(test)]
             stored,

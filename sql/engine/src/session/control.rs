@@ -14,12 +14,12 @@ use super::{
     SqlSession, StatementOutcome, TransactionStatus,
     constraints::DeferredChecks,
     notifications::{Channels, SentNotifications},
+    running_commit::RunningCommit,
     streams::Stream,
 };
 use crate::{
     constraint_modes::ConstraintModes,
     executor::WriterState,
-    interruption::sql_error,
     kept_cursors::KeptCursors,
     schema_store::has_changed_schema,
     variables::{Isolation, Variables},
@@ -222,16 +222,19 @@ impl SqlSession {
             Some(OpenTransaction { transaction, mut writer, .. }) => {
                 let (summaries, changes) =
                     (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
-                let result =
-                    match (writer.etcd_reads.get_mut().0.conditions.is_empty(), prepared.ok().flatten()) {
-                        (true, None) => transaction.commit().await.map(|()| None).map_err(sql_error),
-                        (true, Some(fields)) => {
-                            Box::pin(transaction.commit_timed(fields)).await.map(Some).map_err(sql_error)
-                        }
-                        (false, _) => {
-                            Box::pin(self.commit_with_etcd(transaction, &mut writer)).await.map(|()| None)
-                        }
-                    };
+                let has_read_etcd = !writer.etcd_reads.get_mut().0.conditions.is_empty();
+                let result = match prepared.ok().flatten() {
+                    _ if has_read_etcd => {
+                        Box::pin(self.commit_with_etcd(transaction, writer)).await.map(|()| None)
+                    }
+                    Some(fields) => {
+                        let commit = Box::pin(transaction.commit_timed(fields));
+                        RunningCommit::new(commit, &self.services, writer).await.map(Some)
+                    }
+                    None => {
+                        RunningCommit::new(transaction.commit(), &self.services, writer).await.map(|()| None)
+                    }
+                };
                 result.inspect(|_| {
                     self.services.statistics.add_commit(&self.state.schema.database, summaries, changes)
                 })

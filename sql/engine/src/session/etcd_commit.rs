@@ -6,7 +6,7 @@ use core_types::{ErrorKind, ReadTier};
 use kv::KvTransaction;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::SqlSession;
+use super::{SqlSession, running_commit::RunningCommit};
 use crate::{
     etcd_table::{STORAGE, write_of},
     executor::WriterState,
@@ -23,7 +23,7 @@ impl SqlSession {
     pub(super) async fn commit_with_etcd(
         &mut self,
         mut transaction: KvTransaction,
-        writer: &mut WriterState,
+        mut writer: WriterState,
     ) -> SqlResult<()> {
         let (from, to) = prefix_range(storage_prefix(STORAGE));
         let changes = transaction.scan(&from, &to, ReadTier::Memory).map_err(sql_error)?.take(MAX_WRITES);
@@ -47,7 +47,8 @@ impl SqlSession {
         })?;
         transaction.drop_prefix(from);
         self.has_committed_changes = true;
-        transaction.commit_if(request).await.map_err(sql_error).map_err(|error| match error.code {
+        let commit = Box::pin(transaction.commit_if(request));
+        RunningCommit::new(commit, &self.services, writer).await.map_err(|error| match error.code {
             SqlState::SERIALIZATION_FAILURE => {
                 error.with_detail("A row has changed, or a key of etcd that the transaction has read.")
             }

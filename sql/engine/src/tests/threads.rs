@@ -89,3 +89,17 @@ async fn a_waiting_statement_takes_no_thread_and_a_dropped_one_frees_its_locks()
     endless.abort();
     assert_eq!(answer(waiting).await, "UPDATE 1");
 }
+
+#[tokio::test]
+async fn a_session_that_ends_in_its_commit_keeps_its_locks_until_the_outcome_is_known() {
+    let engine = engine_with_one_thread();
+    let mut holder = engine.session().await;
+    let mut next = engine.session().await;
+    run(&mut holder, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
+    run(&mut holder, "BEGIN; SELECT FROM t FOR UPDATE; INSERT INTO t VALUES (2)").await;
+    engine.group.hold();
+    assert_eq!(timeout(PAUSE, async move { ask(&mut holder, "COMMIT").await }).await, None);
+    assert_eq!(ask(&mut next, "SELECT FROM t FOR UPDATE NOWAIT").await, "55P03");
+    engine.group.release();
+    assert_eq!(ask(&mut next, "SELECT count(*) FROM (SELECT FROM t FOR UPDATE) locked").await, "2");
+}
