@@ -66,7 +66,7 @@ pub struct BatchOptions {
 impl BatchOptions {
     /// Returns the scenario of `seed`.
     pub fn scenario(&self, seed: u64) -> Scenario {
-        let scenario = Scenario::of(seed, self.nodes);
+        let scenario = Scenario { draws_tickets: !seed.is_multiple_of(3), ..Scenario::of(seed, self.nodes) };
         let scenario = match self.has_transactions {
             true if seed % 2 == 1 => scenario.with_ranges(),
             true if seed % OUTBOX_EVERY == OUTBOX_EVERY - 1 => scenario.with_outbox(),

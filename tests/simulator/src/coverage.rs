@@ -91,6 +91,7 @@ probes! {
     TableLoaded = "a transaction created a table that does not fit into one log record",
     UnknownCommitTookEffect = "a commit with unknown outcome took effect",
     CommittedAfterSnapshot = "a transaction committed on a node that had received a Raft snapshot",
+    TicketDrawn = "a transaction that relies on a row lock committed",
     RecordsDelivered = "a partition got the records of a transaction",
     UnknownCommitDelivered = "a partition got the records of a commit with unknown outcome",
     CommittedInSeveralRanges = "a transaction committed changes in several ranges",

@@ -62,6 +62,7 @@ bugs! {
     ProducersNotFetched = "a follower of a partition fetches batches without the state of their producers",
     MoveFinishedEarly = "the former nodes of a partition delete it before the new ones are members",
     LocksTrusted = "replicas do not check the keys that a transaction writes, as if locks were never lost",
+    FenceMissing = "a transaction commits although it has lost a row lock on which it relies",
     WindowLost = "a replica has an empty conflict window after a restart or a Raft snapshot",
     OutcomeForgotten = "a commit whose answer was lost is reported as failed, although it took effect",
     MarkedAfterTimestamp = "readers do not wait for a commit that is getting its timestamp",
@@ -199,7 +200,7 @@ impl Bug {
             Bug::MoveFinishedEarly => (5, &[Members]),
             Bug::EpochKept | Bug::MemberNotFenced | Bug::AcknowledgementLost => (1, &[]),
             Bug::MarkerSkipped => (3, &[Isolate, Kill]),
-            Bug::LocksTrusted => (3, &[Transfer]),
+            Bug::LocksTrusted | Bug::FenceMissing => (3, &[Transfer]),
             Bug::WindowLost => (3, &[Kill, PowerCut]),
             Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
             Bug::MarkedAfterTimestamp => (3, &[Reorder, Transfer]),
@@ -235,6 +236,7 @@ impl Bug {
             let busy =
                 Scenario { faults, limits, clients: 8, think_us: 5_000, window_changes: 1_000, ..random };
             return match self {
+                Bug::FenceMissing => Scenario { draws_tickets: true, clients: 1, ..busy.with_transactions() },
                 _ if self.is_about_ranges() => self.with_ranges(busy.with_outbox()),
                 _ if self.as_injected_kv_bug().is_some() => busy.with_transactions(),
                 _ => busy.with_outbox(),
@@ -323,7 +325,9 @@ impl Bug {
 
     /// Returns true if only clients with transactions can notice the bug.
     pub fn is_about_transactions(self) -> bool {
-        self.as_injected_kv_bug().is_some() || self.as_injected_outbox_bug().is_some()
+        self == Bug::FenceMissing
+            || self.as_injected_kv_bug().is_some()
+            || self.as_injected_outbox_bug().is_some()
     }
 
     /// Returns true if only transactions in several ranges can notice the bug.
@@ -384,7 +388,7 @@ impl Bug {
             Bug::ManifestChangeIgnored => InjectedBug::ManifestChangeIgnored,
             Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
-            Bug::IntentsNotLocked | Bug::PendingIgnored => return None,
+            Bug::IntentsNotLocked | Bug::PendingIgnored | Bug::FenceMissing => return None,
             Bug::EpochKept | Bug::MarkerSkipped | Bug::MemberNotFenced | Bug::AcknowledgementLost => {
                 return None;
             }

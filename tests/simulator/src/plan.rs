@@ -235,6 +235,8 @@ pub struct Scenario {
     pub part_keys: usize,
     /// True if a group outside the ranges decides some transactions, as etcd does. It needs `splits`.
     pub has_deciding_group: bool,
+    /// True if some transactions rely on a row lock, and the store has a fence for lost locks.
+    pub draws_tickets: bool,
     /// The keys at which clients ask for splits, ascending.
     pub splits: Vec<Vec<u8>>,
     /// Maximum time that a client waits before it asks for its next split.
@@ -298,6 +300,7 @@ impl Scenario {
             window_changes: pick(&[2, 20, 1_000]) as usize,
             part_keys: usize::MAX,
             has_deciding_group: false,
+            draws_tickets: false,
             splits: Vec::new(),
             split_pause_us: 3_000_000,
             range_bytes: u64::MAX,
@@ -519,6 +522,9 @@ impl fmt::Display for Scenario {
             }
             if self.has_deciding_group {
                 write!(f, "a deciding group, ")?;
+            }
+            if self.draws_tickets {
+                write!(f, "tickets, ")?;
             }
             for split in &self.splits {
                 write!(f, "a split at {}, ", split.escape_ascii())?;

@@ -5,6 +5,7 @@
 //! client          runs random transactions, with or without row locks
 //! deciding_group  stands in for etcd
 //! statement       reads and writes rows and tables; checks sums, and that a snapshot shows whole commits
+//! tickets         checks that a row lock never has two holders that commit
 //! machine         lets the safety checker compare the result of each entry on all replicas
 //! records         adds records to the outbox, and reads them from their partitions at the end
 //! checker         checks that the history is strictly serializable
@@ -19,6 +20,7 @@ mod machine;
 mod records;
 mod statement;
 mod tasks;
+mod tickets;
 
 use std::{
     cell::RefCell,
@@ -152,7 +154,8 @@ impl<N: SimulatedNode> Simulation<N> {
             history_ms: self.plan.history_ms,
             window_changes: self.plan.window_changes,
             part_keys: self.plan.part_keys,
-            lock_fence: None,
+            lock_fence: (self.plan.draws_tickets && self.bug != Some(Bug::FenceMissing))
+                .then_some(tickets::LOCK_FENCE),
             splits: self.plan.split_settings(),
             injected_bug: self.bug.and_then(Bug::as_injected_kv_bug),
         };
@@ -193,6 +196,9 @@ impl<N: SimulatedNode> Simulation<N> {
         };
         for _ in 0..u64::from(self.plan.clients).div_ceil(self.plan.nodes) {
             sessions.push(tasks.spawn(host, session().run()));
+        }
+        if self.plan.draws_tickets {
+            sessions.push(tasks.spawn(host, session().draw_tickets()));
         }
         if !self.plan.splits.is_empty() {
             sessions

@@ -11,11 +11,15 @@ use super::{
     deciding_group::SimulatedGroup,
     records::add_record,
     statement::{Execution, Failure, Statement, TABLES},
+    tickets,
 };
 use crate::{coverage::CoveragePoint, topics::PARTITIONS};
 
 /// Time between two reads of all rows at the end of a run.
 const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Maximum of the usual time for which a client holds the lock of tickets, and of its pause afterwards, in microseconds.
+const TICKET_PAUSE_US: u64 = 200_000;
 
 /// A report of a client to the scheduler.
 pub(super) enum Report {
@@ -69,6 +73,28 @@ impl Session {
             self.record_end(number, result);
             time::sleep(self.up_to(self.think_us)).await;
         }
+    }
+
+    /// Draws one ticket after the other, until the clients must stop.
+    pub(super) async fn draw_tickets(self) {
+        while self.journal.borrow().stage == Stage::Running {
+            let number = self.record_begin();
+            let result = self.draw_ticket().await;
+            self.record_end(number, result);
+            time::sleep(self.up_to(TICKET_PAUSE_US)).await;
+        }
+    }
+
+    async fn draw_ticket(&self) -> Result<(), Failure> {
+        let mut transaction = self.client.begin().await?;
+        tickets::draw(&mut transaction, self.one_in(3)).await?;
+        time::sleep(self.random_pause().unwrap_or(self.up_to(TICKET_PAUSE_US))).await;
+        if self.one_in(2) {
+            transaction.refresh().await?;
+        }
+        transaction.commit().await?;
+        self.reach(CoveragePoint::TicketDrawn);
+        Ok(())
     }
 
     /// Asks for a split at each key in a random order, until it has happened or the clients must stop.

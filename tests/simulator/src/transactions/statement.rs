@@ -14,7 +14,10 @@ use api::ReadTier;
 use bytes::Bytes;
 use kv::{KvError, KvTransaction, LockMode};
 
-use super::checker::{Accesses, Read, RowVersion, TransactionNumber, Write};
+use super::{
+    checker::{Accesses, Read, RowVersion, TransactionNumber, Write},
+    tickets,
+};
 
 /// Number of rows that name a table.
 pub(super) const TABLES: u8 = 2;
@@ -217,7 +220,7 @@ impl Execution<'_> {
         Err(Failure::Violation(format!("table {number} has other keys than it got: {found:?}")))
     }
 
-    /// Reads everything. Returns the number of keys that rows and tables account for.
+    /// Reads everything. Returns the number of keys in use.
     pub(super) async fn read_all(&mut self) -> Result<usize, Failure> {
         self.scan(0..self.accounts, None).await?;
         (self.accounts..self.accounts + TABLES).try_for_each(|row| self.read_table(row))?;
@@ -225,6 +228,6 @@ impl Execution<'_> {
             let table_keys = if row < self.accounts { 0 } else { table_contents(version.amount).count() };
             usize::from(version.writer > 0) + usize::from(version.amount != 0) + table_keys
         };
-        Ok(self.accesses.reads.iter().map(keys_of).sum())
+        Ok(self.accesses.reads.iter().map(keys_of).sum::<usize>() + tickets::audit(self.transaction)?)
     }
 }
