@@ -9,6 +9,7 @@ import os
 import pathlib
 import sys
 
+import hdfs_checks
 import s3_checks
 from checks import expect, say, soon
 
@@ -33,6 +34,11 @@ def hdfs(method, path):
     return way("WEBHDFS", method, "/webhdfs/v1/{bucket}" + path, "new" if "data=true" in path else "")
 
 
+def rpc(method, path, arguments):
+    """Returns a call of `hdfs://`. The path becomes the field 1 of its arguments."""
+    return way("HDFS", method, "/{bucket}" + path, arguments)
+
+
 def s3_removals(headers=None):
     listed = "<Delete><Object><Key>key</Key><VersionId>{version}</VersionId></Object></Delete>"
     return [way("S3", "DELETE", "/{bucket}/key?versionId={version}", headers=headers), way("S3", "POST", "/{bucket}?delete", listed, headers)]
@@ -46,23 +52,26 @@ MOVES = [way("GCS", "POST", OBJECTS + "/key/moveTo/o/new"),
          way("GCS", "POST", OBJECTS + "/new/compose", {"sourceObjects": [{"name": "key"}], "deleteSourceObjects": True})]
 PATCHES = [way("GCS", method, OBJECTS + "/key", {"metadata": {"wrapped-key": "forged"}}) for method in ["PATCH", "PUT"]]
 SHORTENING = way("S3", "PUT", "/{bucket}/key?retention", "<Retention/>", BYPASS)
-FILE_CHANGES = [hdfs("PUT", "/key?op=CREATE&overwrite=true&data=true"), hdfs("POST", "/key?op=APPEND&data=true"),
-                hdfs("POST", "/key?op=TRUNCATE&newlength=1"), hdfs("DELETE", "/key?op=DELETE")]
-FILE_MOVE, PURGE = hdfs("PUT", "/key?op=RENAME&destination=/{bucket}/new"), hdfs("DELETE", "?op=DELETE&recursive=true")
+FILE_WRITES = [hdfs("PUT", "/key?op=CREATE&overwrite=true&data=true"), rpc("create", "/key", {3: "writer", 4: 3, 5: True, 6: 3, 7: 1 << 26})]
+FILE_CHANGES = [*FILE_WRITES, hdfs("POST", "/key?op=APPEND&data=true"),
+                hdfs("POST", "/key?op=TRUNCATE&newlength=1"), rpc("truncate", "/key", {2: 0, 3: "writer"}),
+                hdfs("DELETE", "/key?op=DELETE"), rpc("delete", "/key", {2: False})]
+FILE_MOVES = [hdfs("PUT", "/key?op=RENAME&destination=/{bucket}/new"), *(rpc(it, "/key", {2: "/{bucket}/new"}) for it in ["rename", "rename2"])]
+PURGES = [hdfs("DELETE", "?op=DELETE&recursive=true"), rpc("delete", "", {2: True})]
 # Each row has the state of the bucket, the needed permissions, and the ways. With None, even a superuser is refused.
 TABLE = [
     ("missing", "create", [*xml("PUT", "/{bucket}"), way("GCS", "POST", "/storage/v1/b", {"name": "{bucket}"})]),
-    ("missing", "create write", [hdfs("PUT", "?op=MKDIRS"), FILE_CHANGES[0]]),
+    ("missing", "create write", [hdfs("PUT", "?op=MKDIRS"), rpc("mkdirs", "", {3: True}), *FILE_WRITES]),
     ("empty", "drop", [*xml("DELETE", "/{bucket}"), way("GCS", "DELETE", "/storage/v1/b/{bucket}")]),
-    ("plain", "write drop", [PURGE, *s3_removals()]),
+    ("plain", "write drop", PURGES + s3_removals()),
     ("plain", "write", WRITES + DELETIONS + BY_GENERATION + FILE_CHANGES),
-    ("plain", "read write", [*MOVES, *PATCHES, FILE_MOVE]),
+    ("plain", "read write", MOVES + PATCHES + FILE_MOVES),
     ("versioned", "write drop", REMOVALS),
     ("versioned", "alter", [way("GCS", "PATCH", "/storage/v1/b/{bucket}", {"versioning": {"enabled": False}}),
                             *xml("PUT", "/{bucket}?versioning", "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>")]),
     ("versioned", "alter write", xml("PUT", "/{bucket}?lifecycle", RULE % "<Expiration><Days>1</Days></Expiration>")),
     ("versioned", "alter write drop", xml("PUT", "/{bucket}?lifecycle", RULE % "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>")),
-    ("versioned", None, [*FILE_CHANGES, FILE_MOVE, PURGE]),
+    ("versioned", None, FILE_CHANGES + FILE_MOVES + PURGES),
     ("GOVERNANCE", "write drop authorize", s3_removals(BYPASS)),
     ("GOVERNANCE", "alter authorize", [SHORTENING]),
     ("GOVERNANCE", None, REMOVALS + PATCHES),
@@ -75,10 +84,21 @@ TABLE = [
 ]
 
 
+def call(user, method, arguments):
+    """Calls `hdfs://`. Returns the status that WebHDFS has for the outcome, and the answer."""
+    with hdfs_checks.Rpc(token=hdfs_checks.delegation_token(user, PASSWORD)) as connection:
+        try:
+            return 200, connection.call(method, arguments)
+        except hdfs_checks.RpcError as error:
+            return {"AccessControlException": 403, "UnsupportedOperationException": 400}[error.java_class.split(".")[-1]], error
+
+
 def send(user, request, names):
     listener, method, path, body, headers = request
     for name, value in names.items():
         path, body = (text.replace("{%s}" % name, value) for text in (path, body))
+    if listener == "HDFS":
+        return call(user, method, {1: path} | {int(number): value for number, value in json.loads(body).items()})
     if listener == "S3":
         headers = s3_checks.signed(method, path, (user, PASSWORD), headers)
     else:
@@ -117,7 +137,7 @@ for state, needed, requests in (row for row in TABLE if row[0] in sys.argv[3:]):
         names = prepare(state)
         before = contents(names)
         for user in [f"no-{it}" for it in needed.split()] if needed else ["admin"]:
-            is_unsupported = request[0] == "WEBHDFS" and not needed
+            is_unsupported = request[0] in ["HDFS", "WEBHDFS"] and not needed
             expect(send(user, request, names)[0], 400 if is_unsupported else 403, f"{user}, {state}: {request}")
             refusals += [] if is_unsupported else [(user, names["bucket"])]
         expect(contents(names), before, f"{state}: {request} was refused")
