@@ -350,8 +350,28 @@ impl<'a, 'e> Change<'a, 'e> {
         if self.schema.stored_bytes > old.stored_bytes && changed.iter().any(|oid| is_temporary(*oid)) {
             self.executor.check_free_memory(self.schema.stored_bytes - old.stored_bytes)?;
         }
+        changed.iter().try_for_each(|oid| self.require_types(*oid))?;
         Ok(changed)
     }
+
+    /// Fails without `USAGE` on a type that a definition has begun to use. Such a use keeps the type's owner from dropping it.
+    fn require_types(&self, oid: u32) -> SqlResult<()> {
+        for used in used_by(&self.schema, oid).difference(&used_by(&self.state.schema, oid)) {
+            if let Some(found) = self.schema.types.get(used) {
+                self.state.rights.require(&self.schema, Protected::user_type(found), Privilege::Usage)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the OIDs of the types of a relation's columns, or those of the definitions that a type or a function names.
+fn used_by(schema: &DatabaseSchema, oid: u32) -> BTreeSet<u32> {
+    let columns = schema.tables.get(&oid).into_iter().flat_map(|table| &table.columns);
+    (columns.filter(|column| !column.is_dropped).filter_map(|column| column.declared().definition()))
+        .chain(schema.types.get(&oid).into_iter().flat_map(|found| found.objects()))
+        .chain(schema.functions.get(&oid).into_iter().flat_map(|found| found.objects()))
+        .collect()
 }
 
 fn is_shared<T>(old: &BTreeMap<u32, Arc<T>>, new: &BTreeMap<u32, Arc<T>>) -> bool {

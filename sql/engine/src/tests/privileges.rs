@@ -489,3 +489,24 @@ async fn a_trigger_needs_the_privilege_on_each_partition_and_leakproof_needs_a_s
     );
     assert_eq!(ask(&mut ann, "ALTER FUNCTION f LEAKPROOF").await, DENIED);
 }
+
+#[tokio::test]
+async fn a_definition_needs_usage_on_the_types_that_it_begins_to_use() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    run(&mut admin, "CREATE DOMAIN d int; GRANT CREATE ON SCHEMA public TO ann").await;
+    run(&mut ann, "CREATE TABLE earlier (d d); CREATE TABLE own (n int)").await;
+    for text in [
+        "CREATE TABLE a (d d[])",
+        "CREATE TABLE b (LIKE earlier)",
+        "ALTER TABLE own ALTER n TYPE d",
+        "CREATE DOMAIN e d",
+        "CREATE TYPE c AS (d d)",
+        "CREATE FUNCTION f(d) RETURNS int RETURN 1",
+    ] {
+        run(&mut admin, "REVOKE USAGE ON TYPE d FROM PUBLIC, ann").await;
+        assert_eq!(ask(&mut ann, text).await, DENIED, "{text}");
+        run(&mut ann, "INSERT INTO earlier VALUES (1::d); ALTER TABLE earlier ADD CHECK (d > 0)").await;
+        run(&mut admin, "GRANT USAGE ON TYPE d TO ann").await;
+        run(&mut ann, text).await;
+    }
+}
