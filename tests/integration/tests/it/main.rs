@@ -28,6 +28,7 @@ mod http_api;
 mod isolation;
 mod join;
 mod kafka;
+mod largest_values;
 mod memory;
 mod monitoring;
 mod network;
