@@ -28,6 +28,8 @@ pub(super) async fn draw(transaction: &mut KvTransaction, writes_row: bool) -> R
     // The next statement of a session begins in this way.
     transaction.barrier().await?;
     transaction.refresh().await?;
+    // Like `FOR UPDATE`, the holder checks its row. A writer that has lost the lock may still commit before this holder.
+    transaction.check_key(LOCKED_ROW);
     let highest = loop {
         let descending = transaction.scan_in(ScanDirection::Backward, TICKETS, TICKETS_END, ReadTier::Disk);
         match descending.and_then(|mut keys| keys.next().transpose()) {
