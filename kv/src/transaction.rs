@@ -89,6 +89,11 @@ impl KvTransaction {
         self.snapshot
     }
 
+    /// Returns `false` if this node knows of no commit after the snapshot.
+    pub fn has_later_commits(&self) -> bool {
+        self.fetcher.link.node.latest() > self.snapshot
+    }
+
     /// Returns a transaction that reads what this one reads now, for another thread. It must not lock or commit.
     ///
     /// While it exists, the next change or check of this transaction copies all earlier ones.

@@ -106,7 +106,7 @@ use crate::{
     role_changes::RoleChanges,
     rows::StoredRow,
     schema::{DatabaseSchema, Sequence, StorageId, is_temporary},
-    sequences::Sequences,
+    sequences::{DrawnNumbers, Sequences},
     spill::{KeptRows, RowBuffer, SpillSpace},
     statistics::{RowChanges, Statistics, TableSummary},
     system::SessionState,
@@ -250,6 +250,8 @@ pub(crate) struct Attempts {
     pub(crate) resumed: Option<Box<Suspended>>,
     /// `true` if the statement has got a lock or has slept since its snapshot was taken.
     pub(crate) has_new_lock: Cell<bool>,
+    /// `true` if the statement has asked for a new advisory lock since then, or for a row's with a clause such as `FOR UPDATE`.
+    pub(crate) has_explicit_lock: Cell<bool>,
     /// `true` after a wait during which there may have been commits that this node does not know.
     pub(crate) needs_barrier: Cell<bool>,
     has_topic_barrier: Cell<bool>,
@@ -268,8 +270,7 @@ pub(crate) struct Attempts {
     /// The first values that each random function has returned. The next run gets them again.
     random_values: RefCell<BTreeMap<&'static str, Vec<Datum>>>,
     pub(crate) sequence_values: Arc<SequenceValues>,
-    /// The numbers that earlier runs have taken from each sequence. The next run uses them again.
-    drawn: RefCell<BTreeMap<StorageId, Vec<i64>>>,
+    pub(crate) drawn: RefCell<DrawnNumbers>,
 }
 
 impl Attempts {
@@ -296,13 +297,14 @@ impl Attempts {
             }
             Wait::Topics => self.has_topic_barrier.set(true),
             Wait::RowLock(..) => self.has_new_lock.set(true),
-            Wait::Advisory(..) => {}
+            Wait::Advisory(..) => self.has_explicit_lock.set(true),
         }
     }
 
     /// Prepares the runs in a new transaction. They read the keys of etcd as they are then, and create other storage.
     pub(crate) fn begin_again(&mut self) {
         (self.has_etcd_barrier, self.etcd_revision, self.storage_numbers) = Default::default();
+        self.drawn.get_mut().redraw();
     }
 
     pub(crate) fn with(parameters: Vec<Datum>, input: Vec<Vec<Datum>>) -> Attempts {
@@ -379,6 +381,11 @@ impl Effects {
                 ReadCheck::NotDeleted(key) => transaction.check_not_deleted(&key),
             }
         }
+    }
+
+    /// Returns whether the run has read the clock or a sequence, whose values programs use to order their changes.
+    pub(crate) fn depends_on_time(&self) -> bool {
+        self.has_read_clock || !self.used_numbers.is_empty()
     }
 
     pub(crate) fn needs_locks(&self) -> bool {

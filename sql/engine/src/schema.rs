@@ -422,7 +422,7 @@ pub(crate) struct Sequence {
     pub(crate) min: i64,
     pub(crate) max: i64,
     pub(crate) cycles: bool,
-    /// The number of `CACHE`, which only the catalog shows.
+    /// The number of `CACHE`. Above 1, it allows nodes to give their numbers out of order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) cache: Option<i64>,
     /// `true` if the sequence gives its numbers with their 63 bits in reverse order.
@@ -439,6 +439,11 @@ pub(crate) struct Sequence {
 }
 
 impl Sequence {
+    /// Returns whether the numbers must be in the order of time, whichever node gives them.
+    pub(crate) fn is_ordered(&self) -> bool {
+        self.cache.unwrap_or(1) == 1 && !self.cycles && !self.is_bit_reversed
+    }
+
     /// Returns the sequence that numbers the transactions of a database. The catalog does not list it.
     pub(crate) fn of_transactions(database: u32) -> Sequence {
         let (storage, first) = (StorageId { database, ..StorageId::default() }, 1000);
@@ -455,7 +460,7 @@ impl Sequence {
             min: first,
             max: i64::MAX,
             cycles: false,
-            cache: None,
+            cache: Some(i64::MAX),
             is_bit_reversed: false,
             skipped: None,
             owner: None,

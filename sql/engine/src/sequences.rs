@@ -1,21 +1,25 @@
 //! Hands out the numbers of sequences. A node reserves several at a time, in a transaction of its own.
 //!
-//! So numbers never roll back, and the numbers that different nodes hand out are not in the order of time.
+//! So numbers never roll back. A node gives its reservation up when a statement sees a later one, so that the numbers of all
+//! nodes are in the order of time (ADR 73). `drawn` keeps the numbers of one statement.
+
+mod drawn;
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::ReadTier;
-use kv::{KvClient, KvError, LockMode};
+use kv::{KvClient, KvError, KvTransaction, LockMode};
 use runtime::sync::{Mutex, MutexGuard};
 use sql_types::{SqlError, SqlResult, SqlState};
 
+pub(crate) use self::drawn::DrawnNumbers;
 use crate::{
-    interruption::{read_with, sql_error},
+    interruption::{RunResult, read_with, sql_error},
     keys::storage_prefix,
     schema::{Sequence, StorageId},
 };
 
-/// Minimum number of numbers that a node reserves.
+/// Minimum number of numbers that a node reserves, unless it has had to give some up.
 const RESERVED_NUMBERS: usize = 32;
 
 /// Maximum number of sequences whose reserved numbers a node keeps. At this limit, the node forgets all reservations.
@@ -44,8 +48,23 @@ impl Position {
     }
 }
 
-pub(crate) fn generation_of(stored: Option<&[u8]>) -> SqlResult<u64> {
-    stored.map_or(Ok(0), |stored| Ok(Position::decode(stored)?.generation))
+/// The state of a sequence in a statement's snapshot.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct StoredState {
+    snapshot: u64,
+    position: Option<Position>,
+}
+
+impl StoredState {
+    pub(crate) fn read(
+        transaction: &KvTransaction,
+        sequence: &Sequence,
+        tier: ReadTier,
+    ) -> RunResult<StoredState> {
+        let stored = transaction.get(&storage_prefix(sequence.storage), tier)?;
+        let position = stored.as_deref().map(Position::decode).transpose()?;
+        Ok(StoredState { snapshot: transaction.snapshot_timestamp(), position })
+    }
 }
 
 /// Returns the next number of a sequence with this stored state, which has given none since it was created or set.
@@ -58,8 +77,12 @@ struct Reserved {
     generation: u64,
     next: i64,
     count: usize,
-    /// `true` once a number was taken.
-    has_given: bool,
+    /// Number of the numbers that were taken.
+    given: usize,
+    /// The snapshot of the transaction that has reserved the numbers.
+    snapshot: u64,
+    /// `true` once a statement has seen that the remaining numbers must not be used.
+    is_given_up: bool,
 }
 
 impl Reserved {
@@ -70,24 +93,37 @@ impl Reserved {
         let last = before.checked_add(increment.checked_mul(self.count as i64)?)?;
         let is_last =
             (stored.generation, stored.number) == (self.generation, last) && !self.definition.cycles;
-        (is_last && self.has_given).then_some(Position { number: before, ..stored })
+        (is_last && self.given > 0).then_some(Position { number: before, ..stored })
+    }
+
+    fn before_next(&self) -> i64 {
+        self.next.wrapping_sub(self.definition.increment)
+    }
+
+    /// Returns whether `stored` shows a later reservation or `setval`.
+    fn is_behind(&self, stored: Position) -> bool {
+        let increment = i128::from(self.definition.increment);
+        let ahead = (i128::from(stored.number) - i128::from(self.before_next())) * increment.signum()
+            - self.count as i128 * increment.abs();
+        (stored.generation, ahead) > (self.generation, 0)
     }
 
     /// Returns the last number that this node has handed out, unless `stored` shows a later reservation or `setval`.
     fn last_given(&self, stored: Option<Position>) -> Option<i64> {
-        let increment = i128::from(self.definition.increment);
-        let given = i128::from(self.next.wrapping_sub(self.definition.increment));
-        let is_later = |stored: Position| {
-            let ahead = (i128::from(stored.number) - given) * increment.signum()
-                - self.count as i128 * increment.abs();
-            (stored.generation, ahead) > (self.generation, 0)
-        };
-        (self.has_given && !stored.is_some_and(is_later)).then_some(given as i64)
+        (self.given > 0 && !stored.is_some_and(|stored| self.is_behind(stored))).then(|| self.before_next())
+    }
+
+    fn take(&mut self) -> Option<i64> {
+        self.count = self.count.checked_sub(1)?;
+        self.given += 1;
+        let following = self.next.wrapping_add(self.definition.increment);
+        Some(std::mem::replace(&mut self.next, following))
     }
 
     fn fits(&self, sequence: &Sequence) -> bool {
         let own = &self.definition;
         self.count > 0
+            && !self.is_given_up
             && (own.increment, own.min, own.max) == (sequence.increment, sequence.min, sequence.max)
     }
 }
@@ -96,8 +132,8 @@ impl Reserved {
 #[derive(Default)]
 pub(crate) struct Sequences {
     reserved: Mutex<BTreeMap<StorageId, Reserved>>,
-    /// Lets one session at a time change stored states, so that a node's numbers stay in order.
-    turn: tokio::sync::Mutex<()>,
+    /// Lets one session at a time change a stored state, so that a node's numbers stay in order. Sequences share these locks.
+    turns: [tokio::sync::Mutex<()>; 31],
 }
 
 impl Sequences {
@@ -105,12 +141,18 @@ impl Sequences {
         self.reserved.lock()
     }
 
-    /// Forgets numbers that were reserved before a call of `setval` on another node.
-    pub(crate) fn drop_older(&self, sequence: &Sequence, generation: u64) {
-        let mut all = self.reserved();
-        if all.get(&sequence.storage).is_some_and(|reserved| reserved.generation < generation) {
-            all.remove(&sequence.storage);
-        }
+    fn turn(&self, sequence: &Sequence) -> &tokio::sync::Mutex<()> {
+        &self.turns[sequence.oid as usize % self.turns.len()]
+    }
+
+    /// Returns whether the sequence has given no other number since the first of `numbers`, and was not set.
+    fn are_latest(&self, sequence: &Sequence, state: StoredState, numbers: &[i64]) -> bool {
+        let is_last = |last: &i64| {
+            self.reserved().get(&sequence.storage).and_then(|own| own.last_given(state.position))
+                == Some(*last)
+        };
+        numbers.windows(2).all(|pair| pair[0].wrapping_add(sequence.increment) == pair[1])
+            && numbers.last().is_none_or(is_last)
     }
 
     /// Returns the last number that a sequence with this stored state has given, or that another node has reserved.
@@ -120,46 +162,63 @@ impl Sequences {
         Ok(own.or(stored.filter(|stored| stored.is_used).map(|stored| stored.number)))
     }
 
-    pub(crate) fn take(&self, sequence: &Sequence) -> Option<i64> {
+    /// Returns a reserved number for a statement that has seen `state`, if this node has one.
+    pub(crate) fn take(&self, sequence: &Sequence, state: StoredState) -> Option<i64> {
         let mut all = self.reserved();
-        let reserved = all.get_mut(&sequence.storage).filter(|reserved| reserved.fits(sequence))?;
-        (reserved.count, reserved.has_given) = (reserved.count - 1, true);
-        let following = reserved.next.wrapping_add(sequence.increment);
-        Some(std::mem::replace(&mut reserved.next, following))
+        let reserved = all.get_mut(&sequence.storage)?;
+        // An older snapshot may show numbers that were given back since.
+        if let Some(stored) = state.position.filter(|_| state.snapshot > reserved.snapshot) {
+            reserved.is_given_up |= stored.generation > reserved.generation
+                || (sequence.is_ordered() && reserved.is_behind(stored));
+        }
+        if reserved.fits(sequence) { reserved.take() } else { None }
     }
 
     /// Reserves about `wanted` numbers, unless another session has just done so.
+    ///
+    /// If other nodes use the sequence too, returns these numbers. The node might give them up before the caller's next run.
     pub(crate) async fn reserve(
         &self,
         client: &KvClient,
         sequence: Arc<Sequence>,
         wanted: usize,
-    ) -> SqlResult<()> {
-        let _turn = self.turn.lock().await;
-        if self.reserved().get(&sequence.storage).is_some_and(|reserved| reserved.fits(&sequence)) {
-            return Ok(());
+    ) -> SqlResult<Vec<i64>> {
+        let _turn = self.turn(&sequence).lock().await;
+        let is_enough = |own: &Reserved| own.fits(&sequence) && (own.given == 0 || 2 * own.count >= wanted);
+        if self.reserved().get(&sequence.storage).is_some_and(is_enough) {
+            return Ok(Vec::new());
         }
-        let unused = self.reserved().remove(&sequence.storage);
-        let reserved = update(client, &sequence, |old| {
-            let old = unused.as_ref().and_then(|unused| unused.given_back(old)).unwrap_or(old);
-            let (next, count) = following_numbers(&sequence, old, wanted.max(RESERVED_NUMBERS))?;
+        let previous = self.reserved().remove(&sequence.storage);
+        // Unused numbers become a gap. So a node that takes turns with others reserves only twice what it has used.
+        let least =
+            previous.as_ref().map_or(RESERVED_NUMBERS, |own| (2 * own.given).clamp(1, RESERVED_NUMBERS));
+        let (mut reserved, is_contended) = update(client, &sequence, |old, snapshot| {
+            let is_contended = previous.as_ref().is_some_and(|own| {
+                sequence.is_ordered() && own.generation == old.generation && own.is_behind(old)
+            });
+            let old = previous.as_ref().and_then(|own| own.given_back(old)).unwrap_or(old);
+            let (next, count) = following_numbers(&sequence, old, wanted.max(least))?;
             let last = i128::from(next) + (count as i128 - 1) * i128::from(sequence.increment);
             let reserved = Reserved {
                 definition: sequence.clone(),
                 generation: old.generation,
                 next,
                 count,
-                has_given: false,
+                given: 0,
+                snapshot,
+                is_given_up: false,
             };
-            Ok((Position { number: last as i64, is_used: true, ..old }, reserved))
+            Ok((Position { number: last as i64, is_used: true, ..old }, (reserved, is_contended)))
         })
         .await?;
+        let own_count = if is_contended { wanted.max(1) } else { 0 };
+        let own = std::iter::from_fn(|| reserved.take()).take(own_count).collect();
         let mut all = self.reserved();
         if all.len() >= MAX_SEQUENCES {
             all.clear();
         }
         all.insert(sequence.storage, reserved);
-        Ok(())
+        Ok(own)
     }
 
     pub(crate) async fn set(
@@ -169,10 +228,12 @@ impl Sequences {
         number: i64,
         is_used: bool,
     ) -> SqlResult<()> {
-        let _turn = self.turn.lock().await;
+        let _turn = self.turn(sequence).lock().await;
         self.reserved().remove(&sequence.storage);
-        update(client, sequence, |old| Ok((Position { generation: old.generation + 1, number, is_used }, ())))
-            .await
+        update(client, sequence, |old, _| {
+            Ok((Position { generation: old.generation + 1, number, is_used }, ()))
+        })
+        .await
     }
 }
 
@@ -193,11 +254,11 @@ fn following_numbers(sequence: &Sequence, position: Position, wanted: usize) -> 
     Ok((next, further.min(wanted as u64 - 1) as usize + 1))
 }
 
-/// Replaces the stored state of a sequence with the one that `change` returns.
+/// Replaces the stored state of a sequence with the one that `change` returns. That gets the old state and its snapshot.
 async fn update<T>(
     client: &KvClient,
     sequence: &Sequence,
-    change: impl Fn(Position) -> SqlResult<(Position, T)>,
+    change: impl Fn(Position, u64) -> SqlResult<(Position, T)>,
 ) -> SqlResult<T> {
     let key = storage_prefix(sequence.storage);
     loop {
@@ -210,7 +271,8 @@ async fn update<T>(
         })
         .await?;
         let initial = Position { generation: 0, number: sequence.first, is_used: false };
-        let (position, result) = change(stored?.map_or(Ok(initial), |stored| Position::decode(&stored))?)?;
+        let old = stored?.map_or(Ok(initial), |stored| Position::decode(&stored))?;
+        let (position, result) = change(old, transaction.snapshot_timestamp())?;
         transaction.put(key.clone(), position.encode()?).map_err(sql_error)?;
         match transaction.commit().await {
             Ok(()) => return Ok(result),

@@ -22,6 +22,7 @@ mod revocations;
 mod row_security;
 mod schema_changes;
 mod scripts;
+mod sequences;
 mod spilling;
 mod statistics;
 mod streams;

@@ -166,6 +166,9 @@ impl Executor<'_> {
             let key = frame.row_key(target).to_vec();
             let check = if *mode == LockMode::KeyShare { ReadCheck::NotDeleted } else { ReadCheck::Key };
             self.check(check(key.clone()))?;
+            if *wait != LockWait::SkipLocked && !self.transaction().holds(&key, *mode) {
+                self.attempts.has_explicit_lock.set(true);
+            }
             let mut effects = self.effects.borrow_mut();
             if *mode == LockMode::KeyShare {
                 effects.key_shared_rows.push(key.clone());

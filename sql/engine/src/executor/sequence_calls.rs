@@ -8,11 +8,10 @@ use super::{Executor, SequenceValues};
 use crate::{
     access::Privilege,
     interruption::{Interruption, RunResult, read_only_error},
-    keys::storage_prefix,
     plan::SpecialFunction,
     privileges::Protected,
     schema::{Sequence, is_temporary},
-    sequences::generation_of,
+    sequences::StoredState,
 };
 
 /// Number of the numbers of transactions that a node reserves at a time.
@@ -43,7 +42,7 @@ impl Executor<'_> {
         self.writer_mut().number = Some(
             self.services
                 .sequences
-                .take(&sequence)
+                .take(&sequence, StoredState::default())
                 .ok_or(Interruption::NeedsNumbers(sequence, TRANSACTION_NUMBERS))?,
         );
         Ok(self.writer().number)
@@ -70,24 +69,12 @@ impl Executor<'_> {
             return Ok(*number);
         }
         let used = effects.used_numbers.entry(sequence.storage).or_default();
-        let mut all_drawn = self.attempts.drawn.borrow_mut();
-        let drawn = all_drawn.entry(sequence.storage).or_default();
-        if *used == drawn.len() {
-            let sequences = &self.services.sequences;
-            if drawn.is_empty() {
-                let stored = self.transaction().get(&storage_prefix(sequence.storage), self.tier)?;
-                sequences.drop_older(sequence, generation_of(stored.as_deref())?);
-            }
-            self.memory.borrow_mut().add(16)?;
-            // Asking for as many again keeps the number of runs logarithmic.
-            drawn.push(
-                sequences
-                    .take(sequence)
-                    .ok_or_else(|| Interruption::NeedsNumbers(sequence.clone(), *used))?,
-            );
-        }
+        self.memory.borrow_mut().add(16)?;
+        let read = || StoredState::read(&self.transaction(), sequence, self.tier);
+        let number =
+            self.attempts.drawn.borrow_mut().next(&self.services.sequences, sequence, *used, read)?;
         *used += 1;
-        Ok(drawn[*used - 1])
+        Ok(number)
     }
 
     fn with_sequence_values<T>(&self, body: impl FnOnce(&mut SequenceValues) -> T) -> T {

@@ -66,7 +66,8 @@ impl SqlSession {
                 if is_temporary(sequence.oid) {
                     self.admit_temporary_sequence()?;
                 }
-                self.engine.sequences.reserve(&self.client, sequence, wanted).await?;
+                let own = self.engine.sequences.reserve(&self.client, sequence.clone(), wanted).await?;
+                attempts.drawn.get_mut().add(sequence.storage, own);
             }
         }
         self.supervisor().check_stop()

@@ -294,6 +294,7 @@ impl SqlSession {
                 effects.locks = Vec::from_iter(std::mem::take(&mut effects.failure_locks));
                 effects.optional_locks.clear();
             }
+            let mut has_changed_rows = false;
             let has_conflict = match output {
                 Err(Interruption::Error(error)) if !has_newest_rows && self.needs_newest_rows(&error) => {
                     has_newest_rows = true;
@@ -322,6 +323,11 @@ impl SqlSession {
                 _ if effects.needs_locks()
                     && !self.is_valid(&mut effects, has_failed, &mut earlier).await? =>
                 {
+                    has_changed_rows = true;
+                    true
+                }
+                _ if late_snapshots == 0 && self.has_early_values(&effects, attempts)? => {
+                    (late_snapshots, may_take_other_rows) = (1, false);
                     true
                 }
                 _ if effects.late_reads.relies_on_held_locks && earlier.releases > releases => true,
@@ -349,6 +355,9 @@ impl SqlSession {
                 }
                 self.refresh().await?;
                 (retry.fetches, attempts.has_new_lock) = (0, false.into());
+                if attempts.has_explicit_lock.take() || has_changed_rows {
+                    attempts.drawn.get_mut().redraw();
+                }
             }
         }
     }
@@ -357,6 +366,14 @@ impl SqlSession {
     fn failure(&mut self, error: SqlError, effects: Effects) -> SqlError {
         self.add_notices(effects.notices);
         self.state.schema.name_types(error)
+    }
+
+    /// Returns whether a run may have read the clock or a sequence before the previous holder of an explicit lock has done so.
+    fn has_early_values(&mut self, effects: &Effects, attempts: &Attempts) -> SqlResult<bool> {
+        Ok(attempts.has_explicit_lock.get()
+            && effects.depends_on_time()
+            && self.may_refresh()
+            && self.transaction()?.has_later_commits())
     }
 
     /// Returns whether a commit since the snapshot has changed what the late reads of a run have found.
