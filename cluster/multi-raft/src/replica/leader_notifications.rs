@@ -91,8 +91,9 @@ impl RaftReplica {
                 "the group has no leader, or too many notifications wait for its acknowledgement",
             )));
         }
-        self.leader_notifications.last += 1;
-        let number = self.leader_notifications.last;
+        // An answer to an earlier process of this node must match no number of this one.
+        let number = (self.leader_notifications.last + 1).max(self.incarnation << 40);
+        self.leader_notifications.last = number;
         self.leader_notifications.sent.push_back(SentNotification { number, completion, age_ticks: 0 });
         if leader == self.node {
             self.on_notification(leader, number, note);

@@ -84,6 +84,25 @@ fn the_answer_to_a_notification_reflects_every_acknowledged_entry() {
 }
 
 #[test]
+fn a_restarted_node_ignores_the_answer_to_a_notification_of_its_earlier_process() {
+    let mut cluster = three_voters(7);
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    drop(cluster.notify_leader(follower, "old"));
+    while cluster.step(follower, true) {}
+    while cluster.step(leader, true) || cluster.step(6 - leader - follower, true) {}
+    let delayed = std::mem::take(cluster.network.to.lock().entry(NodeId(follower)).or_default());
+    cluster.crash(follower);
+    cluster.start(follower);
+    cluster.tally(follower, 1);
+    let answer = cluster.notify_leader(follower, "new");
+    while cluster.step(follower, true) {}
+    cluster.network.to.lock().insert(NodeId(follower), delayed);
+    while cluster.step(follower, true) {}
+    cluster.run_ticks(5);
+    assert_eq!(answer.result_now().unwrap(), "new after 1");
+}
+
+#[test]
 fn the_only_voter_answers_its_own_notifications_without_waking_the_group() {
     let members = Members { learners: [NodeId(2)].into(), ..Members::of([NodeId(1)]) };
     let mut cluster = Cluster::of(5, 2, members);
