@@ -372,6 +372,8 @@ impl KvTransaction {
 
     /// Declares that the locks of rows protect more than these rows. The commit then fails with a conflict if such a lock may
     /// have been lost, unless it writes all locked rows. This needs the setting [`lock_fence`](crate::Settings::lock_fence).
+    ///
+    /// The caller must also [check](KvTransaction::check_key) these rows, because a writer that has lost its lock may commit first.
     pub fn rely_on_locks(&self) {
         self.locks.rely_on();
     }
