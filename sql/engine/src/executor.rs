@@ -250,7 +250,7 @@ pub(crate) struct Attempts {
     pub(crate) resumed: Option<Box<Suspended>>,
     /// `true` if the statement has got a lock or has slept since its snapshot was taken.
     pub(crate) has_new_lock: Cell<bool>,
-    /// `true` if the statement has asked for a new advisory lock since then, or for a row's with a clause such as `FOR UPDATE`.
+    /// `true` if the statement has asked for a new explicit lock since its snapshot: an advisory lock, or one such as `FOR UPDATE`.
     pub(crate) has_explicit_lock: Cell<bool>,
     /// `true` after a wait during which there may have been commits that this node does not know.
     pub(crate) needs_barrier: Cell<bool>,

@@ -460,6 +460,7 @@ impl Sequence {
             min: first,
             max: i64::MAX,
             cycles: false,
+            // The numbers of transactions need no order between nodes.
             cache: Some(i64::MAX),
             is_bit_reversed: false,
             skipped: None,

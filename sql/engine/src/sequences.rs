@@ -19,7 +19,7 @@ use crate::{
     schema::{Sequence, StorageId},
 };
 
-/// Minimum number of numbers that a node reserves, unless it has had to give some up.
+/// Usual size of a reservation. It shrinks while other nodes use the same sequence.
 const RESERVED_NUMBERS: usize = 32;
 
 /// Maximum number of sequences whose reserved numbers a node keeps. At this limit, the node forgets all reservations.
@@ -77,7 +77,7 @@ struct Reserved {
     generation: u64,
     next: i64,
     count: usize,
-    /// Number of the numbers that were taken.
+    /// Counts the numbers that statements have taken.
     given: usize,
     /// The snapshot of the transaction that has reserved the numbers.
     snapshot: u64,

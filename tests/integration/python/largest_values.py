@@ -1,4 +1,4 @@
-"""Searches the largest size, count or depth that the server accepts for each kind of stored data, and reads it after restarts.
+"""Searches the largest size, count or depth that the server accepts for many kinds of stored data, and reads it after restarts.
 
 Each kind is a function that writes the size `n`. It returns a function that reads the size back."""
 

@@ -8,7 +8,7 @@ use api::{FileFault, FilePath, ObjectName};
 use super::transaction::{IndexResult, IndexTransaction, decode};
 use crate::records::{self, Bucket, NAME_AT};
 
-/// Bound of a directory that has stored none, in bytes. This is the maximum for new objects of S3 and GCS.
+/// Default upper bound for the length of the keys below a directory, in bytes. This is the maximum for new objects of S3 and GCS.
 const USUAL_BYTES: usize = 1_024;
 
 /// Maximum number of records that a rename reads to find the longest key below its directory.

@@ -365,7 +365,7 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 }
 
-/// Returns the OIDs of the types of a relation's columns, or those of the definitions that a type or a function names.
+/// Returns the OIDs on which a definition depends. For a relation, returns only those of its column types.
 fn used_by(schema: &DatabaseSchema, oid: u32) -> BTreeSet<u32> {
     let columns = schema.tables.get(&oid).into_iter().flat_map(|table| &table.columns);
     (columns.filter(|column| !column.is_dropped).filter_map(|column| column.declared().definition()))

@@ -1,6 +1,6 @@
 //! Keeps the numbers of sequences that the runs of one statement have drawn, so that a repeated run leaves no gaps.
 //!
-//! After a conflict or a wait for a lock, the statement follows other transactions. Its numbers must then follow theirs too.
+//! After a conflict or a wait for a lock, the statement commits after other transactions. It then needs later numbers than theirs.
 
 use std::{collections::BTreeMap, sync::Arc};
 

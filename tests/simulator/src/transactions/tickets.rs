@@ -4,7 +4,7 @@
 //! u                     the locked row, which only some holders write
 //! v | ticket | writer   a ticket
 //! ```
-//! A holder reads the highest ticket without a check, and writes a key of its own. So only the lock keeps the tickets distinct.
+//! A holder reads the highest ticket without a conflict check, and writes a key of its own. So only the lock keeps the tickets distinct.
 
 use api::{ReadTier, ScanDirection};
 use kv::{KvError, KvTransaction, LockMode};
