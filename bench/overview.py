@@ -12,8 +12,8 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.append(str(ROOT / "tests/integration/python"))
-from checks import output_of
-from postgresql_servers import server_folder, started_holdfast, started_postgresql
+from helpers.checks import output_of
+from helpers.postgresql_servers import server_folder, started_holdfast, started_postgresql
 
 RESULTS = pathlib.Path(sys.argv[1])
 ROUNDS, SECONDS, CLIENTS = 3, 5, 8

@@ -91,7 +91,7 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         ["sql-frameworks", rest @ ..] => return exit_code(sql_frameworks::run(root, rest)),
         ["sql-regression", rest @ ..] => return exit_code(sql_comparisons::run_regression(root, rest)),
         ["sql-dump", rest @ ..] => {
-            return exit_code(sql_comparisons::run(root, "postgresql_large_dump.py", rest));
+            return exit_code(sql_comparisons::run(root, "postgresql/large_dump.py", rest));
         }
         ["sql-speed", rest @ ..] => return exit_code(sql_speed::run(root, rest)),
         _ => {}
@@ -120,7 +120,6 @@ fn use_application(
     let folder = target(root).join("applications").join(name);
     crate::empty_folder(&folder)?;
     let mut program = prepare(root, &folder)?;
-    program.env("PYTHONDONTWRITEBYTECODE", "1");
     let succeeds = match servers {
         Servers::Other(address) => run::lines(program.arg(address), LIMIT, |line| println!("{line}")),
         Servers::Holdfast(nodes) => {

@@ -4,6 +4,7 @@
 //! the configuration of the machine, so this module names no package index.
 
 use std::{
+    ffi::OsStr,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -23,17 +24,17 @@ const VERSIONS: [&str; 4] = ["3.10", "3.11", "3.12", "3.13"];
 ///
 /// Errors: what is missing on the machine.
 pub(crate) fn environment(root: &Path) -> Result<PathBuf, String> {
-    environment_with(root, "requirements.txt", "python")
+    environment_with(root, "requirements/tests.txt", "python")
 }
 
 /// Works like [`environment`], for the environment with Spanner's client.
 pub(crate) fn spanner_environment(root: &Path) -> Result<PathBuf, String> {
-    environment_with(root, "spanner_requirements.txt", "spanner")
+    environment_with(root, "requirements/spanner.txt", "spanner")
 }
 
 /// Returns the interpreter of an environment with Procrastinate, a queue of jobs for PostgreSQL.
 pub(crate) fn procrastinate_environment(root: &Path) -> Result<PathBuf, String> {
-    environment_with(root, "procrastinate_requirements.txt", "procrastinate")
+    environment_with(root, "requirements/procrastinate.txt", "procrastinate")
 }
 
 /// Returns the interpreter of the environment in the folder `name` of Cargo's target folder. Creates the environment if
@@ -70,6 +71,13 @@ pub(crate) fn environment_with(root: &Path, requirements: &str, name: &str) -> R
     )?;
     fs::write(&stamp, mark).map_err(|error| format!("{}: {error}", stamp.display()))?;
     Ok(python)
+}
+
+/// Returns a command for `interpreter` that can import from [`PROGRAMS`], and writes no byte code there.
+pub(crate) fn command(root: &Path, interpreter: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(interpreter);
+    command.env("PYTHONPATH", root.join(PROGRAMS)).env("PYTHONDONTWRITEBYTECODE", "1");
+    command
 }
 
 /// Returns the first installed interpreter that is new enough and can create an environment with pip, and its version.

@@ -15,7 +15,7 @@ const MINIO_PACKAGE: &str = "minio-server=2025.01.20.14.49.07";
 ///
 /// Errors: what is missing on the machine.
 pub(crate) fn moto(root: &Path) -> Result<PathBuf, String> {
-    python::environment_with(root, "moto_requirements.txt", "moto")
+    python::environment_with(root, "requirements/moto.txt", "moto")
 }
 
 /// Returns the program `minio`. Installs it with `micromamba`, unless it is installed already or on the `PATH`.

@@ -29,14 +29,14 @@ use crate::{
     python, run, target,
 };
 
-/// Time limit of a whole suite. `suite_time_limit.py` limits the time of each test that pytest runs.
+/// Time limit of a whole suite. `suites/time_limit.py` limits the time of each test that pytest runs.
 const LIMIT: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// The public tests of a client, and the cluster on which they run.
 struct Suite {
     /// Name on the command line. Suites with the same name run one after the other.
     name: &'static str,
-    /// File in [`python::PROGRAMS`] that lists the tests that do not pass.
+    /// Name of the list of the tests that do not pass: see [`Suite::list_path`].
     list: &'static str,
     /// Git repository that contains the tests.
     repository: &'static str,
@@ -81,11 +81,11 @@ const ETCD: ClientProtocol = ClientProtocol { name: "etcd", port: 2379, settings
 /// than its last release.
 const PYTHON_ETCD3: Suite = Suite {
     name: "python-etcd3",
-    list: "python_etcd3_not_passing.tsv",
+    list: "python_etcd3",
     repository: "https://github.com/kragniz/python-etcd3",
     revision: "e58a899579ba416449c4e225b61f039457c8072a",
     folders: &["etcd3", "tests"],
-    tests: Tests::Pytest(Pytest { plugin: "etcd_suite_plugin", tests: "tests" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.etcd_plugin", tests: "tests" }),
     protocol: ETCD,
     nodes: 1,
 };
@@ -93,7 +93,7 @@ const PYTHON_ETCD3: Suite = Suite {
 /// The tests of the Rust client `etcd-client`.
 const ETCD_CLIENT: Suite = Suite {
     name: "etcd-client",
-    list: "etcd_client_not_passing.tsv",
+    list: "etcd_client",
     repository: "https://github.com/etcdv3/etcd-client",
     revision: "v0.19.0",
     folders: &["proto", "src", "tests"],
@@ -105,7 +105,7 @@ const ETCD_CLIENT: Suite = Suite {
 /// The tests of etcd itself for users, roles, and operations that need a login.
 const ETCD_AUTH: Suite = Suite {
     name: "etcd-auth",
-    list: "etcd_auth_not_passing.tsv",
+    list: "etcd_auth",
     repository: "https://github.com/etcd-io/etcd",
     revision: "v3.7.1",
     folders: &["api", "cache", "client", "etcdctl", "etcdutl", "pkg", "server", "tests"],
@@ -122,7 +122,7 @@ const ETCD_AUTH: Suite = Suite {
 /// The tests of Vitess for the metadata and locks that it keeps in etcd.
 const VITESS: Suite = Suite {
     name: "vitess",
-    list: "vitess_not_passing.tsv",
+    list: "vitess",
     repository: "https://github.com/vitessio/vitess",
     revision: "v0.24.5",
     folders: &["go"],
@@ -139,11 +139,11 @@ const VITESS: Suite = Suite {
 /// The integration tests of kafka-python. They run with the client from the repository.
 const KAFKA_PYTHON: Suite = Suite {
     name: "kafka-python",
-    list: "kafka_python_not_passing.tsv",
+    list: "kafka_python",
     repository: "https://github.com/dpkp/kafka-python",
     revision: "a3b3836ff3a4b34ebaa42fd93500bfcb16c1e9b7",
     folders: &["kafka", "test"],
-    tests: Tests::Pytest(Pytest { plugin: "kafka_suite_plugin", tests: "test/integration" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.kafka_plugin", tests: "test/integration" }),
     protocol: ClientProtocol {
         name: "kafka",
         port: 0,
@@ -155,7 +155,7 @@ const KAFKA_PYTHON: Suite = Suite {
 /// The tests of librdkafka that need brokers, also those of its share consumer.
 const LIBRDKAFKA: Suite = Suite {
     name: "librdkafka",
-    list: "librdkafka_not_passing.tsv",
+    list: "librdkafka",
     repository: "https://github.com/confluentinc/librdkafka",
     revision: "v2.15.0",
     folders: &["packaging", "src", "src-cpp", "tests"],
@@ -175,19 +175,19 @@ const LIBRDKAFKA: Suite = Suite {
 /// SQLAlchemy's tests for dialects, with psycopg 3.
 const SQLALCHEMY: Suite = Suite {
     name: "sqlalchemy",
-    list: "sqlalchemy_not_passing.tsv",
+    list: "sqlalchemy",
     repository: "https://github.com/sqlalchemy/sqlalchemy",
     revision: "rel_2_0_59",
     folders: &["lib", "test"],
-    tests: Tests::Pytest(Pytest { plugin: "sqlalchemy_suite_plugin", tests: "test/dialect" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.sqlalchemy_plugin", tests: "test/dialect" }),
     protocol: ClientProtocol { name: "postgresql", port: 0, settings: &[] },
     nodes: 1,
 };
 
-/// A part of Django's own tests, with psycopg 3. The version must be the one in `requirements.txt`.
+/// A part of Django's own tests, with psycopg 3. The version must be the one in `requirements/tests.txt`.
 const DJANGO: Suite = Suite {
     name: "django",
-    list: "django_not_passing.tsv",
+    list: "django",
     repository: "https://github.com/django/django",
     revision: "5.2.20",
     folders: &["tests"],
@@ -199,7 +199,7 @@ const DJANGO: Suite = Suite {
 /// crates in the repository.
 const TOKIO_POSTGRES: Suite = Suite {
     name: "tokio-postgres",
-    list: "tokio_postgres_not_passing.tsv",
+    list: "tokio_postgres",
     repository: "https://github.com/rust-postgres/rust-postgres",
     revision: "tokio-postgres-v0.7.13",
     folders: &[
@@ -221,11 +221,11 @@ const TOKIO_POSTGRES: Suite = Suite {
 /// The system tests of Google's Python client for Spanner. `--source` may also name the unpacked source archive from PyPI.
 const PYTHON_SPANNER: Suite = Suite {
     name: "python-spanner",
-    list: "python_spanner_not_passing.tsv",
+    list: "python_spanner",
     repository: "https://github.com/googleapis/google-cloud-python",
     revision: "google-cloud-spanner-v3.72.3",
     folders: &["packages/google-cloud-spanner/tests"],
-    tests: Tests::Pytest(Pytest { plugin: "spanner_suite_plugin", tests: "tests/system" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.spanner_plugin", tests: "tests/system" }),
     protocol: ClientProtocol { name: "spanner", port: 0, settings: &[] },
     nodes: 1,
 };
@@ -236,11 +236,11 @@ const S3: ClientProtocol = ClientProtocol { name: "s3", port: 0, settings: &["s3
 /// Those tests of moto for S3 that pass at Amazon.
 const MOTO: Suite = Suite {
     name: "moto",
-    list: "moto_not_passing.tsv",
+    list: "moto",
     repository: "https://github.com/getmoto/moto",
     revision: "5.2.7",
     folders: &["tests"],
-    tests: Tests::Pytest(Pytest { plugin: "moto_suite_plugin", tests: "tests/test_s3" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.moto_plugin", tests: "tests/test_s3" }),
     protocol: S3,
     nodes: 1,
 };
@@ -248,17 +248,17 @@ const MOTO: Suite = Suite {
 /// The functional tests of the Python client `minio`.
 const MINIO_PY: Suite = Suite {
     name: "minio-py",
-    list: "minio_py_not_passing.tsv",
+    list: "minio_py",
     repository: "https://github.com/minio/minio-py",
     revision: "7.2.20",
-    tests: Tests::Pytest(Pytest { plugin: "minio_suite_plugin", tests: "tests/functional" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.minio_plugin", tests: "tests/functional" }),
     ..MOTO
 };
 
 /// The functional tests of the Go client `minio-go`.
 const MINIO_GO: Suite = Suite {
     name: "minio-go",
-    list: "minio_go_not_passing.tsv",
+    list: "minio_go",
     repository: "https://github.com/minio/minio-go",
     revision: "v7.4.1",
     folders: &["pkg"],
@@ -269,7 +269,7 @@ const MINIO_GO: Suite = Suite {
 /// The tests of the crate `object_store` for S3.
 const OBJECT_STORE: Suite = Suite {
     name: "object-store",
-    list: "object_store_not_passing.tsv",
+    list: "object_store",
     repository: "https://github.com/apache/arrow-rs-object-store",
     revision: "v0.14.2",
     folders: &["src", "tests"],
@@ -285,11 +285,11 @@ const WEBHDFS: ClientProtocol = ClientProtocol { name: "webhdfs", port: 0, setti
 /// The tests of the Python client `hdfs`, which uses WebHDFS.
 const PYTHON_HDFS: Suite = Suite {
     name: "python-hdfs",
-    list: "python_hdfs_not_passing.tsv",
+    list: "python_hdfs",
     repository: "https://github.com/mtth/hdfs",
     revision: "v2.7.3",
     folders: &["examples", "test"],
-    tests: Tests::Pytest(Pytest { plugin: "hdfs_suite_plugin", tests: "test" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.hdfs_plugin", tests: "test" }),
     protocol: WEBHDFS,
     nodes: 1,
 };
@@ -297,11 +297,11 @@ const PYTHON_HDFS: Suite = Suite {
 /// Google's conformance tests for retries, with its Python client.
 const GCS_RETRY: Suite = Suite {
     name: "gcs-retry",
-    list: "gcs_retry_not_passing.tsv",
+    list: "gcs_retry",
     repository: "https://github.com/googleapis/python-storage",
     revision: "v3.10.1",
     folders: &["tests"],
-    tests: Tests::Pytest(Pytest { plugin: "gcs_retry_suite_plugin", tests: "tests/conformance" }),
+    tests: Tests::Pytest(Pytest { plugin: "suites.gcs_retry_plugin", tests: "tests/conformance" }),
     protocol: GCS,
     nodes: 1,
 };
@@ -309,7 +309,7 @@ const GCS_RETRY: Suite = Suite {
 /// The behavior tests of OpenDAL. They run once for each of three protocols.
 const OPENDAL: Suite = Suite {
     name: "opendal",
-    list: "opendal_gcs_not_passing.tsv",
+    list: "opendal_gcs",
     repository: "https://github.com/apache/opendal",
     revision: "v0.58.2",
     folders: &["core"],
@@ -321,50 +321,50 @@ const OPENDAL: Suite = Suite {
 const SUITES: [Suite; 26] = [
     Suite {
         name: "cqlengine",
-        list: "cqlengine_not_passing.tsv",
+        list: "cqlengine",
         repository: "https://github.com/apache/cassandra-python-driver",
         revision: "3.29.3",
         folders: &["tests"],
-        tests: Tests::Pytest(Pytest { plugin: "cql_suite_plugin", tests: "tests/integration/cqlengine" }),
+        tests: Tests::Pytest(Pytest { plugin: "suites.cql_plugin", tests: "tests/integration/cqlengine" }),
         protocol: CQL,
         nodes: 1,
     },
     Suite {
         name: "python-driver",
-        list: "python_driver_not_passing.tsv",
+        list: "python_driver",
         repository: "https://github.com/apache/cassandra-python-driver",
         revision: "3.29.3",
         folders: &["tests"],
-        tests: Tests::Pytest(Pytest { plugin: "cql_suite_plugin", tests: "tests/integration/standard" }),
+        tests: Tests::Pytest(Pytest { plugin: "suites.cql_plugin", tests: "tests/integration/standard" }),
         protocol: CQL,
         nodes: 3,
     },
     Suite {
         name: "cqlsh",
-        list: "cqlsh_not_passing.tsv",
+        list: "cqlsh",
         repository: "https://github.com/apache/cassandra",
         revision: "cassandra-5.0.6",
         folders: &["bin", "pylib"],
-        tests: Tests::Pytest(Pytest { plugin: "cql_suite_plugin", tests: "pylib/cqlshlib/test" }),
+        tests: Tests::Pytest(Pytest { plugin: "suites.cql_plugin", tests: "pylib/cqlshlib/test" }),
         protocol: CQL,
         nodes: 1,
     },
     PYTHON_ETCD3,
-    Suite { nodes: 3, list: "python_etcd3_three_nodes_not_passing.tsv", ..PYTHON_ETCD3 },
+    Suite { nodes: 3, list: "python_etcd3_three_nodes", ..PYTHON_ETCD3 },
     ETCD_CLIENT,
-    Suite { nodes: 3, list: "etcd_client_three_nodes_not_passing.tsv", ..ETCD_CLIENT },
+    Suite { nodes: 3, list: "etcd_client_three_nodes", ..ETCD_CLIENT },
     ETCD_AUTH,
     VITESS,
     KAFKA_PYTHON,
     LIBRDKAFKA,
-    Suite { list: "librdkafka_consumer_not_passing.tsv", tests: Tests::Librdkafka("consumer"), ..LIBRDKAFKA },
+    Suite { list: "librdkafka_consumer", tests: Tests::Librdkafka("consumer"), ..LIBRDKAFKA },
     SQLALCHEMY,
     DJANGO,
     TOKIO_POSTGRES,
     PYTHON_SPANNER,
     Suite {
-        list: "python_spanner_googlesql_not_passing.tsv",
-        tests: Tests::Pytest(Pytest { plugin: "spanner_googlesql_suite_plugin", tests: "tests/system" }),
+        list: "python_spanner_googlesql",
+        tests: Tests::Pytest(Pytest { plugin: "suites.spanner_googlesql_plugin", tests: "tests/system" }),
         ..PYTHON_SPANNER
     },
     MOTO,
@@ -374,8 +374,8 @@ const SUITES: [Suite; 26] = [
     PYTHON_HDFS,
     GCS_RETRY,
     OPENDAL,
-    Suite { protocol: HDFS, list: "opendal_hdfs_not_passing.tsv", ..OPENDAL },
-    Suite { protocol: WEBHDFS, list: "opendal_webhdfs_not_passing.tsv", ..OPENDAL },
+    Suite { protocol: HDFS, list: "opendal_hdfs", ..OPENDAL },
+    Suite { protocol: WEBHDFS, list: "opendal_webhdfs", ..OPENDAL },
 ];
 
 /// Runs the suites that `args` names, with the options in `args`.
@@ -414,12 +414,7 @@ impl Suite {
             None => self.checkout(root)?,
         };
         let binary = crate::test::programs::build_release(root)?;
-        let run_name = format!(
-            "{}-{}-{}",
-            self.list.trim_end_matches("_not_passing.tsv"),
-            self.protocol.name,
-            self.nodes
-        );
+        let run_name = format!("{}-{}-{}", self.list, self.protocol.name, self.nodes);
         let folder = target(root).join("suites").join(run_name);
         crate::empty_folder(&folder)?;
         let start = || Cluster::start(&binary, &folder, &self.protocol, self.nodes);
@@ -427,8 +422,8 @@ impl Suite {
             Tests::Pytest(pytest) => {
                 self.link_folders(&source, &folder)?;
                 let interpreter = match self.protocol.name {
-                    "s3" => python::environment_with(root, "s3_suite_requirements.txt", "s3-suites")?,
-                    "webhdfs" => python::environment_with(root, "hdfs_suite_requirements.txt", "hdfs-suite")?,
+                    "s3" => python::environment_with(root, "requirements/s3_suite.txt", "s3-suites")?,
+                    "webhdfs" => python::environment_with(root, "requirements/hdfs_suite.txt", "hdfs-suite")?,
                     "spanner" => python::spanner_environment(root)?,
                     _ => python::environment(root)?,
                 };
@@ -453,7 +448,7 @@ impl Suite {
             folder.display()
         );
 
-        let list = root.join(python::PROGRAMS).join(self.list);
+        let list = self.list_path(root);
         let listed = Outcomes::parse(&fs::read_to_string(&list)?);
         if is_recording {
             fs::write(&list, found.to_list(&listed))?;
@@ -487,6 +482,10 @@ impl Suite {
         }
     }
 
+    fn list_path(&self, root: &Path) -> PathBuf {
+        root.join(python::PROGRAMS).join(format!("suites/not_passing/{}.tsv", self.list))
+    }
+
     /// Creates links in `folder` to the client's files in `source`.
     fn link_folders(&self, source: &Path, folder: &Path) -> Result<(), Box<dyn Error>> {
         for name in self.folders {
@@ -509,7 +508,7 @@ mod tests {
     #[test]
     fn every_suite_has_a_list() {
         for suite in &SUITES {
-            let list = crate::root().join(python::PROGRAMS).join(suite.list);
+            let list = suite.list_path(&crate::root());
             assert!(list.is_file(), "{}", list.display());
         }
     }

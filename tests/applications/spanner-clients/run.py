@@ -16,8 +16,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 sys.path.append(str(HERE.parents[1] / "integration/python"))
 
-from checks import free_port, output_of, say, soon
-from spanner_checks import Proxy
+from helpers.checks import free_port, output_of, say, soon
+from helpers.spanner_checks import Proxy
 
 PROGRAMS = ["go", "java", "jdbc", "jdbc-postgresql"]
 

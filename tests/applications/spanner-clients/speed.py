@@ -12,9 +12,9 @@ from pathlib import Path
 from run import Node
 
 import psycopg
-from checks import expect, free_port, say, soon
+from helpers.checks import expect, free_port, say, soon
 from google.cloud.spanner_v1 import KeySet, param_types
-from spanner_checks import mutate, new_database, psql, query, read
+from helpers.spanner_checks import mutate, new_database, psql, query, read
 
 ROWS = 1_000
 TABLE = "CREATE TABLE counters (id bigint PRIMARY KEY, value bigint NOT NULL, note text)"

@@ -1,4 +1,4 @@
-"""Runs Django's commands for a small library. `postgresql_django.py` uses the project."""
+"""Runs Django's commands for a small library. `postgresql/with_django.py` uses the project."""
 
 import os
 import sys

@@ -22,7 +22,7 @@ pub(super) fn spark(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error
 fn prepare(root: &Path, folder: &Path, name: &str, interpreter: &Path) -> Result<Command, Box<dyn Error>> {
     let jars =
         java::jars(&crate::target(root).join("hdfs"), &java::hadoop_pom(&["api", "runtime", "minicluster"]))?;
-    let mut program = Command::new(interpreter);
-    program.arg(root.join(python::PROGRAMS).join("hdfs_beside.py")).arg(name).arg(jars).arg(folder);
+    let mut program = python::command(root, interpreter);
+    program.arg(root.join(python::PROGRAMS).join("hdfs/beside.py")).arg(name).arg(jars).arg(folder);
     Ok(program)
 }

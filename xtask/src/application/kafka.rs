@@ -23,19 +23,19 @@ pub(crate) fn broker_jars(root: &Path) -> Result<PathBuf, Box<dyn Error>> {
 
 fn beside_kafka(name: &str, root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
     let jars = broker_jars(root)?;
-    let mut program = Command::new(python::environment(root)?);
+    let mut program = python::command(root, python::environment(root)?);
     program.arg(root.join(python::PROGRAMS).join(name)).arg(jars).arg(folder);
     Ok(program)
 }
 
 /// Returns the program that fills a Kafka, runs MirrorMaker, and compares both clusters.
 pub(super) fn mirror_maker(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
-    beside_kafka("kafka_mirror_maker.py", root, folder)
+    beside_kafka("kafka/mirror_maker.py", root, folder)
 }
 
 /// Returns the program that runs Kafka's tools against a real Kafka and against Holdfast.
 pub(super) fn tools(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
-    beside_kafka("kafka_tools.py", root, folder)
+    beside_kafka("kafka/tools.py", root, folder)
 }
 
 /// Returns the job of Flink that writes each record once, although it fails in between.

@@ -32,8 +32,11 @@ func main() { os.Exit(cli.Run(app.NewAPIServerCommand())) }
 pub(super) fn prepare(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
     let api_server = api_server(root)?;
     let (interpreter, _) = python::interpreter()?;
-    let mut program = Command::new(interpreter);
-    program.arg(root.join(python::PROGRAMS).join("kubernetes_objects.py")).arg(api_server).arg(folder);
+    let mut program = python::command(root, interpreter);
+    program
+        .arg(root.join(python::PROGRAMS).join("applications/kubernetes_objects.py"))
+        .arg(api_server)
+        .arg(folder);
     Ok(program)
 }
 

@@ -14,9 +14,12 @@ pub(super) fn prepare(root: &Path, folder: &Path) -> Result<Command, Box<dyn Err
         "no PostgreSQL server; on Debian: apt-get install postgresql libpq-dev. HOLDFAST_POSTGRESQL can name the \
          folder with its programs",
     )?;
-    let interpreter = python::environment_with(root, "patroni_requirements.txt", "patroni")?;
-    let mut program = Command::new(interpreter);
-    program.arg(root.join(python::PROGRAMS).join("patroni_failover.py")).arg(postgresql).arg(folder);
+    let interpreter = python::environment_with(root, "requirements/patroni.txt", "patroni")?;
+    let mut program = python::command(root, interpreter);
+    program
+        .arg(root.join(python::PROGRAMS).join("applications/patroni_failover.py"))
+        .arg(postgresql)
+        .arg(folder);
     Ok(program)
 }
 

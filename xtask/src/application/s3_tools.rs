@@ -13,7 +13,8 @@ pub(super) fn prepare(root: &Path, folder: &Path) -> Result<Command, Box<dyn Err
     if !home.join("bin/restic").exists() {
         s3::install(&home, &PROGRAMS)?;
     }
-    let mut program = Command::new(python::environment_with(root, "s3_tools_requirements.txt", "s3-tools")?);
-    program.arg(root.join(python::PROGRAMS).join("s3_tools.py")).arg(home.join("bin")).arg(folder);
+    let mut program =
+        python::command(root, python::environment_with(root, "requirements/s3_tools.txt", "s3-tools")?);
+    program.arg(root.join(python::PROGRAMS).join("s3/tools.py")).arg(home.join("bin")).arg(folder);
     Ok(program)
 }

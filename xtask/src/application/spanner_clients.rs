@@ -1,7 +1,7 @@
 //! Runs Google's clients of Spanner: those for Go and Java and the JDBC driver on one node and on three, and the one for
 //! Python to measure the server's CPU.
 
-use std::{error::Error, ffi::OsStr, fs, path::Path, process::Command};
+use std::{error::Error, ffi::OsStr, fs, path::Path};
 
 use crate::{java, python, run, target, test::programs};
 
@@ -25,9 +25,9 @@ pub(super) fn measure(root: &Path, args: &[&str]) -> Result<(), Box<dyn Error>> 
 fn run_script(root: &Path, script: &str, own_args: &[&OsStr], args: &[&str]) -> Result<(), Box<dyn Error>> {
     let folder = target(root).join(HOME).join("last-run");
     crate::empty_folder(&folder)?;
-    let mut program = Command::new(python::spanner_environment(root)?);
+    let mut program = python::command(root, python::spanner_environment(root)?);
     program.arg(root.join(SOURCES).join(script)).args(own_args).arg("--folder").arg(&folder).args(args);
-    program.env("PYTHONDONTWRITEBYTECODE", "1").env("GOMODCACHE", target(root).join("go"));
+    program.env("GOMODCACHE", target(root).join("go"));
     program.env("CGO_ENABLED", "0");
     if !args.iter().any(|arg| ["--binary", "--spanner"].contains(arg)) {
         program.arg("--binary").arg(programs::build_release(root)?);

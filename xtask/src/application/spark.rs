@@ -4,7 +4,6 @@ use std::{
     error::Error,
     fs,
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use super::several_protocols;
@@ -17,7 +16,7 @@ const HOME: &str = "applications/spark";
 
 /// Installs PySpark, and returns its Python.
 pub(super) fn interpreter(root: &Path) -> Result<PathBuf, Box<dyn Error>> {
-    Ok(python::environment_with(root, "spark_requirements.txt", &format!("{HOME}/python"))?)
+    Ok(python::environment_with(root, "requirements/spark.txt", &format!("{HOME}/python"))?)
 }
 
 /// Runs the jobs on the server `binary`. Without one, builds the server.
@@ -27,13 +26,9 @@ pub(super) fn run(root: &Path, binary: Option<&str>) -> Result<(), Box<dyn Error
     let jars = java::jars(&home.join("jars"), &pom)?;
     let interpreter = interpreter(root)?;
     several_protocols::run(root, binary, &home, &LISTENERS, |folder| {
-        let mut program = Command::new(&interpreter);
-        program.arg(root.join(python::PROGRAMS).join("spark_jobs.py"));
-        program
-            .arg(root.join("examples/spark.py"))
-            .arg(&jars)
-            .arg(folder)
-            .env("PYTHONDONTWRITEBYTECODE", "1");
+        let mut program = python::command(root, &interpreter);
+        program.arg(root.join(python::PROGRAMS).join("applications/spark_jobs.py"));
+        program.arg(root.join("examples/spark.py")).arg(&jars).arg(folder);
         program
     })
 }

@@ -19,7 +19,7 @@ const POSTGRESQL: ClientProtocol = ClientProtocol { name: "postgresql", port: 0,
 const PROJECTS: &str = "tests/applications/sql-frameworks";
 const GOLANG_MIGRATE: &str = "github.com/golang-migrate/migrate/v4/cmd/migrate@v4.20.1";
 
-/// Finds or installs a program. Returns the path that `postgresql_frameworks.py` needs for it.
+/// Finds or installs a program. Returns the path that `postgresql/frameworks.py` needs for it.
 type Install = fn(root: &Path) -> Result<PathBuf, String>;
 
 const PROGRAMS: [(&str, Install); 15] = [
@@ -28,14 +28,14 @@ const PROGRAMS: [(&str, Install); 15] = [
     ("golang-migrate", golang_migrate),
     ("typeorm", node_modules),
     ("sequelize", node_modules),
-    ("airflow", |root| python::environment_with(root, "airflow_requirements.txt", "airflow")),
-    ("dbt", |root| python::environment_with(root, "dbt_requirements.txt", "dbt")),
+    ("airflow", |root| python::environment_with(root, "requirements/airflow.txt", "airflow")),
+    ("dbt", |root| python::environment_with(root, "requirements/dbt.txt", "dbt")),
     ("procrastinate", python::procrastinate_environment),
     ("procrastinate-failover", python::procrastinate_environment),
     ("river", river),
     ("river-failover", river),
-    ("mlflow", |root| python::environment_with(root, "mlflow_requirements.txt", "mlflow")),
-    ("superset", |root| python::environment_with(root, "superset_requirements.txt", "superset")),
+    ("mlflow", |root| python::environment_with(root, "requirements/mlflow.txt", "mlflow")),
+    ("superset", |root| python::environment_with(root, "requirements/superset.txt", "superset")),
     ("psql", |_| from_debian("psql", "postgresql-client")),
     ("postgres-exporter", |_| from_debian("prometheus-postgres-exporter", "prometheus-postgres-exporter")),
 ];
@@ -72,11 +72,11 @@ pub(super) fn run(root: &Path, args: &[&str]) -> Result<(), Box<dyn Error>> {
 fn run_program(root: &Path, name: &str, install: Install, server: &Server<'_>) -> Result<(), Box<dyn Error>> {
     let folder = target(root).join("applications/sql-frameworks").join(name);
     crate::empty_folder(&folder)?;
-    let mut program = Command::new(python::environment(root)?);
+    let mut program = python::command(root, python::environment(root)?);
     let queue = name.strip_suffix("-failover");
-    let script = if queue.is_some() { "postgresql_queues.py" } else { "postgresql_frameworks.py" };
+    let script = if queue.is_some() { "postgresql/queues.py" } else { "postgresql/frameworks.py" };
     program.arg(root.join(python::PROGRAMS).join(script)).arg(queue.unwrap_or(name)).arg(install(root)?);
-    program.env("PYTHONDONTWRITEBYTECODE", "1").env("HOLDFAST_PROGRAM_LIMIT_S", LIMIT.as_secs().to_string());
+    program.env("HOLDFAST_PROGRAM_LIMIT_S", LIMIT.as_secs().to_string());
     let start = Instant::now();
     let succeeds = match (server, queue) {
         (Server::Binary(binary), Some(_)) => {

@@ -23,7 +23,7 @@ pub(super) fn prepare(root: &Path, folder: &Path) -> Result<Command, Box<dyn Err
         }
     }
     let (interpreter, _) = python::interpreter()?;
-    let mut program = Command::new(interpreter);
-    program.arg(root.join(python::PROGRAMS).join("zipkin_search.py")).arg(jar).arg(folder);
+    let mut program = python::command(root, interpreter);
+    program.arg(root.join(python::PROGRAMS).join("applications/zipkin_search.py")).arg(jar).arg(folder);
     Ok(program)
 }

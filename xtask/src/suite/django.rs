@@ -4,7 +4,7 @@ use std::{
     error::Error,
     fs::{self, File},
     path::Path,
-    process::{Command, Stdio},
+    process::Stdio,
 };
 
 use super::{LIMIT, outcomes::Outcomes};
@@ -21,11 +21,10 @@ pub(super) fn run(
     cluster: &Cluster,
 ) -> Result<Outcomes, Box<dyn Error>> {
     let report = folder.join("report.tsv");
-    let mut runner = Command::new(python::environment(root)?);
+    let mut runner = python::command(root, python::environment(root)?);
     runner.arg(source.join("tests/runtests.py")).args(LABELS);
-    runner.args(["--settings=django_suite_settings", "--parallel=1", "--noinput"]);
+    runner.args(["--settings=suites.django_settings", "--parallel=1", "--noinput"]);
     runner.envs(cluster.variables()).env("HOLDFAST_TEST_REPORT", &report);
-    runner.env("PYTHONDONTWRITEBYTECODE", "1").env("PYTHONPATH", root.join(python::PROGRAMS));
     runner.current_dir(folder).stdin(Stdio::null()).stderr(File::create(folder.join("django.log"))?);
     // The runner also fails if a listed test fails, so only the report tells whether it has run to its end.
     run::lines(&mut runner, LIMIT, |line| println!("{line}"));

@@ -8,7 +8,7 @@ use super::{LIMIT, outcomes::Outcomes};
 use crate::{python, run};
 
 /// Program in [`python::PROGRAMS`] that starts Holdfast with the options of etcd.
-const ETCD: &str = "etcd_program.py";
+const ETCD: &str = "suites/etcd_program.py";
 
 /// Time limit of a test. The tests themselves have shorter ones.
 const TEST_LIMIT: Duration = Duration::from_secs(120);

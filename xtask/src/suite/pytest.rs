@@ -5,7 +5,7 @@ use std::{
     fs::{self, File},
     io::Write,
     path::Path,
-    process::{Command, Stdio},
+    process::Stdio,
 };
 
 use super::{LIMIT, outcomes::Outcomes};
@@ -30,12 +30,11 @@ impl Pytest {
     ) -> Result<Outcomes, Box<dyn Error>> {
         let report = folder.join("report.tsv");
         let mut log = File::create(folder.join("pytest.log"))?;
-        let mut pytest = Command::new(interpreter);
+        let mut pytest = python::command(root, interpreter);
         pytest.args(["-m", "pytest", "-p", self.plugin, "-p", "no:cacheprovider"]);
         pytest.args(["-q", "--disable-warnings", "--show-capture=no", "--continue-on-collection-errors"]);
         pytest.args(["--rootdir", self.tests, self.tests]);
         pytest.envs(cluster.variables()).env("HOLDFAST_TEST_REPORT", &report);
-        pytest.env("PYTHONDONTWRITEBYTECODE", "1").env("PYTHONPATH", root.join(python::PROGRAMS));
         // cqlsh keeps its history in the home folder.
         pytest.env("HOME", folder).current_dir(folder).stdin(Stdio::null()).stderr(log.try_clone()?);
         // pytest also fails if a listed test fails, so only the report tells whether it has run to its end.

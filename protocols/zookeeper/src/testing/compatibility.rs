@@ -226,7 +226,7 @@ const FEATURES: [FeatureRow; 17] = [
     },
     FeatureRow {
         name: "kazoo 2.11",
-        remark: "passes its own tests, except those in `tests/integration/python/kazoo_not_passing.tsv`",
+        remark: "passes its own tests, except those in `tests/integration/python/suites/not_passing/kazoo.tsv`",
         tests: &[("zookeeper/kazoo_test_suite.rs", "kazoos_own_tests_pass_except_the_listed_ones")],
     },
     FeatureRow {

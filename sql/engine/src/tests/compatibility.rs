@@ -71,7 +71,7 @@ fn list(names: impl IntoIterator<Item = impl ToString>) -> String {
 
 /// Returns the counts of a suite of `cargo xtask suite`, and a table with the reasons in its list.
 fn suite(prefix: &str) -> String {
-    let path = format!("tests/integration/python/{prefix}_not_passing.tsv");
+    let path = format!("tests/integration/python/suites/not_passing/{prefix}.tsv");
     let tests = read_to_string(format!("{ROOT}/{path}")).unwrap();
     let lines: Vec<Vec<&str>> = tests.lines().map(|line| line.split('\t').collect()).collect();
     // The first line has the number of tests that pass.

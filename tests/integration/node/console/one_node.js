@@ -1,4 +1,4 @@
-// Uses every page on one node with the data of `console_sample.py`. Asks the caller to kill and restart the node.
+// Uses every page on one node with the data of `http_api/console_sample.py`. Asks the caller to kill and restart the node.
 // Arguments: URL, and the folder with the programs of the Python environment.
 
 const assert = require("node:assert/strict");

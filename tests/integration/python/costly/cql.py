@@ -5,7 +5,7 @@ import socket
 import struct
 import time
 
-from wire import exactly
+from helpers.wire import exactly
 
 STARTUP, QUERY, RESULT, AUTH_RESPONSE = 1, 7, 8, 15
 OVERLOADED = struct.pack(">I", 0x1001)

@@ -7,7 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import urlsplit
 
-import s3_checks
+from helpers import s3_checks
 from probes import bucket_name
 
 BUCKET, MIB = bucket_name("costly-gcs"), 1 << 20

@@ -4,7 +4,7 @@ import contextlib
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from hdfs_checks import MIB, WRITE_BLOCK, Rpc, RpcError, Transfer, delegation_token, encode
+from helpers.hdfs_checks import MIB, WRITE_BLOCK, Rpc, RpcError, Transfer, delegation_token, encode
 
 
 def connect(target):

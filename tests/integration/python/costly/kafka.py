@@ -4,7 +4,7 @@ import contextlib
 import struct
 import time
 
-from kafka_wire import Connection, batch, encode, errors, find, join, share_requests
+from helpers.kafka_wire import Connection, batch, encode, errors, find, join, share_requests
 
 GZIP = 1
 LONG_NAME = "\1" * 32_767

@@ -4,7 +4,7 @@ import contextlib
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import s3_checks
+from helpers import s3_checks
 
 
 def begin(target, method, path, headers):

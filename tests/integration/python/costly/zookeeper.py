@@ -5,7 +5,7 @@ import socket
 import struct
 import time
 
-from wire import zookeeper_answer
+from helpers.wire import zookeeper_answer
 
 CREATE, GET_DATA, MULTI, MULTI_READ, AUTH, SET_WATCHES = 1, 4, 14, 22, 100, 101
 END = struct.pack(">i?i", -1, True, -1)

@@ -8,9 +8,9 @@ import shutil
 import sys
 import time
 
-from checks import say
+from helpers.checks import say
 from packages import binaries, containers, debian, docker, kubernetes
-from terminals import scratch_folder
+from helpers.terminals import scratch_folder
 
 CHECKS = {
     "archive": (binaries.check_archive, []),

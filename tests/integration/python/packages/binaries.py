@@ -4,10 +4,10 @@ import re
 import subprocess
 import sys
 
-from checks import expect, expect_in, output_of, say
+from helpers.checks import expect, expect_in, output_of, say
 from packages.containers import add_devices
 from packages.network import enter_network, use_all_protocols
-from terminals import NETWORK, ROOT, code_blocks
+from helpers.terminals import NETWORK, ROOT, code_blocks
 
 
 def check_archive(dist, folder):
@@ -31,7 +31,7 @@ def check_archive(dist, folder):
 def check_wheel(dist, folder):
     output_of(sys.executable, "-m", "venv", folder / "environment")
     programs, clients = folder / "environment/bin", folder / "constraints.txt"
-    pinned = (ROOT / "tests/integration/python/requirements.txt").read_text()
+    pinned = (ROOT / "tests/integration/python/requirements/tests.txt").read_text()
     clients.write_text("\n".join(re.findall(r"(?m)^[\w-]+==\S+", pinned)))
     output_of(programs / "pip", "install", "--no-compile", "--constraint", clients, *dist.glob("*.whl"), "pytest", "boto3", "psycopg[binary]")
     enter_network(folder, NETWORK)

@@ -5,10 +5,10 @@ import os
 import shutil
 import subprocess
 
-from checks import expect, output_of
-from machines import Machine
+from helpers.checks import expect, output_of
+from helpers.machines import Machine
 from packages.network import enter_network, name_hosts, use_all_protocols
-from terminals import NETWORK, ROOT
+from helpers.terminals import NETWORK, ROOT
 
 
 def add_devices(root):

@@ -6,11 +6,11 @@ import pathlib
 import shutil
 import subprocess
 
-from checks import expect, expect_in, output_of
-from machines import eventually
+from helpers.checks import expect, expect_in, output_of
+from helpers.machines import eventually
 from packages.network import enter_network
 from production_page import HOME, follow_page
-from terminals import NETWORK, Terminal
+from helpers.terminals import NETWORK, Terminal
 
 CGROUPS = [pathlib.Path("/sys/fs/cgroup", name) for name in [".", "unified", "systemd"]]
 

@@ -5,10 +5,10 @@ import os
 import shutil
 import subprocess
 
-from checks import expect, output_of, soon
+from helpers.checks import expect, output_of, soon
 from packages.network import enter_network
 from probes import PROBES, new_probe, patiently
-from terminals import NETWORK, ROOT
+from helpers.terminals import NETWORK, ROOT
 
 PORTS = {"cql": 9042, "zookeeper": 2181, "etcd": 2379, "kafka": 9092, "postgresql": 5432, "spanner": 9010, "s3": 9000, "gcs": 4443,
          "hdfs": 8020, "webhdfs": 9870, "http": 7070}

@@ -9,12 +9,12 @@ import subprocess
 import urllib.request
 
 import psycopg
-from checks import expect, output_of, soon
+from helpers.checks import expect, output_of, soon
 from confluent_kafka.admin import AdminClient
-from machines import Machine
+from helpers.machines import Machine
 from packages.containers import Container, Image
 from packages.network import enter_network, name_hosts
-from terminals import NETWORK, ROOT, code_blocks
+from helpers.terminals import NETWORK, ROOT, code_blocks
 
 
 def start_api_server(folder):

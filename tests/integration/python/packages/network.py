@@ -4,8 +4,8 @@ import contextlib
 import ctypes
 import json
 
-from checks import expect
-from machines import connect_machines, run
+from helpers.checks import expect
+from helpers.machines import connect_machines, run
 from probes import PROBES, new_probe, patiently
 
 CLONE_NEWNET, CLONE_NEWNS = 0x40000000, 0x20000

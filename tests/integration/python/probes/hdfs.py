@@ -4,7 +4,7 @@ import queue
 import threading
 import uuid
 
-import hdfs_checks
+from helpers import hdfs_checks
 from probes import MARKER, TIMEOUT_S
 
 # The name of a bucket cannot contain an underscore.

@@ -1,10 +1,10 @@
 """Stores items as records in three partitions, with librdkafka. The lock is that of a record in a share group."""
 
-import kafka_checks
-from checks import expect
+from helpers import kafka_checks
+from helpers.checks import expect
 from confluent_kafka import KafkaException, Producer, TopicPartition
-from kafka_share_member import ShareMember
-from kafka_wire import Connection, errors, requests
+from helpers.kafka_share_member import ShareMember
+from helpers.kafka_wire import Connection, errors, requests
 from probes import MARKER, TIMEOUT_S, patiently, split
 
 PARTITIONS = 3

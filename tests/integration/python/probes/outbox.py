@@ -2,7 +2,7 @@
 
 Every third item is also a key of etcd."""
 
-from checks import expect
+from helpers.checks import expect
 from probes import MARKER, kafka, postgresql
 from psycopg.sql import SQL
 

@@ -1,6 +1,6 @@
 """Stores items as objects, with boto3."""
 
-import s3_checks
+from helpers import s3_checks
 from botocore.exceptions import EndpointConnectionError
 from probes import MARKER, TIMEOUT_S, BalancedProbe
 

@@ -32,7 +32,7 @@ fn the_python_driver_logs_in_and_gets_what_was_granted() {
     need_python!();
     let server = Server::start_with_users("login-python");
     let env = [("HOLDFAST_ADMIN_PASSWORD", PASSWORD)];
-    assert_eq!(Program::start_with(&server, "cql_login.py", &[], &env).finish(), ["done"]);
+    assert_eq!(Program::start_with(&server, "cql/login.py", &[], &env).finish(), ["done"]);
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn kazoo_logs_in_with_sasl_and_with_digest() {
         operate(&server, &["grant", name, permissions, "znodes:/ann"]);
     }
     let env = [("HOLDFAST_PASSWORD", PASSWORD)];
-    assert_eq!(Program::start_with(&server, "zk_login.py", &[], &env).finish(), ["done"]);
+    assert_eq!(Program::start_with(&server, "zookeeper/login.py", &[], &env).finish(), ["done"]);
 }
 
 #[test]

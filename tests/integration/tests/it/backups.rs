@@ -41,7 +41,7 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs steps of the program that uses all protocols. Returns its last line.
 pub(crate) fn run_steps(node: &Server, steps: &[&str]) -> String {
-    Program::run(node, "backup_protocols.py", steps).pop().unwrap_or_default()
+    Program::run(node, "backup/protocols.py", steps).pop().unwrap_or_default()
 }
 
 /// Returns the checksum of a piece or a part.
@@ -72,7 +72,7 @@ fn uploaded_bytes(node: &Server) -> f64 {
     http::metric(node.http(), "holdfast_backup_uploaded_bytes_total")
 }
 
-/// Returns whether a client of `lock_holder.py` has an ephemeral znode.
+/// Returns whether a client of `zookeeper/lock_holder.py` has an ephemeral znode.
 fn is_locked(node: &Server) -> bool {
     let mut connection = RawZooKeeperConnection::open(node.zookeeper());
     let (error, children) =
@@ -98,7 +98,7 @@ fn an_encrypted_node_without_its_disk_returns_from_minio() {
 
     run_steps(&node, &["write=second"]);
     let mut holder =
-        Program::start(&node, "lock_holder.py", &[&SESSION_TIMEOUT.as_secs().to_string(), "old"]);
+        Program::start(&node, "zookeeper/lock_holder.py", &[&SESSION_TIMEOUT.as_secs().to_string(), "old"]);
     holder.expect("waiting", LIMIT);
     holder.expect("holding", LIMIT);
     // Compactions may still be replacing the files of the first point.

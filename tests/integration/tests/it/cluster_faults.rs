@@ -72,7 +72,7 @@ fn no_session_ends_when_all_nodes_are_restarted_in_turn() {
     let mut cluster = Cluster::start("rolling", &["a", "b", "c"]);
     let load = Load::start(&cluster);
     let hosts: Vec<String> = cluster.nodes.iter().map(|node| node.zookeeper().to_string()).collect();
-    let mut clients = Program::start(&cluster.nodes[0], "zk_rolling.py", &[&hosts.join(","), "9"]);
+    let mut clients = Program::start(&cluster.nodes[0], "zookeeper/rolling.py", &[&hosts.join(","), "9"]);
     clients.expect("busy", LIMIT);
     for node in 0..3 {
         assert!(cluster.nodes[node].stop("TERM").success());

@@ -38,7 +38,7 @@ fn the_pages_show_all_data_safely_and_report_a_dead_node() {
     need_python!();
     let Some(mut command) = browser("one_node.js") else { return };
     let mut server = Server::start("console-pages");
-    Program::run(&server, "console_sample.py", &[]);
+    Program::run(&server, "http_api/console_sample.py", &[]);
     let backups = server.scratch().join("backups");
     operate(&server, &["backup", "start", backups.to_str().unwrap(), "--plaintext"]);
     command.arg(format!("http://{}/", server.http())).arg(interpreter().unwrap().parent().unwrap());

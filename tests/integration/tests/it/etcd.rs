@@ -24,35 +24,35 @@ fn run(server: &Server, program: &str, arguments: &[&str]) {
 #[test]
 fn the_python_client_gets_the_answers_of_etcd() {
     need_python!();
-    run(&Server::start("etcd-client"), "etcd_client.py", &[]);
+    run(&Server::start("etcd-client"), "etcd/client.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn etcdctl_prints_the_same_as_with_etcd() {
     need_python!();
-    run(&Server::start("etcd-shell"), "etcd_shell.py", &[]);
+    run(&Server::start("etcd-shell"), "etcd/shell.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn clients_with_plain_http_elect_a_leader_as_patroni_does() {
     need_python!();
-    run(&Server::start("etcd-json"), "etcd_json.py", &[]);
+    run(&Server::start("etcd-json"), "etcd/json_gateway.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn clients_send_requests_through_a_websocket_at_any_time() {
     need_python!();
-    run(&Server::start("etcd-websocket"), "etcd_websocket.py", &[]);
+    run(&Server::start("etcd-websocket"), "etcd/websocket_gateway.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn an_etcd_server_continues_with_the_keys_of_a_snapshot() {
     need_python!();
-    run(&Server::start("etcd-backup"), "etcd_backup.py", &[]);
+    run(&Server::start("etcd-backup"), "etcd/backup.py", &[]);
 }
 
 /// Starts a program that saves a snapshot of `source`, or of an etcd server. When the program is told that the snapshot
@@ -61,7 +61,7 @@ fn save_snapshot(target: &Server, keys: usize, source: Option<&Server>) -> (Prog
     let file = target.scratch().join("backup.db").display().to_string();
     let (keys, source) = (keys.to_string(), source.map(|source| source.etcd().to_string()));
     let arguments: Vec<&str> = [&*file, &*keys].into_iter().chain(source.as_deref()).collect();
-    let mut program = Program::start(target, "etcd_restore.py", &arguments);
+    let mut program = Program::start(target, "etcd/restore.py", &arguments);
     program.expect("saved", LIMIT);
     (program, file)
 }
@@ -117,7 +117,7 @@ fn a_restoration_is_repeated_after_its_client_and_the_leader_were_killed() {
 fn a_slow_snapshot_is_complete_although_its_keys_change_and_are_compacted() {
     need_python!();
     let server = ServerOptions::new("etcd-slow-backup").small_files().start();
-    run(&server, "etcd_slow_backup.py", &[]);
+    run(&server, "etcd/slow_backup.py", &[]);
 }
 
 #[test]
@@ -126,14 +126,14 @@ fn a_follower_sends_a_snapshot_while_the_leader_removes_the_history() {
     need_python!();
     let cluster = Cluster::start("etcd-slow-backups", &["a", "b", "c"]);
     let follower = (cluster.leader("etcd") + 1) % 3;
-    run(&cluster.nodes[follower], "etcd_slow_backup.py", &[]);
+    run(&cluster.nodes[follower], "etcd/slow_backup.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn etcdctl_manages_users_and_roles() {
     need_python!();
-    run(&Server::start_with_users("etcd-login"), "etcd_login.py", &[PASSWORD]);
+    run(&Server::start_with_users("etcd-login"), "etcd/login.py", &[PASSWORD]);
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn etcdctl_manages_users_and_roles() {
 fn keys_their_history_and_leases_survive_a_crash() {
     need_python!();
     let mut server = Server::start("etcd-restart");
-    let mut program = Program::start(&server, "etcd_restart.py", &[]);
+    let mut program = Program::start(&server, "etcd/restart.py", &[]);
     program.expect("ready", Duration::from_secs(60));
     server.kill();
     server.restart();
@@ -158,7 +158,7 @@ fn watches_and_leases_survive_the_crash_of_the_leader() {
     let nodes = [leader, (leader + 1) % 3, (leader + 2) % 3];
     let addresses = nodes.map(|node| cluster.nodes[node].etcd().to_string());
     let arguments = addresses.each_ref().map(String::as_str);
-    let mut program = Program::start(&cluster.nodes[leader], "etcd_nodes.py", &arguments);
+    let mut program = Program::start(&cluster.nodes[leader], "etcd/nodes.py", &arguments);
     program.expect("ready", LIMIT);
     cluster.nodes[leader].kill();
     program.tell("killed");
@@ -173,7 +173,7 @@ fn a_member_that_etcdctl_adds_joins_under_its_id_and_is_removed_again() {
     (0..2).for_each(|_| cluster.grow(|launch| launch));
     cluster.settle();
     let address = cluster.proxy_network.advertised(2).to_string();
-    let mut program = Program::start(&cluster.nodes[0], "etcd_members.py", &[&address]);
+    let mut program = Program::start(&cluster.nodes[0], "etcd/members.py", &[&address]);
     program.expect("added", LIMIT);
     cluster.grow(|launch| launch);
     cluster.settle();

@@ -127,7 +127,8 @@ fn the_fixtures_for_pytest_give_each_test_its_own_node() {
     let (programs, scratch) = (root().join("tests/integration/python"), TestDir::new("fixtures"));
     let mut command = Command::new(python);
     command.args(["-B", "-m", "pytest", "-p", "no:cacheprovider", "-p", "holdfast.fixtures"]);
-    command.arg(programs.join("python_package.py")).env("PYTHONPATH", root().join("deploy/python"));
+    command.arg(programs.join("several_protocols/python_package.py"));
+    command.env("PYTHONPATH", std::env::join_paths([root().join("deploy/python"), programs]).unwrap());
     command.env("HOLDFAST_BIN", binary()).env("TMPDIR", scratch.path()).env("PYTHONDONTWRITEBYTECODE", "1");
     Program::start_command("pytest", command).finish();
 }

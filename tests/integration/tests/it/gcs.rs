@@ -13,21 +13,21 @@ use crate::{
 #[test]
 fn the_python_client_uses_the_operations_and_bad_input_is_refused() {
     need_python!();
-    assert_eq!(Program::run(&Server::start("gcs-objects"), "gcs_objects.py", &[]), ["done"]);
+    assert_eq!(Program::run(&Server::start("gcs-objects"), "gcs/json_api.py", &[]), ["done"]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn the_xml_api_has_generations_parts_and_signed_urls() {
     need_python!();
-    assert_eq!(Program::run(&Server::start("gcs-xml"), "gcs_xml.py", &[]), ["done"]);
+    assert_eq!(Program::run(&Server::start("gcs-xml"), "gcs/xml_api.py", &[]), ["done"]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn each_protocol_reads_and_changes_the_files_of_each_other_one() {
     need_python!();
-    assert_eq!(Program::run(&Server::start("gcs-matrix"), "objects_matrix.py", &[]), ["done"]);
+    assert_eq!(Program::run(&Server::start("gcs-matrix"), "objects/matrix.py", &[]), ["done"]);
 }
 
 /// Starts a node on which `granted` may use one folder.
@@ -46,7 +46,7 @@ fn start_with_grants(name: &str) -> Server {
 fn one_grant_holds_for_gcs_and_webhdfs() {
     need_python!();
     assert_eq!(
-        Program::run(&start_with_grants("gcs-logins"), "gcs_objects.py", &["logins", PASSWORD]),
+        Program::run(&start_with_grants("gcs-logins"), "gcs/json_api.py", &["logins", PASSWORD]),
         ["done"]
     );
 }
@@ -55,7 +55,7 @@ fn one_grant_holds_for_gcs_and_webhdfs() {
 #[ignore = "cargo xtask test --more"]
 fn the_xml_api_checks_signatures_and_grants() {
     need_python!();
-    assert_eq!(Program::run(&start_with_grants("gcs-xml-logins"), "gcs_xml.py", &[PASSWORD]), ["done"]);
+    assert_eq!(Program::run(&start_with_grants("gcs-xml-logins"), "gcs/xml_api.py", &[PASSWORD]), ["done"]);
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn a_lock_protects_its_version_through_each_protocol() {
     check_rules(&["held", "GOVERNANCE", "COMPLIANCE"]);
 }
 
-/// Tests some rows of the table in `objects_rules.py`. The audit log of one node names only 100 refusals in ten minutes.
+/// Tests some rows of the table in `objects/rules.py`. The audit log of one node names only 100 refusals in ten minutes.
 fn check_rules(states: &[&str]) {
     need_python!();
     let node = Server::start_with_users(&format!("objects-rules-{}", states[0]));
@@ -85,7 +85,7 @@ fn check_rules(states: &[&str]) {
     }
     let audit_log = node.data().join("audit/audit.jsonl");
     assert_eq!(
-        Program::run(&node, "objects_rules.py", &[&[PASSWORD, audit_log.to_str().unwrap()], states].concat()),
+        Program::run(&node, "objects/rules.py", &[&[PASSWORD, audit_log.to_str().unwrap()], states].concat()),
         ["done"]
     );
 }

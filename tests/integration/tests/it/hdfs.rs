@@ -55,13 +55,13 @@ fn the_java_client_and_its_shell_use_the_operations() {
 #[test]
 fn hdfs_native_and_boto3_share_their_files() {
     need_python!();
-    assert_eq!(Program::run(&Server::start("hdfs-native"), "hdfs_files.py", &[]), ["done"]);
+    assert_eq!(Program::run(&Server::start("hdfs-native"), "hdfs/files.py", &[]), ["done"]);
 }
 
 #[test]
 fn the_python_clients_of_webhdfs_use_the_operations() {
     need_python!();
-    assert_eq!(Program::run(&Server::start("webhdfs"), "webhdfs_files.py", &[]), ["done"]);
+    assert_eq!(Program::run(&Server::start("webhdfs"), "hdfs/webhdfs.py", &[]), ["done"]);
 }
 
 #[test]
@@ -71,10 +71,10 @@ fn three_nodes_serve_both_clients_and_refuse_bad_input() {
     let cluster = Cluster::start("hdfs-three", &["a", "b", "c"]);
     let all = addresses(&cluster.nodes);
     assert_eq!(
-        Program::start_with(&cluster.nodes[0], "hdfs_bad_input.py", &[], &[("HOLDFAST_HDFS", &all)]).finish(),
+        Program::start_with(&cluster.nodes[0], "hdfs/bad_input.py", &[], &[("HOLDFAST_HDFS", &all)]).finish(),
         ["done"]
     );
-    assert_eq!(Program::run(&cluster.nodes[1], "hdfs_files.py", &[]), ["done"]);
+    assert_eq!(Program::run(&cluster.nodes[1], "hdfs/files.py", &[]), ["done"]);
     let Some(jars) = hadoop_jars() else { return };
     start(client(&jars, &cluster.nodes, &["files"])).finish();
 }
@@ -123,7 +123,7 @@ fn wrong_tokens_and_calls_without_a_grant_are_refused() {
     need_python!();
     let node = node_with_users("hdfs-logins");
     [ADMIN, "granted"].iter().for_each(|user| drop(add_hadoop_token(&node, user)));
-    let mut program = Program::start(&node, "hdfs_bad_input.py", &["logins", PASSWORD]);
+    let mut program = Program::start(&node, "hdfs/bad_input.py", &["logins", PASSWORD]);
     program.expect("revoke", LIMIT);
     operate(&node, &["revoke", "granted", "read", GRANTED]);
     program.tell("revoked");

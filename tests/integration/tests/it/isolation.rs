@@ -67,7 +67,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
         for user in ["ungranted", "granted"] {
             probes.run(json!(["forget_delays"]));
             let (health_delay, resident_bytes) = observe(&cluster.nodes, || {
-                Program::start(node, "run_costly.py", &[&protocol, user, PASSWORD, user])
+                Program::start(node, "several_protocols/run_costly.py", &[&protocol, user, PASSWORD, user])
                     .expect("done", Duration::from_secs(300));
             });
             let summary =
@@ -160,7 +160,7 @@ fn a_panic_under_a_shared_lock_ends_the_node_and_loses_nothing() {
     node.kill();
     node.set_environment(&[("HOLDFAST_PANIC", "contain"), ("HOLDFAST_INJECT_PANICS", "shared lock")]);
     node.restart();
-    let reader = Program::start(&node, "lock_holder.py", &["10", "reader"]);
+    let reader = Program::start(&node, "zookeeper/lock_holder.py", &["10", "reader"]);
     assert_eq!(node.wait_until_ended().signal(), Some(6), "{}", node.said());
     assert!(node.said().contains("a bug ends the process"));
     drop(reader);

@@ -36,25 +36,25 @@ fn command_passes(name: &str, mut command: Command) {
 
 #[test]
 fn librdkafka_manages_topics_and_finds_its_records() {
-    passes("kafka_records.py", &["kafka.retention_check_ms=200"]);
+    passes("kafka/records.py", &["kafka.retention_check_ms=200"]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn batches_of_every_codec_are_refused_or_corrected() {
-    passes("kafka_batches.py", &[]);
+    passes("kafka/batches.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn topics_accept_all_configs_of_kafka() {
-    passes("kafka_configs.py", &[]);
+    passes("kafka/configs.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn compaction_keeps_the_last_committed_record_of_each_key() {
-    passes("kafka_compaction.py", &["kafka.retention_check_ms=200"]);
+    passes("kafka/compaction.py", &["kafka.retention_check_ms=200"]);
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn compaction_keeps_the_last_committed_record_of_each_key() {
 fn compaction_does_not_wait_for_the_search_for_old_records() {
     need_python!();
     let server = options("kafka-early-compaction", &["kafka.retention_check_ms=3600000"]).start();
-    assert_eq!(Program::run(&server, "kafka_compaction.py", &["rarely"]), ["done"]);
+    assert_eq!(Program::run(&server, "kafka/compaction.py", &["rarely"]), ["done"]);
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn operators_see_offsets_transactions_and_configs() {
     need_python!();
     let settings = ["kafka.retention_check_ms=200", "kafka.max_transaction_timeout_ms=3600000"];
     let mut server = options("kafka-operators", &settings).start();
-    let mut program = Program::start(&server, "kafka_operators.py", &[]);
+    let mut program = Program::start(&server, "kafka/operators.py", &[]);
     program.expect("restart", LIMIT);
     server.kill();
     server.restart();
@@ -89,7 +89,7 @@ fn reassignments_lose_nothing_and_clients_use_followers_and_a_second_listener() 
     }
     cluster.settle();
     let outside = cluster.nodes[0].address("kafka.outside").to_string();
-    let mut program = Program::start(&cluster.nodes[0], "kafka_reassignments.py", &[&outside]);
+    let mut program = Program::start(&cluster.nodes[0], "kafka/reassignments.py", &[&outside]);
     program.expect("kill", 3 * LIMIT);
     cluster.nodes[2].kill();
     program.tell("killed");
@@ -119,7 +119,7 @@ fn wrong_options_for_listeners_get_a_clear_error() {
 #[test]
 #[ignore = "cargo xtask test --long delays"]
 fn quotas_slow_down_only_their_clients() {
-    passes("kafka_quotas.py", &[]);
+    passes("kafka/quotas.py", &[]);
 }
 
 fn groups_pass(protocol: &str) {
@@ -132,7 +132,7 @@ fn groups_pass(protocol: &str) {
         "kafka.retention_check_ms=200",
     ];
     let server = options(&format!("kafka-{protocol}"), &settings).start();
-    assert_eq!(Program::run(&server, "kafka_groups.py", &[protocol]), ["done"]);
+    assert_eq!(Program::run(&server, "kafka/groups.py", &[protocol]), ["done"]);
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn a_group_changes_its_protocol_one_member_at_a_time() {
     need_python!();
     for strategy in ["range", "cooperative-sticky"] {
         let server = options("kafka-mixed", &["kafka.consumer_heartbeat_interval_ms=200"]).start();
-        assert_eq!(Program::run(&server, "kafka_mixed_groups.py", &[strategy]), ["done"]);
+        assert_eq!(Program::run(&server, "kafka/mixed_groups.py", &[strategy]), ["done"]);
     }
 }
 
@@ -175,19 +175,19 @@ fn share_consumers_split_a_partition_and_get_unfinished_records_again() {
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn share_groups_handle_poison_records_resets_and_other_kinds_of_groups() {
-    passes("kafka_share_groups.py", &["kafka.retention_check_ms=200"]);
+    passes("kafka/share_groups.py", &["kafka.retention_check_ms=200"]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn transactions_commit_abort_fence_and_time_out() {
-    passes("kafka_transactions.py", &[]);
+    passes("kafka/transactions.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn version_2_of_transactions_adds_partitions_and_rejects_late_requests() {
-    passes("kafka_epochs.py", &[]);
+    passes("kafka/epochs.py", &[]);
 }
 
 #[test]
@@ -199,13 +199,13 @@ fn late_requests_of_the_java_producer_do_not_change_its_next_transaction() {
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn kafka_python_works() {
-    passes("kafka_python.py", &[]);
+    passes("kafka/with_kafka_python.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn every_version_matches_the_definitions_of_kafka_and_bad_requests_do_no_harm() {
-    passes("kafka_versions.py", &[]);
+    passes("kafka/versions.py", &[]);
 }
 
 #[test]
@@ -213,7 +213,7 @@ fn every_version_matches_the_definitions_of_kafka_and_bad_requests_do_no_harm() 
 fn clients_that_do_not_read_take_limited_memory() {
     need_python!();
     let server = options("kafka-slow-readers", &[]).start();
-    let mut program = Program::start(&server, "kafka_slow_readers.py", &[]);
+    let mut program = Program::start(&server, "kafka/slow_readers.py", &[]);
     program.expect("served", LIMIT);
     assert!(server.resident_bytes() < 500 << 20, "{} bytes", server.resident_bytes());
     program.close_input();
@@ -247,7 +247,7 @@ fn every_request_needs_a_login_and_a_permission() {
     need_python!();
     let server = Server::start_with_users("kafka-logins");
     operate(&server, &["user", "add", "ann"]);
-    let mut program = Program::start(&server, "kafka_logins.py", &[ADMIN, PASSWORD]);
+    let mut program = Program::start(&server, "kafka/logins.py", &[ADMIN, PASSWORD]);
     program.expect("grant", LIMIT);
     operate(&server, &["grant", "ann", "create,read,write", "data:kafka:topic/ann.*"]);
     operate(&server, &["grant", "ann", "read", "data:kafka:group/ann"]);
@@ -266,7 +266,7 @@ fn one_user_leaves_memory_for_the_groups_transactions_and_producers_of_others() 
     let server = options("kafka-shares", &settings).requires_login().start();
     operate(&server, &["user", "add", ADMIN, "--superuser"]);
     operate(&server, &["user", "add", "ann", "--superuser"]);
-    assert_eq!(Program::run(&server, "kafka_shares.py", &[ADMIN, PASSWORD]), ["done"]);
+    assert_eq!(Program::run(&server, "kafka/shares.py", &[ADMIN, PASSWORD]), ["done"]);
 }
 
 #[test]
@@ -274,7 +274,7 @@ fn one_user_leaves_memory_for_the_groups_transactions_and_producers_of_others() 
 fn kills_neither_lose_nor_repeat_records() {
     need_python!();
     let mut server = options("kafka-kills", &[]).start();
-    let mut program = Program::start(&server, "kafka_restarts.py", &["1", "consumer"]);
+    let mut program = Program::start(&server, "kafka/restarts.py", &["1", "consumer"]);
     program.expect("busy", LIMIT);
     for _ in 0..4 {
         server.kill();
@@ -292,7 +292,7 @@ fn kills_neither_lose_nor_repeat_records() {
 fn clients_that_outlive_a_restoration_notice_what_is_lost() {
     need_python!();
     let mut original = Server::start("kafka-before-fork");
-    let mut program = Program::start(&original, "kafka_restored.py", &[]);
+    let mut program = Program::start(&original, "kafka/restored.py", &[]);
     program.expect("save", LIMIT);
     operate(&original, &["snapshot", "save", "point"]);
     program.tell("saved");
@@ -308,7 +308,7 @@ fn clients_that_outlive_a_restoration_notice_what_is_lost() {
     assert_eq!(program.finish().last().unwrap(), "done");
 }
 
-/// Lets the clients of `kafka_restarts.py` show that they work, after a fault.
+/// Lets the clients of `kafka/restarts.py` show that they work, after a fault.
 fn expect_progress(program: &mut Program) {
     program.tell("fault");
     program.expect("served", LIMIT);
@@ -325,7 +325,7 @@ fn expect_health(server: &Server) {
 fn clients_notice_no_killed_paused_isolated_or_drained_node() {
     need_python!();
     let mut cluster = Cluster::start("kafka-three", &["a", "b", "c"]);
-    let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["3", "classic"]);
+    let mut program = Program::start(&cluster.nodes[0], "kafka/restarts.py", &["3", "classic"]);
     program.expect("busy", LIMIT);
     let coordinator = cluster.leader("kafka");
     cluster.nodes[coordinator].kill();
@@ -360,7 +360,7 @@ fn clients_leave_a_leader_and_coordinator_that_is_cut_off() {
     need_python!();
     let cluster = Cluster::start("kafka-cut-off", &["a", "b", "c"]);
     let node = cluster.leader("kafka");
-    let mut program = Program::start(&cluster.nodes[node], "kafka_cut_off.py", &[&(node + 1).to_string()]);
+    let mut program = Program::start(&cluster.nodes[node], "kafka/cut_off.py", &[&(node + 1).to_string()]);
     program.expect("busy", LIMIT);
     cluster.proxy_network.part(&[node], &[(node + 1) % 3, (node + 2) % 3]);
     expect_progress(&mut program);
@@ -372,7 +372,7 @@ fn clients_leave_a_leader_and_coordinator_that_is_cut_off() {
 fn transactions_stay_atomic_while_their_coordinator_and_all_nodes_are_killed() {
     need_python!();
     let mut cluster = Cluster::start("kafka-transactions", &["a", "b", "c"]);
-    let mut program = Program::start(&cluster.nodes[0], "kafka_exactly_once.py", &[]);
+    let mut program = Program::start(&cluster.nodes[0], "kafka/exactly_once.py", &[]);
     program.expect("busy", LIMIT);
     for _ in 0..2 {
         let coordinator = cluster.leader("kafka");
@@ -392,7 +392,7 @@ fn partitions_follow_the_nodes_that_join_leave_and_are_replaced() {
     need_python!();
     let mut cluster = Cluster::plan("kafka-moves", &["a", "b", "c", "a", "b"]);
     cluster.grow(|launch| launch);
-    let mut program = Program::start(&cluster.nodes[0], "kafka_restarts.py", &["1", "consumer"]);
+    let mut program = Program::start(&cluster.nodes[0], "kafka/restarts.py", &["1", "consumer"]);
     program.expect("busy", LIMIT);
     let mut expect_replicas = |server: &Server, replicas: &str| {
         let is_placed = || http::get(server.http(), "/topics").ok()?.1.contains(replicas).then_some(());
@@ -419,7 +419,7 @@ fn partitions_follow_the_nodes_that_join_leave_and_are_replaced() {
 fn replicas_are_chosen_and_shown_and_the_last_one_can_continue_alone() {
     need_python!();
     let mut cluster = Cluster::start("kafka-replicas", &["a", "b", "c"]);
-    assert_eq!(Program::run(&cluster.nodes[0], "kafka_replicas.py", &["three"]), ["done"]);
+    assert_eq!(Program::run(&cluster.nodes[0], "kafka/replicas.py", &["three"]), ["done"]);
     let (has_left, output) = tool(&["decommission", "2"], cluster.nodes[0].http());
     assert!(!has_left && output.contains("too few nodes for the replicas of the topic"), "{output}");
     expect_health(&cluster.nodes[0]);
@@ -428,7 +428,7 @@ fn replicas_are_chosen_and_shown_and_the_last_one_can_continue_alone() {
     repair.args(["repair", "quorum-loss", "--yes", "--data-dir"]).arg(cluster.nodes[0].data());
     assert!(repair.output().unwrap().status.success());
     cluster.nodes[0].restart();
-    assert_eq!(Program::run(&cluster.nodes[0], "kafka_replicas.py", &["alone"]), ["done"]);
+    assert_eq!(Program::run(&cluster.nodes[0], "kafka/replicas.py", &["alone"]), ["done"]);
 }
 
 #[test]
@@ -440,7 +440,7 @@ fn a_busy_producer_causes_no_election_and_ends_no_session() {
     let segments = ["--set", "log.segment_bytes=33554432"];
     (0..3).for_each(|_| cluster.grow(|options| options.large_files().flags(&segments)));
     cluster.settle();
-    assert_eq!(Program::run(&cluster.nodes[0], "kafka_isolation.py", &[]).last().unwrap(), "done");
+    assert_eq!(Program::run(&cluster.nodes[0], "kafka/isolation.py", &[]).last().unwrap(), "done");
 }
 
 #[test]
@@ -450,5 +450,5 @@ fn burrow_shows_the_lag_of_a_group() {
     let Ok(burrow) = std::env::var("HOLDFAST_BURROW") else {
         return crate::harness::skip("HOLDFAST_BURROW names no binary of Burrow");
     };
-    Program::run(&Server::start("kafka-burrow"), "kafka_burrow.py", &[&burrow]);
+    Program::run(&Server::start("kafka-burrow"), "kafka/burrow.py", &[&burrow]);
 }

@@ -10,7 +10,7 @@ use crate::{
 fn the_largest_accepted_values_are_readable_after_a_kill_and_a_stop() {
     need_python!();
     let mut server = Server::start("largest-values");
-    let mut program = Program::start(&server, "largest_values.py", &[]);
+    let mut program = Program::start(&server, "several_protocols/largest_values.py", &[]);
     program.expect("kill", 3 * LIMIT);
     server.kill();
     server.restart();

@@ -30,7 +30,7 @@ fn read(file: &str) -> String {
 fn sizes_follow_the_data_and_each_metric_of_the_dashboard_and_the_alerts_exists() {
     need_python!();
     let server = Server::start("monitoring-sizes");
-    Program::run(&server, "monitoring.py", &["sizes"]);
+    Program::run(&server, "http_api/monitoring.py", &["sizes"]);
     let metrics = http::get(server.http(), "/metrics").unwrap().1;
     for text in [DASHBOARD, ALERTS, "docs/monitoring.md"].map(read) {
         let words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
@@ -81,7 +81,7 @@ fn promtool_accepts_the_alerts_and_the_queries_of_the_dashboard() {
 #[ignore = "cargo xtask test --more"]
 fn intended_waits_are_not_part_of_the_durations() {
     need_python!();
-    Program::run(&Server::start("monitoring-waits"), "monitoring.py", &["waits"]);
+    Program::run(&Server::start("monitoring-waits"), "http_api/monitoring.py", &["waits"]);
 }
 
 #[test]

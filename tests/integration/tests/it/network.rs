@@ -48,26 +48,26 @@ fn passes(name: &str, program: &str) {
 #[ignore = "cargo xtask test --long clusters"]
 fn no_session_and_no_write_is_lost_when_a_machine_loses_its_network() {
     need_python!();
-    passes("network", "netns.py");
+    passes("network", "several_protocols/netns.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn the_commands_of_the_security_page_create_a_cluster_with_tls_and_users() {
     need_python!();
-    passes("security-page", "security_page.py");
+    passes("security-page", "pages/security.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn the_commands_and_programs_of_the_readme_work_also_if_ports_are_in_use() {
     need_python!();
-    passes("readme", "readme_page.py");
+    passes("readme", "pages/readme.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn the_commands_of_the_checklist_for_production_work() {
     need_python!();
-    passes("production-page", "production_page.py");
+    passes("production-page", "pages/production.py");
 }

@@ -31,42 +31,42 @@ fn passes(program: &str) {
 
 #[test]
 fn psycopg_works() {
-    passes("postgresql_psycopg.py");
+    passes("postgresql/with_psycopg.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn asyncpg_works() {
-    passes("postgresql_asyncpg.py");
+    passes("postgresql/with_asyncpg.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn sqlalchemy_stores_objects_and_reflects_the_schema() {
-    passes("postgresql_sqlalchemy.py");
+    passes("postgresql/with_sqlalchemy.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn alembic_migrates_up_and_down() {
-    passes("postgresql_alembic.py");
+    passes("postgresql/with_alembic.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn django_migrates_and_runs_the_tests_of_a_project() {
-    passes("postgresql_django.py");
+    passes("postgresql/with_django.py");
 }
 
 #[test]
 fn row_locks_and_isolation_levels_behave_as_in_postgresql() {
-    passes("postgresql_locks.py");
+    passes("postgresql/locks.py");
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn rare_messages_are_answered_and_wrong_ones_do_no_harm() {
-    passes("postgresql_wire.py");
+    passes("postgresql/wire.py");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn rare_messages_are_answered_and_wrong_ones_do_no_harm() {
 fn long_work_can_be_stopped_and_its_panic_closes_only_its_connection() {
     need_python!();
     let mut server = ServerOptions::new("postgresql-long-work").program("holdfast").start();
-    let mut program = Program::start(&server, "postgresql_long_work.py", &[]);
+    let mut program = Program::start(&server, "postgresql/long_work.py", &[]);
     program.expect("restart", LIMIT);
     server.kill();
     server.set_environment(&[
@@ -91,7 +91,7 @@ fn long_work_can_be_stopped_and_its_panic_closes_only_its_connection() {
 fn committed_rows_survive_a_kill_and_a_stop() {
     need_python!();
     let mut server = Server::start("postgresql-restarts");
-    let mut program = Program::start(&server, "postgresql_restarts.py", &[]);
+    let mut program = Program::start(&server, "postgresql/restarts.py", &[]);
     program.expect("kill", LIMIT);
     server.kill();
     server.restart();
@@ -109,7 +109,7 @@ fn every_statement_needs_a_login_and_a_permission() {
     need_python!();
     let server = Server::start_with_users("postgresql-logins");
     operate(&server, &["user", "add", "ann"]);
-    let mut program = Program::start(&server, "postgresql_logins.py", &[ADMIN, PASSWORD]);
+    let mut program = Program::start(&server, "postgresql/logins.py", &[ADMIN, PASSWORD]);
     program.expect("grant", LIMIT);
     crate::harness::eventually("the audit log has the refusals", LIMIT, || {
         let log = std::fs::read_to_string(server.data().join("audit/audit.jsonl")).unwrap();
@@ -138,7 +138,7 @@ fn every_statement_needs_a_login_and_a_permission() {
 fn a_row_lock_never_has_two_holders_that_commit() {
     need_python!();
     let cluster = Cluster::start("postgresql-lost-locks", &["a", "b", "c"]);
-    let mut program = Program::start(&cluster.nodes[0], "postgresql_lost_locks.py", &[]);
+    let mut program = Program::start(&cluster.nodes[0], "postgresql/lost_locks.py", &[]);
     program.expect("move", LIMIT);
     let (has_moved, output) = tool(&["move-leaders"], cluster.nodes[cluster.leader("sql")].http());
     assert!(has_moved, "{output}");
@@ -194,7 +194,7 @@ fn sessions_on_all_nodes_share_locks_and_advisory_ones_outlast_the_leader() {
     let leader = cluster.leader("sql");
     let addresses = [0, 1, 2].map(|distance| cluster.nodes[(leader + distance) % 3].postgresql().to_string());
     let addresses = addresses.each_ref().map(String::as_str);
-    let mut program = Program::start(&cluster.nodes[0], "postgresql_contention.py", &addresses);
+    let mut program = Program::start(&cluster.nodes[0], "postgresql/contention.py", &addresses);
     program.expect("kill", 3 * LIMIT);
     cluster.nodes[leader].kill();
     program.tell("done");
@@ -216,7 +216,7 @@ fn listeners_get_each_notification_once_and_in_order_while_the_leader_is_killed(
     let addresses = [0, 1, 2].map(|distance| cluster.nodes[(leader + distance) % 3].postgresql().to_string());
     let mut program = Program::start(
         &cluster.nodes[0],
-        "postgresql_notifications.py",
+        "postgresql/notifications.py",
         &addresses.each_ref().map(String::as_str),
     );
     program.expect("kill", 3 * LIMIT);
@@ -238,7 +238,7 @@ fn procrastinate_runs_each_job_once_while_the_leader_is_killed() {
     let mut program = Program::start_in(
         &python,
         &cluster.nodes[0],
-        "postgresql_queues.py",
+        "postgresql/queues.py",
         &args,
         &[("HOLDFAST_FAILOVER", "1")],
     );
@@ -253,7 +253,7 @@ fn procrastinate_runs_each_job_once_while_the_leader_is_killed() {
 #[ignore = "cargo xtask test --long clients"]
 fn a_database_moves_in_and_out_with_pg_dump() {
     if is_installed("pg_dump") {
-        passes("postgresql_dump.py");
+        passes("postgresql/dump.py");
     }
 }
 
@@ -263,7 +263,7 @@ fn pg_dump_moves_a_database_from_postgresql_and_back_unchanged() {
     need_python!();
     if is_installed("/usr/lib/postgresql/15/bin/initdb") {
         let server = Server::start("postgresql-round-trip");
-        assert_eq!(Program::run(&server, "postgresql_dump.py", &["postgresql"]), ["done"]);
+        assert_eq!(Program::run(&server, "postgresql/dump.py", &["postgresql"]), ["done"]);
     }
 }
 
@@ -274,7 +274,7 @@ fn asyncpg_and_sqlalchemy_work_on_followers() {
     let cluster = Cluster::start("postgresql-followers", &["a", "b", "c"]);
     let leader = cluster.leader("sql");
     // The first program expects that the database has no other tables.
-    for (distance, program) in [(1, "postgresql_sqlalchemy.py"), (2, "postgresql_asyncpg.py")] {
+    for (distance, program) in [(1, "postgresql/with_sqlalchemy.py"), (2, "postgresql/with_asyncpg.py")] {
         assert_eq!(Program::run(&cluster.nodes[(leader + distance) % 3], program, &[]), ["done"]);
     }
 }
@@ -287,7 +287,7 @@ fn histories_have_no_anomalies_while_leaders_are_killed_paused_and_cut_off() {
     let addresses = cluster.nodes.iter().flat_map(|node| [node.postgresql(), node.etcd()]);
     let addresses: Vec<String> = addresses.map(|address| address.to_string()).collect();
     let addresses: Vec<&str> = addresses.iter().map(String::as_str).collect();
-    let mut program = Program::start(&cluster.nodes[0], "postgresql_histories.py", &addresses);
+    let mut program = Program::start(&cluster.nodes[0], "postgresql/histories.py", &addresses);
     let mut expect_commits = || {
         program.tell("commit");
         program.expect("committed", LIMIT);

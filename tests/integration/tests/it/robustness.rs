@@ -262,7 +262,7 @@ fn a_thousand_idle_connections_of_each_protocol_do_not_disturb_others() {
     const COUNT: u64 = 1_000;
     let mut server = Server::start("idle");
     let before = server.resident_bytes();
-    let mut idle = Program::start(&server, "idle.py", &[&COUNT.to_string()]);
+    let mut idle = Program::start(&server, "several_protocols/idle.py", &[&COUNT.to_string()]);
     assert_eq!(idle.expect("held", Duration::from_secs(100)), (2 * COUNT).to_string());
     serves(&mut server);
     let each = server.resident_bytes().saturating_sub(before) / (2 * COUNT);

@@ -19,12 +19,12 @@ use crate::{
     need_python, tls,
 };
 
-/// Number of objects that `s3_files.py` writes. Each has one chunk.
+/// Number of objects that `s3/files.py` writes. Each has one chunk.
 const FILES: usize = 12;
 const NO_RELEASE_DELAY: [&str; 2] = ["--set", "objects.release_delay_ms=0"];
 
 fn files(node: &Server, action: &str) {
-    assert_eq!(Program::run(node, "s3_files.py", &[action, &FILES.to_string()]), ["done"]);
+    assert_eq!(Program::run(node, "s3/files.py", &[action, &FILES.to_string()]), ["done"]);
 }
 
 fn chunk_files(node: &Server) -> Vec<PathBuf> {
@@ -45,7 +45,7 @@ fn damage(file: &PathBuf) {
 #[test]
 fn boto3_uses_the_operations() {
     need_python!();
-    assert_eq!(Program::run(&Server::start("s3-objects"), "s3_objects.py", &[]), ["done"]);
+    assert_eq!(Program::run(&Server::start("s3-objects"), "s3/objects.py", &[]), ["done"]);
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn bad_signatures_bad_bodies_and_requests_without_a_grant_are_refused() {
     for action in ["write", "alter", "drop"] {
         operate(&node, &["grant", "bob", action, "data:objects:vault/*"]);
     }
-    assert_eq!(Program::run(&node, "s3_logins.py", &[PASSWORD]), ["done"]);
+    assert_eq!(Program::run(&node, "s3/logins.py", &[PASSWORD]), ["done"]);
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn a_kill_during_uploads_keeps_the_old_objects_and_frees_the_space() {
     need_python!();
     let mut node = ServerOptions::new("s3-kill").flags(&NO_RELEASE_DELAY).start();
     files(&node, "write");
-    let mut uploads = Program::start(&node, "s3_files.py", &["stall", "2"]);
+    let mut uploads = Program::start(&node, "s3/files.py", &["stall", "2"]);
     uploads.expect("stalled", LIMIT);
     assert!(chunk_files(&node).len() > FILES);
     node.kill();
@@ -100,7 +100,7 @@ fn large_objects_pass_with_and_without_tls_and_through_a_restore() {
     let launch = |name| tls::launch(name, "[s3]\ntls = \"optional\"\n").0;
     let run = |node: &Server, action| {
         let variables = [("HOLDFAST_TLS", node.scratch().to_str().unwrap())];
-        let program = Program::start_with(node, "s3_transfers.py", &[action, &megabytes], &variables);
+        let program = Program::start_with(node, "s3/transfers.py", &[action, &megabytes], &variables);
         assert_eq!(
             program.finish_within(2 * LIMIT + Duration::from_secs(megabytes.parse().unwrap())),
             ["done"]
@@ -124,7 +124,7 @@ fn a_thousand_uploads_at_once_take_neither_all_memory_nor_all_files() {
     need_python!();
     let node = ServerOptions::new("s3-flood").open_files(4_096).start();
     let before = node.resident_bytes();
-    assert_eq!(Program::run(&node, "s3_transfers.py", &["flood"]), ["done"]);
+    assert_eq!(Program::run(&node, "s3/transfers.py", &["flood"]), ["done"]);
     assert!(node.resident_bytes() < before + (320 << 20), "{} after {before}", node.resident_bytes());
 }
 
@@ -137,7 +137,7 @@ fn uploads_leave_space_on_the_disk_and_are_refused_before_their_body() {
     }
     let node =
         ServerOptions::new("s3-full").flags(&NO_RELEASE_DELAY).small_files().disk_of(180 << 20).start();
-    assert_eq!(Program::run(&node, "s3_transfers.py", &["fill_disk"]), ["done"]);
+    assert_eq!(Program::run(&node, "s3/transfers.py", &["fill_disk"]), ["done"]);
     await_health(&node);
 }
 
@@ -148,7 +148,7 @@ fn an_upload_and_a_download_go_on_when_a_node_with_their_chunk_dies() {
     let mut cluster = Cluster::start("s3-transfer-kill", &["a", "b", "c", "d"]);
     await_health(&cluster.nodes[0]);
     let begin = |node: &Server, action| {
-        let mut program = Program::start(node, "s3_transfers.py", &[action, "40"]);
+        let mut program = Program::start(node, "s3/transfers.py", &[action, "40"]);
         program.expect("half", LIMIT);
         program
     };
@@ -195,7 +195,7 @@ fn verify_and_status_report_the_damaged_chunk_of_a_single_node() {
     let (code, said) = verify(node.data());
     assert!(code != 0 && said.contains(file.file_name().unwrap().to_str().unwrap()), "{code}: {said}");
     node.restart();
-    Program::start(&node, "s3_files.py", &["miss one", &FILES.to_string()]).expect("done", LIMIT);
+    Program::start(&node, "s3/files.py", &["miss one", &FILES.to_string()]).expect("done", LIMIT);
     let nodes = [node];
     await_problem(&nodes, "no good copy");
     await_problem(&nodes, "files/0");
@@ -258,7 +258,7 @@ fn each_key_has_one_winner_during_kills_and_partitions() {
     await_health(&cluster.nodes[0]);
     let addresses: Vec<_> = cluster.nodes.iter().map(|node| node.address("s3").to_string()).collect();
     let addresses: Vec<_> = addresses.iter().map(String::as_str).collect();
-    let mut race = Program::start(&cluster.nodes[0], "s3_race.py", &addresses);
+    let mut race = Program::start(&cluster.nodes[0], "s3/race.py", &addresses);
     let mut step = |line: &str| {
         race.tell(line);
         race.expect("done", 2 * LIMIT);
@@ -335,7 +335,7 @@ fn one_store_keeps_its_backups_in_another() {
     let keeper = ServerOptions::new("s3-keeper").requires_login().environment(&environment).start();
     operate(&keeper, &["user", "add", ADMIN, "--superuser"]);
     add_access_key(&keeper, ADMIN);
-    assert_eq!(Program::run(&keeper, "s3_files.py", &["write", "0", ADMIN, PASSWORD]), ["done"]);
+    assert_eq!(Program::run(&keeper, "s3/files.py", &["write", "0", ADMIN, PASSWORD]), ["done"]);
     let target = BackupTarget {
         url: format!("s3://files/backups?endpoint=http://{}", keeper.address("s3")),
         environment,

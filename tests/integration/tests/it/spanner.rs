@@ -37,57 +37,57 @@ fn the_example_finds_its_earlier_rows_after_a_crash() {
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn rows_and_codes_are_those_of_the_emulator() {
-    run(&Server::start("spanner-cases"), "spanner_cases.py", &[]);
+    run(&Server::start("spanner-cases"), "spanner/cases.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn the_answers_to_googlesql_are_those_of_the_emulator() {
-    run(&Server::start("spanner-googlesql"), "spanner_googlesql.py", &[]);
+    run(&Server::start("spanner-googlesql"), "spanner/googlesql.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn sqlalchemy_creates_fills_and_reflects_its_tables() {
-    run(&Server::start("spanner-sqlalchemy"), "spanner_sqlalchemy.py", &[]);
+    run(&Server::start("spanner-sqlalchemy"), "spanner/with_sqlalchemy.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn data_leaves_in_partitions_and_change_streams() {
     let server = ServerOptions::new("spanner-bulk").config("[spanner]\nrow_deletion_interval_s = 1").start();
-    run(&server, "spanner_bulk.py", &[]);
+    run(&server, "spanner/bulk.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn the_python_client_uses_the_operations_and_bad_input_is_refused() {
-    run(&Server::start("spanner-api"), "spanner_api.py", &[]);
+    run(&Server::start("spanner-api"), "spanner/api.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn the_rest_api_has_all_methods() {
-    run(&Server::start("spanner-rest"), "spanner_rest.py", &[]);
+    run(&Server::start("spanner-rest"), "spanner/rest.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn results_are_exact_although_their_connection_is_cut() {
-    run(&Server::start("spanner-streams"), "spanner_streams.py", &[]);
+    run(&Server::start("spanner-streams"), "spanner/streams.py", &[]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn all_programs_pass_with_their_tables_outside_the_first_range() {
     crate::need_python!();
-    for program in ["api", "bulk", "cases", "googlesql", "rest", "sqlalchemy", "streams"] {
+    for program in ["api", "bulk", "cases", "googlesql", "rest", "streams", "with_sqlalchemy"] {
         let interval_s = if program == "bulk" { 1 } else { 3_600 };
         let setting = format!("spanner.row_deletion_interval_s={interval_s}");
         let server =
             ServerOptions::new(&format!("spanner-split-{program}")).flags(&["--set", &setting]).start();
-        Program::run(&server, "postgresql_split.py", &[]);
-        run(&server, &format!("spanner_{program}.py"), &[]);
+        Program::run(&server, "postgresql/split.py", &[]);
+        run(&server, &format!("spanner/{program}.py"), &[]);
     }
 }
 
@@ -100,7 +100,7 @@ fn every_call_needs_a_login_and_the_privileges_of_sql() {
     [ADMIN, "reader", "stranger", "writer"].iter().for_each(|user| add_keys(&server, user));
     operate(&server, &["grant", "reader", "read", "data:postgresql:test.test.logins/*"]);
     operate(&server, &["grant", "writer", "all", "data:postgresql:test.test.logins/*"]);
-    run(&server, "spanner_logins.py", &[ADMIN, PASSWORD]);
+    run(&server, "spanner/logins.py", &[ADMIN, PASSWORD]);
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn no_update_is_lost_or_repeated_while_each_of_three_nodes_is_killed() {
     let addresses = ["spanner", "postgresql"].map(|protocol| {
         Vec::from_iter(cluster.nodes.iter().map(|node| node.address(protocol).to_string())).join(",")
     });
-    let Some(mut program) = start(&cluster.nodes[0], "spanner_counters.py", &[&addresses[0], &addresses[1]])
+    let Some(mut program) = start(&cluster.nodes[0], "spanner/counters.py", &[&addresses[0], &addresses[1]])
     else {
         return;
     };

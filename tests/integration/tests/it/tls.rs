@@ -53,7 +53,7 @@ fn kazoo_connects_with_and_without_tls_on_one_port() {
     need_python!();
     let (launch, authority) = launch("tls-both", "[zookeeper]\ntls = \"optional\"\n");
     create_bad_certificates(launch.scratch(), &authority);
-    run(&launch.start(), "zk_tls.py", &["optional"]);
+    run(&launch.start(), "zookeeper/tls.py", &["optional"]);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn kazoo_is_authenticated_by_its_certificate() {
     create_bad_certificates(launch.scratch(), &authority);
     authority.sign(launch.scratch(), "colleague", 2999);
     let server = launch.start();
-    run(&server, "zk_tls.py", &["required"]);
+    run(&server, "zookeeper/tls.py", &["required"]);
     // A client without TLS gets no answer at all, not even the version of the server.
     let mut unencrypted = raw_zookeeper::RawZooKeeperConnection::silent(server.zookeeper());
     unencrypted.write_all(b"srvr").unwrap();
@@ -106,7 +106,7 @@ fn the_cassandra_driver_and_an_http_client_connect_with_tls() {
     let settings = "[cql]\ntls = \"required\"\n[http]\ntls = \"optional\"\n";
     let (launch, authority) = launch("tls-cql", settings);
     create_bad_certificates(launch.scratch(), &authority);
-    run(&launch.start(), "cql_tls.py", &[]);
+    run(&launch.start(), "cql/tls.py", &[]);
 }
 
 #[test]
@@ -122,10 +122,10 @@ fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate()
     let server = launch.requires_login().start();
     operate(&server, &["user", "add", ADMIN, "--superuser"]);
     operate(&server, &["user", "certificate", ADMIN, "CN=worker,O=Example"]);
-    run(&server, "cql_certificate.py", &[PASSWORD]);
-    run(&server, "etcd_tls.py", &[PASSWORD]);
+    run(&server, "cql/certificate.py", &[PASSWORD]);
+    run(&server, "etcd/tls.py", &[PASSWORD]);
     let [secure, plain] = ["kafka.secure", "kafka.plain"].map(|name| server.address(name).to_string());
-    run(&server, "kafka_tls.py", &[PASSWORD, &secure, &plain]);
+    run(&server, "kafka/tls.py", &[PASSWORD, &secure, &plain]);
 }
 
 #[test]
@@ -136,14 +136,14 @@ fn clients_of_postgresql_ask_for_tls_and_log_in_with_a_password_or_a_certificate
     let server = launch("tls-postgresql", settings).0.requires_login().start();
     operate(&server, &["user", "add", ADMIN, "--superuser"]);
     operate(&server, &["user", "certificate", ADMIN, "CN=worker,O=Example"]);
-    run(&server, "postgresql_tls.py", &[PASSWORD]);
+    run(&server, "postgresql/tls.py", &[PASSWORD]);
 }
 
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn boto3_uses_the_operations_with_tls() {
     need_python!();
-    run(&launch("tls-s3", "[s3]\ntls = \"required\"\n").0.start(), "s3_objects.py", &[]);
+    run(&launch("tls-s3", "[s3]\ntls = \"required\"\n").0.start(), "s3/objects.py", &[]);
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn certificates_can_be_replaced_while_the_server_runs() {
     let server = launch.start();
     let folder = server.scratch().to_owned();
     let env = [("HOLDFAST_TLS", folder.to_str().unwrap())];
-    let mut program = Program::start_with(&server, "zk_tls.py", &["reload"], &env);
+    let mut program = Program::start_with(&server, "zookeeper/tls.py", &["reload"], &env);
     program.expect("connected", SOON);
 
     // If the key does not belong to the certificate, the server logs an error and keeps the old certificate.

@@ -47,7 +47,7 @@ fn page(root: &str) -> String {
          and the reasons.\n\n| suite | passed | not passed |\n|---|---|---|\n",
     );
     for (suite, prefix) in SUITES {
-        let list = format!("tests/integration/python/{prefix}_not_passing.tsv");
+        let list = format!("tests/integration/python/suites/not_passing/{prefix}.tsv");
         let tests = read_to_string(format!("{root}/{list}")).unwrap();
         // The first line has the number of tests that pass.
         let passed = tests.split('\t').nth(1).unwrap();

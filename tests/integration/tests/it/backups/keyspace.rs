@@ -61,7 +61,7 @@ fn a_dropped_keyspace_returns_under_another_name() {
     let backups = Backups { test_dir: TestDir::new("backup-keyspace") };
     let cluster = Cluster::start("backup-keyspace", &["a", "b", "c"]);
     let [first, second, third] = &cluster.nodes[..] else { panic!("three nodes") };
-    let mut program = Program::start(first, "backup_keyspace.py", &[]);
+    let mut program = Program::start(first, "backup/keyspace.py", &[]);
     program.expect("filled", 3 * LIMIT);
     BackupTarget::directory(backups.path("points").as_ref()).make_point(first, &["--plaintext"]);
     operate(first, &["backup", "stop"]);

@@ -14,7 +14,7 @@ use crate::{
     need_python,
 };
 
-const PROGRAM: &str = "backup_merge.py";
+const PROGRAM: &str = "backup/merge.py";
 
 fn wait_until_healthy(node: &Server) -> String {
     operate(node, &["status", "--wait", "60"])

@@ -6,7 +6,7 @@ use crate::{
 };
 
 fn filtering(rule: &str, server: &Server) {
-    let output = Program::run(server, "cql_filtering.py", &[rule]);
+    let output = Program::run(server, "cql/filtering.py", &[rule]);
     assert_eq!(output.last().map(String::as_str), Some("done"));
 }
 
@@ -57,5 +57,5 @@ fn the_permissive_setting_ignores_the_limits() {
 fn three_replicas_on_one_node_give_a_warning_and_count_as_one_alive() {
     need_python!();
     let server = Server::start("consistency");
-    assert_eq!(Program::run(&server, "cql_consistency.py", &[]), ["done"]);
+    assert_eq!(Program::run(&server, "cql/consistency.py", &[]), ["done"]);
 }

@@ -87,7 +87,7 @@ fn restart_in_turn(cluster: &mut Cluster, mut clients: Program) {
 fn no_request_fails_when_all_nodes_are_restarted_in_turn() {
     need_python!();
     let mut cluster = Cluster::start("node-restarts", &["a", "b", "c"]);
-    let clients = Program::start(&cluster.nodes[0], "cql_restarts.py", &[]);
+    let clients = Program::start(&cluster.nodes[0], "cql/restarts.py", &[]);
     restart_in_turn(&mut cluster, clients);
 }
 

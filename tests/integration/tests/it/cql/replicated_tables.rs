@@ -112,8 +112,8 @@ fn no_acknowledged_row_is_lost_when_nodes_are_killed() {
     need_python!();
     let mut cluster = start("tables-kills");
     let hosts: Vec<String> = cluster.nodes.iter().map(|node| node.zookeeper().to_string()).collect();
-    let mut sessions = Program::start(&cluster.nodes[0], "zk_rolling.py", &[&hosts.join(","), "2"]);
-    let mut clients = Program::start(&cluster.nodes[0], "cql_quorum.py", &[]);
+    let mut sessions = Program::start(&cluster.nodes[0], "zookeeper/rolling.py", &[&hosts.join(","), "2"]);
+    let mut clients = Program::start(&cluster.nodes[0], "cql/quorum.py", &[]);
     sessions.expect("busy", LIMIT);
     clients.expect("busy", LIMIT);
     for victim in 0..3 {

@@ -62,7 +62,7 @@ fn no_request_of_a_driver_fails_when_rows_move_to_a_new_node_and_away_from_anoth
     let rows = RowLoad::start(&cluster, PAUSE);
     let limit = [("HOLDFAST_PROGRAM_LIMIT_S", "1200")];
     let pause_s = PAUSE.as_secs_f32().to_string();
-    let mut driver = Program::start_with(&cluster.nodes[0], "cql_restarts.py", &[&pause_s], &limit);
+    let mut driver = Program::start_with(&cluster.nodes[0], "cql/restarts.py", &[&pause_s], &limit);
     driver.expect("busy", LIMIT);
 
     cluster.grow(|launch| launch);

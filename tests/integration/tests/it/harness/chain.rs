@@ -3,7 +3,7 @@
 
 use super::{Program, Server, cluster::LIMIT};
 
-const PROGRAM: &str = "backup_chain.py";
+const PROGRAM: &str = "backup/chain.py";
 
 /// The running client.
 pub(crate) struct ChainWriter(Program);

@@ -5,7 +5,7 @@
 
 use std::time::{Duration, Instant};
 
-/// Time after which a wait counts as a hang. `python/checks.py` has the same.
+/// Time after which a wait counts as a hang. `python/helpers/checks.py` has the same.
 const HANG: Duration = Duration::from_secs(180);
 
 /// Returns the limit for a wait that should end within `stated`.

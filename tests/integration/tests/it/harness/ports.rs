@@ -10,7 +10,7 @@ use std::{
     sync::Mutex,
 };
 
-/// Ports of the tests in Rust. `checks.py` takes the following ones, and Linux chooses its own from 32768 on.
+/// Ports of the tests in Rust. `helpers/checks.py` takes the following ones, and Linux chooses its own from 32768 on.
 const PORTS: Range<u16> = 10_000..24_000;
 
 /// Number of ports that the reservation of their first one covers.

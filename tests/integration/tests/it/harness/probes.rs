@@ -1,4 +1,4 @@
-//! Writes and reads items through each protocol with a real client: see `python/probes` and `python/run_probes.py`.
+//! Writes and reads items through each protocol with a real client: see `python/probes` and `python/several_protocols/run_probes.py`.
 
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ impl Probes {
         let protocols: Vec<&str> = protocols.iter().map(AsRef::as_ref).collect();
         let program = Program::start_with(
             &nodes[0],
-            "run_probes.py",
+            "several_protocols/run_probes.py",
             &protocols,
             &[("HOLDFAST_PROGRAM_LIMIT_S", "3600")],
         );

@@ -39,7 +39,7 @@ impl S3Server {
     pub(crate) fn moto() -> Option<S3Server> {
         let mut command = Command::new(installed("moto", "HOLDFAST_MOTO", "target/moto/bin/python")?);
         let address = free_address();
-        command.arg(root().join("tests/integration/python/moto_s3.py"));
+        command.arg(root().join("tests/integration/python/helpers/moto_s3.py"));
         command.args([&address.ip().to_string(), &address.port().to_string(), BUCKET]);
         // Lists then have several pages without thousands of objects.
         command.env("MOTO_S3_DEFAULT_MAX_KEYS", "20");

@@ -9,7 +9,7 @@ use crate::{
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn a_transaction_reads_and_changes_keys_and_commits_only_if_they_still_stand() {
-    passes("postgresql_etcd.py");
+    passes("postgresql/etcd_keys.py");
 }
 
 #[test]
@@ -35,5 +35,5 @@ fn a_client_that_was_paused_past_its_lease_writes_neither_order_nor_event() {
     alice.signal("CONT");
     alice.expect("alice has lost the lock", LIMIT);
 
-    assert_eq!(Program::run(&server, "postgresql_orders.py", &[]), [r#"{"order": 2, "customer": "bob"}"#]);
+    assert_eq!(Program::run(&server, "postgresql/orders.py", &[]), [r#"{"order": 2, "customer": "bob"}"#]);
 }

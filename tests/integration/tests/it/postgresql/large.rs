@@ -11,7 +11,7 @@ use crate::{
 fn other_clients_see_all_of_a_large_transaction_or_nothing() {
     need_python!();
     let mut server = ServerOptions::new("large").large_files().start();
-    assert_eq!(Program::run(&server, "postgresql_large.py", &["20000", "4"]), ["done"]);
+    assert_eq!(Program::run(&server, "postgresql/large.py", &["20000", "4"]), ["done"]);
 
     let checked = tool(&["check", "sql", "--json"], server.http());
     assert!(checked.0, "{}", checked.1);

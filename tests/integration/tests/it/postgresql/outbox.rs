@@ -13,7 +13,7 @@ use crate::{
 #[test]
 #[ignore = "cargo xtask test --more"]
 fn a_consumer_gets_the_records_of_committed_transactions() {
-    passes("postgresql_outbox.py");
+    passes("postgresql/outbox.py");
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn records_wait_for_a_partition_that_is_down_and_delay_no_other() {
     let waiting_bytes = |cluster: &Cluster, nodes: usize| -> f64 {
         cluster.nodes[..nodes].iter().map(|node| http::metric(node.http(), "holdfast_sql_outbox_bytes")).sum()
     };
-    let mut program = Program::start(&cluster.nodes[0], "postgresql_outbox_waits.py", &[]);
+    let mut program = Program::start(&cluster.nodes[0], "postgresql/outbox_waits.py", &[]);
     program.expect("kill node 3", LIMIT);
     cluster.nodes[2].kill();
     program.tell("killed");

@@ -38,7 +38,7 @@ pub(super) fn ranges_of(node: &Server, table: &str) -> Vec<(String, Vec<String>)
 fn statements_work_over_the_ranges_of_one_node_and_after_its_crash() {
     need_python!();
     let mut server = ServerOptions::new("ranges").flags(&SMALL_RANGES).start();
-    assert_eq!(Program::run(&server, "postgresql_ranges.py", &[]), ["done"]);
+    assert_eq!(Program::run(&server, "postgresql/ranges.py", &[]), ["done"]);
     let checked = succeed(&server, &["check", "sql", "--json"]);
     server.kill();
     server.restart();
@@ -57,10 +57,10 @@ fn statements_work_over_the_ranges_of_one_node_and_after_its_crash() {
 fn the_golden_scripts_pass_on_a_node_that_lacks_the_range_of_their_tables() {
     need_python!();
     let cluster = Cluster::start("ranges-scripts", &["a", "b", "c", "d"]);
-    let replicas = Program::run(&cluster.nodes[0], "postgresql_split.py", &[]).concat();
+    let replicas = Program::run(&cluster.nodes[0], "postgresql/split.py", &[]).concat();
     let (_, node) = (1..).zip(&cluster.nodes).find(|(id, _)| !replicas.contains(&format!("{id}"))).unwrap();
     let scripts = concat!(env!("CARGO_MANIFEST_DIR"), "/../../sql/engine/tests/golden");
-    assert_eq!(Program::run(node, "postgresql_scripts.py", &[scripts]), ["done"]);
+    assert_eq!(Program::run(node, "postgresql/scripts.py", &[scripts]), ["done"]);
 }
 
 /// Creates the tables of `pgbench` with 1,000 accounts, which are in ten ranges.
@@ -129,7 +129,7 @@ fn pgbench_goes_on_while_three_nodes_become_five_and_lost_ranges_give_errors() {
     assert_eq!(psql(&cluster.nodes[2], "SELECT sum(bbalance) FROM pgbench_branches"), sum);
 
     // This node lacks two fifths of the ranges.
-    assert_eq!(Program::run(&cluster.nodes[4], "postgresql_ranges.py", &[]), ["done"]);
+    assert_eq!(Program::run(&cluster.nodes[4], "postgresql/ranges.py", &[]), ["done"]);
     await_health(&cluster.nodes[0]);
     lose_two_nodes(&mut cluster.nodes);
 }

@@ -27,7 +27,7 @@ fn large_results_stream_and_their_files_are_encrypted_and_gone_after_a_kill() {
     let settings = settings_with_new_key(options.scratch(), "first");
     let flags = ["--config", settings.to_str().unwrap(), "--set", "postgresql.query_memory_bytes=16777216"];
     let mut server = options.flags(&flags).start();
-    let mut program = Program::start(&server, "postgresql_streams.py", &[]);
+    let mut program = Program::start(&server, "postgresql/streams.py", &[]);
     program.expect("done", 2 * LIMIT);
     let temporary_bytes = || http::metric(server.http(), "holdfast_sql_temporary_bytes");
     eventually("all temporary files are closed", LIMIT, || {

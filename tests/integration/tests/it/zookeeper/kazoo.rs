@@ -13,7 +13,7 @@ const SOON: Duration = Duration::from_secs(30);
 fn every_operation_answers_as_zookeeper_does() {
     need_python!();
     let server = Server::start("zk-client");
-    assert_eq!(Program::run(&server, "zk_client.py", &[]), ["done"]);
+    assert_eq!(Program::run(&server, "zookeeper/client.py", &[]), ["done"]);
 }
 
 #[test]
@@ -21,12 +21,12 @@ fn every_operation_answers_as_zookeeper_does() {
 fn the_recipes_work() {
     need_python!();
     let server = Server::start("zk-recipes");
-    assert_eq!(Program::run(&server, "zk_recipes.py", &[]), ["done"]);
+    assert_eq!(Program::run(&server, "zookeeper/recipes.py", &[]), ["done"]);
 }
 
 /// Starts a program whose session has the given timeout. Returns the program and the id of its session.
 fn session(server: &Server, timeout_s: &str) -> (Program, String) {
-    let mut program = Program::start(server, "zk_session.py", &[timeout_s]);
+    let mut program = Program::start(server, "zookeeper/session.py", &[timeout_s]);
     let id = program.expect("session", SOON);
     (program, id)
 }

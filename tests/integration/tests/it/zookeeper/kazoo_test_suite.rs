@@ -1,7 +1,7 @@
 //! Runs kazoo's own test suite with a cluster of three Holdfast nodes instead of ZooKeeper.
 //!
-//! `python/kazoo_plugin.py` makes kazoo's test harness start and stop Holdfast instead of a Java process, and reports
-//! the outcome of each test. The tests that do not pass must be exactly those in `python/kazoo_not_passing.tsv`, which
+//! `python/suites/kazoo_plugin.py` makes kazoo's test harness start and stop Holdfast instead of a Java process, and reports
+//! the outcome of each test. The tests that do not pass must be exactly those in `python/suites/not_passing/kazoo.tsv`, which
 //! gives the reasons. Any other failure is a bug of Holdfast. If a listed test passes, its line must be removed.
 
 use std::{
@@ -34,7 +34,7 @@ const TESTS: usize = 493;
 #[ignore = "cargo xtask test --long clients"]
 fn kazoos_own_tests_pass_except_the_listed_ones() {
     need_python!();
-    let listed = outcomes(include_str!("../../../python/kazoo_not_passing.tsv"));
+    let listed = outcomes(include_str!("../../../python/suites/not_passing/kazoo.tsv"));
     // The folder contains the logs of pytest, and is kept if this test fails.
     let test_dir = TestDir::new("kazoo-own");
     // Most of the time is waiting. So the two halves of the suite run at the same time, each with its own servers.
@@ -70,7 +70,17 @@ fn run(folder: &Path) -> BTreeMap<String, String> {
     fs::create_dir(folder).unwrap();
     let (report, output) = (folder.join("report"), folder.join("pytest.log"));
     let mut command = Command::new(program::interpreter().expect("the test calls `need_python!` first"));
-    command.args(["-m", "pytest", "-p", "kazoo_plugin", "-p", "no:cacheprovider", "-q", "-W", "ignore"]);
+    command.args([
+        "-m",
+        "pytest",
+        "-p",
+        "suites.kazoo_plugin",
+        "-p",
+        "no:cacheprovider",
+        "-q",
+        "-W",
+        "ignore",
+    ]);
     command.args(["--pyargs", "kazoo.tests"]).env("HOLDFAST_KAZOO_HALF", folder.file_name().unwrap());
     command.env("HOLDFAST_BIN", server::binary()).env("HOLDFAST_TEST_REPORT", &report);
     command.env("HOLDFAST_KAZOO_NODES", NODES.to_string());

@@ -11,14 +11,14 @@ use crate::{
 
 const SOON: Duration = Duration::from_secs(30);
 
-/// Starts `lock_counter.py`, which counts lock holders. Returns the program, and the values of the two environment
+/// Starts `zookeeper/lock_counter.py`, which counts lock holders. Returns the program, and the values of the two environment
 /// variables that make other programs report to the counter.
 fn counter(server: &Server) -> (Program, String, String) {
     let socket = server.scratch().join("counter.sock").to_str().unwrap().to_owned();
-    let mut counter = Program::start(server, "lock_counter.py", &[&socket]);
+    let mut counter = Program::start(server, "zookeeper/lock_counter.py", &[&socket]);
     counter.expect("counting", SOON);
     let python = root().join("tests/integration/python");
-    let path = format!("{}:{}", python.join("observed").display(), python.display());
+    let path = format!("{}:{}", python.join("zookeeper/observed").display(), python.display());
     (counter, socket, path)
 }
 
@@ -39,7 +39,7 @@ fn two_processes_that_run_the_example_never_hold_the_lock_together() {
     let program = root().join("examples/lock.py");
     let args = [program.to_str().unwrap(), &ROUNDS.to_string()];
     let env = [("HOLDFAST_LOCK_COUNTER", socket.as_str()), ("PYTHONPATH", path.as_str())];
-    let processes = [0, 1].map(|_| Program::start_with(&server, "lock_fighter.py", &args, &env));
+    let processes = [0, 1].map(|_| Program::start_with(&server, "zookeeper/lock_fighter.py", &args, &env));
     for process in processes {
         process.finish();
     }
@@ -54,8 +54,8 @@ fn three_competing_processes_hold_the_lock_one_at_a_time() {
     let server = Server::start("lock-rounds");
     let (counter, socket, path) = counter(&server);
     let env = [("HOLDFAST_LOCK_COUNTER", socket.as_str()), ("PYTHONPATH", path.as_str())];
-    let processes =
-        [0; 3].map(|_| Program::start_with(&server, "lock_rounds.py", &[&ROUNDS.to_string()], &env));
+    let processes = [0; 3]
+        .map(|_| Program::start_with(&server, "zookeeper/lock_rounds.py", &[&ROUNDS.to_string()], &env));
     for process in processes {
         process.finish();
     }
@@ -68,10 +68,10 @@ fn the_lock_of_a_killed_holder_is_released_when_its_session_expires() {
     need_python!();
     const TIMEOUT: Duration = Duration::from_secs(4);
     let server = Server::start("lock-killed");
-    let mut holder = Program::start(&server, "lock_holder.py", &["4", "holder"]);
+    let mut holder = Program::start(&server, "zookeeper/lock_holder.py", &["4", "holder"]);
     holder.expect("waiting", SOON);
     holder.expect("holding", SOON);
-    let mut waiter = Program::start(&server, "lock_holder.py", &["30", "waiter"]);
+    let mut waiter = Program::start(&server, "zookeeper/lock_holder.py", &["30", "waiter"]);
     waiter.expect("waiting", SOON);
 
     holder.kill();
@@ -89,10 +89,10 @@ fn the_lock_of_a_killed_holder_is_released_when_its_session_expires() {
 fn the_next_client_gets_a_released_lock_at_once() {
     need_python!();
     let server = Server::start("lock-left");
-    let mut holder = Program::start(&server, "lock_holder.py", &["30", "holder"]);
+    let mut holder = Program::start(&server, "zookeeper/lock_holder.py", &["30", "holder"]);
     holder.expect("waiting", SOON);
     holder.expect("holding", SOON);
-    let mut waiter = Program::start(&server, "lock_holder.py", &["30", "waiter"]);
+    let mut waiter = Program::start(&server, "zookeeper/lock_holder.py", &["30", "waiter"]);
     waiter.expect("waiting", SOON);
     let left = Instant::now();
     holder.close_input();
@@ -105,13 +105,13 @@ fn the_next_client_gets_a_released_lock_at_once() {
 fn a_lock_is_still_held_after_a_crash_and_restart_of_the_server() {
     need_python!();
     let mut server = Server::start("lock-restart");
-    let mut holder = Program::start(&server, "lock_holder.py", &["20", "holder"]);
+    let mut holder = Program::start(&server, "zookeeper/lock_holder.py", &["20", "holder"]);
     holder.expect("waiting", SOON);
     holder.expect("holding", SOON);
     server.kill();
     server.restart();
     // Another client requests the lock and has to wait, because the holder's session still exists.
-    let mut waiter = Program::start(&server, "lock_holder.py", &["20", "waiter"]);
+    let mut waiter = Program::start(&server, "zookeeper/lock_holder.py", &["20", "waiter"]);
     waiter.expect("waiting", SOON);
     assert!(waiter.is_silent_for(Duration::from_secs(3)), "two hold the lock");
     holder.close_input();

@@ -21,7 +21,7 @@ const SESSIONS: u64 = 5_000;
 /// Maximum memory for an idle session, in bytes. A release build needs less than half of this memory.
 const SESSION_BYTES_MAX: u64 = 8 << 10;
 
-/// Time limit for a step of `crowd.py`, on a busy machine.
+/// Time limit for a step of `zookeeper/crowd.py`, on a busy machine.
 const STEP: Duration = Duration::from_secs(100);
 
 /// Encodes a create request for an empty znode that everyone may access.
@@ -53,7 +53,7 @@ fn thousands_of_idle_sessions_need_little_memory_and_all_get_events() {
     // Without closing it here, this session would expire while the other sessions are opened.
     assert_eq!(first.call(2, opcode::CLOSE, &[]).unwrap().0, 0);
     let before = server.resident_bytes();
-    let mut crowd = Program::start(&server, "crowd.py", &[&SESSIONS.to_string()]);
+    let mut crowd = Program::start(&server, "zookeeper/crowd.py", &[&SESSIONS.to_string()]);
     crowd.expect("held", STEP);
     let each = server.resident_bytes().saturating_sub(before) / SESSIONS;
     assert!(each < SESSION_BYTES_MAX, "an idle session costs {each} bytes");
@@ -75,7 +75,7 @@ fn thousands_of_idle_sessions_need_little_memory_and_all_get_events() {
     crowd.expect("received", STEP);
     assert!(crowd.close_input().last().is_some());
     // Sessions that have ended must not keep memory. Otherwise a second crowd would need more memory.
-    let mut again = Program::start(&server, "crowd.py", &[&SESSIONS.to_string()]);
+    let mut again = Program::start(&server, "zookeeper/crowd.py", &[&SESSIONS.to_string()]);
     again.expect("held", STEP);
     let twice = server.resident_bytes().saturating_sub(before) / SESSIONS;
     assert!(twice < 2 * SESSION_BYTES_MAX, "after a second crowd a session costs {twice} bytes");
