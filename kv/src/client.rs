@@ -1,5 +1,12 @@
 //! Creates the state machine of a node, and the clients that begin transactions.
 
+pub(crate) mod background;
+pub(crate) mod change_feed;
+mod commit_times;
+mod gauges;
+pub(crate) mod queues;
+pub(crate) mod range_admin;
+
 use std::sync::{
     Arc,
     atomic::{AtomicU32, Ordering},
@@ -10,20 +17,21 @@ use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, sync::Mutex};
 
 use crate::{
-    background,
+    client::queues::Queues,
     error::KvError,
+    formats::records::{RangeId, TransactionId},
     group_link::GroupLink,
     local_node::LocalNode,
-    lock_modes::LockMode,
-    lock_notes::{LockNote, LockRequest},
-    lock_report::ReportedLock,
+    locks::{
+        modes::LockMode,
+        notes::{LockNote, LockRequest},
+        report::ReportedLock,
+    },
     machine::KvMachine,
-    private_keys::{PrivateChanges, PrivateKeys},
-    queues::Queues,
-    records::{RangeId, TransactionId},
+    replica::versions::Versions,
     settings::Settings,
     transaction::KvTransaction,
-    versions::Versions,
+    uncommitted::private_keys::{PrivateChanges, PrivateKeys},
 };
 
 /// The keys of one node. Clones refer to the same keys.

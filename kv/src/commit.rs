@@ -1,5 +1,9 @@
 //! Coordinates the commit of a transaction, and makes new attempts until the outcome is known.
 
+pub(crate) mod attempt;
+pub(crate) mod footprint;
+mod large_writes;
+
 use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
 
 use api::{ReadError, ReadTier, ScanDirection};
@@ -9,19 +13,25 @@ use replicated_state::read_blocking;
 use runtime::time;
 
 use crate::{
-    attempt::Attempt,
-    calls::MetadataUse,
-    changes::{Changes, FRAMING_BYTES},
-    checks::Demand,
-    entry::{Commit, Entry, Load, Span, Verdict},
+    commit::{
+        attempt::Attempt,
+        footprint::{Footprint, validate},
+        large_writes::LargeWrites,
+    },
     error::KvError,
-    footprint::{Footprint, validate},
+    formats::{
+        calls::MetadataUse,
+        entry::{Commit, Entry, Load, Span, Verdict},
+        records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key, prefix_limit},
+        timestamp_fields::possible_keys,
+    },
     group_link::{GroupLink, Patience, with_patience},
-    large_writes::LargeWrites,
     local_node::LocalNode,
     ranges::{Range, RangeMap},
-    records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key, prefix_limit},
-    timestamp_fields::possible_keys,
+    uncommitted::{
+        changes::{Changes, FRAMING_BYTES},
+        checks::Demand,
+    },
 };
 
 /// Size of the changes in one entry, and of each kind of checks, in bytes. Applying an entry delays the next sync of all

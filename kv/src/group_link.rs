@@ -15,12 +15,14 @@ use replicated_state::GroupClient;
 use runtime::{Clock, time};
 
 use crate::{
-    calls::{Answer, Call, MetadataUse},
-    entry::{Entry, Verdict},
     error::{KvError, is_temporary},
+    formats::{
+        calls::{Answer, Call, MetadataUse},
+        entry::{Entry, Verdict},
+        records::{AttemptId, Decision, RangeId, TransactionId},
+    },
     local_node::{LastSnapshot, LocalNode},
-    lock_notes::LockNote,
-    records::{AttemptId, Decision, RangeId, TransactionId},
+    locks::notes::LockNote,
     replica::Replica,
 };
 

@@ -3,6 +3,11 @@
 //! A leader first *takes over*: an entry begins its epoch, and from then on the stamps of earlier epochs have no effect. So
 //! this leader knows of all commits that can still happen, without relying on what Raft has told it about its role.
 
+mod endings;
+mod task_set;
+pub(crate) mod tasks;
+mod timestamps;
+
 use std::{
     collections::BTreeSet,
     mem,
@@ -18,9 +23,11 @@ use runtime::sync::Mutex;
 use tokio::sync::Notify;
 
 use crate::{
-    calls::MetadataUse,
-    entry::{Entry, Stamp, Verdict},
     error::is_refusal,
+    formats::{
+        calls::MetadataUse,
+        entry::{Entry, Stamp, Verdict},
+    },
     group_link::GroupLink,
     replica::Replica,
     settings::InjectedKvBug,

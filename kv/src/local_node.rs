@@ -15,9 +15,8 @@ use runtime::{
 use tokio::sync::{Notify, Semaphore};
 
 use crate::{
-    lock_report::LockReport,
-    node_locks::NodeLocks,
-    records::{RangeId, SESSION_BITS, TransactionId},
+    formats::records::{RangeId, SESSION_BITS, TransactionId},
+    locks::{node_locks::NodeLocks, report::LockReport},
     replica::Replica,
     settings::Settings,
 };

@@ -3,6 +3,12 @@
 //! The history names the attempt of each commit. So the search for conflicts also recognises an entry that
 //! was applied before, and an attempt that can no longer commit.
 
+mod commit_changes;
+mod ending_changes;
+pub(crate) mod garbage;
+pub(crate) mod queue_changes;
+pub(crate) mod split_changes;
+
 use std::{sync::Arc, sync::atomic::Ordering::SeqCst};
 
 use api::{RaftRole, RangeMachines, ReadTier, StateChanges, StateMachine, StateStore};
@@ -10,24 +16,26 @@ use bytes::Bytes;
 use core_types::{Error, NodeId, is_injected};
 
 use crate::{
-    commit_changes::{loaded_parts, plan_commit, put_new_keys},
-    ending_changes::{accepts_finish, plan_end, plan_resolve},
-    entry::{Commit, Entry, Load, Stamp, Verdict},
     error::KvError,
-    garbage::plan_step,
-    intent_state::Intents,
-    local_node::LocalNode,
-    prepared::Prepared,
-    queue_changes::plan_dequeue,
-    ranges::Range,
-    records::{
-        AttemptEvent, AttemptId, Authority, Decision, HistoryRecord, KeyChange, PrefixState, Progress,
-        RELEASED, RangeId, current_end, current_key, prefix_key,
+    formats::{
+        entry::{Commit, Entry, Load, Stamp, Verdict},
+        records::{
+            AttemptEvent, AttemptId, Authority, Decision, HistoryRecord, KeyChange, PrefixState, Progress,
+            RELEASED, RangeId, current_end, current_key, prefix_key,
+        },
+        timestamp_fields::possible_keys,
     },
-    replica::{Replica, Update},
+    local_node::LocalNode,
+    machine::{
+        commit_changes::{loaded_parts, plan_commit, put_new_keys},
+        ending_changes::{accepts_finish, plan_end, plan_resolve},
+        garbage::plan_step,
+        queue_changes::plan_dequeue,
+        split_changes::{accepts_split, plan_adopt, plan_import},
+    },
+    ranges::Range,
+    replica::{Replica, Update, intent_state::Intents, prepared::Prepared},
     settings::InjectedKvBug,
-    split_changes::{accepts_split, plan_adopt, plan_import},
-    timestamp_fields::possible_keys,
 };
 
 /// Time for which a value may wait in its queue before that counts as a problem, in seconds.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
-use crate::{
+use crate::formats::{
     entry::Span,
     records::{MAX_KEY_BYTES, RangeId},
 };

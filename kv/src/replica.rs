@@ -4,6 +4,15 @@
 //! newer by then, which does no harm because versions have timestamps. Only garbage collection removes what a
 //! reader needs, so a reader compares its snapshot with the horizon *after* it has read.
 
+pub(crate) mod intent_state;
+mod intents;
+pub(crate) mod prepared;
+mod resident;
+mod unwritten;
+pub(crate) mod versions;
+mod watch;
+pub(crate) mod window;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
@@ -22,18 +31,16 @@ use tokio::sync::Notify;
 
 use crate::{
     error::KvError,
-    intent_state::Intents,
-    prepared::Prepared,
-    ranges::{Range, RangeMap},
-    records::{
+    formats::records::{
         AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, HistoryRecord, INTENT_STATES,
         PROGRESS_KEY, Progress, QueueBounds, QueuePosition, RangeId, Version, history_key, queue_key,
     },
-    resident::Resident,
+    ranges::{Range, RangeMap},
+    replica::{
+        intent_state::Intents, prepared::Prepared, resident::Resident, unwritten::Unwritten, watch::Watch,
+        window::ConflictWindow,
+    },
     settings::{InjectedKvBug, Settings},
-    unwritten::Unwritten,
-    watch::Watch,
-    window::ConflictWindow,
 };
 
 /// Number of changes after which a search of the window releases its read lock, so that entries can be applied.

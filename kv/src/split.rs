@@ -8,6 +8,8 @@
 //! ```
 //! From step 3 on, the split is a transaction like any other. If this node fails, it is ended as an orphan.
 
+pub(crate) mod splitter;
+
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use api::{Proposal, ReadTier, ScanDirection, completion};
@@ -17,20 +19,22 @@ use replicated_state::read_blocking;
 use runtime::time;
 
 use crate::{
-    attempt::Attempt,
-    calls::Call,
-    entry::{Commit, Entry, Import, Split, Verdict},
+    commit::attempt::Attempt,
     error::KvError,
+    formats::{
+        calls::Call,
+        entry::{Commit, Entry, Import, Split, Verdict},
+        queries::bound_after,
+        records::{AttemptId, PREFIXES, RangeId, TransactionId, Version, current_key},
+    },
     group_link::{GroupLink, with_patience},
-    held_locks::HeldLocks,
-    lock_modes::LockMode,
-    private_keys::PRIVATE_KEYS,
-    queries::bound_after,
+    locks::modes::LockMode,
+    machine::split_changes::divides_load,
     ranges::Range,
-    records::{AttemptId, PREFIXES, RangeId, TransactionId, Version, current_key},
     replica::Replica,
     settings::InjectedKvBug,
-    split_changes::divides_load,
+    transaction::held_locks::HeldLocks,
+    uncommitted::private_keys::PRIVATE_KEYS,
 };
 
 /// Key of the lock that lets one split run at a time, so that two do not choose the same unused range. No transaction locks it.

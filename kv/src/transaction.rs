@@ -1,5 +1,8 @@
 //! Implements transactions: reads of a snapshot, buffered changes, checks, savepoints and locks.
 
+pub(crate) mod held_locks;
+mod lock_fence;
+
 use std::{sync::Arc, time::Duration};
 
 use api::ReadTier;
@@ -9,24 +12,31 @@ use futures_util::future::BoxFuture;
 use replicated_state::read_blocking;
 
 use crate::{
-    changes::check_sizes,
-    checks::Demand,
-    commit::Committer,
-    commit_search::commit_timestamp,
+    commit::{
+        Committer,
+        footprint::{Footprint, validate},
+    },
     error::KvError,
-    fetcher::Fetcher,
-    footprint::{Footprint, validate},
+    formats::{
+        records::{MAX_KEY_BYTES, TransactionId, prefix_limit, shortened},
+        timestamp_fields::TimestampField,
+    },
     group_link::GroupLink,
-    held_locks::HeldLocks,
-    lock_fence::LockFences,
-    lock_modes::LockMode,
-    private_keys::{PrivateChanges, is_private},
-    read_set::ReadSet,
-    records::{MAX_KEY_BYTES, TransactionId, prefix_limit, shortened},
-    snapshot::{Snapshot, with_changes},
+    locks::modes::LockMode,
+    reads::{
+        commit_search::commit_timestamp,
+        fetcher::Fetcher,
+        snapshot::{Snapshot, with_changes},
+    },
     snapshot_pins::SnapshotPin,
-    sorted_keys::SortedKeys,
-    timestamp_fields::TimestampField,
+    transaction::{held_locks::HeldLocks, lock_fence::LockFences},
+    uncommitted::{
+        changes::check_sizes,
+        checks::Demand,
+        private_keys::{PrivateChanges, is_private},
+        read_set::ReadSet,
+        sorted_keys::SortedKeys,
+    },
 };
 
 /// Number of keys that [`KvTransaction::validate_locked`] compares at once. More could be merged into ranges.

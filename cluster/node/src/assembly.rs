@@ -23,14 +23,12 @@ use crate::{
     context::NodeContext,
     entry_skipping::EntrySkipper,
     event_loop::{EventLoop, Ranges, ReplicaStart, ReplicaStarter},
-    failed_entries::FailedEntries,
-    identity::{add_advice, load_or_create_identity},
-    incarnations,
+    identity::{add_advice, incarnations, load_or_create_identity},
     logs_host::NodeLogsHost,
-    quorum_loss::QuorumLossRecovery,
     raft_transport::RaftTransport,
-    replay::ReplayResult,
-    restoration,
+    recovery::{
+        failed_entries::FailedEntries, quorum_loss::QuorumLossRecovery, replay::ReplayResult, restoration,
+    },
     restore_points::Participant,
     state_machines::StateMachinesHandle,
 };

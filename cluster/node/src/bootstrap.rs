@@ -7,7 +7,7 @@
 //!   members must start with the same list.
 //! - `initial_members` does not contain the group. The replica then starts empty, and waits until a leader adds it to
 //!   the group and sends it the state, or until the catalog chooses this node to create the group
-//!   ([`crate::cluster_controller`]).
+//!   ([`crate::membership::cluster_controller`]).
 //!
 //! # Running several nodes manually
 //! ```text
@@ -35,8 +35,8 @@ use runtime::Disk;
 use transport::{MessageHandler, Transport};
 
 use crate::{
-    FIRST_NODE, LOG_FOLDER, ManualNode, Node, context::NodeContext, event_loop::Event, incarnations,
-    load_identity, raft_transport::IncomingFrames,
+    FIRST_NODE, LOG_FOLDER, ManualNode, Node, context::NodeContext, event_loop::Event,
+    identity::incarnations, load_identity, raft_transport::IncomingFrames,
 };
 
 pub use crate::event_loop::NodeStatus;

@@ -14,8 +14,11 @@ use tables::schema_agreement::answer_after_agreement;
 use tokio::sync::broadcast;
 
 use crate::{
-    census::report::Reporter, context::NodeContext, membership_change, protocol_service::ProtocolService,
-    removal_check, state_machines::StateMachinesHandle,
+    census::report::Reporter,
+    context::NodeContext,
+    membership::{change, removal_check},
+    protocol_service::ProtocolService,
+    state_machines::StateMachinesHandle,
 };
 
 /// Implements [`api::Catalog`].
@@ -106,7 +109,7 @@ impl api::Catalog for CatalogHandle {
         completion: Completion<Arc<Cluster>>,
     ) {
         match permit.check(Action::Alter, Resource::Cluster) {
-            Ok(()) => membership_change::execute(self.context.clone(), self.clone(), change, completion),
+            Ok(()) => change::execute(self.context.clone(), self.clone(), change, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
     }

@@ -21,9 +21,13 @@ use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
 use transport::Transport;
 
 use crate::{
-    event_loop::Event, event_loop_runner::EventLoopRunner, failed_entries::FailedEntries,
-    replica_ids::find_replica, second_process::ConnectedStarts, settings::Settings,
-    state_shares::StateShares, wake_signal::WakeSignal,
+    event_loop::{Event, runner::EventLoopRunner},
+    recovery::failed_entries::FailedEntries,
+    replica_ids::find_replica,
+    second_process::ConnectedStarts,
+    settings::Settings,
+    state_shares::StateShares,
+    wake_signal::WakeSignal,
 };
 
 /// State that several threads use. All other state belongs to the event loop.

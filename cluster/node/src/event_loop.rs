@@ -7,12 +7,16 @@
 //! programs that embed Raft do at first. Each step then cost a thread wake-up, and the order of events was not
 //! defined.)
 //!
-//! In a running node, the thread that brings an event runs the event loop (see [`crate::event_loop_runner`]). Tests
+//! In a running node, the thread that brings an event runs the event loop (see [`crate::event_loop::runner`]). Tests
 //! call [`EventLoop::process_events`] themselves, between steps of the log, and thereby control the order of events.
 
+mod mailbox;
 mod range_moves;
 mod ranges;
 mod replica_starter;
+mod replication_lag;
+pub(crate) mod runner;
+mod snapshot_tasks;
 
 use std::{
     collections::BTreeMap,
@@ -50,7 +54,6 @@ use crate::{
     context::{NodeContext, no_state_machine},
     raft_transport::{self, RaftTransport},
     replica_ids::{find_replica, group_of, range_of},
-    snapshot_tasks,
 };
 
 /// Maximum number of missed ticks that run at once. After a pause in which this node was suspended or got no CPU time,

@@ -15,11 +15,13 @@
 //! request contains its host UUID, which is stored in `JOINING` before the first request. So if the node crashes before
 //! it gets an answer, it repeats the request with the same host UUID, and gets the same id.
 
+pub(crate) mod cluster_secret;
+pub(crate) mod incarnations;
+pub(crate) mod saved_peers;
+
 use catalog::{FIRST_NODE, NodeIdentity};
 use core_types::{Error, ErrorKind, NodeId};
 use runtime::{Disk, DiskError, Entropy};
-
-use crate::{cluster_secret, saved_peers};
 
 /// Version of all file formats in a data directory. Holdfast 0.1 writes format 21. A build with a newer format must
 /// read or convert the older ones, as `upgrade.rs` tests. See ADR 68.

@@ -44,57 +44,40 @@
 //! - `census` asks all nodes what they have. `health` judges the answers, and `removal_check` guards removals with them.
 //! - `restore_points` captures the files of all nodes at one moment. `restoration` makes a new cluster of such files.
 
-mod admin_commands;
 mod assembly;
 mod bootstrap;
 mod catalog_handle;
 mod census;
-mod cluster_controller;
-mod cluster_secret;
 mod collector;
 mod context;
 mod entry_skipping;
 mod event_loop;
-mod event_loop_runner;
 mod explain;
-mod failed_entries;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
 mod health;
 mod identity;
-mod incarnations;
 mod leader_calls;
 mod logs_host;
-mod mailbox;
 mod maintenance;
 mod manual_driver;
-mod membership_change;
-mod node_removal;
+mod membership;
 mod observed_group;
 mod outages;
-mod peer_authorizer;
 mod protocol_service;
-mod quorum_loss;
 mod raft_transport;
 mod record_calls;
-mod removal_check;
-mod replay;
+mod recovery;
 mod replica_ids;
-mod replication_lag;
-mod restoration;
 mod restore_points;
-mod saved_peers;
 mod second_process;
 mod settings;
-mod shrinking;
 mod simulator_access;
-mod snapshot_tasks;
 mod state_machines;
 mod state_shares;
 #[cfg(test)]
 mod tests;
-mod verify;
 mod wake_signal;
 
 use std::{sync::Arc, thread::JoinHandle};
@@ -108,7 +91,6 @@ use core_types::{Error, ErrorKind, GroupId, TableId, Token};
 use runtime::{Env, sync::Mutex};
 use wal::{LogWorker, LogWriter};
 
-pub use admin_commands::AdminCommand;
 pub use api::AdvertisedAddresses;
 pub use bootstrap::{BootstrapConfig, NodeStatus};
 pub use catalog::{
@@ -119,32 +101,35 @@ pub use catalog::{
     ring_status,
 };
 pub use chunks::{ChunkFolder, FOLDER as CHUNK_FOLDER};
-pub use cluster_secret::{load_secret, save_secret};
 pub use explain::{explain, grants_vote};
 pub use health::{Health, NodeUsage};
+pub use identity::cluster_secret::{load_secret, save_secret};
+pub use identity::saved_peers::{load_peers, save_peers};
 pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};
 pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};
 pub use manual_driver::ManualDriver;
+pub use membership::admin_commands::AdminCommand;
 pub use multi_raft::{
     failure_detector::PeerStatus,
     replica::{ReplicaStatus, membership::Members},
     settings::{InjectedBug, RaftSettings},
 };
 pub use objects::{INDEX_MEMORY_BYTES as OBJECT_INDEX_BYTES, InjectedObjectBug, Settings as ObjectSettings};
-pub use quorum_loss::{SurvivingReplica, force_new_cluster, surviving_replicas, was_forced_new_cluster};
+pub use recovery::quorum_loss::{
+    SurvivingReplica, force_new_cluster, surviving_replicas, was_forced_new_cluster,
+};
+pub use recovery::restoration::{NewCluster, join_new_cluster};
+pub use recovery::verify::{Finding, VerifyStats, verify};
 pub use repair::{
     RepairSettings, TableCheck, TableRepairStatus,
     handover::{Handover, HandoverPage},
 };
-pub use restoration::{NewCluster, join_new_cluster};
 pub use restore_points::{
     CapturedFile, CapturedPoint, POINT_FOLDERS, PointCoordinator, PointDescription, PointFailure,
     PointReceiver, UploadFailure, UploadStatus, has_majority_of_voters, is_point_file,
 };
-pub use saved_peers::{load_peers, save_peers};
 pub use settings::Settings;
-pub use verify::{Finding, VerifyStats, verify};
 pub use wal::FOLDER as LOG_FOLDER;
 
 use repair::Repairer;
@@ -390,7 +375,7 @@ fn start_threads(
     context.tables.start_write_throttle()?;
     let maintenance_worker =
         MaintenanceWorker::new(context.clone(), node_core.log.clone(), env.clock.clone());
-    Ok(vec![maintenance::start(maintenance_worker)?, event_loop_runner::start(context, event_loop)?])
+    Ok(vec![maintenance::start(maintenance_worker)?, event_loop::runner::start(context, event_loop)?])
 }
 
 impl Drop for Node {

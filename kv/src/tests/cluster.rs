@@ -17,7 +17,9 @@ use core_types::{Error, GroupId, NodeId};
 use replicated_state::{GroupClient, testing::MemoryState};
 use runtime::{Clock, Entropy};
 
-use crate::{KvClient, KvStore, KvTransaction, Settings, background::collect_garbage, testing::store_with};
+use crate::{
+    KvClient, KvStore, KvTransaction, Settings, client::background::collect_garbage, testing::store_with,
+};
 
 pub(super) const NODES: usize = 3;
 

@@ -6,9 +6,11 @@ use runtime::Entropy;
 use super::cluster::{Group, TestCluster};
 use crate::{
     LockMode,
-    entry::{Collect, Commit, Entry, Load, Span, Stamp, Verdict},
-    lock_notes::{LockNote, LockRequest},
-    records::{AttemptId, Authority, QueuePosition, RangeId},
+    formats::{
+        entry::{Collect, Commit, Entry, Load, Span, Stamp, Verdict},
+        records::{AttemptId, Authority, QueuePosition, RangeId},
+    },
+    locks::notes::{LockNote, LockRequest},
 };
 
 const ID: &str = "07000000000000000000000000000000";

@@ -9,7 +9,7 @@ use super::cluster::{Fault, NODES, TestCluster, contents, poll, set};
 use crate::{
     KvError, KvTransaction,
     LockMode::{self, KeyShare, NoKeyUpdate, Share, Update},
-    lock_table::{MAX_OWNER_LOCKS, MAX_TABLE_LOCKS},
+    locks::table::{MAX_OWNER_LOCKS, MAX_TABLE_LOCKS},
 };
 
 async fn lock(transaction: &mut KvTransaction, key: &str, mode: LockMode) -> Result<(), KvError> {

@@ -3,7 +3,7 @@
 use std::{pin::pin, time::Duration};
 
 use super::cluster::{Fault, TestCluster, contents, poll, set};
-use crate::{KvError, LockMode, records::AttemptEvent};
+use crate::{KvError, LockMode, formats::records::AttemptEvent};
 
 #[tokio::test]
 async fn a_commit_survives_every_pair_of_faults() {

@@ -8,11 +8,12 @@ use runtime::{Clock, Entropy};
 
 use crate::{
     KvError, KvStore, Settings, SplitSettings, TimestampField,
-    attempt::Attempt,
-    entry::{Collect, Commit, Entry, Import, Load, Span, Split, Stamp, Verdict},
-    fetcher::Fetcher,
-    records::{AttemptId, RangeId, Version, current_key},
-    snapshot::Snapshot,
+    commit::attempt::Attempt,
+    formats::{
+        entry::{Collect, Commit, Entry, Import, Load, Span, Split, Stamp, Verdict},
+        records::{AttemptId, RangeId, Version, current_key},
+    },
+    reads::{fetcher::Fetcher, snapshot::Snapshot},
     testing::store_of,
 };
 

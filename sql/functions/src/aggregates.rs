@@ -1,5 +1,9 @@
 //! Aggregates that count, choose or collect values.
 
+pub(crate) mod ordered_sets;
+pub(crate) mod regression;
+pub(crate) mod statistics;
+
 use sql_types::{Datum, SqlArray, SqlError, SqlResult, check_value_size};
 
 use crate::signature::Declared::{Any, AnyArray, AnyEnum, AnyNonArray};

@@ -9,10 +9,10 @@ use sql_types::{
 };
 
 use crate::call::{FunctionCall, Rows, single_column};
-use crate::formatting::{join, output};
 use crate::limits::{collect_array, collect_values};
 use crate::signature::Declared::{self, AnyArray, AnyElement, AnyNonArray, Compatible, CompatibleArray};
 use crate::signature::{BOOL, INT4, Signatures, TEXT, TEXT_ARRAY};
+use crate::text::formatting::{join, output};
 
 pub(crate) fn declare(table: &mut Signatures) {
     for name in ["||", "array_cat"] {

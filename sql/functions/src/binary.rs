@@ -10,13 +10,13 @@ use sql_types::{
 
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
-use crate::integers::fit;
 use crate::limits::checked_text;
+use crate::numbers::integers::fit;
 use crate::signature::{
     BOOL, BYTEA, Declared, FLOAT4, FLOAT8, INT2, INT4, INT8, NAME, Signatures, TEXT, TIMESTAMPTZ, UUID,
     VARBIT,
 };
-use crate::strings::{negative_length, substring_range};
+use crate::text::strings::{negative_length, substring_range};
 
 /// Base64 has a line break after this many bytes of input.
 pub(crate) const BASE64_LINE_BYTES: usize = 57;

@@ -6,7 +6,7 @@ use crate::binary::checked_index;
 use crate::call::{Accumulator, FunctionCall};
 use crate::errors::invalid_parameter;
 use crate::signature::{BIT, BYTEA, INT4, INT8, Signatures, VARBIT};
-use crate::strings::{join, overlay, substring};
+use crate::text::strings::{join, overlay, substring};
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("||", &[VARBIT, VARBIT], VARBIT, |call| join(&[call.text(0)?, call.text(1)?]));

@@ -3,17 +3,20 @@
 use sql_types::{SqlResult, check_value_size};
 
 use crate::call::{FunctionCall, ScalarBody};
-use crate::characters::{to_lower, to_upper};
 use crate::limits::checked_text;
 use crate::signature::{BOOL, CITEXT, INT4, Signatures, TEXT, TEXT_ARRAY};
-use crate::strings::lower;
-use crate::{like, regexes, strings};
+use crate::text::characters::{to_lower, to_upper};
+use crate::text::strings::lower;
+use crate::{
+    regex,
+    text::{like, strings},
+};
 
 const TESTS: [([&str; 2], ScalarBody); 4] = [
     (["~~", "~~*"], |call| Ok(like::like_without_case(call)?.into())),
     (["!~~", "!~~*"], |call| Ok((!like::like_without_case(call)?).into())),
-    (["~", "~*"], |call| Ok(regexes::test(call, "i")?.into())),
-    (["!~", "!~*"], |call| Ok((!regexes::test(call, "i")?).into())),
+    (["~", "~*"], |call| Ok(regex::test(call, "i")?.into())),
+    (["!~", "!~*"], |call| Ok((!regex::test(call, "i")?).into())),
 ];
 
 pub(crate) fn declare(table: &mut Signatures) {
@@ -25,21 +28,21 @@ pub(crate) fn declare(table: &mut Signatures) {
     }
     for parameters in [&[CITEXT, CITEXT][..], &[CITEXT, CITEXT, TEXT]] {
         table.scalar("regexp_match", parameters, TEXT_ARRAY, |call| {
-            ignoring_case(call, 2, regexes::first_group_array)
+            ignoring_case(call, 2, regex::first_group_array)
         });
         table.set("regexp_matches", parameters, TEXT_ARRAY, |call| {
-            ignoring_case(call, 2, regexes::all_group_arrays)
+            ignoring_case(call, 2, regex::all_group_arrays)
         });
         table.scalar("regexp_split_to_array", parameters, TEXT_ARRAY, |call| {
-            ignoring_case(call, 2, regexes::split_to_array)
+            ignoring_case(call, 2, regex::split_to_array)
         });
         table.set("regexp_split_to_table", parameters, TEXT, |call| {
-            ignoring_case(call, 2, regexes::split_to_table)
+            ignoring_case(call, 2, regex::split_to_table)
         });
     }
     for count in 3..=4 {
         table.scalar("regexp_replace", &[CITEXT, CITEXT, TEXT, TEXT][..count], TEXT, |call| {
-            ignoring_case(call, 3, regexes::replace_requested)
+            ignoring_case(call, 3, regex::replace_requested)
         });
     }
     table.scalar("strpos", &[CITEXT, CITEXT], INT4, |call| {

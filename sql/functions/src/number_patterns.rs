@@ -3,7 +3,7 @@
 use sql_types::{Datum, Numeric, SqlError, SqlResult, SqlState, SqlType, cast, count_steps};
 
 use crate::call::FunctionCall;
-use crate::date_patterns::{match_case, ordinal_suffix, take_plain_text};
+use crate::dates::patterns::{match_case, ordinal_suffix, take_plain_text};
 use crate::limits::checked_text;
 use crate::signature::{FLOAT4, FLOAT8, INT4, INT8, NUMERIC, Signatures, TEXT};
 

@@ -24,46 +24,46 @@ pub(crate) fn is_listed(list: &str, name: &str) -> bool {
 
 pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     let mut table = Signatures::default();
-    crate::integers::declare(&mut table);
-    crate::floats::declare(&mut table);
-    crate::numerics::declare(&mut table);
-    crate::strings::declare(&mut table);
-    crate::formatting::declare(&mut table);
+    crate::numbers::integers::declare(&mut table);
+    crate::numbers::floats::declare(&mut table);
+    crate::numbers::numerics::declare(&mut table);
+    crate::text::strings::declare(&mut table);
+    crate::text::formatting::declare(&mut table);
     crate::binary::declare(&mut table);
-    crate::text_hashes::declare(&mut table);
-    crate::like::declare(&mut table);
+    crate::text::hashes::declare(&mut table);
+    crate::text::like::declare(&mut table);
     crate::arrays::declare(&mut table);
-    crate::datetimes::declare(&mut table);
-    crate::date_builders::declare(&mut table);
-    crate::date_fields::declare(&mut table);
-    crate::date_patterns::declare(&mut table);
-    crate::date_parsing::declare(&mut table);
+    crate::dates::arithmetic::declare(&mut table);
+    crate::dates::builders::declare(&mut table);
+    crate::dates::fields::declare(&mut table);
+    crate::dates::patterns::declare(&mut table);
+    crate::dates::parsing::declare(&mut table);
     crate::number_patterns::declare(&mut table);
-    crate::json_access::declare(&mut table);
-    crate::json_builders::declare(&mut table);
-    crate::json_records::declare(&mut table);
-    crate::jsonb::declare(&mut table);
+    crate::json::access::declare(&mut table);
+    crate::json::builders::declare(&mut table);
+    crate::json::records::declare(&mut table);
+    crate::json::jsonb::declare(&mut table);
     crate::keywords::declare(&mut table);
-    crate::statistics::declare(&mut table);
-    crate::regression::declare(&mut table);
+    crate::aggregates::statistics::declare(&mut table);
+    crate::aggregates::regression::declare(&mut table);
     crate::series::declare(&mut table);
-    crate::random::declare(&mut table);
+    crate::numbers::random::declare(&mut table);
     table.scalar("gen_random_uuid", &[], crate::signature::UUID, crate::uuids::random_uuid).volatile();
     table.extension("uuid-ossp", crate::uuids::declare);
     crate::bits::declare(&mut table);
     crate::ranges::declare(&mut table);
-    crate::zoned_times::declare(&mut table);
+    crate::dates::zoned_times::declare(&mut table);
     crate::networks::declare(&mut table);
     crate::aggregates::declare(&mut table);
-    crate::ordered_sets::declare(&mut table);
+    crate::aggregates::ordered_sets::declare(&mut table);
     table.mark_all_cheap();
-    crate::numerics::declare_powers(&mut table);
-    crate::regexes::declare(&mut table);
+    crate::numbers::numerics::declare_powers(&mut table);
+    crate::regex::declare(&mut table);
     crate::search::declare(&mut table);
-    crate::json_paths::declare(&mut table);
+    crate::json::paths::declare(&mut table);
     crate::multiranges::declare(&mut table);
     table.extension("pgcrypto", crate::crypto::declare);
-    table.extension("pg_trgm", crate::trigrams::declare);
+    table.extension("pg_trgm", crate::text::trigrams::declare);
     table.extension("citext", crate::caseless::declare);
     table
 });
@@ -237,7 +237,7 @@ pub fn overloading_extension(name: &str) -> Option<&'static str> {
 pub fn extension_of_overload(name: &str, arguments: &[SqlType]) -> Option<&'static str> {
     match arguments {
         [SqlType::CITEXT, ..] => overloading_extension(name),
-        [SqlType::TEXT, SqlType::TEXT] if crate::trigrams::compares_texts(name) => Some("pg_trgm"),
+        [SqlType::TEXT, SqlType::TEXT] if crate::text::trigrams::compares_texts(name) => Some("pg_trgm"),
         _ => None,
     }
 }

@@ -10,7 +10,10 @@ use runtime::{BACKUP_FOLDER, Disk, DiskError, KEY_FILES};
 use wal::LogPause;
 
 use super::captured_file::CapturedFile;
-use crate::{cluster_secret, failed_entries, identity, incarnations, quorum_loss};
+use crate::{
+    identity::{self, cluster_secret, incarnations},
+    recovery::{failed_entries, quorum_loss},
+};
 
 /// The small files that a restored node needs. They change only by atomic replacement.
 const SMALL_FILES: [&str; 5] =

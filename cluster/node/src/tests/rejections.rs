@@ -13,7 +13,7 @@ use runtime::Disk;
 use wal::Log;
 
 use super::{power_cut, real_time_env, simulated_env, stories, tally, tiny};
-use crate::{AdvertisedAddresses, ManualNode, Node, Settings, replay::ReplayResult};
+use crate::{AdvertisedAddresses, ManualNode, Node, Settings, recovery::replay::ReplayResult};
 
 fn change(store: &Store, change: SchemaChange) -> api::CompletionFuture<std::sync::Arc<api::Schema>> {
     let (done, answer) = completion();

@@ -4,6 +4,7 @@ use sql_types::{Datum, Numeric, SqlResult};
 
 use super::arithmetic::int_result;
 use super::decimals::{numeric_result, quotient};
+use crate::aggregates::statistics::{FloatSpread, Total};
 use crate::aggregates::{Bits, Count, Elements, Extreme, Joined};
 use crate::call::{Accumulator, FunctionCall};
 use crate::errors::out_of_range;
@@ -11,7 +12,6 @@ use crate::signature::Declared::{self, Any, AnyArray, AnyElement, AnyNonArray};
 use crate::signature::{
     BOOL, BYTEA, DATE, FLOAT4, FLOAT8, INT8, NUMERIC, Signatures, TEXT, TIMESTAMPTZ, UUID,
 };
-use crate::statistics::{FloatSpread, Total};
 
 /// Lists the types whose values have an order.
 pub(super) const ORDERED: [Declared; 10] =

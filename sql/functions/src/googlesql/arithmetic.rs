@@ -5,7 +5,7 @@ use sql_types::{Datum, SqlError, SqlResult};
 use super::decimals::{numeric_result, quotient};
 use crate::call::{FunctionCall, ScalarBody};
 use crate::errors::out_of_range;
-use crate::integers::divisor;
+use crate::numbers::integers::divisor;
 use crate::signature::{BOOL, FLOAT4, FLOAT8, INT8, NUMERIC, Signatures};
 
 pub(super) fn declare(table: &mut Signatures) {

@@ -151,7 +151,7 @@ fn generate_floats(call: &FunctionCall<'_>) -> SqlResult<Datum> {
             "Sequence start, end, and step cannot be NaN, and step cannot be +/-inf.",
         ));
     }
-    let direction = crate::floats::sign(step) as i64;
+    let direction = crate::numbers::floats::sign(step) as i64;
     generate(call, direction, |_, count| Some(Datum::Float(start + count as f64 * step)))
 }
 

@@ -11,7 +11,7 @@ use crate::errors::invalid_parameter;
 use crate::limits::append;
 use crate::signature::Declared::Any;
 use crate::signature::{Signatures, TEXT};
-use crate::strings::{length, split_at};
+use crate::text::strings::{length, split_at};
 
 /// Limits the width and the precision. Rust's formatting takes precisions of 16 bits.
 const MAX_COUNT: i64 = 1 << 15;

@@ -6,7 +6,7 @@ use super::arithmetic::{float_result, int_result};
 use super::decimals::{SCALE, numeric_result};
 use crate::call::FunctionCall;
 use crate::errors::out_of_range;
-use crate::floats::{apply, sign};
+use crate::numbers::floats::{apply, sign};
 use crate::signature::{BOOL, FLOAT4, FLOAT8, INT8, NUMERIC, Signatures};
 
 /// Rounding to more decimal places than this, before or after the point, has the same result for every number.

@@ -9,9 +9,9 @@ use sql_types::{Datum, SqlResult, SqlType, check_value_size, count_steps};
 use crate::binary::find;
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
-use crate::like::{like_bytes, like_text};
 use crate::limits::{checked_text, collect_array, try_collect_array};
 use crate::signature::{BOOL, BYTEA, Declared, INT8, Signatures, TEXT, TEXT_ARRAY};
+use crate::text::like::{like_bytes, like_text};
 
 pub(super) const BYTES_ARRAY: Declared = Declared::Type(SqlType::BYTEA.array());
 /// Spanner's limit for the results of `REPEAT`, `LPAD` and `RPAD`.

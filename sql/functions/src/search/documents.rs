@@ -7,7 +7,7 @@ use super::languages::stem;
 use super::tokens::{Class, Token, tokenize};
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
-use crate::strings::lower;
+use crate::text::strings::lower;
 
 /// Returns the configuration of a call, and the index of the first other argument.
 pub(super) fn config_of(call: &FunctionCall<'_>) -> SqlResult<(SearchConfig, usize)> {

@@ -4,7 +4,7 @@
 
 use sql_types::{SqlResult, check_value_size, count_bytes};
 
-use crate::characters::CharacterClass;
+use crate::text::characters::CharacterClass;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Class {

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     JoinResponse,
-    peer_authorizer::CatalogPeerAuthorizer,
+    membership::peer_authorizer::CatalogPeerAuthorizer,
     tests::{simulated_env, tally},
 };
 

@@ -5,7 +5,7 @@ use catalog::{CatalogCommand, CommandProposer};
 use core_types::Lsn;
 
 use super::*;
-use crate::cluster_controller::next_command;
+use crate::membership::cluster_controller::next_command;
 
 impl Cluster {
     /// Creates three nodes whose disks contain only the catalog, as if an earlier version had not had the test state

@@ -3,7 +3,7 @@
 use multi_raft::replica::EntryId;
 
 use super::*;
-use crate::{LOG_FOLDER, entry_skipping::EntrySkipper, failed_entries::FailedEntries};
+use crate::{LOG_FOLDER, entry_skipping::EntrySkipper, recovery::failed_entries::FailedEntries};
 
 const BUILD_ID: Option<u64> = Some(1);
 

@@ -6,7 +6,7 @@ use api::{CATALOG_GROUP, MembershipChange, NodeDescriptor, NodeState};
 use catalog::{CatalogCommand, CommandProposer, join::NODE_LISTENER};
 
 use super::{table_setup::DETECTION_TICKS, *};
-use crate::node_removal::next_removal;
+use crate::membership::node_removal::next_removal;
 
 impl Cluster {
     /// Requests a change from the node `id`. Returns the cluster as this node knows it afterwards.

@@ -1,0 +1,57 @@
+//! Executes the changes of the cluster's nodes that client protocols request: see [`MembershipChange`].
+
+use std::sync::Arc;
+
+use api::{Cluster, Completion, MembershipChange, Schema, on_completion};
+use catalog::{CatalogCommand, removal_guard::AcceptedLosses};
+use core_types::Error;
+
+use crate::{
+    NodeStatus, catalog_handle::CatalogHandle, context::NodeContext, event_loop::Event,
+    membership::node_removal,
+};
+
+/// Executes a change, and answers with the cluster after the change.
+pub(crate) fn execute(
+    context: Arc<NodeContext>,
+    catalog: CatalogHandle,
+    change: MembershipChange,
+    completion: Completion<Arc<Cluster>>,
+) {
+    let own = context.clone();
+    let decide = move |status: Result<NodeStatus, Error>| {
+        let (cluster, schema) = (own.published.cluster(), own.published.schema());
+        let command = status.and_then(|status| next_command(&cluster, &schema, &status, change));
+        let applied = on_completion(move |result: Result<u64, Error>| {
+            completion.complete(result.map(|_| own.published.cluster()));
+        });
+        match command {
+            Ok(Some(command)) => catalog.propose_guarded(command, AcceptedLosses::default(), applied),
+            Ok(None) => applied.complete(Ok(0)),
+            Err(error) => applied.complete(Err(error)),
+        }
+    };
+    context.post(Event::GetStatus { completion: on_completion(decide) });
+}
+
+/// Returns the command for the catalog that makes a change, or `None` if there is nothing to do.
+fn next_command(
+    cluster: &Cluster,
+    schema: &Schema,
+    node_status: &NodeStatus,
+    change: MembershipChange,
+) -> Result<Option<CatalogCommand>, Error> {
+    match change {
+        MembershipChange::Announce { address, is_learner } => {
+            Ok(Some(CatalogCommand::AnnounceNode { address, is_learner }))
+        }
+        // A running node would at once register its own address again. Meanwhile, the others could not reach it.
+        MembershipChange::SetAddress { node, .. } if node_removal::is_alive(cluster, node_status, node) => {
+            Ok(None)
+        }
+        MembershipChange::SetAddress { node: id, address } => {
+            Ok(Some(CatalogCommand::SetNodeAddress { id, address }))
+        }
+        MembershipChange::Remove(node) => node_removal::remove(cluster, schema, node_status, node),
+    }
+}

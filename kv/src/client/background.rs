@@ -1,0 +1,107 @@
+//! Does the periodic work of a node: renews its locks, publishes metrics, and collects the garbage of the ranges that it leads.
+
+use std::{pin::pin, sync::Arc, time::Duration};
+
+use api::{Proposal, ReadTier};
+use futures_util::future::{join, join_all, select};
+use replicated_state::read_blocking;
+use runtime::time;
+
+use crate::{
+    client::gauges,
+    formats::{
+        calls::Call,
+        entry::{Collect, Entry},
+        records::RangeId,
+    },
+    group_link::GroupLink,
+    leader::tasks,
+    machine::garbage::plan_step,
+    replica::Replica,
+    snapshot_pins::MAX_HISTORY_FACTOR,
+};
+
+/// Time between two renewals, and between two searches for garbage.
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// Number of times in each interval that a node checks whether it must stop.
+const STOP_CHECKS: u32 = 4;
+
+/// Number of keys that one step of garbage collection removes from the history, and from prefixes.
+const STEP_KEYS: u32 = 1_000;
+
+/// Minimum time without an entry after which a load counts as abandoned, in milliseconds.
+const MIN_LOAD_PATIENCE_MS: u64 = 60_000;
+
+pub(crate) async fn run(link: &Arc<GroupLink>, is_stopped: impl Fn() -> bool + Send) {
+    let renew = async move {
+        for tick in (0..STOP_CHECKS).cycle() {
+            if is_stopped() {
+                return;
+            }
+            if tick == 0 {
+                link.renew_locks();
+                link.report_pins();
+                link.node.replicas().iter().for_each(|replica| replica.free_written_batch());
+                if link.node.settings.splits.is_some() {
+                    gauges::publish(&link.node);
+                }
+            }
+            time::sleep(INTERVAL / STOP_CHECKS).await;
+        }
+    };
+    let collect = async {
+        loop {
+            time::sleep(INTERVAL).await;
+            while collect_garbage(link).await {
+                runtime::task::yield_now().await;
+            }
+        }
+    };
+    let lead = async {
+        // The entries of a single range choose their own timestamps, and nothing is ever prepared.
+        if link.node.settings.splits.is_some() {
+            tasks::run(link).await;
+        }
+    };
+    // `select!` would poll in a random order, which the simulator of nodes could not repeat.
+    select(pin!(renew), pin!(join(collect, lead))).await;
+}
+
+/// Proposes one step of garbage collection for each range that this node leads, if it has garbage. Returns whether the next
+/// step should follow at once.
+pub(crate) async fn collect_garbage(link: &GroupLink) -> bool {
+    let led = link.node.replicas().into_iter().filter(|replica| replica.is_leader());
+    let steps = Vec::from_iter(led.map(|replica| collect_range(link, replica)));
+    join_all(steps).await.contains(&true)
+}
+
+async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
+    let (node, range) = (&link.node, replica.id);
+    let (now_us, history_ms) = (node.clock.wall_micros(), node.settings.history_ms);
+    let ago = |age_ms: u64| now_us.saturating_sub(age_ms.saturating_mul(1_000));
+    let collect_before = |pinned: u64| Collect {
+        history_until: pinned.clamp(ago(history_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(history_ms)),
+        loads_until_us: ago(history_ms.max(MIN_LOAD_PATIENCE_MS)),
+        keys: STEP_KEYS,
+    };
+    let mut collect = collect_before(node.oldest_pin());
+    // A step without keys only finds out whether there is garbage, so an idle node wakes no other thread.
+    if plan_step(&replica, Collect { keys: 0, ..collect }, ReadTier::Memory).is_ok_and(|step| !step.is_full) {
+        return false;
+    }
+    if !node.replica.is_leader() {
+        let Ok(oldest) = link.call(RangeId::FIRST, Call::OldestPin).await else { return false };
+        collect = collect_before(oldest.timestamp.min(node.oldest_pin()));
+    }
+    // Planning the step here loads what the entry will read.
+    let planned =
+        read_blocking(&replica.store(), move |_| plan_step(&replica, collect, ReadTier::Disk)).await;
+    let is_full = match planned {
+        Ok(Ok(step)) if !step.update.is_empty() => step.is_full,
+        _ => return false,
+    };
+    let proposal =
+        Proposal { entry: Entry::Collect(collect).encode(), frees_memory: true, leader_only: true };
+    link.propose(range, proposal).await.is_ok() && is_full
+}

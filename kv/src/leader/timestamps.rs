@@ -1,0 +1,97 @@
+//! Implements the timestamp service: the leader of the first range issues the timestamps of all ranges.
+//!
+//! They are microseconds of the wall clock, and always rise. Those for other ranges stay below the bound in the first range's
+//! log, so that a new leader can start above all of them.
+
+use std::sync::atomic::Ordering::SeqCst;
+
+use core_types::Error;
+use runtime::sync::Mutex;
+
+use crate::{
+    formats::{calls::Answer, entry::Entry, records::Authority},
+    leader::{Issued, Leader, deposed},
+};
+
+/// Distance by which the bound is ahead of the timestamps when it is raised, in microseconds.
+const BOUND_STEP_US: u64 = 1_000_000;
+
+pub(crate) struct TimestampService<'a> {
+    leader: &'a Leader<'a>,
+    /// The epoch in which this node has last issued timestamps, and the last one of them.
+    last: Mutex<(u64, u64)>,
+    bound_turn: tokio::sync::Mutex<()>,
+}
+
+impl<'a> TimestampService<'a> {
+    pub(crate) fn new(leader: &'a Leader<'a>) -> TimestampService<'a> {
+        TimestampService { leader, last: Mutex::default(), bound_turn: Default::default() }
+    }
+
+    /// Returns the leader's epoch. In a new one, all timestamps up to the bound count as issued.
+    async fn epoch(&self) -> Result<u64, Error> {
+        let epoch = self.leader.epoch().await?;
+        let (mut last, node) = (self.last.lock(), &self.leader.link.node);
+        if last.0 < epoch {
+            let bound = self.bound(epoch)?;
+            *last = (epoch, last.1.max(bound));
+            node.hear_of(bound);
+        }
+        Ok(epoch)
+    }
+
+    /// Returns the bound, unless a later epoch may have raised it. Its timestamps might not be issued yet.
+    fn bound(&self, epoch: u64) -> Result<u64, Error> {
+        let authority = self.leader.replica.authority();
+        if authority.epoch == epoch { Ok(authority.bound) } else { Err(deposed()) }
+    }
+
+    /// Returns a timestamp that covers all acknowledged commits, with the index of the first range for it.
+    pub(crate) async fn snapshot(&self) -> Result<Answer, Error> {
+        let (epoch, node) = (self.epoch().await?, &self.leader.link.node);
+        let latest = node.latest();
+        self.leader.read_index(epoch).await?;
+        let timestamp = latest.max(node.replica.newest());
+        Ok(Answer { timestamp, index: node.replica.index(), ..Answer::default() })
+    }
+
+    /// Returns `count` timestamps for the first range. They need no bound, because a takeover makes them void.
+    pub(crate) async fn issue_own(&self, count: u32, changes_metadata: bool) -> Result<Issued, Error> {
+        self.epoch().await?;
+        self.take(count, u64::MAX, changes_metadata).map_err(|_| Error::bug("there are no more timestamps"))
+    }
+
+    /// Returns `count` timestamps for another range.
+    pub(crate) async fn issue(&self, count: u32) -> Result<Issued, Error> {
+        let (epoch, node) = (self.epoch().await?, &self.leader.link.node);
+        self.leader.confirm(epoch).await?;
+        let _turn = self.bound_turn.lock().await;
+        loop {
+            match self.take(count, self.bound(epoch)?, false) {
+                Ok(issued) => {
+                    node.hear_of(issued.first + u64::from(count.max(1)) - 1);
+                    return Ok(issued);
+                }
+                Err(needed) => {
+                    self.leader
+                        .propose(&Entry::RaiseBound(Authority { epoch, bound: needed + BOUND_STEP_US }))
+                        .await?;
+                }
+            }
+        }
+    }
+
+    /// Returns `count` new timestamps. If they would exceed `bound`, returns the last one as the error.
+    fn take(&self, count: u32, bound: u64, changes_metadata: bool) -> Result<Issued, u64> {
+        let (mut last, node) = (self.last.lock(), &self.leader.link.node);
+        let first = node.clock.wall_micros().max(last.1 + 1).max(node.replica.newest() + 1);
+        let end = first + u64::from(count.max(1)) - 1;
+        if end > bound {
+            return Err(end);
+        }
+        last.1 = end;
+        let metadata_changed_at =
+            node.metadata_changed_at.fetch_max(if changes_metadata { end } else { 0 }, SeqCst);
+        Ok(Issued { first, metadata_changed_at })
+    }
+}
