@@ -63,7 +63,8 @@ pub enum CatalogCommand {
     /// Creates, changes or deletes a topic.
     ChangeTopics(TopicChange),
     /// Begins or finishes moves of partitions, volumes and ranges. Outdated steps are ignored.
-    MovePartitions(Vec<crate::replica_moves::MoveStep>),
+    #[serde(rename = "MovePartitions")]
+    MoveReplicas(Vec<crate::replica_moves::MoveStep>),
     /// Creates the volumes of objects on these nodes, unless the cluster has volumes.
     CreateVolumes(Vec<Vec<NodeId>>),
     /// Creates the range with this number on these nodes, unless it exists.
@@ -132,7 +133,7 @@ impl CatalogCommand {
             | CatalogCommand::SetSetting { .. }
             | CatalogCommand::AnnounceNode { .. }
             | CatalogCommand::SetNodeAddress { .. }
-            | CatalogCommand::MovePartitions(_)
+            | CatalogCommand::MoveReplicas(_)
             | CatalogCommand::CreateVolumes(_)
             | CatalogCommand::CreateRange { .. }
             | CatalogCommand::AcceptLostRanges

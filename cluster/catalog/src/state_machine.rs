@@ -107,7 +107,7 @@ impl CatalogStateMachine {
                 self.publish_topics_and_cluster();
                 return Ok(0);
             }
-            CatalogCommand::MovePartitions(steps) => {
+            CatalogCommand::MoveReplicas(steps) => {
                 state.move_partitions(steps, changes);
                 self.publish_topics_and_cluster();
                 return Ok(0);

@@ -55,7 +55,7 @@ impl ManualNode {
         let ReplicaSet { group, moves, .. } = &topic.partitions[partition];
         let action = MoveAction::Begin(target);
         let step = MoveStep { topic: Some(topic.id), partition, group: *group, number: moves.number, action };
-        self.propose_command(&CatalogCommand::MovePartitions(vec![step]));
+        self.propose_command(&CatalogCommand::MoveReplicas(vec![step]));
     }
 
     /// Begins to move the range at this position of the catalog's list to the nodes `target`.
@@ -69,7 +69,7 @@ impl ManualNode {
             number: moves.number,
             action: MoveAction::Begin(target),
         };
-        self.propose_command(&CatalogCommand::MovePartitions(vec![step]));
+        self.propose_command(&CatalogCommand::MoveReplicas(vec![step]));
     }
 
     /// Returns the offsets and the batches of a partition as this node stores them.

@@ -86,7 +86,7 @@ async fn move_step(context: &Context) -> Result<bool, Error> {
     if steps.is_empty() {
         return Ok(false);
     }
-    context.propose(CatalogCommand::MovePartitions(steps)).await.map(|()| true)
+    context.propose(CatalogCommand::MoveReplicas(steps)).await.map(|()| true)
 }
 
 /// Releases deleted content, and forgets removed nodes, until it is dropped.

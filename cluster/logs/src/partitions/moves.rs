@@ -69,7 +69,7 @@ impl Partitions {
         self.context.read_pool.submit(Box::new(move |ready| {
             let steps = ready.map(|()| replica_placement::next_moves(&cluster, &topics)).unwrap_or_default();
             if !steps.is_empty() {
-                catalog.propose_command(&CatalogCommand::MovePartitions(steps), on_completion(drop));
+                catalog.propose_command(&CatalogCommand::MoveReplicas(steps), on_completion(drop));
             }
         }));
     }
@@ -101,7 +101,7 @@ impl Partitions {
         if !finished.is_empty() {
             self.context
                 .catalog
-                .propose_command(&CatalogCommand::MovePartitions(finished), on_completion(drop));
+                .propose_command(&CatalogCommand::MoveReplicas(finished), on_completion(drop));
         }
     }
 

@@ -90,9 +90,7 @@ impl EventLoop {
             self.confirm_catalog(unconfirmed);
         }
         if is_round && !reports.is_empty() {
-            self.ranges
-                .catalog
-                .propose_command(&CatalogCommand::MovePartitions(reports), on_completion(drop));
+            self.ranges.catalog.propose_command(&CatalogCommand::MoveReplicas(reports), on_completion(drop));
         }
         if is_round && self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader) {
             self.plan_range_moves(cluster);
@@ -117,7 +115,7 @@ impl EventLoop {
         if !reports.is_empty() && !moves.is_reporting.swap(true, Ordering::Relaxed) {
             let is_reporting = moves.is_reporting.clone();
             let completion = on_completion(move |_| is_reporting.store(false, Ordering::Relaxed));
-            catalog.propose_command(&CatalogCommand::MovePartitions(reports), completion);
+            catalog.propose_command(&CatalogCommand::MoveReplicas(reports), completion);
         }
     }
 
@@ -135,7 +133,7 @@ impl EventLoop {
         self.context.read_pool.submit(Box::new(move |ready| {
             let steps = ready.map(|()| next_range_moves(&cluster)).unwrap_or_default();
             if !steps.is_empty() {
-                catalog.propose_command(&CatalogCommand::MovePartitions(steps), on_completion(drop));
+                catalog.propose_command(&CatalogCommand::MoveReplicas(steps), on_completion(drop));
             }
         }));
     }
