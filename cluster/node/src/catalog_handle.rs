@@ -7,17 +7,14 @@ use api::{
     Schema, SchemaChange, SchemaEvent, on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, CommandProposer, Growth, removal_guard::AcceptedLosses};
+use catalog::{CatalogCommand, CommandProposer, Growth};
 use core_types::{Error, NodeId};
 use rpc::ServiceId;
 use tables::schema_agreement::answer_after_agreement;
 use tokio::sync::broadcast;
 
 use crate::{
-    census::report::Reporter,
-    context::NodeContext,
-    membership::{change, removal_check},
-    protocol_service::ProtocolService,
+    census::report::Reporter, context::NodeContext, membership::change, protocol_service::ProtocolService,
     state_machines::StateMachinesHandle,
 };
 
@@ -32,16 +29,6 @@ pub(crate) struct CatalogHandle {
 impl CatalogHandle {
     pub(crate) fn new(reporter: Reporter, machines: Arc<StateMachinesHandle>) -> CatalogHandle {
         CatalogHandle { context: reporter.context.clone(), machines, reporter }
-    }
-
-    /// Proposes a command that an operator, a client or a joining node has requested: see [`removal_check::propose`].
-    pub(crate) fn propose_guarded(
-        &self,
-        command: CatalogCommand,
-        accepted: AcceptedLosses,
-        completion: Completion<u64>,
-    ) {
-        removal_check::propose(&self.reporter, self.clone(), command, accepted, completion);
     }
 }
 
@@ -109,7 +96,7 @@ impl api::Catalog for CatalogHandle {
         completion: Completion<Arc<Cluster>>,
     ) {
         match permit.check(Action::Alter, Resource::Cluster) {
-            Ok(()) => change::execute(self.context.clone(), self.clone(), change, completion),
+            Ok(()) => change::execute(self.reporter.clone(), Arc::new(self.clone()), change, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
     }

@@ -28,6 +28,8 @@ use runtime::{Disk, DiskError, Entropy};
 pub const DISK_FORMAT: u32 = 21;
 
 pub(crate) const FILE: &str = "IDENTITY";
+pub(crate) const SECRET_FILE: &str = "SECRET";
+pub(crate) const PEERS_FILE: &str = "PEERS";
 const JOINING: &str = "JOINING";
 /// Size limit for reading `IDENTITY` and similar files, in bytes. Valid files are much smaller.
 pub(crate) const MAX_BYTES: u64 = 4096;
@@ -145,7 +147,7 @@ pub(crate) fn reject_unknown_directory(disk: &Disk) -> Result<(), Error> {
 
 /// Returns whether this file may be left over from an interrupted first start.
 fn is_leftover(name: &str) -> bool {
-    let own = [FILE, JOINING, saved_peers::FILE, cluster_secret::FILE];
+    let own = [FILE, JOINING, PEERS_FILE, SECRET_FILE];
     let written = name.trim_end_matches(".new");
     own.contains(&written) || runtime::KEY_FILES.contains(&written) || name == runtime::LOCK_FILE
 }

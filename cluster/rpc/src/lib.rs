@@ -29,6 +29,7 @@ mod peer_table;
 mod received_calls;
 mod rpc;
 mod service;
+mod service_id;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -36,4 +37,5 @@ mod timers;
 pub use message::explain;
 pub use peer_table::{IncarnationKey, PeerEntry, PeerTable};
 pub use rpc::Rpc;
-pub use service::{Responder, Service, ServiceId};
+pub use service::{Responder, Service};
+pub use service_id::ServiceId;

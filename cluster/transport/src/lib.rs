@@ -22,6 +22,7 @@ mod inbound;
 mod inbound_registry;
 mod keepalive;
 mod message;
+mod message_class;
 mod one_shot;
 mod outbound;
 mod peer_sender;
@@ -31,7 +32,8 @@ mod settings;
 mod tcp_transport;
 
 pub use handshake::{HandshakeRejection, Hello, PeerAuthorizer};
-pub use message::{IncomingMessage, MessageClass, MessageHandler, NoPeers, SendError, Transport};
+pub use message::{IncomingMessage, MessageHandler, NoPeers, SendError, Transport};
+pub use message_class::MessageClass;
 pub use one_shot::{OneShotResponder, RequestError, request, request_anonymously};
 pub use settings::{ClassLimits, Settings};
 pub use tcp_transport::TcpTransport;

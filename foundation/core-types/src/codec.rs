@@ -5,8 +5,6 @@
 
 use std::fmt;
 
-use crate::Error;
-
 /// Error: the input does not have the expected format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DecodeError(
@@ -21,12 +19,6 @@ impl fmt::Display for DecodeError {
 }
 
 impl std::error::Error for DecodeError {}
-
-impl From<DecodeError> for Error {
-    fn from(error: DecodeError) -> Error {
-        Error::corrupt(error.to_string())
-    }
-}
 
 /// Reads values one after the other from a byte slice.
 #[derive(Clone, Copy)]

@@ -233,6 +233,12 @@ impl fmt::Display for Error {
 
 impl std::error::Error for Error {}
 
+impl From<DecodeError> for Error {
+    fn from(error: DecodeError) -> Error {
+        Error::corrupt(error.to_string())
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

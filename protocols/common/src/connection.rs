@@ -8,7 +8,7 @@
 use std::{
     future::{Future, pending, poll_fn},
     io,
-    pin::{Pin, pin},
+    pin::pin,
     sync::Arc,
     task::Poll,
     time::Duration,
@@ -28,6 +28,7 @@ use crate::{
     ConnectionHandler, ConnectionLimits, MemoryBudget, Outbox, Shutdown,
     connection_quota::{LoginDeadline, LoginFailure},
     counters::ConnectionMetrics,
+    deadline::{Deadline, after, expiry},
     outbox::{CloseState, KEEP, WakeCondition},
     revocation::{ConnectionUsers, REVOKED},
 };
@@ -90,19 +91,6 @@ enum Event {
     Drain,
     Login(LoginFailure),
     Late(&'static str),
-}
-
-pub(crate) type Deadline = Pin<Box<dyn Future<Output = ()> + Send>>;
-
-pub(crate) fn after(ms: u64) -> Deadline {
-    Box::pin(runtime::time::sleep(Duration::from_millis(ms)))
-}
-
-pub(crate) async fn expiry(deadline: &mut Option<Deadline>) {
-    match deadline {
-        Some(deadline) => deadline.await,
-        None => pending().await,
-    }
 }
 
 /// Waits until the client must leave because it has not logged in. Waits for ever if it has.

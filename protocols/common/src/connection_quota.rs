@@ -23,7 +23,7 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::{
     MemoryBudget,
-    connection::{Deadline, after},
+    deadline::{Deadline, after},
 };
 
 /// Limits the number of connections that several listeners have together. Clones share the limit.

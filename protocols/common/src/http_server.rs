@@ -54,8 +54,9 @@ use runtime::sync::ConnectionMutex;
 
 use crate::{
     ConnectionLimits, Shutdown,
-    connection::{Deadline, DisconnectReason, Encryption, after, expiry, login_failure},
+    connection::{DisconnectReason, Encryption, login_failure},
     connection_quota::{LoginDeadline, LoginFailure},
+    deadline::{Deadline, after, expiry},
     grpc::is_grpc,
     listener_context::ListenerContext,
     revocation::{ConnectionUsers, REVOKED},

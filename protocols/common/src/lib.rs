@@ -39,6 +39,7 @@ mod connection;
 mod connection_quota;
 mod counters;
 mod data_browser;
+mod deadline;
 mod distinguished_name;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]

@@ -34,11 +34,12 @@ mod writer_thread;
 pub use error::LogError;
 pub use log::{FOLDER, Log, LogStats};
 pub use pause::{LogPause, PauseCallback};
+pub use queue::AppendCallback;
 pub use recovery::RecordVisitor;
 pub use settings::LogSettings;
 pub use verify::{LogFinding, LogVerifyStats, verify};
 pub use worker::LogWorker;
-pub use writer::{AppendCallback, AppendRejected, LogWriter, Payload};
+pub use writer::{AppendRejected, LogWriter, Payload};
 
 #[cfg(test)]
 mod tests;

@@ -8,7 +8,22 @@ use std::{
 use core_types::{Error, Lsn, StreamId};
 use runtime::sync::{Condvar, Mutex, MutexGuard};
 
-use crate::{AppendCallback, LogStats, PauseCallback};
+use crate::{LogStats, PauseCallback};
+
+/// Receives the result of one append. Callbacks run on the log's thread, in the order of the appends, so they must be
+/// fast and must not block.
+pub trait AppendCallback: Send {
+    /// Called once, when the records are durable or the log has ended. `outcome` is the LSN of the first record, or an
+    /// error. After an [`core_types::ErrorKind::Uncertain`] error, the records may be on the disk. After a
+    /// [`core_types::ErrorKind::Busy`] error, they are not.
+    fn on_durable(self: Box<Self>, outcome: Result<Lsn, Error>);
+}
+
+impl<F: FnOnce(Result<Lsn, Error>) + Send> AppendCallback for F {
+    fn on_durable(self: Box<Self>, outcome: Result<Lsn, Error>) {
+        self(outcome);
+    }
+}
 
 /// Queue that callers share with the owner of the log.
 pub(crate) struct SharedQueue {

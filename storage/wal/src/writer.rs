@@ -28,24 +28,9 @@ use runtime::{
 
 use crate::{
     Log, LogError, LogStats, LogWorker, PauseCallback, format,
-    queue::{PendingAppend, Queue, SharedQueue},
+    queue::{AppendCallback, PendingAppend, Queue, SharedQueue},
     writer_thread::WriterThread,
 };
-
-/// Receives the result of one append. Callbacks run on the log's thread, in the order of the appends, so they must be
-/// fast and must not block.
-pub trait AppendCallback: Send {
-    /// Called once, when the records are durable or the log has ended. `outcome` is the LSN of the first record, or an
-    /// error. After an [`core_types::ErrorKind::Uncertain`] error, the records may be on the disk. After a
-    /// [`core_types::ErrorKind::Busy`] error, they are not.
-    fn on_durable(self: Box<Self>, outcome: Result<Lsn, Error>);
-}
-
-impl<F: FnOnce(Result<Lsn, Error>) + Send> AppendCallback for F {
-    fn on_durable(self: Box<Self>, outcome: Result<Lsn, Error>) {
-        self(outcome);
-    }
-}
 
 /// Gives the bytes of a record, which may be in several places. The log joins them, so the caller need not copy them.
 pub trait Payload {

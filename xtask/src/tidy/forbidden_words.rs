@@ -41,7 +41,7 @@ const RUNTIME_ONLY: [&str; 30] = [
 ];
 
 /// Folders of crates to which the rule for `runtime` does not apply, each with the reason.
-const EXEMPT: [(&str, &str); 6] = [
+const EXEMPT: [(&str, &str); 7] = [
     ("foundation/runtime", "implements these calls for everyone else"),
     ("bench", "a client program that measures with the machine's clock, and starts peers"),
     ("tests/comparisons", "a client program that sends the same requests to Holdfast and to peers"),
@@ -51,7 +51,7 @@ const EXEMPT: [(&str, &str); 6] = [
 ];
 
 /// Single calls that a crate may make in spite of the rule, each with the reason.
-const ALLOWED: [(&str, &str, &str); 6] = [
+const ALLOWED: [(&str, &str, &str); 7] = [
     ("server", "std::process::", "a binary ends with an exit code"),
     ("server", "std::fs", "reads the settings file and writes listen.json, before and after there is a node"),
     (
@@ -59,6 +59,7 @@ const ALLOWED: [(&str, &str, &str); 6] = [
         "OpenOptions::new",
         "writes backups of the catalog and reads snapshots of etcd, in files that the user names, without a node",
     ),
+    ("tests/commit-model", "std::process::", "a binary ends with an exit code"),
     ("tests/simulator", "std::process::", "a binary ends with an exit code"),
     ("tests/simulated-servers", "std::process::", "a binary ends with an exit code"),
     ("tests/example-protocol", "std::process::", "a binary ends with an exit code"),
@@ -186,6 +187,8 @@ mod tests {
         assert!(runtime_calls(&sources("api/src/a.rs", "// says Instant::now\n")).is_empty());
         let in_tests = format!("#[cfg(test)]\nmod tests {{\n{slip}}}\n");
         assert!(runtime_calls(&sources("api/src/a.rs", &in_tests)).is_empty());
+        let after_tests = format!("#[cfg(test)]\nmod tests;\n{slip}");
+        assert_eq!(runtime_calls(&sources("api/src/a.rs", &after_tests)).len(), 1);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Finds modules of a crate that import each other in a cycle. None of them can be understood without the others.
 //!
 //! A module counts together with its submodules. Only paths that begin with `crate::` are imports here, and tests are
-//! left out.
+//! left out. A name that `lib.rs` re-exports counts for the module that defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,6 +47,8 @@ pub(super) fn describe_all(sources: &Sources) -> Vec<(String, usize)> {
 fn read_modules<'s>(sources: &'s Sources, package: Package<'_>) -> (Imports<'s>, BTreeMap<&'s str, usize>) {
     let (mut imports, mut lines) = (Imports::new(), BTreeMap::new());
     let folder = format!("{}/src/", package.folder);
+    let exported = reexports(sources.file(&format!("{folder}lib.rs")).map_or("", |file| &file.text));
+    let resolve = |name: String| exported.get(&*name).map_or(name, |module| (*module).to_owned());
     for file in sources.rust() {
         let Some(module) = file.path.strip_prefix(&folder).and_then(|path| path.split(['/', '.']).next())
         else {
@@ -57,9 +59,32 @@ fn read_modules<'s>(sources: &'s Sources, package: Package<'_>) -> (Imports<'s>,
         }
         let code: Vec<&str> = file.shipped().map(|(_, code)| code).collect();
         *lines.entry(module).or_default() += code.len();
-        imports.entry(module).or_default().extend(imported_names(&code.join(" ")));
+        imports.entry(module).or_default().extend(imported_names(&code.join(" ")).into_iter().map(resolve));
     }
     (imports, lines)
+}
+
+/// Returns the module of each name that the root of a crate imports.
+fn reexports(root: &str) -> BTreeMap<&str, &str> {
+    let is_separator = |letter: char| !letter.is_alphanumeric() && letter != '_';
+    let starts = ["\nuse ", "\npub use ", "\npub(crate) use "];
+    let mut exported = BTreeMap::new();
+    for tree in starts.into_iter().flat_map(|start| root.split(start).skip(1)) {
+        let tree = tree.split(';').next().unwrap_or_default();
+        let tree = tree.trim_start_matches("crate::").trim_start_matches("self::").trim_start_matches('{');
+        let (mut module, mut depth) = ("", 0);
+        for path in tree.split(',') {
+            let mut names = path.split(is_separator).filter(|name| !name.is_empty());
+            if depth == 0 {
+                module = names.next().unwrap_or_default();
+            }
+            exported.extend(names.next_back().map(|name| (name, module)));
+            depth = (depth + path.matches('{').count()).saturating_sub(path.matches('}').count());
+        }
+    }
+    // A function may have the name of a module.
+    exported.retain(|name, _| !root.contains(&format!("mod {name};")));
+    exported
 }
 
 /// Returns the first name of each path that begins with `crate::`.
@@ -115,6 +140,12 @@ mod tests {
     fn only_the_first_name_of_a_path_counts() {
         let code = "use crate::{a::{b, c}, D, e::f,}; use std::{x, y}; crate::g::h(i, j);";
         assert_eq!(imported_names(code), ["a", "D", "e", "g"]);
+    }
+
+    #[test]
+    fn a_reexported_name_belongs_to_its_module() {
+        let root = "mod f;\npub use a::{A, x::{B as C}};\npub use self::{\nd::D, e::{E, f},\n};";
+        assert_eq!(reexports(root), [("A", "a"), ("C", "a"), ("D", "d"), ("E", "e")].into());
     }
 
     #[test]

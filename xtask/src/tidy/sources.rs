@@ -23,11 +23,23 @@ impl SourceFile {
     }
 
     /// Returns the lines of product code without comments and tests, each with its line number. Tests are either the
-    /// last item of a file, under `#[cfg(test)]`, or in a file or folder named `tests`.
+    /// last blocks of a file, under `#[cfg(test)]`, or in a file or folder named `tests`.
     pub(crate) fn shipped(&self) -> impl Iterator<Item = (usize, &str)> {
         let tests = self.path.ends_with("/tests.rs") || self.path.contains("/tests/");
-        let lines = self.text.lines().take_while(|line| line.trim() != "#[cfg(test)]");
-        lines
+        let begins_tests = |(at, mark): &(usize, &str)| {
+            // An indented item is within product code.
+            let item =
+                self.text[at + mark.len()..].lines().find(|line| !line.starts_with('#')).unwrap_or_default();
+            ["mod ", "pub(crate) mod ", "pub(super) mod ", "impl"].iter().any(|start| item.starts_with(start))
+                && item.ends_with('{')
+        };
+        let end = self
+            .text
+            .match_indices("#[cfg(test)]\n")
+            .find(begins_tests)
+            .map_or(self.text.len(), |(at, _)| at);
+        self.text[..end]
+            .lines()
             .enumerate()
             .filter(move |_| !tests)
             .map(|(at, line)| (at + 1, line.split_once("//").map_or(line, |(code, _)| code)))

@@ -11,11 +11,9 @@ use core_types::{Error, from_hex, hex_digits};
 use runtime::Disk;
 
 use crate::{
-    identity::{self, damaged, field, unusable, with_checksum},
+    identity::{self, SECRET_FILE, damaged, field, unusable, with_checksum},
     load_identity,
 };
-
-pub(crate) const FILE: &str = "SECRET";
 
 /// Stores the secret.
 ///
@@ -25,7 +23,7 @@ pub fn save_secret(disk: &Disk, secret: &[u8; 32]) -> Result<(), Error> {
     if load_identity(disk)?.is_none() {
         identity::reject_unknown_directory(disk)?;
     }
-    disk.replace_atomically(FILE, print(secret).as_bytes()).map_err(unusable)
+    disk.replace_atomically(SECRET_FILE, print(secret).as_bytes()).map_err(unusable)
 }
 
 /// Reads the secret. Returns `None` if the cluster has no secret, or if this node has not received it.
@@ -33,7 +31,7 @@ pub fn save_secret(disk: &Disk, secret: &[u8; 32]) -> Result<(), Error> {
 /// # Errors
 /// `Corrupt` if the file is damaged, otherwise an error of the disk.
 pub fn load_secret(disk: &Disk) -> Result<Option<[u8; 32]>, Error> {
-    identity::read(disk, FILE, parse)
+    identity::read(disk, SECRET_FILE, parse)
 }
 
 fn print(secret: &[u8; 32]) -> String {

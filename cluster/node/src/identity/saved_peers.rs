@@ -13,9 +13,8 @@ use std::{collections::BTreeMap, net::SocketAddr};
 use core_types::{Error, NodeId};
 use runtime::Disk;
 
-use crate::identity::{self, damaged, field, unusable, with_checksum};
+use crate::identity::{self, PEERS_FILE, damaged, field, unusable, with_checksum};
 
-pub(crate) const FILE: &str = "PEERS";
 /// Maximum number of addresses in the file. It is enough if one of these nodes responds.
 const PEERS_MAX: usize = 32;
 
@@ -25,7 +24,7 @@ const PEERS_MAX: usize = 32;
 /// If the disk fails.
 pub fn save_peers(disk: &Disk, peers: &BTreeMap<NodeId, SocketAddr>) -> Result<(), Error> {
     let some = peers.iter().take(PEERS_MAX).map(|(node, address)| (*node, *address)).collect();
-    disk.replace_atomically(FILE, print(&some).as_bytes()).map_err(unusable)
+    disk.replace_atomically(PEERS_FILE, print(&some).as_bytes()).map_err(unusable)
 }
 
 /// Reads the stored addresses of other nodes. Returns an empty map if this node has never joined a cluster.
@@ -33,7 +32,7 @@ pub fn save_peers(disk: &Disk, peers: &BTreeMap<NodeId, SocketAddr>) -> Result<(
 /// # Errors
 /// `Corrupt` if the file is damaged, otherwise an error of the disk.
 pub fn load_peers(disk: &Disk) -> Result<BTreeMap<NodeId, SocketAddr>, Error> {
-    Ok(identity::read(disk, FILE, parse)?.unwrap_or_default())
+    Ok(identity::read(disk, PEERS_FILE, parse)?.unwrap_or_default())
 }
 
 fn print(peers: &BTreeMap<NodeId, SocketAddr>) -> String {

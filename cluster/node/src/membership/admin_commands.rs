@@ -16,7 +16,10 @@ use crate::{
     Node, NodeStatus, ReplicaStatus,
     entry_skipping::EntrySkipper,
     event_loop::Event,
-    membership::node_removal::{confirmed_status, decommission, forget, is_alive},
+    membership::{
+        node_removal::{confirmed_status, decommission, forget, is_alive},
+        removal_check,
+    },
 };
 
 /// Maximum time to wait until the catalog has applied a command. The census before a removal may take half of it.
@@ -116,7 +119,8 @@ impl Node {
         };
         let Some(command) = command else { return Ok(()) };
         let (done, applied) = api::completion();
-        self.node_core.catalog.propose_guarded(command, accepted, done);
+        let catalog = &self.node_core.catalog;
+        removal_check::propose(&catalog.reporter, catalog.clone(), command, accepted, done);
         let late = || {
             Err(Error::uncertain("the catalog has not answered in time; the command may still take effect"))
         };

@@ -3,21 +3,24 @@
 use std::sync::Arc;
 
 use api::{Cluster, Completion, MembershipChange, Schema, on_completion};
-use catalog::{CatalogCommand, removal_guard::AcceptedLosses};
+use catalog::{CatalogCommand, CommandProposer, removal_guard::AcceptedLosses};
 use core_types::Error;
 
 use crate::{
-    NodeStatus, catalog_handle::CatalogHandle, context::NodeContext, event_loop::Event,
-    membership::node_removal,
+    NodeStatus,
+    census::report::Reporter,
+    event_loop::Event,
+    membership::{node_removal, removal_check},
 };
 
 /// Executes a change, and answers with the cluster after the change.
 pub(crate) fn execute(
-    context: Arc<NodeContext>,
-    catalog: CatalogHandle,
+    reporter: Reporter,
+    catalog: Arc<dyn CommandProposer>,
     change: MembershipChange,
     completion: Completion<Arc<Cluster>>,
 ) {
+    let context = reporter.context.clone();
     let own = context.clone();
     let decide = move |status: Result<NodeStatus, Error>| {
         let (cluster, schema) = (own.published.cluster(), own.published.schema());
@@ -26,7 +29,9 @@ pub(crate) fn execute(
             completion.complete(result.map(|_| own.published.cluster()));
         });
         match command {
-            Ok(Some(command)) => catalog.propose_guarded(command, AcceptedLosses::default(), applied),
+            Ok(Some(command)) => {
+                removal_check::propose(&reporter, catalog, command, AcceptedLosses::default(), applied)
+            }
             Ok(None) => applied.complete(Ok(0)),
             Err(error) => applied.complete(Err(error)),
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api::{Cluster, NodeDescriptor, NodeState, VersionRange, on_completion};
 use bytes::Bytes;
 use catalog::{
-    CatalogCommand,
+    CatalogCommand, CommandProposer,
     join::{self, JoinDecision, JoinRequest, JoinResponse},
     removal_guard::AcceptedLosses,
 };
@@ -15,15 +15,19 @@ use tables::TablesHandle;
 use transport::{HandshakeRejection, Hello, OneShotResponder, PeerAuthorizer};
 
 use crate::{
-    NodeCore, NodeIdentity, NodeStatus, catalog_handle::CatalogHandle, context::NodeContext,
-    event_loop::Event, membership::node_removal,
+    NodeCore, NodeIdentity, NodeStatus,
+    census::report::Reporter,
+    context::NodeContext,
+    event_loop::Event,
+    membership::{node_removal, removal_check},
 };
 
 /// Answers the handshakes and the one-shot requests of other nodes.
 #[derive(Clone)]
 pub(crate) struct CatalogPeerAuthorizer {
     context: Arc<NodeContext>,
-    catalog: Arc<CatalogHandle>,
+    catalog: Arc<dyn CommandProposer>,
+    reporter: Reporter,
     tables: Arc<TablesHandle>,
     identity: NodeIdentity,
     start: u64,
@@ -64,6 +68,7 @@ impl CatalogPeerAuthorizer {
         CatalogPeerAuthorizer {
             context: node.context.clone(),
             catalog: node.catalog.clone(),
+            reporter: node.catalog.reporter.clone(),
             tables: node.tables.clone(),
             identity: node.identity,
             start: node.start.incarnation.number,
@@ -118,11 +123,12 @@ impl CatalogPeerAuthorizer {
         respond: impl FnOnce(JoinResponse) + Send + 'static,
     ) {
         let catalog = self.catalog.clone();
+        let reporter = self.reporter.clone();
         let applied = on_completion(move |assigned: Result<u64, Error>| match assigned {
             Ok(id) => respond(self.acceptance(known.unwrap_or(NodeId(id)))),
             Err(cause) => respond(self.rejection(&request, &cause)),
         });
-        catalog.propose_guarded(command, AcceptedLosses::default(), applied);
+        removal_check::propose(&reporter, catalog, command, AcceptedLosses::default(), applied);
     }
 
     /// Returns the response to a request that has failed. A removed node is told of its removal, so that it can hand

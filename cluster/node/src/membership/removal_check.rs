@@ -4,6 +4,8 @@
 //! The catalog does not know the actual voters of the Raft groups, nor which nodes are down. A [census](crate::census)
 //! provides both.
 
+use std::sync::Arc;
+
 use api::{Completion, NodeDescriptor, NodeState, on_completion};
 use catalog::{
     CatalogCommand, CommandProposer,
@@ -24,7 +26,7 @@ enum Departure {
 /// Proposes a command. If it takes a node away, fails with `Conflict` unless all its losses are `accepted`.
 pub(crate) fn propose(
     reporter: &Reporter,
-    catalog: impl CommandProposer + 'static,
+    catalog: Arc<dyn CommandProposer>,
     command: CatalogCommand,
     accepted: AcceptedLosses,
     completion: Completion<u64>,

@@ -87,7 +87,7 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     )?;
     verify_small(
         disk,
-        saved_peers::FILE,
+        identity::PEERS_FILE,
         |bytes| saved_peers::parse(bytes).map(drop),
         &mut verify_stats,
         report,
@@ -100,7 +100,7 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     verify_small(disk, quorum_loss::FILE, recovery, &mut verify_stats, report)?;
     verify_small(
         disk,
-        cluster_secret::FILE,
+        identity::SECRET_FILE,
         |bytes| cluster_secret::parse(bytes).map(drop),
         &mut verify_stats,
         report,

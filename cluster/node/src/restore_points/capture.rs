@@ -11,13 +11,13 @@ use wal::LogPause;
 
 use super::captured_file::CapturedFile;
 use crate::{
-    identity::{self, cluster_secret, incarnations},
+    identity::{self, incarnations},
     recovery::{failed_entries, quorum_loss},
 };
 
 /// The small files that a restored node needs. They change only by atomic replacement.
 const SMALL_FILES: [&str; 5] =
-    [failed_entries::FILE, identity::FILE, incarnations::FILE, cluster_secret::FILE, quorum_loss::FILE];
+    [failed_entries::FILE, identity::FILE, incarnations::FILE, identity::SECRET_FILE, quorum_loss::FILE];
 
 /// The folders whose files belong to restore points.
 pub const POINT_FOLDERS: [&str; 4] =

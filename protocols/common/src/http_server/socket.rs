@@ -25,8 +25,9 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 
 use super::memory::ConnectionMemory;
 use crate::{
-    connection::{Deadline, DisconnectReason, Encryption, after, lingering_close},
+    connection::{DisconnectReason, Encryption, lingering_close},
     counters::ConnectionMetrics,
+    deadline::{Deadline, after},
     listener_context::ListenerContext,
 };
 

@@ -1,0 +1,47 @@
+//! Lists the services that nodes call on each other.
+
+/// Identifies a service on every node. The numbers are part of the messages, so they must not change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ServiceId {
+    /// Writes of rows.
+    Writes = 1,
+    /// Reads of rows.
+    Reads = 2,
+    /// Promises, acceptances and commits of conditional writes.
+    Paxos = 3,
+    /// Requests that are answered as soon as a node has a schema.
+    Catalog = 4,
+    /// Comparison of replicas.
+    Repair = 5,
+    /// Requests that a client protocol makes to the same protocol on another node.
+    Protocol = 6,
+    /// Steps of a restore point.
+    RestorePoints = 7,
+    /// Reports about the state of a node.
+    Census = 8,
+    /// Steps that skip an entry of a halted Raft group.
+    SkipEntry = 9,
+    /// Writes and reads of the chunks of objects.
+    Chunks = 10,
+    /// Requests for the leader of a state machine's Raft group.
+    LeaderCalls = 11,
+}
+
+impl ServiceId {
+    pub(crate) fn of(code: u8) -> Option<ServiceId> {
+        let all = [
+            ServiceId::Writes,
+            ServiceId::Reads,
+            ServiceId::Paxos,
+            ServiceId::Catalog,
+            ServiceId::Repair,
+            ServiceId::Protocol,
+            ServiceId::RestorePoints,
+            ServiceId::Census,
+            ServiceId::SkipEntry,
+            ServiceId::Chunks,
+            ServiceId::LeaderCalls,
+        ];
+        all.into_iter().find(|service| *service as u8 == code)
+    }
+}
