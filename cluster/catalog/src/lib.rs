@@ -25,6 +25,7 @@ mod identity;
 mod indexes;
 pub mod join;
 mod lost_ranges;
+pub mod move_timer;
 mod nodes_and_groups;
 mod outdated_plan;
 mod placement;

@@ -15,8 +15,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{CATALOG_GROUP, Cluster, GroupDescriptor, NodeState, Placement, Schema};
+use api::{CATALOG_GROUP, Cluster, GroupDescriptor, NodeState, Placement, ReplicaSet, Schema, on_completion};
 use core_types::{GroupId, NodeId};
+use multi_raft::replica::{RaftReplica, ReplicaStatus, membership::Members};
 
 use crate::{CatalogCommand, cluster_settings, placement};
 
@@ -94,6 +95,23 @@ pub struct ObservedGroup {
     pub caught_up: BTreeSet<NodeId>,
 }
 
+impl ObservedGroup {
+    /// Describes a group by the status of its replica on the node `leader`.
+    pub fn new(status: &ReplicaStatus, leader: NodeId) -> ObservedGroup {
+        let near = status.commit_index.saturating_sub(CAUGHT_UP_ENTRIES).max(1);
+        let caught_up = status.match_indexes.iter().filter(|(_, matched)| *matched >= near);
+        let Members { voters, learners } = status.members.clone();
+        ObservedGroup { leader, voters, learners, caught_up: caught_up.map(|(node, _)| *node).collect() }
+    }
+
+    /// Returns whether a move to the nodes `target` can finish: they are the members, and have caught up.
+    pub fn has_moved_to(&self, target: &[NodeId]) -> bool {
+        let wanted = Members::from(ReplicaSet::placement_of(target));
+        (&wanted.voters, &wanted.learners) == (&self.voters, &self.learners)
+            && target.iter().all(|node| self.caught_up.contains(node))
+    }
+}
+
 /// Next step in the change of a group's members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembershipStep {
@@ -101,6 +119,18 @@ pub enum MembershipStep {
     Members { voters: BTreeSet<NodeId>, learners: BTreeSet<NodeId> },
     /// Transfer the leadership to this node.
     Transfer { to: NodeId },
+}
+
+impl MembershipStep {
+    /// Begins the step on the leader's replica. A step that fails is found again later.
+    pub fn execute(self, leader: &mut RaftReplica) {
+        match self {
+            MembershipStep::Members { voters, learners } => {
+                leader.change_members(&Members { voters, learners }, on_completion(drop));
+            }
+            MembershipStep::Transfer { to } => leader.transfer_leadership(to, on_completion(drop)),
+        }
+    }
 }
 
 /// Returns the next step that brings a group closer to its placement `wanted`. Returns `None` if the group already

@@ -63,7 +63,6 @@ mod logs_host;
 mod maintenance;
 mod manual_driver;
 mod membership;
-mod observed_group;
 mod outages;
 mod protocol_service;
 mod raft_transport;

@@ -3,35 +3,30 @@
 //! The catalog's leader plans the moves. The leader of each partition first commits the number of the move in its own
 //! log. So a later leader with an older catalog knows that it must not change the members.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::collections::BTreeMap;
 
-use api::{Cluster, ReplicaSet, Topics, on_completion};
+use api::{ReplicaSet, on_completion};
 use catalog::{
     CatalogCommand,
-    reconcile::{self, CAUGHT_UP_ENTRIES, MembershipStep, ObservedGroup},
+    move_timer::MoveTimer,
+    reconcile::{self, MembershipStep, ObservedGroup},
     replica_moves::{MoveAction, MoveStep},
     replica_placement,
 };
-use core_types::{GroupId, NodeId, is_injected};
-use multi_raft::{replica::membership::Members, settings::InjectedBug};
+use core_types::{GroupId, is_injected};
+use multi_raft::settings::InjectedBug;
 
-use super::{Partitions, peers::ROUND_TICKS};
+use super::Partitions;
 use crate::{context::PendingEntry, entry};
 
 /// Number of ticks after which a proposal without effect is repeated: one second.
 const REPEAT_TICKS: u64 = 20;
-/// Number of ticks after which the moves are planned again although the catalog is the same: ten seconds.
-const PLAN_TICKS: u64 = 20 * ROUND_TICKS;
 
 #[derive(Default)]
 pub(super) struct Moves {
     /// The partitions of this node that move, each with the tick of its next step.
     moving: BTreeMap<GroupId, u64>,
-    /// The catalog for which this node has last planned moves, and the tick of this.
-    planned: Option<(Arc<Cluster>, Arc<Topics>, u64)>,
+    timer: MoveTimer,
 }
 
 impl Moves {
@@ -55,16 +50,11 @@ impl Partitions {
     /// Begins the moves that the cluster needs. Plans on another thread, because all partitions are visited.
     pub(super) fn plan_moves(&mut self) {
         let (cluster, topics) = (self.context.published.cluster(), self.context.published.topics());
-        let is_planned =
-            self.moves.planned.as_ref().is_some_and(|(planned_cluster, planned_topics, tick)| {
-                Arc::ptr_eq(planned_cluster, &cluster)
-                    && Arc::ptr_eq(planned_topics, &topics)
-                    && self.ticks < tick + PLAN_TICKS
-            });
-        if is_planned || topics.partitions() == 0 {
+        if topics.partitions() == 0
+            || !self.moves.timer.take_turn(&[cluster.clone(), topics.clone()], self.ticks)
+        {
             return;
         }
-        self.moves.planned = Some((cluster.clone(), topics.clone(), self.ticks));
         let catalog = self.context.catalog.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
             let steps = ready.map(|()| replica_placement::next_moves(&cluster, &topics)).unwrap_or_default();
@@ -81,12 +71,7 @@ impl Partitions {
         let mut finished = Vec::new();
         for (group, (epoch, step)) in steps {
             match (step, self.touch(group)) {
-                (LeaderStep::Change(MembershipStep::Members { voters, learners }), Some(partition)) => {
-                    partition.replica.change_members(&Members { voters, learners }, on_completion(drop));
-                }
-                (LeaderStep::Change(MembershipStep::Transfer { to }), Some(partition)) => {
-                    partition.replica.transfer_leadership(to, on_completion(drop));
-                }
+                (LeaderStep::Change(step), Some(partition)) => step.execute(&mut partition.replica),
                 (LeaderStep::Change(_), None) => {}
                 (LeaderStep::Begin(number), _) => {
                     let entry = entry::encode_begin_move(number);
@@ -115,11 +100,10 @@ impl Partitions {
             let is_due = status.applied_index == status.last_index || self.ticks.is_multiple_of(REPEAT_TICKS);
             return (begun < moves.number && is_due).then_some((epoch, LeaderStep::Begin(moves.number)));
         }
-        let (wanted, leader) = (ReplicaSet::placement_of(&moves.target), self.local());
-        let near = status.commit_index.saturating_sub(CAUGHT_UP_ENTRIES).max(1);
-        let caught_up: BTreeSet<NodeId> = partition.replica.members_with(near).collect();
-        let is_done = status.members == wanted.clone().into()
-            && moves.target.iter().all(|node| caught_up.contains(node));
+        let mut actual = ObservedGroup::new(&status, self.local());
+        // The leader has all batches, even while its own disk lags.
+        actual.caught_up.insert(actual.leader);
+        let is_done = actual.has_moved_to(&moves.target);
         if is_done || is_injected!(self.context.settings.injected_bug, InjectedBug::MoveFinishedEarly) {
             let ((topic, partition), action) = (partition.topic, MoveAction::Finish(status.applied_index));
             return Some((
@@ -127,10 +111,8 @@ impl Partitions {
                 LeaderStep::Finish(MoveStep { topic: Some(topic), partition, group, number: begun, action }),
             ));
         }
-        let Members { voters, learners } = status.members;
-        let live = self.live_nodes.iter().copied().chain([leader]).collect();
-        let step =
-            reconcile::next_step(&wanted, &ObservedGroup { leader, voters, learners, caught_up }, &live)?;
+        let live = self.live_nodes.iter().copied().chain([actual.leader]).collect();
+        let step = reconcile::next_step(&ReplicaSet::placement_of(&moves.target), &actual, &live)?;
         Some((epoch, LeaderStep::Change(step)))
     }
 }

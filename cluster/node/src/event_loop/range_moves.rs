@@ -11,28 +11,26 @@ use std::sync::{
 use api::{CATALOG_GROUP, Cluster, NodeState, ReplicaSet, on_completion};
 use catalog::{
     CatalogCommand,
-    reconcile::{self, MembershipStep},
+    move_timer::MoveTimer,
+    reconcile::{self, MembershipStep, ObservedGroup},
     replica_moves::{MoveAction, MoveStep, awaits_survivor},
     replica_placement::next_range_moves,
 };
 use core_types::{Error, NodeId};
-use multi_raft::replica::{RaftReplica, membership::Members};
+use multi_raft::replica::RaftReplica;
 
 use super::{Event, EventLoop, Ranges};
-use crate::{observed_group::observe, replica_ids::find_replica};
+use crate::replica_ids::find_replica;
 
 /// Number of ticks between two steps of the moves: a tenth of a second.
 const STEP_TICKS: u64 = 2;
 /// Number of ticks between two plans, reports to the catalog, and requests for a leadership: half a second.
 const ROUND_TICKS: u64 = 10;
-/// Number of ticks after which the moves are planned again although the catalog is the same: ten seconds.
-const PLAN_TICKS: u64 = 200;
 
 #[derive(Default)]
 pub(super) struct RangeMoves {
     ticks: u64,
-    /// The catalog for which this node has last planned moves, and the tick of this.
-    planned: Option<(Arc<Cluster>, u64)>,
+    timer: MoveTimer,
     /// `true` while the catalog has not answered a report of the replicas that must continue alone.
     is_reporting: Arc<AtomicBool>,
 }
@@ -121,14 +119,10 @@ impl EventLoop {
 
     /// Begins the moves that the cluster needs. Plans on another thread, because all ranges are compared.
     fn plan_range_moves(&mut self, cluster: Arc<Cluster>) {
-        let RangeMoves { ticks, planned, .. } = &mut self.ranges.moves;
-        if planned
-            .as_ref()
-            .is_some_and(|(known, tick)| Arc::ptr_eq(known, &cluster) && *ticks < tick + PLAN_TICKS)
-        {
+        let RangeMoves { ticks, timer, .. } = &mut self.ranges.moves;
+        if !timer.take_turn(&[cluster.clone() as _], *ticks) {
             return;
         }
-        *planned = Some((cluster.clone(), *ticks));
         let catalog = self.ranges.catalog.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
             let steps = ready.map(|()| next_range_moves(&cluster)).unwrap_or_default();
@@ -151,12 +145,9 @@ fn lead(
     is_staying: bool,
 ) -> Option<MoveAction> {
     let (status, wanted) = (replica.status(), ReplicaSet::placement_of(range.wanted()));
-    let actual = observe(&status, cluster.local);
+    let actual = ObservedGroup::new(&status, cluster.local);
     let live = cluster.live_nodes.keys().copied().chain([cluster.local]).collect();
-    if range.is_moving()
-        && status.members == wanted.clone().into()
-        && range.wanted().iter().all(|node| actual.caught_up.contains(node))
-    {
+    if range.is_moving() && actual.has_moved_to(range.wanted()) {
         return Some(MoveAction::Finish(status.applied_index));
     }
     // A node that leaves loses its replica of the first range, which its leaders need.
@@ -165,14 +156,7 @@ fn lead(
     let can_lead = |id: &NodeId| *id != cluster.local && cluster.is_live(*id) && is_active(*id);
     let successor =
         actual.voters.intersection(&actual.caught_up).copied().find(can_lead).filter(|_| !is_staying);
-    match successor
-        .map(|to| MembershipStep::Transfer { to })
-        .or_else(|| reconcile::next_step(&wanted, &actual, &live))?
-    {
-        MembershipStep::Members { voters, learners } => {
-            replica.change_members(&Members { voters, learners }, on_completion(drop))
-        }
-        MembershipStep::Transfer { to } => replica.transfer_leadership(to, on_completion(drop)),
-    }
+    let transfer = successor.map(|to| MembershipStep::Transfer { to });
+    transfer.or_else(|| reconcile::next_step(&wanted, &actual, &live))?.execute(replica);
     None
 }

@@ -34,7 +34,6 @@ use crate::{
     AdvertisedAddresses, Members, Node, NodeCore, NodeIdentity, NodeStatus, ReplicaStatus,
     event_loop::Event,
     membership::{node_removal::next_removal, peer_authorizer::CatalogPeerAuthorizer},
-    observed_group::observe,
 };
 
 /// Maximum time to wait for a step before the state is checked again. If the step takes effect later, a later check
@@ -273,5 +272,5 @@ fn next_step(
 ) -> Option<MembershipStep> {
     let alive = node_status.peers.iter().filter(|peer| peer.alive).map(|peer| peer.node);
     let live: BTreeSet<NodeId> = alive.chain([local]).collect();
-    reconcile::next_step(&wanted.placement, &observe(group, local), &live)
+    reconcile::next_step(&wanted.placement, &reconcile::ObservedGroup::new(group, local), &live)
 }
