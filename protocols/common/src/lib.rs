@@ -55,6 +55,7 @@ mod memory_wait;
 mod object_server;
 mod outbox;
 pub mod protobuf_json;
+mod protobuf_messages;
 mod protocol;
 pub mod request_metrics;
 mod request_task;

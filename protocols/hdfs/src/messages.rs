@@ -3,31 +3,7 @@
 //! A `required` field is always written, as Java's parser demands, and is zero if a client leaves it out. Lists of
 //! messages from clients are lists of bytes, so that decoding takes little memory.
 
-macro_rules! field_type {
-    (required message($name:ident)) => { $name };
-    (required bool) => { bool };
-    (required uint32) => { u32 };
-    (required sint32) => { i32 };
-    (required sfixed32) => { i32 };
-    (required uint64) => { u64 };
-    (required sint64) => { i64 };
-    (required sfixed64) => { i64 };
-    (required string) => { String };
-    (required bytes) => { Vec<u8> };
-    (optional $($kind:tt)*) => { Option<field_type!(required $($kind)*)> };
-    (repeated $($kind:tt)*) => { Vec<field_type!(required $($kind)*)> };
-}
-
-/// Defines a struct for each message in a list, whose syntax is close to that of .proto files.
-macro_rules! messages {
-    ($($(#[$doc:meta])* $name:ident { $($label:ident $kind:ident $(($inner:ident))? $field:ident = $tag:tt;)* })*) => {$(
-        $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, prost::Message)]
-        pub(crate) struct $name {
-            $(#[prost($kind, $label, tag($tag))] pub(crate) $field: field_type!($label $kind $(($inner))?),)*
-        }
-    )*};
-}
+use protocol_common::messages;
 
 // Hadoop's IPC.
 messages! {

@@ -1,158 +1,80 @@
 //! Declares the messages of the services for instances and databases.
 
-use std::collections::BTreeMap;
+use protocol_common::messages;
 
 use super::{FieldMask, Timestamp};
 
 /// The state of an instance, a configuration or a database that can be used.
 pub(crate) const READY: i32 = 2;
-/// The number of the dialect `POSTGRESQL`.
+/// The numbers of the dialects.
 pub(crate) const GOOGLESQL: i32 = 1;
 pub(crate) const POSTGRESQL: i32 = 2;
 
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct InstanceConfig {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(string, tag = "2")]
-    pub(crate) display_name: String,
-    #[prost(int32, tag = "11")]
-    pub(crate) state: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Instance {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(string, tag = "2")]
-    pub(crate) config: String,
-    #[prost(string, tag = "3")]
-    pub(crate) display_name: String,
-    #[prost(int32, tag = "5")]
-    pub(crate) node_count: i32,
-    #[prost(int32, tag = "6")]
-    pub(crate) state: i32,
-    #[prost(btree_map = "string, string", tag = "7")]
-    pub(crate) labels: BTreeMap<String, String>,
-    #[prost(int32, tag = "9")]
-    pub(crate) processing_units: i32,
-    #[prost(message, optional, tag = "11")]
-    pub(crate) create_time: Option<Timestamp>,
-    #[prost(message, optional, tag = "12")]
-    pub(crate) update_time: Option<Timestamp>,
-    #[prost(int32, tag = "20")]
-    pub(crate) edition: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct CreateInstanceRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) parent: String,
-    #[prost(string, tag = "2")]
-    pub(crate) instance_id: String,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) instance: Option<Instance>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct UpdateInstanceRequest {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) instance: Option<Instance>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) field_mask: Option<FieldMask>,
-}
-
-/// A `CreateInstanceMetadata` or an `UpdateInstanceMetadata`.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct InstanceMetadata {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) instance: Option<Instance>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) start_time: Option<Timestamp>,
-    #[prost(message, optional, tag = "4")]
-    pub(crate) end_time: Option<Timestamp>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Database {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(int32, tag = "2")]
-    pub(crate) state: i32,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) create_time: Option<Timestamp>,
-    #[prost(string, tag = "6")]
-    pub(crate) version_retention_period: String,
-    #[prost(message, optional, tag = "7")]
-    pub(crate) earliest_version_time: Option<Timestamp>,
-    #[prost(int32, tag = "10")]
-    pub(crate) database_dialect: i32,
-    #[prost(bool, tag = "11")]
-    pub(crate) enable_drop_protection: bool,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct CreateDatabaseRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) parent: String,
-    #[prost(string, tag = "2")]
-    pub(crate) create_statement: String,
-    #[prost(string, repeated, tag = "3")]
-    pub(crate) extra_statements: Vec<String>,
-    #[prost(bytes = "bytes", optional, tag = "4")]
-    pub(crate) encryption_config: Option<bytes::Bytes>,
-    #[prost(int32, tag = "5")]
-    pub(crate) database_dialect: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct UpdateDatabaseRequest {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) database: Option<Database>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) update_mask: Option<FieldMask>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct UpdateDatabaseMetadata {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) request: Option<UpdateDatabaseRequest>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct UpdateDatabaseDdlRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) database: String,
-    #[prost(string, repeated, tag = "2")]
-    pub(crate) statements: Vec<String>,
-    #[prost(string, tag = "3")]
-    pub(crate) operation_id: String,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct UpdateDatabaseDdlMetadata {
-    #[prost(string, tag = "1")]
-    pub(crate) database: String,
-    #[prost(string, repeated, tag = "2")]
-    pub(crate) statements: Vec<String>,
-    #[prost(message, repeated, tag = "3")]
-    pub(crate) commit_timestamps: Vec<Timestamp>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct GetDatabaseDdlResponse {
-    #[prost(string, repeated, tag = "1")]
-    pub(crate) statements: Vec<String>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ListDatabaseOperationsRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) parent: String,
-    #[prost(string, tag = "2")]
-    pub(crate) filter: String,
-    #[prost(int32, tag = "3")]
-    pub(crate) page_size: i32,
-    #[prost(string, tag = "4")]
-    pub(crate) page_token: String,
+messages! {
+    InstanceConfig { singular string name = 1; singular string display_name = 2; singular int32 state = 11; }
+    Instance {
+        singular string name = 1;
+        singular string config = 2;
+        singular string display_name = 3;
+        singular int32 node_count = 5;
+        singular int32 state = 6;
+        singular map labels = 7;
+        singular int32 processing_units = 9;
+        optional message(Timestamp) create_time = 11;
+        optional message(Timestamp) update_time = 12;
+        singular int32 edition = 20;
+    }
+    CreateInstanceRequest {
+        singular string parent = 1;
+        singular string instance_id = 2;
+        optional message(Instance) instance = 3;
+    }
+    UpdateInstanceRequest {
+        optional message(Instance) instance = 1;
+        optional message(FieldMask) field_mask = 2;
+    }
+    /// A `CreateInstanceMetadata` or an `UpdateInstanceMetadata`.
+    InstanceMetadata {
+        optional message(Instance) instance = 1;
+        optional message(Timestamp) start_time = 2;
+        optional message(Timestamp) end_time = 4;
+    }
+    Database {
+        singular string name = 1;
+        singular int32 state = 2;
+        optional message(Timestamp) create_time = 3;
+        singular string version_retention_period = 6;
+        optional message(Timestamp) earliest_version_time = 7;
+        singular int32 database_dialect = 10;
+        singular bool enable_drop_protection = 11;
+    }
+    CreateDatabaseRequest {
+        singular string parent = 1;
+        singular string create_statement = 2;
+        repeated string extra_statements = 3;
+        optional shared_bytes encryption_config = 4;
+        singular int32 database_dialect = 5;
+    }
+    UpdateDatabaseRequest {
+        optional message(Database) database = 1;
+        optional message(FieldMask) update_mask = 2;
+    }
+    UpdateDatabaseMetadata { optional message(UpdateDatabaseRequest) request = 1; }
+    UpdateDatabaseDdlRequest {
+        singular string database = 1;
+        repeated string statements = 2;
+        singular string operation_id = 3;
+    }
+    UpdateDatabaseDdlMetadata {
+        singular string database = 1;
+        repeated string statements = 2;
+        repeated message(Timestamp) commit_timestamps = 3;
+    }
+    GetDatabaseDdlResponse { repeated string statements = 1; }
+    ListDatabaseOperationsRequest {
+        singular string parent = 1;
+        singular string filter = 2;
+        singular int32 page_size = 3;
+        singular string page_token = 4;
+    }
 }

@@ -1,14 +1,45 @@
 //! Declares the messages that all APIs of Google share.
 
-use bytes::Bytes;
+use protocol_common::messages;
 
-/// A `google.protobuf.Timestamp` or a `google.protobuf.Duration`. Both have these fields.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Timestamp {
-    #[prost(int64, tag = "1")]
-    pub(crate) seconds: i64,
-    #[prost(int32, tag = "2")]
-    pub(crate) nanos: i32,
+messages! {
+    /// A `google.protobuf.Timestamp` or a `google.protobuf.Duration`. Both have these fields.
+    Timestamp { singular int64 seconds = 1; singular int32 nanos = 2; }
+    Any { singular string type_url = 1; singular shared_bytes value = 2; }
+    FieldMask { repeated string paths = 1; }
+    /// A `google.rpc.Status`.
+    RpcStatus { singular int32 code = 1; singular string message = 2; repeated message(Any) details = 3; }
+    RetryInfo { optional message(Timestamp) retry_delay = 1; }
+    ResourceInfo { singular string resource_type = 1; singular string resource_name = 2; }
+    Operation {
+        singular string name = 1;
+        optional message(Any) metadata = 2;
+        singular bool done = 3;
+        optional message(RpcStatus) error = 4;
+        optional message(Any) response = 5;
+    }
+    ListOperationsRequest {
+        singular string filter = 1;
+        singular int32 page_size = 2;
+        singular string page_token = 3;
+        singular string name = 4;
+    }
+    /// Any request of which only the name of its resource matters.
+    NameRequest { singular string name = 1; }
+    ListDatabasesRequest {
+        singular string parent = 1;
+        singular int32 page_size = 3;
+        singular string page_token = 4;
+    }
+    /// A request for the sessions, instances or configurations below a resource.
+    ListRequest {
+        singular string parent = 1;
+        singular int32 page_size = 2;
+        singular string page_token = 3;
+        singular string filter = 4;
+    }
+    /// The response to any request for a list. Its items are encoded messages.
+    ListResponse { repeated shared_bytes items = 1; singular string next_page_token = 2; }
 }
 
 impl Timestamp {
@@ -26,113 +57,9 @@ impl Timestamp {
     }
 }
 
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Any {
-    #[prost(string, tag = "1")]
-    pub(crate) type_url: String,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(crate) value: Bytes,
-}
-
 impl Any {
     /// Wraps a message whose type has this full name.
     pub(crate) fn of(name: &str, message: &impl prost::Message) -> Any {
         Any { type_url: format!("type.googleapis.com/{name}"), value: message.encode_to_vec().into() }
     }
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct FieldMask {
-    #[prost(string, repeated, tag = "1")]
-    pub(crate) paths: Vec<String>,
-}
-
-/// A `google.rpc.Status`.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct RpcStatus {
-    #[prost(int32, tag = "1")]
-    pub(crate) code: i32,
-    #[prost(string, tag = "2")]
-    pub(crate) message: String,
-    #[prost(message, repeated, tag = "3")]
-    pub(crate) details: Vec<Any>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct RetryInfo {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) retry_delay: Option<Timestamp>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ResourceInfo {
-    #[prost(string, tag = "1")]
-    pub(crate) resource_type: String,
-    #[prost(string, tag = "2")]
-    pub(crate) resource_name: String,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Operation {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) metadata: Option<Any>,
-    #[prost(bool, tag = "3")]
-    pub(crate) done: bool,
-    #[prost(message, optional, tag = "4")]
-    pub(crate) error: Option<RpcStatus>,
-    #[prost(message, optional, tag = "5")]
-    pub(crate) response: Option<Any>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ListOperationsRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) filter: String,
-    #[prost(int32, tag = "2")]
-    pub(crate) page_size: i32,
-    #[prost(string, tag = "3")]
-    pub(crate) page_token: String,
-    #[prost(string, tag = "4")]
-    pub(crate) name: String,
-}
-
-/// Any request of which only the name of its resource matters.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct NameRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ListDatabasesRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) parent: String,
-    #[prost(int32, tag = "3")]
-    pub(crate) page_size: i32,
-    #[prost(string, tag = "4")]
-    pub(crate) page_token: String,
-}
-
-/// A request for the sessions, instances or configurations below a resource.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ListRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) parent: String,
-    #[prost(int32, tag = "2")]
-    pub(crate) page_size: i32,
-    #[prost(string, tag = "3")]
-    pub(crate) page_token: String,
-    #[prost(string, tag = "4")]
-    pub(crate) filter: String,
-}
-
-/// The response to any request for a list. Its items are encoded messages.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ListResponse {
-    #[prost(bytes = "bytes", repeated, tag = "1")]
-    pub(crate) items: Vec<Bytes>,
-    #[prost(string, tag = "2")]
-    pub(crate) next_page_token: String,
 }

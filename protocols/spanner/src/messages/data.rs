@@ -1,284 +1,123 @@
 //! Declares the messages of the service for sessions, transactions and rows.
 
-use std::collections::BTreeMap;
-
-use bytes::Bytes;
+use protocol_common::messages;
 
 use super::{RpcStatus, Timestamp};
 
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Session {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(btree_map = "string, string", tag = "2")]
-    pub(crate) labels: BTreeMap<String, String>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) create_time: Option<Timestamp>,
-    #[prost(message, optional, tag = "4")]
-    pub(crate) approximate_last_use_time: Option<Timestamp>,
-    #[prost(string, tag = "5")]
-    pub(crate) creator_role: String,
-    #[prost(bool, tag = "6")]
-    pub(crate) multiplexed: bool,
-}
-
-/// A `CreateSessionRequest` or a `BatchCreateSessionsRequest`.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct CreateSessionsRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) database: String,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) session: Option<Session>,
-    #[prost(int32, tag = "3")]
-    pub(crate) session_count: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct TransactionSelector {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) single_use: Option<TransactionOptions>,
-    #[prost(bytes = "bytes", optional, tag = "2")]
-    pub(crate) id: Option<Bytes>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) begin: Option<TransactionOptions>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct TransactionOptions {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) read_write: Option<ReadWrite>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) read_only: Option<ReadOnly>,
-    #[prost(bytes = "bytes", optional, tag = "3")]
-    pub(crate) partitioned_dml: Option<Bytes>,
-    #[prost(int32, tag = "6")]
-    pub(crate) isolation_level: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ReadWrite {
-    #[prost(int32, tag = "1")]
-    pub(crate) read_lock_mode: i32,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(crate) multiplexed_session_previous_transaction_id: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ReadOnly {
-    #[prost(message, optional, tag = "2")]
-    pub(crate) min_read_timestamp: Option<Timestamp>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) max_staleness: Option<Timestamp>,
-    #[prost(message, optional, tag = "4")]
-    pub(crate) read_timestamp: Option<Timestamp>,
-    #[prost(message, optional, tag = "5")]
-    pub(crate) exact_staleness: Option<Timestamp>,
-    #[prost(bool, tag = "6")]
-    pub(crate) return_read_timestamp: bool,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Transaction {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) id: Bytes,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) read_timestamp: Option<Timestamp>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) precommit_token: Option<PrecommitToken>,
-}
-
-/// A `MultiplexedSessionPrecommitToken`.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct PrecommitToken {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) precommit_token: Bytes,
-    #[prost(int32, tag = "2")]
-    pub(crate) seq_num: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct BeginTransactionRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) session: String,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) options: Option<TransactionOptions>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct CommitRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) session: String,
-    #[prost(bytes = "bytes", optional, tag = "2")]
-    pub(crate) transaction_id: Option<Bytes>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) single_use_transaction: Option<TransactionOptions>,
-    #[prost(bool, tag = "5")]
-    pub(crate) return_commit_stats: bool,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct CommitResponse {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) commit_timestamp: Option<Timestamp>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) commit_stats: Option<CommitStats>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct CommitStats {
-    #[prost(int64, tag = "1")]
-    pub(crate) mutation_count: i64,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct RollbackRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) session: String,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(crate) transaction_id: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ExecuteSqlRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) session: String,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) transaction: Option<TransactionSelector>,
-    #[prost(bytes = "bytes", tag = "6")]
-    pub(crate) resume_token: Bytes,
-    #[prost(int32, tag = "7")]
-    pub(crate) query_mode: i32,
-    #[prost(bytes = "bytes", tag = "8")]
-    pub(crate) partition_token: Bytes,
-    #[prost(int64, tag = "9")]
-    pub(crate) seqno: i64,
-    #[prost(bytes = "bytes", optional, tag = "15")]
-    pub(crate) directed_read_options: Option<Bytes>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ExecuteBatchDmlRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) session: String,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) transaction: Option<TransactionSelector>,
-    #[prost(int64, tag = "4")]
-    pub(crate) seqno: i64,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ReadRequest {
-    #[prost(string, tag = "1")]
-    pub(crate) session: String,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) transaction: Option<TransactionSelector>,
-    #[prost(string, tag = "3")]
-    pub(crate) table: String,
-    #[prost(string, tag = "4")]
-    pub(crate) index: String,
-    #[prost(string, repeated, tag = "5")]
-    pub(crate) columns: Vec<String>,
-    #[prost(int64, tag = "8")]
-    pub(crate) limit: i64,
-    #[prost(bytes = "bytes", tag = "9")]
-    pub(crate) resume_token: Bytes,
-    #[prost(bytes = "bytes", tag = "10")]
-    pub(crate) partition_token: Bytes,
-    #[prost(bytes = "bytes", optional, tag = "14")]
-    pub(crate) directed_read_options: Option<Bytes>,
-    #[prost(int32, tag = "17")]
-    pub(crate) lock_hint: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Type {
-    #[prost(int32, tag = "1")]
-    pub(crate) code: i32,
-    #[prost(message, optional, boxed, tag = "2")]
-    pub(crate) array_element_type: Option<Box<Type>>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) struct_type: Option<StructType>,
-    #[prost(int32, tag = "4")]
-    pub(crate) type_annotation: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct StructType {
-    #[prost(message, repeated, tag = "1")]
-    pub(crate) fields: Vec<StructField>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct StructField {
-    #[prost(string, tag = "1")]
-    pub(crate) name: String,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) field_type: Option<Type>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ResultSetMetadata {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) row_type: Option<StructType>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) transaction: Option<Transaction>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) undeclared_parameters: Option<StructType>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct QueryPlan {
-    #[prost(message, repeated, tag = "1")]
-    pub(crate) plan_nodes: Vec<PlanNode>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct PlanNode {
-    #[prost(string, tag = "3")]
-    pub(crate) display_name: String,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct ResultSetStats {
-    #[prost(message, optional, tag = "1")]
-    pub(crate) query_plan: Option<QueryPlan>,
-    #[prost(bytes = "bytes", optional, tag = "2")]
-    pub(crate) query_stats: Option<Bytes>,
-    #[prost(int64, optional, tag = "3")]
-    pub(crate) row_count_exact: Option<i64>,
-    #[prost(int64, optional, tag = "4")]
-    pub(crate) row_count_lower_bound: Option<i64>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct PartitionOptions {
-    #[prost(int64, tag = "1")]
-    pub(crate) partition_size_bytes: i64,
-    #[prost(int64, tag = "2")]
-    pub(crate) max_partitions: i64,
-}
-
-/// A `Partition`.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct PartitionToken {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) partition_token: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct PartitionResponse {
-    #[prost(message, repeated, tag = "1")]
-    pub(crate) partitions: Vec<PartitionToken>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) transaction: Option<Transaction>,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct BatchWriteResponse {
-    #[prost(int32, repeated, tag = "1")]
-    pub(crate) indexes: Vec<i32>,
-    #[prost(message, optional, tag = "2")]
-    pub(crate) status: Option<RpcStatus>,
-    #[prost(message, optional, tag = "3")]
-    pub(crate) commit_timestamp: Option<Timestamp>,
+messages! {
+    Session {
+        singular string name = 1;
+        singular map labels = 2;
+        optional message(Timestamp) create_time = 3;
+        optional message(Timestamp) approximate_last_use_time = 4;
+        singular string creator_role = 5;
+        singular bool multiplexed = 6;
+    }
+    /// A `CreateSessionRequest` or a `BatchCreateSessionsRequest`.
+    CreateSessionsRequest {
+        singular string database = 1;
+        optional message(Session) session = 2;
+        singular int32 session_count = 3;
+    }
+    TransactionSelector {
+        optional message(TransactionOptions) single_use = 1;
+        optional shared_bytes id = 2;
+        optional message(TransactionOptions) begin = 3;
+    }
+    TransactionOptions {
+        optional message(ReadWrite) read_write = 1;
+        optional message(ReadOnly) read_only = 2;
+        optional shared_bytes partitioned_dml = 3;
+        singular int32 isolation_level = 6;
+    }
+    ReadWrite {
+        singular int32 read_lock_mode = 1;
+        singular shared_bytes multiplexed_session_previous_transaction_id = 2;
+    }
+    ReadOnly {
+        optional message(Timestamp) min_read_timestamp = 2;
+        optional message(Timestamp) max_staleness = 3;
+        optional message(Timestamp) read_timestamp = 4;
+        optional message(Timestamp) exact_staleness = 5;
+        singular bool return_read_timestamp = 6;
+    }
+    Transaction {
+        singular shared_bytes id = 1;
+        optional message(Timestamp) read_timestamp = 2;
+        optional message(PrecommitToken) precommit_token = 3;
+    }
+    /// A `MultiplexedSessionPrecommitToken`.
+    PrecommitToken { singular shared_bytes precommit_token = 1; singular int32 seq_num = 2; }
+    BeginTransactionRequest { singular string session = 1; optional message(TransactionOptions) options = 2; }
+    CommitRequest {
+        singular string session = 1;
+        optional shared_bytes transaction_id = 2;
+        optional message(TransactionOptions) single_use_transaction = 3;
+        singular bool return_commit_stats = 5;
+    }
+    CommitResponse {
+        optional message(Timestamp) commit_timestamp = 1;
+        optional message(CommitStats) commit_stats = 2;
+    }
+    CommitStats { singular int64 mutation_count = 1; }
+    RollbackRequest { singular string session = 1; singular shared_bytes transaction_id = 2; }
+    ExecuteSqlRequest {
+        singular string session = 1;
+        optional message(TransactionSelector) transaction = 2;
+        singular shared_bytes resume_token = 6;
+        singular int32 query_mode = 7;
+        singular shared_bytes partition_token = 8;
+        singular int64 seqno = 9;
+        optional shared_bytes directed_read_options = 15;
+    }
+    ExecuteBatchDmlRequest {
+        singular string session = 1;
+        optional message(TransactionSelector) transaction = 2;
+        singular int64 seqno = 4;
+    }
+    ReadRequest {
+        singular string session = 1;
+        optional message(TransactionSelector) transaction = 2;
+        singular string table = 3;
+        singular string index = 4;
+        repeated string columns = 5;
+        singular int64 limit = 8;
+        singular shared_bytes resume_token = 9;
+        singular shared_bytes partition_token = 10;
+        optional shared_bytes directed_read_options = 14;
+        singular int32 lock_hint = 17;
+    }
+    Type {
+        singular int32 code = 1;
+        optional message(Box<Type>) array_element_type = 2;
+        optional message(StructType) struct_type = 3;
+        singular int32 type_annotation = 4;
+    }
+    StructType { repeated message(StructField) fields = 1; }
+    StructField { singular string name = 1; optional message(Type) field_type = 2; }
+    ResultSetMetadata {
+        optional message(StructType) row_type = 1;
+        optional message(Transaction) transaction = 2;
+        optional message(StructType) undeclared_parameters = 3;
+    }
+    QueryPlan { repeated message(PlanNode) plan_nodes = 1; }
+    PlanNode { singular string display_name = 3; }
+    ResultSetStats {
+        optional message(QueryPlan) query_plan = 1;
+        optional shared_bytes query_stats = 2;
+        optional int64 row_count_exact = 3;
+        optional int64 row_count_lower_bound = 4;
+    }
+    PartitionOptions { singular int64 partition_size_bytes = 1; singular int64 max_partitions = 2; }
+    /// A `Partition`.
+    PartitionToken { singular shared_bytes partition_token = 1; }
+    PartitionResponse {
+        repeated message(PartitionToken) partitions = 1;
+        optional message(Transaction) transaction = 2;
+    }
+    BatchWriteResponse {
+        repeated int32 indexes = 1;
+        optional message(RpcStatus) status = 2;
+        optional message(Timestamp) commit_timestamp = 3;
+    }
 }
