@@ -3,16 +3,13 @@
 //! A checksum is the first 64 bits of the SHA-256 hash. A CRC would not tell pieces apart: a file that ends with its
 //! own CRC, such as the manifest, has the same CRC whatever it contains.
 
-use core_types::hex_digits;
+use core_types::to_hex;
 use sha2::{Digest, Sha256};
 
 /// Returns the checksum of `bytes`, and their whole hash as hex digits.
 pub(crate) fn checksum_and_hash(bytes: &[u8]) -> (u64, String) {
     let hash = Sha256::digest(bytes);
-    (
-        hash.iter().take(8).fold(0, |checksum, byte| checksum << 8 | u64::from(*byte)),
-        hex_digits(&hash).collect(),
-    )
+    (hash.iter().take(8).fold(0, |checksum, byte| checksum << 8 | u64::from(*byte)), to_hex(&hash))
 }
 
 pub(crate) fn checksum(bytes: &[u8]) -> u64 {

@@ -7,7 +7,7 @@
 //! ```
 
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, NodeId, from_hex, hex_digits};
+use core_types::{Error, ErrorKind, NodeId, from_hex, hex_digits, to_hex};
 use runtime::MasterKey;
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -41,7 +41,7 @@ pub(crate) struct Envelope<'a> {
 pub(crate) fn seal(path: &str, content: &impl Serialize, master_key: Option<&MasterKey>) -> Bytes {
     let mut lines = serde_json::to_string(content).expect("all fields can be written as JSON");
     if let Some(key) = master_key {
-        let hmac: String = hex_digits(&key.sign(&signed_message(path, &lines))).collect();
+        let hmac = to_hex(&key.sign(&signed_message(path, &lines)));
         lines += &format!("\nsignature {} {hmac}", key_id(key));
     }
     with_checksum(lines.as_bytes())

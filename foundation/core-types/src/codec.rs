@@ -20,6 +20,16 @@ impl fmt::Display for DecodeError {
 
 impl std::error::Error for DecodeError {}
 
+/// Appends a LEB128 varint, which [`Decoder::varint`] reads.
+#[inline]
+pub fn put_varint(out: &mut Vec<u8>, mut value: u64) {
+    while value >= 0x80 {
+        out.push(value as u8 | 0x80);
+        value >>= 7;
+    }
+    out.push(value as u8);
+}
+
 /// Reads values one after the other from a byte slice.
 #[derive(Clone, Copy)]
 pub struct Decoder<'a> {
@@ -217,12 +227,8 @@ impl Encoder {
     }
 
     /// Appends a LEB128 varint.
-    pub fn varint(&mut self, mut value: u64) {
-        while value >= 0x80 {
-            self.bytes.push(value as u8 | 0x80);
-            value >>= 7;
-        }
-        self.bytes.push(value as u8);
+    pub fn varint(&mut self, value: u64) {
+        put_varint(&mut self.bytes, value);
     }
 
     /// Appends a varint length and the bytes.

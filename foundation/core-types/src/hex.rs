@@ -3,7 +3,12 @@
 /// Returns the hexadecimal digits of some bytes, in lower case.
 pub fn hex_digits(bytes: &[u8]) -> impl Iterator<Item = char> {
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.filter_map(|digit| char::from_digit(digit.into(), 16))
+    digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]))
+}
+
+/// Returns the [digits](hex_digits) of some bytes as a text.
+pub fn to_hex(bytes: &[u8]) -> String {
+    hex_digits(bytes).collect()
 }
 
 /// Returns the bytes with these hexadecimal digits, which may be in upper or lower case. Returns `None` if the text

@@ -24,9 +24,9 @@ mod scan_direction;
 mod token;
 
 pub use cell::{Cell, CellView, Element, MIN_TIMESTAMP};
-pub use codec::{DecodeError, Decoder, Encoder};
+pub use codec::{DecodeError, Decoder, Encoder, put_varint};
 pub use error::{Error, ErrorKind, ReplicaFailures};
-pub use hex::{from_hex, hex_digits};
+pub use hex::{from_hex, hex_digits, to_hex};
 pub use hlc::Hlc;
 pub use ids::{ColumnId, GroupId, KeyspaceId, Lsn, NodeId, RoleId, StreamId, TableId};
 pub use md5_hash::update_md5;

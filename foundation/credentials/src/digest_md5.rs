@@ -13,7 +13,7 @@
 
 use std::collections::BTreeMap;
 
-use core_types::hex_digits;
+use core_types::to_hex;
 use md5::{Digest, Md5};
 
 /// Number of times that the client has used the nonce, as it appears in the hashes. Each nonce is valid once.
@@ -132,7 +132,7 @@ impl DigestResponse {
 
 /// Returns the MD5 hash of the parts, with a colon between them.
 fn hash_of(parts: &[&[u8]]) -> String {
-    hex_digits(&Md5::digest(parts.join(&b':'))).collect()
+    to_hex(&Md5::digest(parts.join(&b':')))
 }
 
 /// Splits a response into its directives: `name=value` or `name="value"`, separated by commas. Names are in lower case.

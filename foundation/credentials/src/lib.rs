@@ -28,7 +28,7 @@ mod session_token;
 use std::collections::BTreeMap;
 
 use argon2::{Argon2, Params, PasswordHash, PasswordHasher, PasswordVerifier, password_hash::SaltString};
-use core_types::{from_hex, hex_digits};
+use core_types::{from_hex, hex_digits, to_hex};
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
@@ -63,7 +63,7 @@ pub fn password_verifiers(name: &str, password: &str, random: [u8; 16]) -> BTree
     let salt = SaltString::encode_b64(&random).expect("a salt may have 16 bytes");
     let hash = Argon2::default().hash_password(password.as_bytes(), &salt);
     let hash = hash.expect("the default parameters are valid").to_string();
-    let key = hex_digits(&DigestService::ZOOKEEPER.key(name, password)).collect();
+    let key = to_hex(&DigestService::ZOOKEEPER.key(name, password));
     let scram = ScramMechanism::ALL
         .map(|mechanism| ScramVerifier::of_password(mechanism, password, &random).encode());
     PASSWORD_KINDS.map(str::to_owned).into_iter().zip([hash, key].into_iter().chain(scram)).collect()
@@ -199,7 +199,7 @@ mod tests {
             let verifier = &password_verifiers(name, password, [1; 16])[DIGEST_MD5];
             assert_eq!(verifier, expected, "{name}");
             let key = digest_md5_key(verifier).unwrap();
-            assert_eq!(hex_digits(&key).collect::<String>(), expected);
+            assert_eq!(to_hex(&key), expected);
         }
         assert_eq!(digest_md5_key("no key"), None);
     }

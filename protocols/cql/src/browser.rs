@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::{Completion, CompletionQueue, Permission, ResourceName};
-use core_types::{Error, ErrorKind, from_hex, hex_digits};
+use core_types::{Error, ErrorKind, from_hex, to_hex};
 use protocol_common::{DataBrowser, DataCell, DataFuture, DataPage, DataRequest, NameList};
 use tokio::sync::mpsc;
 
@@ -155,7 +155,7 @@ impl CqlServer {
             });
             page.push(cells.collect::<Result<_, _>>()?, &[]);
         }
-        page.next = rows.paging_state.map(|state| hex_digits(&state).collect());
+        page.next = rows.paging_state.map(|state| to_hex(&state));
         Ok(page)
     }
 

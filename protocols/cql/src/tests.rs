@@ -16,7 +16,7 @@ use std::{sync::Arc, time::Duration};
 
 use api::{Catalog, Cluster, LiveNode, SchemaChange};
 use bytes::BytesMut;
-use core_types::NodeId;
+use core_types::{NodeId, to_hex};
 use proptest::{collection::vec, prelude::*};
 use protocol_common::{
     Authenticator, CloseReason, ConnectionContext, ConnectionHandler, MemoryBudget, Outbox,
@@ -135,10 +135,6 @@ fn unhex(hex: &str) -> Vec<u8> {
     core_types::from_hex(hex).unwrap()
 }
 
-fn hex(bytes: &[u8]) -> String {
-    core_types::hex_digits(bytes).collect()
-}
-
 fn query(stream: u8, text: &str) -> Vec<u8> {
     let mut bytes = vec![4, 0, 0, stream, 7];
     bytes.extend_from_slice(&(text.len() as u32 + 7).to_be_bytes());
@@ -159,7 +155,7 @@ fn frames(mut bytes: &[u8]) -> Vec<(u8, i16, Vec<u8>)> {
             bytes = &bytes[8 + length..];
             continue;
         }
-        assert!(matches!(bytes[0], 0x83..=0x85), "this is not a version: {}", hex(bytes));
+        assert!(matches!(bytes[0], 0x83..=0x85), "this is not a version: {}", to_hex(bytes));
         let length = u32::from_be_bytes(bytes[5..9].try_into().unwrap()) as usize;
         let stream = i16::from_be_bytes([bytes[2], bytes[3]]);
         frames.push((bytes[4], stream, bytes[9..9 + length].to_vec()));
@@ -191,7 +187,7 @@ fn unsupported_versions_get_the_response_that_makes_drivers_fall_back() {
         expected.extend_from_slice(&[0, 0, 0, 10]);
         expected.extend_from_slice(&(text.len() as u16).to_be_bytes());
         expected.extend_from_slice(text.as_bytes());
-        assert_eq!(hex(&client.responses()), hex(&expected), "version {version}");
+        assert_eq!(to_hex(&client.responses()), to_hex(&expected), "version {version}");
     }
 }
 
@@ -372,7 +368,7 @@ fn execute_accepts_the_id_of_a_prepared_statement_and_rejects_others() {
     let rows = frames(&client.request(&execute(&id)));
     // The result has one row with the value "local", and no metadata, because the request has asked to skip it.
     let expected = [&[0, 0, 0, 2, 0, 0, 0, 4, 0, 0, 0, 1, 0, 0, 0, 1, 0, 0, 0, 5][..], b"local"].concat();
-    assert_eq!((rows[0].0, hex(&rows[0].2)), (8, hex(&expected)));
+    assert_eq!((rows[0].0, to_hex(&rows[0].2)), (8, to_hex(&expected)));
 
     for unknown in [&[7; 16][..], &[1, 2, 3]] {
         let answer = frames(&client.request(&execute(unknown)));

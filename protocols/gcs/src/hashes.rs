@@ -120,8 +120,7 @@ impl Hashes {
 
     /// Stores the hashes in a description. Without an MD5 hash, the ETag is `random` with a hyphen, so no client compares it.
     pub(crate) fn describe(&self, description: &mut ObjectDescription, random: u128) {
-        let etag =
-            self.md5.map_or_else(|| format!("{random:032x}-1"), |md5| core_types::hex_digits(&md5).collect());
+        let etag = self.md5.map_or_else(|| format!("{random:032x}-1"), |md5| core_types::to_hex(&md5));
         (description.etag, description.checksum) = (etag, self.checksum());
     }
 }

@@ -83,8 +83,7 @@ impl LoginStage {
                 Ok(Sasl { state: SUCCESS, token: None, auth: None })
             }
             (LoginStage::Negotiate, NEGOTIATE) => {
-                let nonce: String =
-                    core_types::hex_digits(&connection.server.setup.entropy.bytes::<16>()).collect();
+                let nonce = core_types::to_hex(&connection.server.setup.entropy.bytes::<16>());
                 let [method, mechanism, protocol, server_id] =
                     ["TOKEN", "DIGEST-MD5", "", "default"].map(str::to_owned);
                 let auth = SaslAuth {

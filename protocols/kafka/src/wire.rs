@@ -4,7 +4,7 @@
 //! structure ends with tagged fields. In older versions, strings have a length of two bytes, and all else one of four.
 
 use bytes::{Buf, BufMut, Bytes};
-use core_types::DecodeError;
+use core_types::{DecodeError, put_varint};
 
 /// Maximum number of array elements in one request. An element takes far more memory than bytes on the wire.
 const MAX_ELEMENTS: usize = 200_000;
@@ -100,12 +100,8 @@ impl Writer<'_> {
         self.varint((length + 1) as usize);
     }
 
-    fn varint(&mut self, mut rest: usize) {
-        while rest >= 0x80 {
-            self.out.push(rest as u8 | 0x80);
-            rest >>= 7;
-        }
-        self.out.push(rest as u8);
+    fn varint(&mut self, value: usize) {
+        put_varint(self.out, value as u64);
     }
 
     /// Ends a structure. The tag of each field is its position.

@@ -253,7 +253,7 @@ mod tests {
             (Algorithm::Crc64, "ae8b14860a799888"),
         ] {
             let whole = checksum(algorithm, b"123456789");
-            assert_eq!(text::hex(&whole.value), check);
+            assert_eq!(core_types::to_hex(&whole.value), check);
             let parts = ["1234", "56789", ""].map(|bytes| ObjectPart {
                 number: 1,
                 content: 0,

@@ -5,6 +5,7 @@ pub(crate) mod chunked;
 use api::{NewPart, ObjectChecksum, UploadId};
 use bytes::Bytes;
 use chunked::ChunkedDecoder;
+use core_types::to_hex;
 use md5::{Digest, Md5};
 
 use crate::{
@@ -219,7 +220,7 @@ impl Payload {
         if claimed.is_some_and(|claimed| claimed != checksum.value) {
             return Err(algorithm.mismatch());
         }
-        Ok(Received { size: self.size, etag: text::hex(&md5), checksum })
+        Ok(Received { size: self.size, etag: to_hex(&md5), checksum })
     }
 }
 

@@ -22,10 +22,6 @@ pub(crate) fn parameters(text: &str) -> Outcome<Vec<(String, String)>> {
     http_text::parameters(text).ok_or_else(not_utf8)
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    core_types::hex_digits(bytes).collect()
-}
-
 pub(crate) fn base64(bytes: &[u8]) -> String {
     Base64::encode_string(bytes)
 }

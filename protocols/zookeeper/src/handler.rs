@@ -302,8 +302,7 @@ impl ZkConnectionHandler {
     fn on_sasl_token(&mut self, header: RequestHeader, token: &[u8], now_ms: u64) {
         let nonce = self.sasl_nonce.take();
         if token.is_empty() {
-            let nonce =
-                core_types::hex_digits(&self.service().server.entropy.bytes::<16>()).collect::<String>();
+            let nonce = core_types::to_hex(&self.service().server.entropy.bytes::<16>());
             let mut record = Vec::new();
             put_str(&mut record, &DigestService::ZOOKEEPER.challenge(&nonce));
             self.sasl_nonce = Some(nonce);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use core_types::{GroupId, hex_digits};
+use core_types::{GroupId, to_hex};
 use node::BootstrapConfig;
 use protocol_common::{DataFolders, ProtocolServer, ProtocolSettings, ProtocolSetup};
 use runtime::{Clock, Disk, Entropy, Env};
@@ -163,7 +163,7 @@ pub(crate) async fn prepare(
         }
         None => BootstrapConfig::default(),
     };
-    let run = hex_digits(&entropy.bytes::<16>()).collect();
+    let run = to_hex(&entropy.bytes::<16>());
     let parts = NodeParts {
         env: Env { clock, entropy, disk },
         peer_network: peer_network.map(Arc::new),

@@ -1,6 +1,7 @@
 //! Functions on `bytea`: cutting and searching, hashes, and conversions from and to text.
 
 use base64ct::{Base64, Encoding};
+use core_types::to_hex;
 use md5::Md5;
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use sql_types::{
@@ -72,8 +73,8 @@ pub(crate) fn declare(table: &mut Signatures) {
         bytes[checked_index(call, call.bytes(0)?.len())?] = call.int(2)? as u8;
         Ok(Datum::bytes(bytes))
     });
-    table.scalar("md5", &[TEXT], TEXT, |call| Ok(hex(&Md5::digest(call.text(0)?)).into()));
-    table.scalar("md5", &[BYTEA], TEXT, |call| Ok(hex(&Md5::digest(call.bytes(0)?)).into()));
+    table.scalar("md5", &[TEXT], TEXT, |call| Ok(to_hex(&Md5::digest(call.text(0)?)).into()));
+    table.scalar("md5", &[BYTEA], TEXT, |call| Ok(to_hex(&Md5::digest(call.bytes(0)?)).into()));
     table.scalar("sha224", &[BYTEA], BYTEA, hash::<Sha224>);
     table.scalar("sha256", &[BYTEA], BYTEA, hash::<Sha256>);
     table.scalar("sha384", &[BYTEA], BYTEA, hash::<Sha384>);
@@ -140,11 +141,6 @@ pub(crate) fn hash<D: Digest>(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     Ok(Datum::bytes(&D::digest(call.string(0)?)[..]))
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
-    bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]).collect()
-}
-
 fn unknown_format(name: &str) -> SqlError {
     invalid_parameter(format!("unrecognized encoding: \"{name}\""))
 }
@@ -155,7 +151,7 @@ fn encode(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     match format.to_ascii_lowercase().as_str() {
         "hex" => {
             check_value_size(bytes.len() * 2)?;
-            text = hex(bytes);
+            text = to_hex(bytes);
         }
         "base64" => {
             for line in bytes.chunks(BASE64_LINE_BYTES) {

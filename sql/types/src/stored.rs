@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use core_types::{DecodeError, Decoder};
+use core_types::{DecodeError, Decoder, put_varint};
 use num_bigint::BigInt;
 
 use crate::calendar::Interval;
@@ -125,7 +125,7 @@ pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
         Datum::Record(record) => {
             let mut body = Vec::new();
             for (field, value) in record.fields().iter().zip(record.values()) {
-                write_varint(field.name.len() as u64, &mut body);
+                put_varint(&mut body, field.name.len() as u64);
                 body.extend_from_slice(field.name.as_bytes());
                 write_signed(field.sql_type.oid().into(), &mut body);
                 write_signed(field.modifier.into(), &mut body);
@@ -136,18 +136,9 @@ pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
     }
 }
 
-/// Writes a LEB128 varint, which [`Decoder::varint`] reads.
-fn write_varint(mut number: u64, out: &mut Vec<u8>) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
-}
-
 /// Writes a varint in zigzag encoding, which keeps small negative numbers short.
 fn write_signed(integer: i64, out: &mut Vec<u8>) {
-    write_varint((integer << 1 ^ integer >> 63).cast_unsigned(), out);
+    put_varint(out, (integer << 1 ^ integer >> 63).cast_unsigned());
 }
 
 fn write_integers(tag: u8, integers: &[i64], out: &mut Vec<u8>) {
@@ -157,7 +148,7 @@ fn write_integers(tag: u8, integers: &[i64], out: &mut Vec<u8>) {
 
 fn write_bytes(tag: u8, bytes: &[u8], out: &mut Vec<u8>) {
     out.push(tag);
-    write_varint(bytes.len() as u64, out);
+    put_varint(out, bytes.len() as u64);
     out.extend_from_slice(bytes);
 }
 
@@ -185,14 +176,14 @@ fn write_jsonb(tree: &Jsonb, out: &mut Vec<u8>) {
         Jsonb::Bool(value) => out.push(if *value { TRUE } else { FALSE }),
         Jsonb::Array(elements) => {
             out.push(JSON_ARRAY);
-            write_varint(elements.len() as u64, out);
+            put_varint(out, elements.len() as u64);
             elements.iter().for_each(|element| write_jsonb(element, out));
         }
         Jsonb::Object(members) => {
             out.push(JSON_OBJECT);
-            write_varint(members.len() as u64, out);
+            put_varint(out, members.len() as u64);
             for (key, value) in members.iter() {
-                write_varint(key.len() as u64, out);
+                put_varint(out, key.len() as u64);
                 out.extend_from_slice(key.as_bytes());
                 write_jsonb(value, out);
             }

@@ -46,7 +46,7 @@
 
 use std::collections::BTreeSet;
 
-use core_types::{DecodeError, Decoder, Lsn, StreamId};
+use core_types::{DecodeError, Decoder, Lsn, StreamId, put_varint};
 use crc_fast::{CrcAlgorithm, Digest};
 
 /// Format version that this code writes, and the only one that it reads.
@@ -295,14 +295,6 @@ pub(crate) fn record_len(stream: StreamId, payload_bytes: usize) -> usize {
 /// Reads the next record from the body of a data batch.
 pub(crate) fn take_record<'a>(body: &mut Decoder<'a>) -> Result<(StreamId, &'a [u8]), DecodeError> {
     Ok((StreamId(body.varint("record stream")?), body.bytes("record payload")?))
-}
-
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
 }
 
 fn varint_len(value: u64) -> usize {

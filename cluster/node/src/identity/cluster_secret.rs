@@ -7,7 +7,7 @@
 //! Every node of the cluster has this file. The secret is in no other file, and only the owner of the data directory
 //! can read `SECRET`.
 
-use core_types::{Error, from_hex, hex_digits};
+use core_types::{Error, from_hex, to_hex};
 use runtime::Disk;
 
 use crate::{
@@ -35,7 +35,7 @@ pub fn load_secret(disk: &Disk) -> Result<Option<[u8; 32]>, Error> {
 }
 
 fn print(secret: &[u8; 32]) -> String {
-    let digits: String = hex_digits(secret).collect();
+    let digits = to_hex(secret);
     with_checksum(format!("secret {digits}\n"))
 }
 

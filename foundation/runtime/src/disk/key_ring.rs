@@ -18,7 +18,7 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use core_types::{DecodeError, Decoder, Encoder, from_hex, hex_digits};
+use core_types::{DecodeError, Decoder, Encoder, from_hex, to_hex};
 use ring::{
     aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
     digest::{SHA256, digest},
@@ -52,7 +52,7 @@ impl MasterKey {
 
     /// Returns the key as 64 hexadecimal digits, which can be parsed again.
     pub fn text(&self) -> String {
-        hex_digits(&self.0).collect()
+        to_hex(&self.0)
     }
 
     /// Returns the signature of `message`: its HMAC-SHA256, with a key that is derived from this one.

@@ -3,7 +3,7 @@
 //! A cursor has the first name of its page, so changes of earlier names do not move the page. A long name does not fit
 //! into a URL. The cursor then has its beginning, and the number of earlier names with the same beginning.
 
-use core_types::{Error, from_hex, hex_digits};
+use core_types::{Error, from_hex, to_hex};
 
 use super::{DataPage, DataRequest};
 
@@ -50,7 +50,7 @@ impl NameList {
         let name = &name.as_ref()[..name.as_ref().len().min(NAME_BYTES)];
         let count = self.last.as_ref().filter(|last| last.0 == name).map_or(0, |last| last.1 + 1);
         if self.page.is_full() {
-            self.page.next.get_or_insert_with(|| format!("{}.{count}", String::from_iter(hex_digits(name))));
+            self.page.next.get_or_insert_with(|| format!("{}.{count}", to_hex(name)));
             return false;
         }
         *self.last.insert((name.to_vec(), count)) >= self.first

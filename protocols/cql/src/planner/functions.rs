@@ -16,7 +16,7 @@ mod vectors;
 use std::cell::OnceCell;
 
 use bytes::Bytes;
-use core_types::hex_digits;
+use core_types::to_hex;
 use runtime::{Clock, Entropy};
 
 pub(crate) use self::aggregates::{Aggregate, AggregateState};
@@ -162,7 +162,7 @@ pub(crate) fn call(
             Err(_) => Err(CqlError::Invalid(format!(
                 "In call to function system.blob_as_{ty}, value 0x{} is not a valid binary representation for type \
                  {ty}",
-                hex_digits(&blob[..blob.len().min(MAX_SHOWN_BYTES)]).collect::<String>()
+                to_hex(&blob[..blob.len().min(MAX_SHOWN_BYTES)])
             ))),
         },
         (Function::Math(math, ty), Some(value)) => {

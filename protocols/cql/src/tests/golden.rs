@@ -29,9 +29,10 @@ use std::{
 };
 
 use bytes::BytesMut;
+use core_types::to_hex;
 use proptest::prelude::*;
 
-use super::{Client, frames, hex, unhex};
+use super::{Client, frames, unhex};
 use crate::wire::segment::Payload;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden");
@@ -68,7 +69,7 @@ fn replay(text: &str) -> String {
 /// Appends the lines for the responses to a request.
 fn write_responses(conversation: &mut String, responses: &[u8], has_ended: bool) {
     for response in split_frames(responses) {
-        writeln!(conversation, "< {}", hex(&response)).unwrap();
+        writeln!(conversation, "< {}", to_hex(&response)).unwrap();
     }
     if has_ended {
         conversation.push_str("< end\n");
@@ -153,7 +154,7 @@ fn record(mut socket: TcpStream) -> String {
             }
         }
         while let Some(request) = next_frame(&mut requests) {
-            writeln!(conversation, "> {}", hex(&request)).unwrap();
+            writeln!(conversation, "> {}", to_hex(&request)).unwrap();
             let has_ended = client.send(&request).is_err();
             let bytes = client.response_bytes();
             socket.write_all(&bytes).unwrap();

@@ -1,6 +1,6 @@
 //! Checks that values sent by clients are valid for their data type. Error messages are the same as Cassandra's.
 
-use core_types::hex_digits;
+use core_types::to_hex;
 
 use super::{
     CqlType, Native,
@@ -137,7 +137,7 @@ fn check_native(native: Native, bytes: &[u8]) -> Result<(), String> {
         Native::Duration => Duration::from_bytes(bytes).map(|_| ()),
         Native::Float if len != 4 && len != 0 => wrong_length("Expected 4 or 0 byte value for a float"),
         Native::Inet if !matches!(len, 0 | 4 | 16) => {
-            let hex: String = hex_digits(&bytes[..len.min(64)]).collect();
+            let hex = to_hex(&bytes[..len.min(64)]);
             Err(format!("Expected 4 or 16 byte inetaddress; got {hex}"))
         }
         Native::Int if len != 4 && len != 0 => wrong_length("Expected 4 or 0 byte int"),

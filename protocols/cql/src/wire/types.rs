@@ -4,7 +4,7 @@
 //! and `tinyint` before version 4, and `vector` in all versions. Such a type is sent as a "custom" type with the name
 //! of Cassandra's Java class, which drivers know.
 
-use core_types::hex_digits;
+use core_types::to_hex;
 
 use super::{Version, write};
 use crate::types::{CqlType, MARSHAL_PACKAGE as PACKAGE, Native, UserType};
@@ -83,7 +83,7 @@ fn class(ty: &CqlType, in_frozen: bool) -> String {
 }
 
 fn user_class(udt: &UserType, in_frozen: bool) -> String {
-    let hex = |text: &str| hex_digits(text.as_bytes()).collect::<String>();
+    let hex = |text: &str| to_hex(text.as_bytes());
     let mut name =
         format!("{PACKAGE}UserType({},{}", udt.keyspace.as_deref().unwrap_or_default(), hex(&udt.name));
     for (field, ty) in &udt.fields {

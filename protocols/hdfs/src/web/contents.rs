@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api::{CallId, FileAttributes, FileChange, FileLease, FilePath};
-use core_types::hex_digits;
+use core_types::{hex_digits, to_hex};
 use http::StatusCode;
 use md5::{Digest, Md5};
 use protocol_common::{HttpResponse, ResponseHead, UploadFault, download_body};
@@ -199,8 +199,7 @@ pub(super) async fn checksum(call: &Call<'_>, request: &Request) -> Outcome<Http
     let (checked, kind) = if blocks == 0 { (0, "CRC32") } else { (CHECKED_BYTES as u32, "CRC32C") };
     let per_block = if blocks > 1 { block_bytes / CHECKED_BYTES as u64 } else { 0 };
     let bytes = [&checked.to_be_bytes()[..], &per_block.to_be_bytes(), &md5.finalize()].concat();
-    let (algorithm, digits) =
-        (format!("MD5-of-{per_block}MD5-of-{checked}{kind}"), hex_digits(&bytes).collect::<String>());
+    let (algorithm, digits) = (format!("MD5-of-{per_block}MD5-of-{checked}{kind}"), to_hex(&bytes));
     Ok(json::response(
         &json!({ "FileChecksum": { "algorithm": algorithm, "bytes": digits, "length": bytes.len() } }),
     ))

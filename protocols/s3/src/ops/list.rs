@@ -1,6 +1,7 @@
 //! Lists the objects, the versions or the multipart uploads of a bucket.
 
 use api::{ListQuery, ListedItem, ObjectDescription, ObjectListing, ObjectName, ObjectVersion, Permission};
+use core_types::to_hex;
 
 use crate::{
     call::Call,
@@ -143,7 +144,7 @@ pub(super) async fn objects(call: &mut Call) -> Outcome<Response> {
         xml.add("KeyCount", listing.items.len())
             .add_some("StartAfter", (!marker.is_empty()).then(|| options.key(&marker)));
         xml.add_some("ContinuationToken", token)
-            .add_some("NextContinuationToken", last.map(|key| text::hex(key.as_bytes())));
+            .add_some("NextContinuationToken", last.map(|key| to_hex(key.as_bytes())));
     } else {
         let next =
             last.filter(|_| is_of_google || !options.query.delimiter.is_empty()).map(|key| options.key(key));

@@ -5,6 +5,7 @@ use api::{
     UploadId,
 };
 use bytes::Bytes;
+use core_types::to_hex;
 use md5::{Digest, Md5};
 
 use super::{
@@ -197,7 +198,7 @@ fn choose(list: &Element, stored: Vec<ObjectPart>) -> Outcome<Vec<ObjectPart>> {
 fn etag_of<'a>(parts: impl ExactSizeIterator<Item = &'a str>) -> String {
     let count = parts.len();
     let hashes: Vec<u8> = parts.flat_map(|etag| core_types::from_hex(etag).unwrap_or_default()).collect();
-    format!("{}-{count}", text::hex(&Md5::digest(hashes)))
+    format!("{}-{count}", to_hex(&Md5::digest(hashes)))
 }
 
 /// Adds the ETag and the checksum to the description with which an upload has begun.

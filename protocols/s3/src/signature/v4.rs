@@ -1,5 +1,6 @@
 //! Computes signatures of version 4: of requests, of the chunks of a body, and of its trailer.
 
+use core_types::to_hex;
 use ring::{digest, hmac};
 use subtle::ConstantTimeEq;
 
@@ -60,12 +61,12 @@ impl Signer {
     }
 
     pub(super) fn sign(&self, text: &str) -> String {
-        text::hex(hmac::sign(&self.key, text.as_bytes()).as_ref())
+        to_hex(hmac::sign(&self.key, text.as_bytes()).as_ref())
     }
 
     /// Returns whether `signature` belongs to the next chunk, whose bytes have this SHA-256 hash.
     pub(crate) fn check_chunk(&mut self, hash: &[u8], signature: &str) -> bool {
-        self.check_next("PAYLOAD", &format!("{EMPTY_HASH}\n{}", text::hex(hash)), signature)
+        self.check_next("PAYLOAD", &format!("{EMPTY_HASH}\n{}", to_hex(hash)), signature)
     }
 
     /// Returns whether `signature` belongs to the trailer, whose lines are `NAME:VALUE` and a line feed.
@@ -86,7 +87,7 @@ fn vendor(algorithm: &str) -> &str {
 }
 
 fn sha256(bytes: &[u8]) -> String {
-    text::hex(digest::digest(&digest::SHA256, bytes).as_ref())
+    to_hex(digest::digest(&digest::SHA256, bytes).as_ref())
 }
 
 /// Returns the strings to sign for the path as it was sent, and in its canonical form.

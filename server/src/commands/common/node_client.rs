@@ -15,7 +15,7 @@ use std::{
 };
 
 use bytes::BytesMut;
-use core_types::hex_digits;
+use core_types::to_hex;
 use protocol_common::HttpCredentials;
 use runtime::{Clock, Disk, Entropy, net::Stream};
 use serde_json::Value;
@@ -133,7 +133,7 @@ impl NodeClient {
     /// Checks that the node uses the data directory whose `listen.json` contains `run`. Otherwise, the file is left over
     /// from a node that was killed, and another node has its address now.
     fn check_run(&self, run: &str, data_dir: &Path) -> Result<(), ExitError> {
-        let question: String = hex_digits(&Entropy::real().bytes::<16>()).collect();
+        let question = to_hex(&Entropy::real().bytes::<16>());
         let runtime = runtime::task::runtime(1).map_err(system)?;
         let asked = runtime::time::timeout(LIMIT, self.exchange_with("GET", "/health", &[], &question));
         let response = runtime.block_on(asked).ok_or_else(|| self.unanswered("no response in time"))??;

@@ -38,7 +38,7 @@ impl Tickets {
         if own.count() >= TICKETS_MAX {
             return Err(Error::busy("too many downloads have not begun yet"));
         }
-        let secret = String::from_iter(core_types::hex_digits(&self.env.entropy.bytes::<32>()));
+        let secret = core_types::to_hex(&self.env.entropy.bytes::<32>());
         unused.insert(token_verifier(&secret), (ticket, now + LIFETIME));
         Ok(secret)
     }

@@ -1,12 +1,13 @@
 //! Converts strings from and to hexadecimal digits, Base64 and code points, and creates hashes and UUIDs.
 
 use base64ct::{Base64, Encoding};
+use core_types::to_hex;
 use md5::Md5;
 use sha1::Sha1;
 use sha2::{Sha256, Sha512};
 use sql_types::{Datum, SqlResult, SqlType, check_value_size, parse_text, to_text};
 
-use crate::binary::{decode_base64, hash, hex};
+use crate::binary::{decode_base64, hash};
 use crate::call::FunctionCall;
 use crate::errors::invalid_parameter;
 use crate::limits::{checked_text, collect_array};
@@ -18,7 +19,7 @@ pub(super) const INT_ARRAY: Declared = Declared::Type(SqlType::INT8.array());
 pub(super) fn declare(table: &mut Signatures) {
     table.scalar("to_hex", &[BYTEA], TEXT, |call| {
         check_value_size(call.bytes(0)?.len() * 2)?;
-        Ok(hex(call.bytes(0)?).into())
+        Ok(to_hex(call.bytes(0)?).into())
     });
     table.scalar("from_hex", &[TEXT], BYTEA, from_hex);
     table.scalar("to_base64", &[BYTEA], TEXT, |call| checked_text(Base64::encode_string(call.bytes(0)?)));

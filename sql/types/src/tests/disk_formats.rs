@@ -1,6 +1,8 @@
 //! Pins the bytes of keys and stored values. A change here makes existing data unreadable.
 
-use super::session::{hex, value};
+use core_types::to_hex;
+
+use super::session::value;
 use crate::{Datum, write_key, write_stored};
 
 /// Each case is a type, a value, its key and its stored bytes.
@@ -43,7 +45,7 @@ fn encode(datum: &Datum) -> (String, String) {
     let (mut key, mut stored) = (Vec::new(), Vec::new());
     write_key(datum, &mut key);
     write_stored(datum, &mut stored);
-    (hex(&key), hex(&stored))
+    (to_hex(&key), to_hex(&stored))
 }
 
 #[test]

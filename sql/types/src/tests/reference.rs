@@ -2,7 +2,9 @@
 //!
 //! A line is `operation | arguments | result`. The result of a failure is `!`, its SQLSTATE and its message.
 
-use super::session::{TestSession, hex, named, value};
+use core_types::to_hex;
+
+use super::session::{TestSession, named, value};
 use crate::calendar::{add_interval, subtract_timestamps};
 use crate::*;
 
@@ -71,7 +73,7 @@ fn binary_values_are_written_and_read() {
         let (datum, mut bytes) = (value(name, arguments[0])?, Vec::new());
         write_binary(&datum, named(name), &mut bytes);
         assert_eq!(show(&parse_binary(named(name), &bytes)?, named(name)), show(&datum, named(name)));
-        Ok(hex(&bytes))
+        Ok(to_hex(&bytes))
     });
 }
 
@@ -163,5 +165,5 @@ fn rows_are_written_in_binary() {
     let row = SqlRecord::new(fields.into(), vec![1.into(), Datum::Null, "a".into()]).unwrap();
     let mut bytes = Vec::new();
     write_binary(&row.into(), SqlType::RECORD, &mut bytes);
-    assert_eq!(hex(&bytes), "000000030000001500000002000100000019ffffffff00000412000000026120");
+    assert_eq!(to_hex(&bytes), "000000030000001500000002000100000019ffffffff00000412000000026120");
 }

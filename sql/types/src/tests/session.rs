@@ -59,7 +59,3 @@ pub(super) fn named(type_name: &str) -> SqlType {
 pub(super) fn value(type_name: &str, text: &str) -> SqlResult<Datum> {
     parse_text(named(type_name), text, &TestSession::new())
 }
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    core_types::hex_digits(bytes).collect()
-}

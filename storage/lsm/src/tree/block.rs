@@ -16,7 +16,7 @@
 use std::{cmp::Ordering, ops::Range};
 
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder};
+use core_types::{DecodeError, Decoder, put_varint};
 
 use super::{memtable::VersionList, memtable_key};
 
@@ -129,14 +129,6 @@ pub(crate) fn common(a: &[u8], b: &[u8]) -> usize {
     // Compares eight bytes at a time, because keys of a table share long prefixes.
     let words = a.chunks_exact(8).zip(b.chunks_exact(8)).take_while(|(a, b)| a == b).count() * 8;
     words + a[words..].iter().zip(&b[words..]).take_while(|(a, b)| a == b).count()
-}
-
-fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
 }
 
 /// A decoded block. Clones share its memory.

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use core_types::hex_digits;
+use core_types::to_hex;
 
 use super::reader::Reader;
 
@@ -176,7 +176,7 @@ fn joined(texts: impl Iterator<Item = Option<String>>) -> Option<String> {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    format!("0x{}", hex_digits(bytes).collect::<String>())
+    format!("0x{}", to_hex(bytes))
 }
 
 impl fmt::Display for DataType {

@@ -16,7 +16,7 @@ use std::{fmt::Write, sync::Arc, time::Duration};
 
 use api::{Completion, Consistency, Keyspace, Store, completion};
 use bytes::Bytes;
-use core_types::hex_digits;
+use core_types::to_hex;
 use protocol_common::Authenticator;
 use runtime::{Clock, Entropy};
 use tokio::runtime::Runtime;
@@ -358,7 +358,7 @@ fn value_text(ty: &CqlType, value: &[u8]) -> String {
         }
         Some(Native::Boolean) => (value[0] != 0).to_string(),
         Some(Native::Double) => f64::from_be_bytes(value.try_into().unwrap()).to_string(),
-        Some(_) => format!("0x{}", hex_digits(value).collect::<String>()),
+        Some(_) => format!("0x{}", to_hex(value)),
         None => composite_text(ty.unfrozen(), value),
     }
 }

@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
-use core_types::{Error, ErrorKind};
+use core_types::{Error, ErrorKind, to_hex};
 
 use super::*;
 use crate::{
@@ -72,10 +72,6 @@ fn corrupt(records: BTreeMap<Bytes, Bytes>) -> Error {
     cause
 }
 
-fn hex(bytes: &[u8]) -> String {
-    core_types::hex_digits(bytes).collect()
-}
-
 /// A durable state in version 2, with a session and its ephemeral znode. Each line has a key and its value.
 const VERSION_2: &str = include_str!("../../../tests/golden/state-2.txt");
 
@@ -92,7 +88,7 @@ fn the_encoding_of_version_2_does_not_change() {
     let entry = Transaction::plain(259, session, TransactionKind::Change(change));
     apply(&mut replica, &state, &entry);
     let lines: String =
-        state.records().iter().map(|(key, value)| format!("{} {}\n", hex(key), hex(value))).collect();
+        state.records().iter().map(|(key, value)| format!("{} {}\n", to_hex(key), to_hex(value))).collect();
     assert_eq!(lines, VERSION_2);
     let stat = |replica: &mut ReplicatedState, path| {
         let slot_index = replica.tree.find(path).unwrap().unwrap();
@@ -207,7 +203,7 @@ fn a_missing_key_is_detected_as_corruption() {
             b"n\0a" => assert_eq!(names, None),
             b"n/a\0b" => assert!(matches!(names, Some(Err(OperationError::Failed(_)))) && closed.is_err()),
             b"n/a/b\0c" => assert_eq!(closed.unwrap_err().kind, ErrorKind::Corrupt),
-            _ => assert_eq!((names, closed), (Some(Ok(())), Ok(())), "{}", hex(key)),
+            _ => assert_eq!((names, closed), (Some(Ok(())), Ok(())), "{}", to_hex(key)),
         }
     }
 }
