@@ -1,15 +1,19 @@
 //! Defines [`Status`], which ends every call, and writes it into the trailers of a response.
 
-use std::{borrow::Cow, fmt::Write};
+use std::borrow::Cow;
 
 use base64ct::{Base64Unpadded, Encoding};
 use http::{
     HeaderMap,
     header::{HeaderName, HeaderValue},
 };
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 use super::Disconnected;
 use crate::BodyError;
+
+/// The characters of ASCII that the header with a message must not contain.
+const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
 
 static GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
 static GRPC_MESSAGE: HeaderName = HeaderName::from_static("grpc-message");
@@ -135,7 +139,7 @@ pub(super) fn trailers(result: Result<(), Status>) -> HeaderMap {
         }
         Err(status) => {
             headers.insert(&GRPC_STATUS, HeaderValue::from(status.code as u32));
-            let message = HeaderValue::try_from(percent_encode(&status.message));
+            let message = HeaderValue::try_from(utf8_percent_encode(&status.message, ESCAPED).to_string());
             headers.insert(&GRPC_MESSAGE, message.expect("the encoded text is printable ASCII"));
             for (name, value) in status.metadata {
                 let value = HeaderValue::try_from(Base64Unpadded::encode_string(&value));
@@ -144,17 +148,4 @@ pub(super) fn trailers(result: Result<(), Status>) -> HeaderMap {
         }
     }
     headers
-}
-
-/// Replaces the characters that a header must not contain.
-fn percent_encode(text: &str) -> String {
-    let mut encoded = String::with_capacity(text.len());
-    for byte in text.bytes() {
-        if matches!(byte, b' '..=b'~') && byte != b'%' {
-            encoded.push(char::from(byte));
-        } else {
-            write!(encoded, "%{byte:02X}").expect("writing to a string does not fail");
-        }
-    }
-    encoded
 }

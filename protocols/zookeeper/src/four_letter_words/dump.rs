@@ -84,22 +84,8 @@ struct Date(i64);
 
 impl Display for Date {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
-        const MONTHS: [&str; 12] =
-            ["Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec", "Jan", "Feb"];
-        let (days, second) = (self.0.div_euclid(86_400), self.0.rem_euclid(86_400));
-        let weekday = DAYS[days.rem_euclid(7) as usize];
-        // From Hinnant, "chrono-Compatible Low-Level Date Algorithms". Years begin with March.
-        let days = days + 719_468;
-        let (era, day) = (days.div_euclid(146_097), days.rem_euclid(146_097));
-        let year = (day - day / 1_460 + day / 36_524 - day / 146_096) / 365;
-        let day = day - (365 * year + year / 4 - year / 100);
-        let month = (5 * day + 2) / 153;
-        let day = day - (153 * month + 2) / 5 + 1;
-        let year = year + era * 400 + i64::from(month >= 10);
-        let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
-        let month = MONTHS[month as usize];
-        write!(out, "{weekday} {month} {day:02} {hour:02}:{minute:02}:{second:02} UTC {year}")
+        let time = jiff::Timestamp::from_second(self.0).unwrap_or(jiff::Timestamp::MAX);
+        time.strftime("%a %b %d %H:%M:%S UTC %Y").fmt(out)
     }
 }
 

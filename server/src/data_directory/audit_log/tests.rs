@@ -9,7 +9,7 @@ use core_types::RoleId;
 use serde_json::Value;
 
 use super::{
-    writer::{FILES, REFUSALS_MAX, WINDOW, file_name, rfc3339},
+    writer::{FILES, REFUSALS_MAX, WINDOW, file_name},
     *,
 };
 
@@ -43,7 +43,6 @@ fn a_line_says_who_has_done_what() {
         "{\"time\":\"2025-01-31T23:59:59.123Z\",\"who\":\"ann\",\"address\":\"10.0.0.5\",\"protocol\":\"cql\",\
          \"what\":\"CREATE KEYSPACE k\",\"outcome\":\"allowed\"}\n"
     );
-    assert_eq!(rfc3339(0), "1970-01-01T00:00:00.000Z");
 }
 
 #[test]

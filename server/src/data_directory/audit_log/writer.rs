@@ -9,7 +9,6 @@ use std::{collections::BTreeMap, mem, net::IpAddr, time::Duration};
 
 use runtime::{Clock, Disk, DiskError, File};
 use serde::Serialize;
-use time::OffsetDateTime;
 
 use super::{AuditEvent, Outcome};
 
@@ -227,7 +226,7 @@ fn summary(outcome: Outcome) -> AuditEvent {
 
 fn line(time_us: u64, event: &AuditEvent, times: Option<u64>) -> String {
     let line = Line {
-        time: rfc3339(time_us),
+        time: backup::format_time(time_us / 1_000),
         who: event.who.as_deref(),
         address: event.address,
         protocol: event.protocol,
@@ -240,19 +239,4 @@ fn line(time_us: u64, event: &AuditEvent, times: Option<u64>) -> String {
         times,
     };
     serde_json::to_string(&line).expect("texts and numbers can always be serialized") + "\n"
-}
-
-/// Formats a time in microseconds since 1970 as in RFC 3339, such as `2025-01-31T23:59:59.123Z`.
-pub(super) fn rfc3339(time_us: u64) -> String {
-    let time = OffsetDateTime::UNIX_EPOCH + Duration::from_micros(time_us);
-    format!(
-        "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z",
-        time.year(),
-        u8::from(time.month()),
-        time.day(),
-        time.hour(),
-        time.minute(),
-        time.second(),
-        time.millisecond()
-    )
 }
