@@ -30,6 +30,7 @@ pub mod sync;
 pub mod task;
 pub mod temp_dir;
 pub mod terminal;
+pub mod testing;
 pub mod time;
 /// A value that many tasks can watch for changes. This is tokio's `watch`, or in a build with debug assertions
 /// a replacement that uses no random numbers.

@@ -86,12 +86,8 @@ fn check(name: &str, script: &str, output: &str) {
 fn scripts_have_the_expected_outcomes_over_the_model() {
     for (name, script) in SCRIPTS {
         let output = runner(usize::MAX).run_script(script);
-        if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
-            let path = format!("{}/src/executor/stories/{name}.txt", env!("CARGO_MANIFEST_DIR"));
-            std::fs::write(path, output).unwrap();
-        } else {
-            check(name, script, &output);
-        }
+        let path = format!("{}/src/executor/stories/{name}.txt", env!("CARGO_MANIFEST_DIR"));
+        runtime::testing::check_golden(path, &output);
     }
 }
 

@@ -12,7 +12,6 @@ use crate::cql_error::CqlError;
 
 /// Statements to parse, one on each line.
 const STATEMENTS: &str = include_str!("statements.txt");
-const GOLDEN: &str = include_str!("golden.txt");
 
 fn parse_result(statement: &str) -> String {
     match parse(statement) {
@@ -29,15 +28,8 @@ fn parse_results_match_the_golden_file() {
         let statement = line.replace("\\n", "\n");
         golden.push_str(&format!("{line}\n{}\n", parse_result(&statement)));
     }
-    if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/syntax/golden.txt");
-        std::fs::write(path, &golden).unwrap();
-        return;
-    }
-    for (expected, found) in GOLDEN.lines().zip(golden.lines()) {
-        assert_eq!(found, expected);
-    }
-    assert_eq!(golden.lines().count(), GOLDEN.lines().count());
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/syntax/golden.txt");
+    runtime::testing::check_golden(path, &golden);
 }
 
 #[test]

@@ -9,7 +9,7 @@
 //! contain only the frames. The segments around them are added and removed here.
 //!
 //! The expected responses are Holdfast's own, with a [`StubStore`](super::StubStore). To update them, run the tests
-//! with the environment variable `HOLDFAST_BLESS=1`, and review the changes before you commit them.
+//! with the environment variable `GOLDEN=write`, and review the changes before you commit them.
 //!
 //! To record a client library, start the following command, and let the library connect to 127.0.0.1:9042. The command
 //! writes `tests/golden/new.txt` and ends when the library has disconnected.
@@ -95,16 +95,7 @@ fn recorded_requests_get_the_expected_responses() {
     assert!(files.len() >= 3, "at least three recordings are expected");
     for path in files {
         let text = fs::read_to_string(&path).unwrap();
-        let replayed = replay(&text);
-        if std::env::var_os("HOLDFAST_BLESS").is_some() {
-            fs::write(&path, replayed).unwrap();
-        } else {
-            let name = path.file_name().unwrap();
-            for (number, (was, is)) in text.lines().zip(replayed.lines()).enumerate() {
-                assert_eq!(was, is, "{name:?} line {}", number + 1);
-            }
-            assert_eq!(text.lines().count(), replayed.lines().count(), "{name:?}");
-        }
+        runtime::testing::check_golden(path, &replay(&text));
     }
 }
 

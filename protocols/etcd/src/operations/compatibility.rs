@@ -1,9 +1,9 @@
 //! Writes the first part of `docs/etcd/compatibility.md` from the table of operations.
 //!
-//! The test fails if the file is out of date. `UPDATE_GOLDEN=1` writes the file.
+//! The test fails if the file is out of date. `GOLDEN=write` writes the file.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
-use std::{fmt::Write, fs, path::Path};
+use std::{fmt::Write, path::Path};
 
 use super::OPERATIONS;
 
@@ -11,7 +11,7 @@ const INTRODUCTION: &str = "\
 # etcd compatibility
 
 Holdfast speaks the protocol of etcd 3.7. A test generates the first part of this page from the table of operations
-(`UPDATE_GOLDEN=1 cargo test -p etcd`).
+(`GOLDEN=write cargo test -p etcd`).
 The second part describes [logins](#logins-and-permissions), [members](#several-nodes), [backups](#backups),
 [metrics](#metrics) and the [intentional differences](#differences-from-etcd).
 
@@ -36,10 +36,5 @@ fn page() -> String {
 #[test]
 fn the_compatibility_page_is_up_to_date() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/etcd/compatibility.md");
-    let old = fs::read_to_string(&path).unwrap();
-    let page = page() + &old[old.find("\n<!-- Written by hand").unwrap()..];
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, &page).unwrap();
-    }
-    assert_eq!(fs::read_to_string(&path).unwrap(), page);
+    runtime::testing::check_generated_page(path, &page());
 }

@@ -1,7 +1,7 @@
 //! Writes the first part of `docs/zookeeper/compatibility.md`: each operation, and the transcript that uses it.
 //!
 //! The test fails if an operation has no row, if a named test or transcript does not exist, or if the file is out of
-//! date. `UPDATE_GOLDEN=1` writes the file.
+//! date. `GOLDEN=write` writes the file.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 use std::{fmt::Write, fs, path::Path};
@@ -280,7 +280,7 @@ fn page(root: &Path) -> String {
     let mut page = String::from(
         "# ZooKeeper compatibility\n\n\
          A test generates the first part of this page from the table of operations\n\
-         (`UPDATE_GOLDEN=1 cargo test -p zookeeper`). The transcripts are in\n\
+         (`GOLDEN=write cargo test -p zookeeper`). The transcripts are in\n\
          `protocols/zookeeper/tests/golden`. They contain requests and the responses to them. The responses\n\
          in files with the extension `.peer` were recorded with ZooKeeper 3.9.5.\n\
          The second part describes [logins](#logins-and-permissions), [what is rejected](#what-is-rejected) and the\n\
@@ -317,10 +317,5 @@ fn the_compatibility_page_is_complete_and_up_to_date() {
     }
     let root = crate_root.join("../..");
     let path = root.join("docs/zookeeper/compatibility.md");
-    let old = fs::read_to_string(&path).unwrap();
-    let page = page(&root) + &old[old.find("\n<!-- Written by hand").unwrap()..];
-    if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        fs::write(&path, &page).unwrap();
-    }
-    assert_eq!(fs::read_to_string(&path).unwrap(), page);
+    runtime::testing::check_generated_page(path, &page(&root));
 }

@@ -6,10 +6,13 @@
 //!   command.
 //! - Lines that begin with `#` are comments.
 //!
-//! If the server's responses have changed on purpose, run the tests with `UPDATE_GOLDEN=1` and check the differences.
+//! If the server's responses have changed on purpose, run the tests with `GOLDEN=write` and check the differences.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 use std::{collections::BTreeMap, fmt::Write, fs, path::Path, time::Duration};
+
+use runtime::testing::check_golden;
+use runtime::testing::check_recorded;
 
 use super::{MemoryState, TestServer, client::*};
 use crate::{Settings, serve::expire, znode_expiry::expire_some};
@@ -192,17 +195,9 @@ fn clients_receive_what_the_transcripts_say() {
             let output = without_descriptors(&run(&script, memory));
             if is_recorded { without_times(&output) } else { output }
         };
-        let output = replay(Memory::Roomy);
-        if !is_recorded && std::env::var_os("UPDATE_GOLDEN").is_some() {
-            fs::write(&path, output).unwrap();
-            continue;
-        }
-        for output in [output, replay(Memory::Tiny)] {
-            for (number, (expected, got)) in script.lines().zip(output.lines()).enumerate() {
-                assert_eq!(got, expected, "{}:{}", path.display(), number + 1);
-            }
-            assert_eq!(output.lines().count(), script.lines().count(), "{}", path.display());
-        }
+        let check = if is_recorded { check_recorded } else { check_golden };
+        check(&path, &replay(Memory::Roomy));
+        check_recorded(&path, &replay(Memory::Tiny));
     }
     assert!(count >= 18, "found only {count} transcripts");
 }

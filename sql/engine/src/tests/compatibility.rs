@@ -141,12 +141,5 @@ async fn page() -> String {
 #[tokio::test]
 async fn the_page_about_compatibility_is_up_to_date() {
     let path = format!("{ROOT}/docs/postgresql/compatibility.md");
-    let old = read_to_string(&path).unwrap();
-    let page = page().await + &old[old.find("\n<!-- Written by hand").unwrap()..];
-    if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
-        std::fs::write(path, page).unwrap();
-    } else {
-        let hint = "`GOLDEN=write cargo test -p sql compatibility` writes the page";
-        assert!(page == old, "{hint}");
-    }
+    runtime::testing::check_generated_page(path, &page().await);
 }

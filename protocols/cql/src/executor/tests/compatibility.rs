@@ -89,11 +89,5 @@ fn row(feature: &str, runner: &StatementRunner) -> String {
 fn the_page_about_compatibility_is_up_to_date() {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     let path = format!("{root}/docs/cql/compatibility.md");
-    let old = read_to_string(&path).unwrap();
-    let page = page(root) + &old[old.find("\n<!-- Written by hand").unwrap()..];
-    if std::env::var("GOLDEN").is_ok_and(|mode| mode == "write") {
-        std::fs::write(path, page).unwrap();
-    } else {
-        assert_eq!(page, old);
-    }
+    runtime::testing::check_generated_page(path, &page(root));
 }
