@@ -57,12 +57,13 @@ def time_limit_s(stated_s):
 
 
 def soon(what, probe, limit_s=20):
-    """Waits until `probe` returns true. Drivers learn of schema changes by events, which arrive a little later."""
-    deadline = time.time() + time_limit_s(limit_s)
-    while not probe():
-        if time.time() > deadline:
+    """Waits until `probe` returns a true value, and returns this value."""
+    deadline = time.monotonic() + time_limit_s(limit_s)
+    while not (found := probe()):
+        if time.monotonic() > deadline:
             raise AssertionError(f"timed out: {what}")
         time.sleep(0.05)
+    return found
 
 
 def say(*words):

@@ -7,19 +7,13 @@ import os
 import subprocess
 import time
 
+from helpers.checks import soon
+
 PATIENCE_S = 60
 
 
 def run(*command):
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
-
-
-def eventually(what, look):
-    deadline = time.monotonic() + PATIENCE_S
-    while not (found := look()):
-        assert time.monotonic() < deadline, f"never: {what}"
-        time.sleep(0.1)
-    return found
 
 
 def connect_machines(network):
@@ -40,7 +34,7 @@ class Machine:
         self.hardware = f"02:00:00:00:00:{number:02x}"
         self.link = f"machine{number}"
         self.keeper = subprocess.Popen(["unshare", "--net", "sleep", "infinity"], stdin=subprocess.DEVNULL)
-        eventually("a namespace of its own", self.is_apart)
+        soon("a namespace of its own", self.is_apart, PATIENCE_S)
         run("ip", "link", "add", self.link, "type", "veth", "peer", "name", "eth0", "netns", str(self.keeper.pid))
         run("ip", "link", "set", self.link, "master", "switch", "up")
         self.inside("link", "set", "lo", "up")

@@ -9,7 +9,8 @@ import sys
 import tempfile
 
 from helpers.checks import expect
-from helpers.machines import Machine, eventually
+from helpers.checks import soon
+from helpers.machines import Machine, PATIENCE_S
 
 ROOT = pathlib.Path(__file__).parents[4]
 NETWORK = "10.0.0"
@@ -71,7 +72,7 @@ class Terminal(Machine):
         """Runs a line of a page, and returns its output. If the line starts a node, waits until the node is ready."""
         if line.startswith("holdfast start"):
             self.begin("sh", "-c", f"exec {line}")
-            eventually("the node is ready", lambda: "try it" in self.log.read_text())
+            soon("the node is ready", lambda: "try it" in self.log.read_text(), PATIENCE_S)
             return self.log.read_text()
         finished = self.run(line)
         expect(finished.returncode, 0, f"{line}: {finished.stdout}{finished.stderr}")

@@ -7,7 +7,8 @@ import shutil
 import subprocess
 
 from helpers.checks import expect, expect_in, output_of
-from helpers.machines import eventually
+from helpers.checks import soon
+from helpers.machines import PATIENCE_S
 from packages.network import enter_network
 from production_page import HOME, follow_page
 from helpers.terminals import NETWORK, Terminal
@@ -28,7 +29,7 @@ class Debian(Terminal):
         self.begin("sh", "-c", f"{enter}exec systemd-nspawn --boot --register=no --keep-unit --link-journal=no --directory=. "
                                f"--machine={self.link} --bind={self.folder.parent}/backups:/mnt/backups")
         try:
-            eventually("the system has booted", lambda: self.run("systemctl is-active multi-user.target").returncode == 0)
+            soon("the system has booted", lambda: self.run("systemctl is-active multi-user.target").returncode == 0, PATIENCE_S)
             yield self
         finally:
             journal = self.run("journalctl --unit holdfast").stdout

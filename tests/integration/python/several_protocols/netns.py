@@ -19,7 +19,8 @@ from kazoo.exceptions import KazooException
 from kazoo.retry import KazooRetry
 
 from helpers.common import say
-from helpers.machines import Machine, connect_machines, eventually, run
+from helpers.checks import soon
+from helpers.machines import Machine, connect_machines, PATIENCE_S, run
 
 BINARY = sys.argv[1]
 NODES = 3
@@ -83,7 +84,7 @@ def leader(machines):
         except (OSError, AssertionError):
             return None
         return found[0] if len(found) == 1 else None
-    return eventually("one machine leads", look)
+    return soon("one machine leads", look, PATIENCE_S)
 
 
 def main(folder):
@@ -101,7 +102,7 @@ def main(folder):
 
     def write():
         nonlocal written
-        eventually("a write", lambda: attempt(zk, written + 1))
+        soon("a write", lambda: attempt(zk, written + 1), PATIENCE_S)
         written += 1
 
     write()
@@ -111,13 +112,13 @@ def main(folder):
     first.loses(others)
     for other in others:
         other.loses([first])
-    eventually("the majority continues", lambda: serves(others[0]))
+    soon("the majority continues", lambda: serves(others[0]), PATIENCE_S)
     assert not serves(first), "a minority has committed a write"
     write()
     first.loses(others, False)
     for other in others:
         other.loses([first], False)
-    eventually("the former minority serves again", lambda: serves(first))
+    soon("the former minority serves again", lambda: serves(first), PATIENCE_S)
     say("cut off")
 
     # Cut off in one direction: first from the leader to the others, then from the others to the leader.
@@ -126,11 +127,11 @@ def main(folder):
         others = [machine for machine in machines if machine is not one]
         for machine in [one] if not leader_sends else others:
             machine.loses(others if machine is one else [one])
-        eventually("the others continue", lambda: serves(others[1]))
+        soon("the others continue", lambda: serves(others[1]), PATIENCE_S)
         write()
         for machine in machines:
             machine.loses([other for other in machines if other is not machine], False)
-        eventually("the former leader serves again", lambda: serves(one))
+        soon("the former leader serves again", lambda: serves(one), PATIENCE_S)
     say("one way")
 
     # Unplugged: clients do not reach the machine either, and get no error.
@@ -138,7 +139,7 @@ def main(folder):
     run("ip", "link", "set", one.link, "down")
     write()
     run("ip", "link", "set", one.link, "up")
-    eventually("the former leader serves again", lambda: serves(one))
+    soon("the former leader serves again", lambda: serves(one), PATIENCE_S)
     say("unplugged")
 
     for machine in machines:

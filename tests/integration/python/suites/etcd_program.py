@@ -14,6 +14,9 @@ import sys
 import time
 import urllib.parse
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))
+from helpers.checks import soon
+
 READY = "ready to serve client requests"
 LIMIT_SECONDS = 60
 
@@ -65,8 +68,8 @@ def start(options):
         command += [f"--join=127.0.0.1:{first}", f"--token={join_token(command[0], location)}"]
     server = os.getpid()
     if os.fork() == 0:
-        http = wait_until(lambda: http_address(data, server))
-        wait_until(lambda: has_voters(command[0], http, len(members)))
+        http = soon("the server starts", lambda: http_address(data, server), LIMIT_SECONDS)
+        soon("the server starts", lambda: has_voters(command[0], http, len(members)), LIMIT_SECONDS)
         print(READY, flush=True)
         os._exit(0)
     os.execv(command[0], command)
@@ -81,7 +84,7 @@ def join_token(holdfast, location):
         command = [holdfast, "token", "--data-dir", location.read_text()]
         return subprocess.run(command, capture_output=True, text=True).stdout.strip()
 
-    return wait_until(create)
+    return soon("the server starts", create, LIMIT_SECONDS)
 
 
 def http_address(data, server):
@@ -99,15 +102,6 @@ def has_voters(holdfast, http, count):
     output = subprocess.run(command, capture_output=True, text=True).stdout
     groups = json.loads(output)["groups"] if output else []
     return groups and all(group["leader"] and len(group["voters"]) == count for group in groups)
-
-
-def wait_until(condition):
-    deadline = time.monotonic() + LIMIT_SECONDS
-    while time.monotonic() < deadline:
-        if result := condition():
-            return result
-        time.sleep(0.02)
-    sys.exit("the server does not start")
 
 
 def port(urls):
