@@ -70,7 +70,8 @@ impl Footprint {
         tier: ReadTier,
     ) -> Result<Part, KvError> {
         let end = prefix_limit(prefix);
-        let (mut part, mut bytes) = (Vec::new(), 0);
+        let mut part = Vec::new();
+        let mut bytes = 0;
         for found in self.changes.range(ScanDirection::Forward, from, &end, tier)? {
             let (key, Some(value)) = found? else { continue };
             bytes += FRAMING_BYTES + key.len() + value.len();
@@ -150,7 +151,9 @@ impl<'a> Committer<'a> {
     pub(crate) async fn commit(mut self) -> Result<bool, KvError> {
         let node = &*self.link.node;
         self.warm_cache().await;
-        let (mut patience, mut false_conflicts, mut was_blocked) = (None, 0, false);
+        let mut patience = None;
+        let mut false_conflicts = 0;
+        let mut was_blocked = false;
         loop {
             if was_blocked {
                 // The ranges or the metadata may have changed.
@@ -218,7 +221,8 @@ impl<'a> Committer<'a> {
 
     /// Returns whether the writes need several entries. Only a store that may have several ranges ends orphans.
     fn is_large(&self) -> bool {
-        let (settings, changes) = (&self.link.node.settings, &self.footprint.changes);
+        let settings = &self.link.node.settings;
+        let changes = &self.footprint.changes;
         let count = changes.writes.values.len();
         let is_too_long = count > 0 && changes.writes.entry_bytes + changes.enqueued_bytes > self.part_bytes;
         settings.splits.is_some()
@@ -232,7 +236,8 @@ impl<'a> Committer<'a> {
 
     /// Returns the timestamp up to which a validation asks no leader, unless the checks are so old that it should.
     fn cheap_validation_end(&self) -> u64 {
-        let (node, latest) = (&self.link.node, self.link.node.latest());
+        let node = &self.link.node;
+        let latest = self.link.node.latest();
         if !node.replica.has_splits() || latest > self.checked_at + MAX_CHECK_AGE_US {
             return latest;
         }
@@ -263,7 +268,9 @@ impl<'a> Committer<'a> {
         if self.footprint.changes.writes.values.len() > MAX_PROBED_KEYS
             || self.footprint.read_written_keys(node, ReadTier::Memory).is_err()
         {
-            let (store, node, footprint) = (node.replica.store(), node.clone(), self.footprint.clone());
+            let store = node.replica.store();
+            let node = node.clone();
+            let footprint = self.footprint.clone();
             // After a failure, the entry reads the versions itself.
             let _ = read_blocking(&store, move |_| footprint.read_written_keys(&node, ReadTier::Disk)).await;
         }
@@ -292,13 +299,16 @@ impl<'a> Committer<'a> {
     async fn load_prefixes(&mut self) -> Result<BTreeMap<&'a [u8], u64>, KvError> {
         let mut loaded = BTreeMap::new();
         for prefix in self.created().collect::<Vec<_>>() {
-            let (mut part, mut from) = (0, prefix.to_vec());
+            let mut part = 0;
+            let mut from = prefix.to_vec();
             loop {
                 let (keys, bytes) = self.read_part(prefix, &from).await?;
                 let Some((last, _)) = keys.last() else { break };
                 let new_keys = keys.iter().map(|(key, value)| (&key[..], &value[..])).collect();
-                let (node, transaction) = (&self.link.node, self.attempt.transaction);
-                let (time_us, checked_at) = (node.clock.wall_micros(), self.checked_at.max(node.latest()));
+                let node = &self.link.node;
+                let transaction = self.attempt.transaction;
+                let time_us = node.clock.wall_micros();
+                let checked_at = self.checked_at.max(node.latest());
                 let entry =
                     Entry::Load(Load { transaction, time_us, checked_at, prefix, part, new_keys }).encode();
                 match with_patience(&node.clock, || self.load(prefix, entry.clone())).await {
@@ -325,10 +335,13 @@ impl<'a> Committer<'a> {
     }
 
     async fn read_part(&self, prefix: &[u8], from: &[u8]) -> Result<Part, KvError> {
-        let (footprint, part_bytes) = (self.footprint.clone(), self.part_bytes);
+        let footprint = self.footprint.clone();
+        let part_bytes = self.part_bytes;
         match footprint.next_part(prefix, from, part_bytes, ReadTier::Memory) {
             Err(KvError::WouldBlock) => {
-                let (store, prefix, from) = (self.link.node.replica.store(), prefix.to_vec(), from.to_vec());
+                let store = self.link.node.replica.store();
+                let prefix = prefix.to_vec();
+                let from = from.to_vec();
                 read_blocking(&store, move |_| {
                     footprint.next_part(&prefix, &from, part_bytes, ReadTier::Disk)
                 })
@@ -339,10 +352,12 @@ impl<'a> Committer<'a> {
     }
 
     fn next_attempt(&self, map: &RangeMap) -> Plan {
-        let (Footprint { changes, checks, request, .. }, is_large) = (&**self.footprint, self.is_large());
+        let Footprint { changes, checks, request, .. } = &**self.footprint;
+        let is_large = self.is_large();
         let mut lists = [Demand::Unchanged, Demand::NotDeleted]
             .map(|demand| checks.spans(demand, |key| self.footprint.is_written(key)));
-        let (mut has_merged_checks, mut shrinkable_bytes) = (false, 0);
+        let mut has_merged_checks = false;
+        let mut shrinkable_bytes = 0;
         for list in &mut lists {
             has_merged_checks |= list.shrink(FRAMING_BYTES, self.part_bytes);
             shrinkable_bytes = list.bytes(FRAMING_BYTES).max(shrinkable_bytes);

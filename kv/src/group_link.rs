@@ -123,7 +123,8 @@ impl GroupLink {
 
     /// Lets [`LocalNode::latest`], and the readable snapshots of the first range, cover every commit that was acknowledged before.
     pub(crate) async fn learn_latest(&self) -> Result<(), KvError> {
-        let (node, first) = (&*self.node, RangeId::FIRST);
+        let node = &*self.node;
+        let first = RangeId::FIRST;
         // Then no other range has a later commit than the first one, whose log is enough.
         let is_bound_passed = || node.replica.authority().bound <= node.replica.newest();
         if is_bound_passed() {
@@ -172,7 +173,8 @@ impl GroupLink {
     /// Lets `replica` serve readers at `timestamp`, which is at most [`LocalNode::latest`]. Returns `false` if it lags too
     /// far. The replica of the first range is always awaited.
     pub(crate) async fn make_readable(&self, replica: &Replica, timestamp: u64) -> Result<bool, KvError> {
-        let (node, is_first) = (&*self.node, replica.id == RangeId::FIRST);
+        let node = &*self.node;
+        let is_first = replica.id == RangeId::FIRST;
         if timestamp <= replica.readable_until() {
             return Ok(true);
         } else if is_first && replica.authority().bound == 0 && !replica.has_splits() {

@@ -53,7 +53,8 @@ pub(crate) struct KvMachine {
 impl KvMachine {
     /// Creates the machine of a new replica. The node reads this replica until the machine is dropped.
     pub(crate) fn new(node: &Arc<LocalNode>, range: RangeId) -> KvMachine {
-        let (replica, is_first) = (node.add_replica(range), range == RangeId::FIRST);
+        let replica = node.add_replica(range);
+        let is_first = range == RangeId::FIRST;
         KvMachine { node: node.clone(), replica, is_first, stored_progress: Progress::default() }
     }
 
@@ -61,7 +62,8 @@ impl KvMachine {
         let decoded =
             Stamp::split(bytes).and_then(|(stamp, bytes)| Ok((stamp, bytes, Entry::decode(bytes)?)));
         let Ok((stamp, bytes, entry)) = decoded else { return Ok(Verdict::Malformed) };
-        let (replica, authority) = (&self.replica, self.replica.authority());
+        let replica = &self.replica;
+        let authority = self.replica.authority();
         let update = match entry {
             Entry::Commit(commit) => return self.commit(&commit, stamp),
             Entry::Outcome { attempt, time_us, checked_at } => {
@@ -90,7 +92,8 @@ impl KvMachine {
                 return Ok(verdict);
             }
             Entry::Adopt { start, end, timestamp } => {
-                let (start, end) = (Bytes::copy_from_slice(start), Bytes::copy_from_slice(end));
+                let start = Bytes::copy_from_slice(start);
+                let end = Bytes::copy_from_slice(end);
                 plan_adopt(replica, Range { id: replica.id, start, end, since: timestamp })?
             }
             Entry::Collect(collect) => plan_step(replica, collect, ReadTier::Disk)?.update,
@@ -109,7 +112,8 @@ impl KvMachine {
 
     /// Returns the timestamp for a new history record, or the verdict that refuses its entry.
     fn timestamp(&self, stamp: Option<Stamp>, time_us: u64, checked_at: u64) -> Result<u64, Verdict> {
-        let (newest, Authority { epoch, bound }) = (self.replica.newest(), self.replica.authority());
+        let newest = self.replica.newest();
+        let Authority { epoch, bound } = self.replica.authority();
         match stamp {
             Some(stamp) if stamp.epoch != epoch => Err(Verdict::Fenced),
             Some(Stamp { timestamp, .. }) if timestamp > newest.max(checked_at) => Ok(timestamp),
@@ -199,8 +203,8 @@ impl KvMachine {
             Ok(timestamp) => timestamp,
             Err(refusal) => return Ok(refusal),
         };
-        let (mut update, is_pending) =
-            (Update::default(), own.as_ref().is_some_and(|own| own.request.is_some()));
+        let mut update = Update::default();
+        let is_pending = own.as_ref().is_some_and(|own| own.request.is_some());
         if is_pending {
             update.set_history(HistoryRecord::parts(timestamp, commit.attempt, AttemptEvent::Pending, &[]));
         } else {
@@ -345,7 +349,8 @@ impl KvMachine {
 
     /// Releases finished decisions. Garbage collection removes them once the history has passed `timestamp`.
     fn release(&self, attempts: &[AttemptId], timestamp: u64) -> Verdict {
-        let (mut update, mut history) = (Update::default(), Vec::new());
+        let mut update = Update::default();
+        let mut history = Vec::new();
         for &attempt in attempts {
             let Some(Decision { timestamp: decided_at, is_pending: false, .. }) =
                 self.replica.decision(attempt)
@@ -382,7 +387,8 @@ impl KvMachine {
             if load.checked_at < self.replica.horizon() {
                 return Ok(Verdict::TooOld);
             }
-            let (from, to) = (current_key(load.prefix), current_end(load.prefix));
+            let from = current_key(load.prefix);
+            let to = current_end(load.prefix);
             if self.replica.scan(&from, &to, ReadTier::Disk)?.next().transpose()?.is_some() {
                 return Ok(Verdict::Conflict);
             }

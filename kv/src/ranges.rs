@@ -52,8 +52,8 @@ impl Range {
         const WHAT: &str = "range";
         let reader = &mut Decoder::new(record);
         let id = RangeId::decode(reader)?;
-        let (start, end) =
-            (Bytes::copy_from_slice(reader.bytes(WHAT)?), Bytes::copy_from_slice(reader.bytes(WHAT)?));
+        let start = Bytes::copy_from_slice(reader.bytes(WHAT)?);
+        let end = Bytes::copy_from_slice(reader.bytes(WHAT)?);
         Ok(Range { id, start, end, since: reader.u64(WHAT)? })
     }
 }

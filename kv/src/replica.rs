@@ -194,7 +194,8 @@ pub(crate) struct Replica {
 
 impl Replica {
     pub(crate) fn new(id: RangeId) -> Replica {
-        let (store, window) = (Arc::new(EmptyStateStore), ConflictWindow::new(id, 0, 0));
+        let store = Arc::new(EmptyStateStore);
+        let window = ConflictWindow::new(id, 0, 0);
         let (unwritten, resident, authority, bytes, watch) = Default::default();
         let state = RwLock::new(State { store, unwritten, window, resident, authority, bytes, watch });
         let (newest, horizon, index, has_prepared, has_splits, readable_until) = Default::default();
@@ -244,7 +245,8 @@ impl Replica {
 
     pub(crate) fn progress(&self) -> Progress {
         let state = self.read();
-        let (window_start, authority) = (state.window.start(), state.authority);
+        let window_start = state.window.start();
+        let authority = state.authority;
         Progress {
             newest: self.newest(),
             window_start,
@@ -411,7 +413,8 @@ impl Replica {
             return Ok(Box::new(std::iter::empty()));
         }
         let state = self.read();
-        let (unwritten, store) = (state.unwritten.range(direction, from, to), state.store.clone());
+        let unwritten = state.unwritten.range(direction, from, to);
+        let store = state.store.clone();
         drop(state);
         let stored = store.scan_in(direction, from, Some(to), tier)?;
         Ok(match unwritten {
@@ -450,7 +453,8 @@ impl Replica {
                 after = end;
                 continue;
             }
-            let (mut changes, mut is_complete) = (0, true);
+            let mut changes = 0;
+            let mut is_complete = true;
             for record in state.window.after(after).take_while(|record| record.timestamp <= until) {
                 if changes >= CHANGES_PER_LOCK && record.timestamp > after {
                     is_complete = false;
@@ -538,7 +542,8 @@ impl Replica {
                 window.push(HistoryRecord::decode(&key, Bytes::copy_from_slice(&value))?);
             }
         }
-        let (resident, authority) = (Resident::load(&*store)?, progress.authority);
+        let resident = Resident::load(&*store)?;
+        let authority = progress.authority;
         let mut state = self.write();
         if progress.index < self.index() {
             self.readable_until.store(0, SeqCst);

@@ -69,7 +69,8 @@ pub(crate) async fn split(link: &Arc<GroupLink>, replica: &Arc<Replica>, key: By
     if mapped.id != replica.id || mapped.start == key {
         return Ok(());
     }
-    let (source, own_key) = (replica.clone(), key.clone());
+    let source = replica.clone();
+    let own_key = key.clone();
     if read_blocking(&replica.store(), move |_| divides_load(&source, &own_key)).await?? {
         return Err(failure("a transaction is loading keys on both sides"));
     }
@@ -97,7 +98,8 @@ struct RangeCopy<'a> {
 impl RangeCopy<'_> {
     /// Finds or creates a range that no split has put into use, and empties it.
     async fn take_unused_range(&mut self) -> Result<(), KvError> {
-        let (link, map) = (self.link, self.link.node.replica.map());
+        let link = self.link;
+        let map = self.link.node.replica.map();
         for number in 1.. {
             self.moving.id = RangeId(number);
             if map.start_of(self.moving.id).is_some()
@@ -141,7 +143,9 @@ impl RangeCopy<'_> {
     /// Copies the records with `from <= key < to`.
     async fn copy_all(&mut self, mut from: Vec<u8>, to: Vec<u8>) -> Result<(), KvError> {
         loop {
-            let (replica, to, max_bytes) = (self.replica.clone(), to.clone(), self.part_bytes);
+            let replica = self.replica.clone();
+            let to = to.clone();
+            let max_bytes = self.part_bytes;
             let read = move |_: &dyn Fn() -> bool| {
                 take_part(
                     replica
@@ -165,7 +169,8 @@ impl RangeCopy<'_> {
         );
         let count = keys.len();
         while !keys.is_empty() {
-            let (replica, max_bytes) = (self.replica.clone(), self.part_bytes);
+            let replica = self.replica.clone();
+            let max_bytes = self.part_bytes;
             let read = move |_: &dyn Fn() -> bool| {
                 let read_next = || {
                     keys.pop_front()
@@ -182,7 +187,8 @@ impl RangeCopy<'_> {
 
     /// Writes records to the new range, in as many entries as that takes.
     async fn import(&mut self, records: Records) -> Result<(), KvError> {
-        let (mut rest, mut count) = (&records[..], records.len());
+        let mut rest = &records[..];
+        let mut count = records.len();
         while !rest.is_empty() {
             let (part, later) = rest.split_at(count.min(rest.len()));
             match self.propose(part).await {
@@ -222,9 +228,11 @@ impl RangeCopy<'_> {
 
     /// Returns whether the split has committed. Otherwise this attempt never will.
     async fn try_to_commit(&mut self, attempt: AttemptId) -> Result<bool, KvError> {
-        let (link, parent, child) = (self.link, self.replica.id, self.moving.id);
-        let (Range { start, end, .. }, checked_at) =
-            (self.moving.clone(), link.node.latest().max(self.replica.newest()));
+        let link = self.link;
+        let parent = self.replica.id;
+        let child = self.moving.id;
+        let Range { start, end, .. } = self.moving.clone();
+        let checked_at = link.node.latest().max(self.replica.newest());
         let part = |imports, bytes| Commit {
             attempt,
             time_us: link.node.clock.wall_micros(),
@@ -288,7 +296,8 @@ fn take_part(
     records: impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>>,
     max_bytes: usize,
 ) -> Result<Records, KvError> {
-    let (mut part, mut bytes) = (Vec::new(), 0);
+    let mut part = Vec::new();
+    let mut bytes = 0;
     for record in records {
         let (key, value) = record?;
         let record = (key.clone(), value.filter(|value| key[0] == PREFIXES || Version::has_value(value)));

@@ -109,8 +109,10 @@ impl KvTransaction {
     /// While it exists, the next change or check of this transaction copies all earlier ones.
     pub fn reader(&self) -> KvTransaction {
         let KvTransaction { id, snapshot, validated_at, .. } = *self;
-        let (link, footprint) = (self.fetcher.link.clone(), self.footprint.clone());
-        let (locks, private) = (HeldLocks::new(link.clone(), id), self.private.reader());
+        let link = self.fetcher.link.clone();
+        let footprint = self.footprint.clone();
+        let locks = HeldLocks::new(link.clone(), id);
+        let private = self.private.reader();
         KvTransaction { locks, fetcher: Fetcher::new(link), id, snapshot, validated_at, footprint, private }
     }
 
@@ -471,8 +473,8 @@ impl KvTransaction {
     /// # Errors
     /// Those of [`KvTransaction::validate`].
     pub async fn validate_reads(&mut self, reads: ReadSet) -> Result<(), KvError> {
-        let (link, footprint) =
-            (&self.fetcher.link, Arc::new(Footprint { checks: reads.0, ..Footprint::default() }));
+        let link = &self.fetcher.link;
+        let footprint = Arc::new(Footprint { checks: reads.0, ..Footprint::default() });
         validate(link, &footprint, (self.snapshot, link.node.latest())).await.map(drop)
     }
 
@@ -499,7 +501,8 @@ impl KvTransaction {
                 if !self.fetcher.link.node.locks.is_standalone() {
                     Box::pin(self.check_lock_fence()).await?;
                 }
-                let (link, footprint) = (&self.fetcher.link, &self.footprint);
+                let link = &self.fetcher.link;
+                let footprint = &self.footprint;
                 let has_released = Committer::new(link, self.id, footprint, self.validated_at).commit().await;
                 // A commit with an unknown outcome may still arrive. The expiry of its locks raises the fence against it.
                 if matches!(has_released, Ok(true) | Err(KvError::OutcomeUnknown(_))) {
@@ -508,7 +511,8 @@ impl KvTransaction {
                 has_released?;
             }
             if self.footprint.changes.position() > MAX_FREED_CHANGES {
-                let (store, footprint) = (self.fetcher.link.node.replica.store(), self.footprint);
+                let store = self.fetcher.link.node.replica.store();
+                let footprint = self.footprint;
                 drop(self.locks);
                 // Without a thread, this task frees them.
                 let _ = read_blocking(&store, move |_| drop(footprint)).await;
@@ -528,7 +532,9 @@ impl KvTransaction {
     pub async fn commit_timed(mut self, mut fields: Vec<(Vec<u8>, TimestampField)>) -> Result<u64, KvError> {
         fields.sort_unstable();
         Arc::make_mut(&mut self.footprint).fields = fields;
-        let (link, id, after) = (self.fetcher.link.clone(), self.id, self.validated_at);
+        let link = self.fetcher.link.clone();
+        let id = self.id;
+        let after = self.validated_at;
         self.commit().await?;
         commit_timestamp(&link, id, after).await
     }

@@ -3,6 +3,7 @@
 //! Each rule was added after a violation had cost data or time. A rule is a function that searches the source files and
 //! returns the violations that it finds. Statistics are printed at the end and never count as a failure.
 
+mod bindings;
 mod documents;
 mod forbidden_words;
 mod fuzz_targets;
@@ -20,7 +21,7 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 23] = [
+const RULES: [Rule; 24] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
     ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
@@ -29,6 +30,7 @@ const RULES: [Rule; 23] = [
     ("only `runtime` uses clock, randomness, files, sockets and threads", forbidden_words::runtime_calls),
     ("only tests, tools and `runtime` have a clippy.toml of their own", forbidden_words::clippy_files),
     ("a session of SQL answers each interruption", forbidden_words::unanswered_interruptions),
+    ("each `let` of the core binds one value", bindings::joined_bindings),
     ("no marks of unfinished work", forbidden_words::unfinished),
     ("no path of a machine, no host of a package registry", forbidden_words::machines),
     ("a source file begins with a module comment", documents::module_comments),

@@ -101,7 +101,8 @@ pub(crate) fn read_directory(disk: &Disk, number: u64) -> Result<Vec<StoredParti
     let mut footer = [0; FOOTER_BYTES as usize];
     file.read_at(&mut footer, footer_at)?;
     let mut footer = Decoder::new(&footer);
-    let (length, checksum) = (footer.u32("length")?, footer.u32("checksum")?);
+    let length = footer.u32("length")?;
+    let checksum = footer.u32("checksum")?;
     let runs_bytes = footer_at.checked_sub(length.into()).filter(|_| footer.rest() == MAGIC);
     let runs_bytes = runs_bytes.ok_or_else(|| damaged("does not end with a directory"))?;
     let mut directory = vec![0; length as usize];
@@ -132,9 +133,12 @@ fn decode_directory(bytes: &[u8], number: u64, runs_bytes: u64) -> Result<Vec<St
 }
 
 fn decode_run(reader: &mut Decoder<'_>, number: u64, runs_bytes: u64) -> Result<Run, DecodeError> {
-    let (first_offset, end_offset) = (reader.i64("first offset")?, reader.i64("end offset")?);
-    let (max_timestamp, appended_ms) = (reader.i64("timestamp")?, reader.varint("time")?);
-    let (position, bytes) = (reader.varint("position")?, reader.varint("length")?);
+    let first_offset = reader.i64("first offset")?;
+    let end_offset = reader.i64("end offset")?;
+    let max_timestamp = reader.i64("timestamp")?;
+    let appended_ms = reader.varint("time")?;
+    let position = reader.varint("position")?;
+    let bytes = reader.varint("length")?;
     if position.saturating_add(bytes) > runs_bytes {
         return Err(DecodeError("place of a run"));
     }
@@ -169,7 +173,8 @@ pub(crate) fn read_adjacent(disk: &Disk, runs: &[Run]) -> Result<bytes::Bytes, D
         if let Place::File { number, position, checksum } = run.place
             && checksum_of(&bytes[start..][..run.bytes]) != checksum
         {
-            let (first, last) = (run.first_offset, run.end_offset - 1);
+            let first = run.first_offset;
+            let last = run.end_offset - 1;
             let why = format!("wrong checksum of the offsets {first} to {last}, at byte {position}");
             return Err(DiskError::Corrupt { path: path(number), why });
         }

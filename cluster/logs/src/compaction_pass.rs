@@ -173,7 +173,8 @@ impl CompactionPass {
     }
 
     fn filter_run(&mut self, run: Run, bytes: Bytes, max_batch_bytes: usize) -> NewRun {
-        let (mut batches, mut filler) = (Vec::new(), Vec::new());
+        let mut batches = Vec::new();
+        let mut filler = Vec::new();
         for (header, batch) in RecordBatchHeader::split(bytes.clone()) {
             let empty = || RecordBatchHeader::encode_empty(header.end_offset(), header.leader_epoch);
             match self.filter_batch(&header, &batch, max_batch_bytes) {

@@ -72,7 +72,8 @@ impl CompactionState {
     }
 
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<CompactionState, DecodeError> {
-        let (target, confirmed) = (take_offset(reader)?, take_offset(reader)?);
+        let target = take_offset(reader)?;
+        let confirmed = take_offset(reader)?;
         Ok(CompactionState {
             target,
             confirmed,

@@ -46,14 +46,16 @@ impl Entry<'_> {
         let mut reader = Decoder::new(bytes);
         match reader.u8("entry of a partition")? {
             kind @ (APPEND | APPEND_IF_KNOWN) => {
-                let (time_ms, bytes) = (reader.u64("time")?, reader.rest());
+                let time_ms = reader.u64("time")?;
+                let bytes = reader.rest();
                 let batch = NewBatch { bytes, follows_first: kind == APPEND_IF_KNOWN };
                 Ok(Entry::Append { time_ms, header: header_of(bytes)?, batch })
             }
             TRANSACTION => {
-                let (time_ms, producer_id) = (reader.u64("time")?, reader.i64("producer id")?);
-                let (producer_epoch, number) =
-                    (reader.u32("producer epoch")? as i16, reader.u64("transaction")?);
+                let time_ms = reader.u64("time")?;
+                let producer_id = reader.i64("producer id")?;
+                let producer_epoch = reader.u32("producer epoch")? as i16;
+                let number = reader.u64("transaction")?;
                 let end = reader.option("end of a transaction", |reader| {
                     let is_committed = reader.u8("outcome")? != 0;
                     header_of(reader.rest())?;
@@ -66,7 +68,8 @@ impl Entry<'_> {
             }
             DELIVER => {
                 let time_ms = reader.u64("time")?;
-                let (positions, batch) = (reader.u128("position")?..=reader.u128("position")?, reader.rest());
+                let positions = reader.u128("position")?..=reader.u128("position")?;
+                let batch = reader.rest();
                 Ok(Entry::Deliver { time_ms, positions, header: header_of(batch)?, batch })
             }
             BEGIN_MOVE => Ok(Entry::BeginMove { number: reader.u32("move")? }),

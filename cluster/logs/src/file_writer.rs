@@ -54,7 +54,8 @@ impl FileWriter<'_> {
     /// Writes consecutive runs as one, and returns it.
     fn write_run(&mut self, parts: &[Run]) -> Result<Run, DiskError> {
         let position = self.written_bytes + self.buffer.len() as u64;
-        let (mut run, mut digest) = (Run { bytes: 0, ..parts[0].clone() }, Digest::new(CHECKSUM));
+        let mut run = Run { bytes: 0, ..parts[0].clone() };
+        let mut digest = Digest::new(CHECKSUM);
         for part in parts {
             let bytes = batch_file::read_unchecked(self.disk, part)?;
             digest.update(&bytes);

@@ -248,7 +248,8 @@ impl Logs for LogsHandle {
         if offset <= start {
             return completion.complete(Ok(start));
         }
-        let (entry, completion) = (entry::encode_trim(offset), decoding(completion, entry::decode_offset));
+        let entry = entry::encode_trim(offset);
+        let completion = decoding(completion, entry::decode_offset);
         self.context.post(Event::Trim(PendingEntry { group, epoch, entry, completion }));
     }
 

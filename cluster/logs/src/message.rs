@@ -127,8 +127,9 @@ impl PartitionMessage {
             FETCH => PartitionMessage::Fetch { offset: reader.i64("offset")? },
             FETCHED => PartitionMessage::Fetched(Box::new(FetchedRuns::decode(content, &mut reader)?)),
             PROPOSE => {
-                let (request, epoch, entry) =
-                    (reader.varint("request")?, take_epoch(&mut reader)?, reader.bytes("entry")?);
+                let request = reader.varint("request")?;
+                let epoch = take_epoch(&mut reader)?;
+                let entry = reader.bytes("entry")?;
                 // An entry that cannot be applied would stop all replicas.
                 Entry::decode(entry)?;
                 PartitionMessage::Propose { request, epoch, entry: content.slice_ref(entry) }
@@ -174,11 +175,13 @@ impl FetchedRuns {
     }
 
     fn decode(content: &Bytes, reader: &mut Decoder<'_>) -> Result<FetchedRuns, DecodeError> {
-        let (requested, first_offset) = (reader.i64("offset")?, reader.i64("first offset")?);
-        let (compacted, mut end_offset) = (reader.i64("offset")?, first_offset);
+        let requested = reader.i64("offset")?;
+        let first_offset = reader.i64("first offset")?;
+        let compacted = reader.i64("offset")?;
+        let mut end_offset = first_offset;
         let runs = reader.list("runs", |reader| {
-            let (appended_ms, batches) =
-                (reader.varint("time")?, content.slice_ref(reader.bytes("batches")?));
+            let appended_ms = reader.varint("time")?;
+            let batches = content.slice_ref(reader.bytes("batches")?);
             let run = run_of(end_offset, appended_ms, batches)?;
             end_offset = run.end_offset;
             Ok(run)
@@ -195,7 +198,9 @@ impl FetchedRuns {
 
 /// Returns the run in memory for `batches`, which must be whole and must have rising offsets from `first_offset` on.
 pub(crate) fn run_of(first_offset: i64, appended_ms: u64, batches: Bytes) -> Result<Run, DecodeError> {
-    let (mut end_offset, mut max_timestamp, mut bytes) = (first_offset, i64::MIN, 0);
+    let mut end_offset = first_offset;
+    let mut max_timestamp = i64::MIN;
+    let mut bytes = 0;
     for (_, batch) in RecordBatchHeader::split(batches.clone()) {
         let header = entry::header_of(&batch)?;
         if !(end_offset..i64::MAX / 2).contains(&header.base_offset) {

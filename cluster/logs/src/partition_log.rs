@@ -123,8 +123,9 @@ impl PartitionLog {
             // The checksum of a batch does not cover its offset.
             let mut stored = self.arena.copy(batch);
             stored[..8].copy_from_slice(&first_offset.to_be_bytes());
-            let (max_timestamp, bytes, place) =
-                (header.max_timestamp, stored.len(), Place::Memory(stored.into()));
+            let max_timestamp = header.max_timestamp;
+            let bytes = stored.len();
+            let place = Place::Memory(stored.into());
             self.push(Run { first_offset, end_offset, max_timestamp, appended_ms: time_ms, bytes, place });
         }
         self.notify_waiters();
@@ -211,7 +212,8 @@ impl PartitionLog {
 
     /// Returns the offset up to which `policy` wants the partition to be compacted now, if it wants that.
     pub(crate) fn compaction_target(&self, policy: &CompactionPolicy, now_ms: u64) -> Option<i64> {
-        let (clean_end, stable_end) = (self.state.compaction.target, self.state.stable_end());
+        let clean_end = self.state.compaction.target;
+        let stable_end = self.state.stable_end();
         let dirty = self.runs.range(self.runs.partition_point(|run| run.end_offset <= clean_end)..);
         let clean_bytes = self.bytes - dirty.clone().map(|run| run.bytes as u64).sum::<u64>();
         let stable = dirty.take_while(|run| run.first_offset < stable_end);

@@ -393,7 +393,8 @@ impl Partitions {
         else {
             return;
         };
-        let (id, replica) = (partition.id, &mut partition.replica);
+        let id = partition.id;
+        let replica = &mut partition.replica;
         let applied = replica.applied_index();
         let Partitions { context, files, messages, .. } = self;
         let appended = self.driver.pump(replica, &mut PartitionOutput { id, context, files, messages });
@@ -436,7 +437,8 @@ impl ReplicaOutput for PartitionOutput<'_> {
         records: impl Iterator<Item = [&'r [u8]; 2]>,
         durable_effect: DurableEffect,
     ) -> Result<Lsn, Error> {
-        let (id, prefix) = (self.id, wal_stream::encode_raft_prefix(self.id));
+        let id = self.id;
+        let prefix = wal_stream::encode_raft_prefix(self.id);
         let records: Vec<_> = records.map(|[head, data]| [&prefix[..], head, data]).collect();
         append(wal, self.context, &records, move |lsn| Event::Durable { lsn, id, durable_effect })
             .inspect(|first| self.files.on_appended(*first, records.len()))
@@ -467,7 +469,8 @@ fn append(
     records: &[impl Payload + Copy],
     durable: impl FnOnce(Lsn) -> Event + Send + 'static,
 ) -> Result<Lsn, Error> {
-    let (receiver, records) = (context.clone(), records.iter().copied());
+    let receiver = context.clone();
+    let records = records.iter().copied();
     let first = append_records(wal, PARTITIONS, records, move |lsn| receiver.post(durable(lsn)))?;
     context.host.on_log_grown(first);
     Ok(first)

@@ -96,7 +96,8 @@ impl Producers {
         if producer.batches.len() == REMEMBERED_BATCHES {
             producer.batches.remove(0);
         }
-        let (first_sequence, next_sequence) = (header.base_sequence, next_sequence(header));
+        let first_sequence = header.base_sequence;
+        let next_sequence = next_sequence(header);
         producer.batches.push(StoredBatch { first_sequence, next_sequence, offset });
         (producer.epoch, producer.appended_ms) = (header.producer_epoch, time_ms);
     }
@@ -140,11 +141,12 @@ impl Producers {
 
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<Producers, DecodeError> {
         let producers = reader.list("producers", |reader| {
-            let (id, epoch) = (reader.i64("producer id")?, reader.u32("producer epoch")? as i16);
+            let id = reader.i64("producer id")?;
+            let epoch = reader.u32("producer epoch")? as i16;
             let appended_ms = reader.varint("time")?;
             let batches = reader.list("batches", |reader| {
-                let (first_sequence, next_sequence) =
-                    (reader.u32("sequence")? as i32, reader.u32("sequence")? as i32);
+                let first_sequence = reader.u32("sequence")? as i32;
+                let next_sequence = reader.u32("sequence")? as i32;
                 Ok(StoredBatch { first_sequence, next_sequence, offset: reader.i64("offset")? })
             })?;
             Ok((id, Producer { epoch, appended_ms, batches }))

@@ -19,7 +19,8 @@ pub(crate) struct ReadPlan {
 impl ReadPlan {
     pub(crate) fn new(log: &SharedLog, selection: BatchSelection) -> ReadPlan {
         let log = log.lock();
-        let (state, runs) = (&log.state, log.select(selection));
+        let state = &log.state;
+        let runs = log.select(selection);
         let aborted = match (selection, runs.last()) {
             (BatchSelection::From { offset, is_stable: true, .. }, Some(last)) => {
                 state.transactions.aborted_within(offset, last.end_offset)
@@ -80,7 +81,9 @@ pub(crate) fn cut(
     is_first: impl Fn(&RecordBatchHeader) -> bool,
     max_bytes: usize,
 ) -> (Bytes, i64) {
-    let (mut taken, mut end_offset, mut has_begun) = (0..0, 0, false);
+    let mut taken = 0..0;
+    let mut end_offset = 0;
+    let mut has_begun = false;
     while let Some(header) = RecordBatchHeader::parse(&run[taken.end..]) {
         if !has_begun {
             (taken.start, has_begun) = (taken.end, is_first(&header));

@@ -67,11 +67,14 @@ fn key_of(run: &Run) -> Option<RunKey> {
 /// Divides a run with the checked content `batches` into sections. A run in memory has none.
 pub(crate) fn divide(run: &Run, batches: &Bytes) -> Vec<Run> {
     let Some((number, position)) = key_of(run) else { return Vec::new() };
-    let (mut sections, mut taken, mut first_offset) = (Vec::new(), 0..0, run.first_offset);
+    let mut sections = Vec::new();
+    let mut taken = 0..0;
+    let mut first_offset = run.first_offset;
     while let Some(header) = RecordBatchHeader::parse(&batches[taken.end..]) {
         taken.end += header.length;
         if taken.len() >= SECTION_BYTES || taken.end == batches.len() {
-            let (end_offset, checksum) = (header.end_offset(), checksum_of(&batches[taken.clone()]));
+            let end_offset = header.end_offset();
+            let checksum = checksum_of(&batches[taken.clone()]);
             let place = Place::File { number, position: position + taken.start as u64, checksum };
             sections.push(Run { first_offset, end_offset, bytes: taken.len(), place, ..*run });
             (taken.start, first_offset) = (taken.end, end_offset);

@@ -79,7 +79,8 @@ impl Transactions {
     /// Takes a step. Returns `false` if it is repeated or outdated. Otherwise, its marker must get the offset `next`.
     pub(crate) fn step(&mut self, step: &TransactionStep, next: i64, time_ms: u64) -> bool {
         let TransactionStep { producer_id, producer_epoch, number, .. } = *step;
-        let (before, is_open) = (self.latest.get(&producer_id).copied(), step.end.is_none());
+        let before = self.latest.get(&producer_id).copied();
+        let is_open = step.end.is_none();
         if before.is_some_and(|before| (number, !is_open) <= (before.number, !before.is_open)) {
             return false;
         }
@@ -180,14 +181,17 @@ impl Transactions {
 
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<Transactions, DecodeError> {
         let latest = reader.list("transactions", |reader| {
-            let (id, producer_epoch) = (reader.i64("producer id")?, reader.u32("producer epoch")? as i16);
-            let (number, is_open) = (reader.varint("transaction")?, reader.varint("open")? != 0);
-            let (stepped_ms, first_offset) =
-                (reader.varint("time")?, reader.option("offset", |reader| reader.i64("offset"))?);
+            let id = reader.i64("producer id")?;
+            let producer_epoch = reader.u32("producer epoch")? as i16;
+            let number = reader.varint("transaction")?;
+            let is_open = reader.varint("open")? != 0;
+            let stepped_ms = reader.varint("time")?;
+            let first_offset = reader.option("offset", |reader| reader.i64("offset"))?;
             Ok((id, Transaction { producer_epoch, number, is_open, first_offset, stepped_ms }))
         })?;
         let aborted = reader.list("aborted transactions", |reader| {
-            let (producer_id, first_offset) = (reader.i64("producer id")?, reader.i64("offset")?);
+            let producer_id = reader.i64("producer id")?;
+            let first_offset = reader.i64("offset")?;
             Ok(Aborted {
                 producer_id,
                 first_offset,

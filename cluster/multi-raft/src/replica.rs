@@ -376,7 +376,8 @@ impl RaftReplica {
         replica.halting_entries.into_iter().for_each(|entry| group.halt_before(entry));
         // If this replica was the only member, and no later entry changes the members, then no other replica can have
         // been the last leader. Otherwise this replica may have promised its vote to another leader before the restart.
-        let (known, last) = (applied.max(replica.recovered_from), group.core.store().last());
+        let known = applied.max(replica.recovered_from);
+        let last = group.core.store().last();
         let was_only_member = group.is_single() && !group.core.store().changes_members(known + 1, last);
         if !replica.known_nodes.is_empty() && !was_only_member {
             group.assume_earlier_support();

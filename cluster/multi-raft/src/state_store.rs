@@ -55,13 +55,16 @@ impl LsmStateStore {
     /// of `readers`.
     pub fn new(lsm: LsmStore, group: GroupId, generation: u64, readers: Arc<ReadPool>) -> LsmStateStore {
         let tree = TableStore::state_machine_tree(group, generation);
-        let (snapshot, retired, damaged) = (None, Arc::default(), Arc::default());
+        let snapshot = None;
+        let retired = Arc::default();
+        let damaged = Arc::default();
         LsmStateStore { lsm, tree, generation, group, readers, snapshot, retired, damaged, index_lags: false }
     }
 
     /// Returns the state store of the same state machine on the tree of another generation.
     pub(crate) fn of_generation(&self, generation: u64) -> LsmStateStore {
-        let (lsm, readers) = (self.lsm.clone(), self.readers.clone());
+        let lsm = self.lsm.clone();
+        let readers = self.readers.clone();
         let state = LsmStateStore::new(lsm, self.group, generation, readers);
         LsmStateStore { index_lags: self.index_lags, ..state }
     }
@@ -141,7 +144,8 @@ impl LsmStateStore {
             *last += 1;
         }
         let mut all = Vec::new();
-        let (from, to) = (Bytes::copy_from_slice(prefix), Some(end.into()));
+        let from = Bytes::copy_from_slice(prefix);
+        let to = Some(end.into());
         for found in self.lsm.scan(self.tree, from, to, false)? {
             let (key, value) = found?;
             if let Some(value) = decode_overwrite(value)? {
@@ -190,7 +194,8 @@ fn others_of(lsm: &LsmStore, group: GroupId, excluded: u64) -> impl Iterator<Ite
 /// visible.
 impl StateStore for LsmStateStore {
     fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, ReadError> {
-        let (key, tier) = (StateChanges::prefixed(key), lsm_read_tier(tier));
+        let key = StateChanges::prefixed(key);
+        let tier = lsm_read_tier(tier);
         let value = match &self.snapshot {
             Some(snapshot) => snapshot.get_with_tier(self.tree, &key, tier),
             None => self.lsm.get_with_tier(self.tree, &key, tier),
@@ -210,7 +215,8 @@ impl StateStore for LsmStateStore {
         tier: ReadTier,
     ) -> Result<StateIterator, ReadError> {
         let to = Some(to.map_or(Bytes::from_static(BEHIND_STATE), StateChanges::prefixed));
-        let (from, tier) = (StateChanges::prefixed(from), lsm_read_tier(tier));
+        let from = StateChanges::prefixed(from);
+        let tier = lsm_read_tier(tier);
         let is_backward = direction == ScanDirection::Backward;
         let scan = match &self.snapshot {
             Some(snapshot) => snapshot.scan_with_tier(self.tree, from, to, is_backward, tier),

@@ -96,7 +96,8 @@ pub(crate) fn assemble<L>(
         context.read_pool.clone(),
         Box::new(NodeLogsHost(context.clone())),
     );
-    let (on_disk, restored) = (std::mem::take(&mut recovered.logs), restoration.map(|_| identity.cluster));
+    let on_disk = std::mem::take(&mut recovered.logs);
+    let restored = restoration.map(|_| identity.cluster);
     let partitions = Partitions::new(logs.clone(), log.clone(), start, on_disk, restored);
     let starter =
         ReplicaStarter { context: context.clone(), incarnation: start, entropy: env.entropy.clone() };
@@ -194,7 +195,8 @@ fn start_table_work(
     tables: &Arc<TablesHandle>,
     catalog: Arc<dyn CommandProposer>,
 ) -> Arc<Repairer> {
-    let (context, settings) = (&context.tables, context.settings.repair);
+    let settings = context.settings.repair;
+    let context = &context.tables;
     let repairer = Repairer::start(context.clone(), log.clone(), catalog.clone(), settings);
     tables.serve_other_nodes();
     if context.can_have_peers {

@@ -45,9 +45,11 @@ pub(crate) fn take(local: &Reporter, completion: Completion<Census>) {
 }
 
 fn ask_nodes(local: &Reporter, is_catalog_current: bool, completion: Completion<Census>) {
-    let (published, rpc) = (&local.context.published, &local.context.rpc);
-    let (mut cluster, schema, topics) =
-        (Cluster::clone(&published.cluster()), published.schema(), published.topics());
+    let published = &local.context.published;
+    let rpc = &local.context.rpc;
+    let mut cluster = Cluster::clone(&published.cluster());
+    let schema = published.schema();
+    let topics = published.topics();
     let nodes = cluster.remaining_nodes().map(|node| node.id).chain([cluster.local]).collect();
     let ask = |node, completion: Completion<NodeReport>| {
         if node == published.local {

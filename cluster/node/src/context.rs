@@ -99,7 +99,8 @@ impl NodeContext {
         network: (Option<Arc<dyn Transport>>, IncarnationKey),
         failed_entries: FailedEntries,
     ) -> NodeContext {
-        let (runner, maintenance) = (Arc::new(EventLoopRunner::new()), Arc::<WakeSignal>::default());
+        let runner = Arc::new(EventLoopRunner::new());
+        let maintenance = Arc::<WakeSignal>::default();
         let host = Arc::new(NodeThreads { runner: runner.clone(), maintenance: maintenance.clone() });
         let tables =
             TablesContext::new(env, settings.tables_settings(), recovered, published.clone(), host, network);

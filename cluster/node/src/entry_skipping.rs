@@ -106,7 +106,8 @@ impl EntrySkipper {
     }
 
     fn execute(&self, StepRequest { step, entry }: StepRequest, completion: Completion<Option<EntryId>>) {
-        let (context, group) = (self.0.clone(), entry.group);
+        let context = self.0.clone();
+        let group = entry.group;
         let entry = EntryId { group: context.replica_id(group), ..entry };
         let completion = on_completion(move |halting: StepResult| {
             completion.complete(halting.map(|halting| halting.map(|entry| EntryId { group, ..entry })));

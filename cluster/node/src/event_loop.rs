@@ -554,7 +554,8 @@ impl ReplicaOutput for GroupOutput<'_> {
         records: impl Iterator<Item = [&'r [u8]; 2]>,
         durable_effect: DurableEffect,
     ) -> Result<Lsn, Error> {
-        let (group, context) = (self.group, self.context.clone());
+        let group = self.group;
+        let context = self.context.clone();
         let on_durable = move |lsn| context.post(Event::GroupDurable { group, durable_effect, lsn });
         let first = append_records(wal, wal_records::stream_of(group), records, on_durable)?;
         if let Some(transport) = self.transport {

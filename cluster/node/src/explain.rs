@@ -70,7 +70,8 @@ fn describe_raft(m: &Message) -> String {
                 (Some(first), Some(last)) => format!("entries {} to {}", first.index, last.index),
                 _ => "no entries".to_owned(),
             };
-            let (index, of) = (m.index, m.log_term);
+            let index = m.index;
+            let of = m.log_term;
             format!(
                 "AppendEntries, term {term}: {what}, after entry {index} of term {of}; commit index {}",
                 m.commit

@@ -87,7 +87,8 @@ fn judge(census: &Census) -> Health {
 }
 
 fn warnings(census: &Census) -> Vec<String> {
-    let (cluster, groups) = (&census.cluster, Vec::from_iter(census.voters().into_values()));
+    let cluster = &census.cluster;
+    let groups = Vec::from_iter(census.voters().into_values());
     // The operator of a single node needs no warning.
     let nodes = cluster.remaining_nodes().filter(|_| census.reports.len() > 1);
     let losses =

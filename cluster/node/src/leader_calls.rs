@@ -49,7 +49,8 @@ impl LeaderCalls {
         if live.is_empty() {
             return completion.complete(Err(no_leader(ErrorKind::Busy, group)));
         }
-        let (own, misses) = (self.clone(), self.misses.lock().get(&group).copied().unwrap_or(0));
+        let own = self.clone();
+        let misses = self.misses.lock().get(&group).copied().unwrap_or(0);
         let count_miss = on_completion(move |answer: Result<Bytes, Error>| {
             if answer.as_ref().is_err_and(|cause| cause.kind != ErrorKind::Busy) {
                 own.misses.lock().insert(group, misses + 1);
@@ -106,7 +107,8 @@ impl Service for LeaderCalls {
             return responder.respond(Err(Error::invalid("the call names no group")));
         };
         // The copy frees the window of the sender, whose answers the handler may need.
-        let (group, request) = (GroupId(u64::from_le_bytes(*group)), Bytes::copy_from_slice(request));
+        let group = GroupId(u64::from_le_bytes(*group));
+        let request = Bytes::copy_from_slice(request);
         self.call_here(group, request, on_completion(move |answer| responder.respond(answer)));
     }
 }

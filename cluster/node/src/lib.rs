@@ -192,7 +192,8 @@ impl Node {
     ) -> Result<Node, Error> {
         let run_log = |log| Ok((LogWriter::start(log, env.clock.clone())?, ()));
         let (node_core, event_loop, ()) = assemble(env, settings, machines, bootstrap_config, run_log)?;
-        let (groups, is_alone) = (event_loop.running_groups(), event_loop.is_alone());
+        let groups = event_loop.running_groups();
+        let is_alone = event_loop.is_alone();
         let threads = start_threads(env, &node_core, event_loop)
             .map_err(|error| Error::busy(format!("cannot start a thread: {error}")))?;
         let own = node_core.describe(addresses);
@@ -546,7 +547,8 @@ impl NodeCore {
     /// Registers `node`, the current descriptor of this node, in the catalog.
     fn register(&self, node: NodeDescriptor) -> api::CompletionFuture<u64> {
         let (completion, waiter) = api::completion();
-        let (cluster, cluster_name) = (self.identity.cluster, self.context.settings.cluster_name.clone());
+        let cluster = self.identity.cluster;
+        let cluster_name = self.context.settings.cluster_name.clone();
         let command = match self.restoration {
             Some(restoration) => {
                 let time_ms = self.context.clock.wall_millis();

@@ -43,7 +43,8 @@ impl Node {
         let started =
             ManualNode::start_in_cluster(env, settings, machines, addresses.clone(), bootstrap_config)?;
         let ManualNode { node_core, event_loop, log, maintenance_worker } = started;
-        let (context, own) = (node_core.context.clone(), node_core.describe(addresses));
+        let context = node_core.context.clone();
+        let own = node_core.describe(addresses);
         context.runner.install(event_loop);
         // Handle the events that arrived before the event loop was installed.
         context.runner.check_clock();

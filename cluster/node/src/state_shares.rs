@@ -130,7 +130,8 @@ impl StateShares {
             .iter()
             .map(|(group, share)| (Owner::Machine(*group), self.excess_of_machine(*group, share)))
             .chain([(Owner::Partitions, self.excess_of_partitions())]);
-        let (mut own_bytes, mut other_bytes) = (0, 0);
+        let mut own_bytes = 0;
+        let mut other_bytes = 0;
         for (other, bytes) in excesses {
             *(if other == owner { &mut own_bytes } else { &mut other_bytes }) += bytes;
         }

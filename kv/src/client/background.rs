@@ -77,8 +77,10 @@ pub(crate) async fn collect_garbage(link: &GroupLink) -> bool {
 }
 
 async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
-    let (node, range) = (&link.node, replica.id);
-    let (now_us, history_ms) = (node.clock.wall_micros(), node.settings.history_ms);
+    let node = &link.node;
+    let range = replica.id;
+    let now_us = node.clock.wall_micros();
+    let history_ms = node.settings.history_ms;
     let ago = |age_ms: u64| now_us.saturating_sub(age_ms.saturating_mul(1_000));
     let collect_before = |pinned: u64| Collect {
         history_until: pinned.clamp(ago(history_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(history_ms)),

@@ -43,7 +43,8 @@ impl KvClient {
 }
 
 fn read_page(snapshot: Snapshot<'_>, prefix: u8, after: u64) -> Result<ChangedKeys, KvError> {
-    let (first, mut keys) = (snapshot.first(), BTreeSet::new());
+    let first = snapshot.first();
+    let mut keys = BTreeSet::new();
     let is_wanted = |change: &KeyChange<'_>| change.key.first() == Some(&prefix);
     // A prepared part moves to the history when it is finished. So it is read first, and may then be found twice.
     for prepared in snapshot.prepared(first)? {
@@ -60,7 +61,8 @@ fn read_page(snapshot: Snapshot<'_>, prefix: u8, after: u64) -> Result<ChangedKe
         }
         keys.extend(own.into_iter().map(|key| (timestamp, key)));
     }
-    let (mut bytes, mut last) = (0, after);
+    let mut bytes = 0;
+    let mut last = after;
     let add = |record: &HistoryRecord| {
         if bytes > PAGE_BYTES && record.timestamp > last {
             return Some(last);

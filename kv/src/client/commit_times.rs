@@ -34,7 +34,8 @@ impl KvClient {
     /// # Errors
     /// `Unavailable` if no leader answers for ten seconds, or if its clock is that far behind.
     pub async fn advance_to(&self, timestamp: u64) -> Result<(), KvError> {
-        let (link, node) = (&self.link, &*self.link.node);
+        let link = &self.link;
+        let node = &*self.link.node;
         if node.latest() >= timestamp {
             return Ok(());
         }

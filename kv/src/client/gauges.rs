@@ -10,7 +10,9 @@ pub(crate) fn publish(node: &LocalNode) {
     gauge!("holdfast_sql_range_replicas").set(replicas.len() as f64);
     replicas.retain(|replica| replica.is_leader());
     gauge!("holdfast_sql_range_leaders").set(replicas.len() as f64);
-    let (mut bytes, mut prepared, mut pending) = (0, 0, 0);
+    let mut bytes = 0;
+    let mut prepared = 0;
+    let mut pending = 0;
     for replica in replicas {
         bytes += replica.progress().bytes;
         prepared += replica.prepared().len();

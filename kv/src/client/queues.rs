@@ -54,7 +54,8 @@ impl Queues {
         max_bytes: usize,
         tier: ReadTier,
     ) -> Result<Vec<(QueuePosition, Bytes)>, KvError> {
-        let (mut values, mut bytes) = (Vec::new(), 0);
+        let mut values = Vec::new();
+        let mut bytes = 0;
         for found in scan_queue(&self.link.node.replica, queue, positions, tier)? {
             let (position, value) = found?;
             bytes += queued_bytes(&value);
@@ -87,7 +88,8 @@ impl Queues {
             self.link.node.replica.queue(queue).is_some_and(|bounds| bounds.first <= *until)
         };
         let all = Vec::from_iter(until.iter().map(|(queue, until)| (&queue[..], *until)));
-        let (mut rest, mut part_length) = (&all[..], QUEUES_PER_ENTRY);
+        let mut rest = &all[..];
+        let mut part_length = QUEUES_PER_ENTRY;
         while !rest.is_empty() {
             let (part, later) = rest.split_at(part_length.min(rest.len()));
             if !part.iter().any(has_values) {

@@ -61,7 +61,9 @@ impl KvClient {
         if self.link.node.settings.splits.as_ref().is_none_or(|splits| key < &splits.lowest_split[..]) {
             return Err(KvError::TooLarge("this key must stay in the first range".into()));
         }
-        let (key, mut failures, mut has_asked) = (Bytes::copy_from_slice(key), 0, false);
+        let key = Bytes::copy_from_slice(key);
+        let mut failures = 0;
+        let mut has_asked = false;
         loop {
             let range = current_map(&self.link).await?.of_key(&key, u64::MAX);
             if range.start == key {

@@ -188,7 +188,8 @@ fn has_changes(part: &Commit<'_>) -> bool {
 /// Returns the parts of `commit` by ascending id of their ranges. There is one for each of `further`, and at least one.
 fn parts_of<'a>(map: &RangeMap, commit: &Commit<'a>, further: &[Range]) -> Vec<(RangeId, Commit<'a>)> {
     let mut ranges = BTreeMap::from_iter(further.iter().map(|range| (range.id, range.clone())));
-    let (timestamp, mut last) = (commit.checked_at, None::<Range>);
+    let timestamp = commit.checked_at;
+    let mut last = None::<Range>;
     let mut add = |from: &[u8], to: &[u8]| {
         if !last.as_ref().is_some_and(|range| range.contains(from) && to <= range.limit()) {
             let found = map.between(from, to, timestamp);

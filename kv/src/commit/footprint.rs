@@ -131,7 +131,8 @@ async fn validate_in(
     range: Range,
     (after, until): (u64, u64),
 ) -> Result<(), KvError> {
-    let (own, id) = (footprint.clone(), range.id);
+    let own = footprint.clone();
+    let id = range.id;
     let compare = move |snapshot: Snapshot<'_>| {
         snapshot.locally(id, |replica| {
             snapshot.has_conflict_in(replica, after, |change| own.conflicts_with(change))

@@ -43,7 +43,8 @@ pub(crate) struct LargeWrites<'a> {
 impl LargeWrites<'_> {
     /// Returns `Done` once all writes are intents. Meanwhile, it renews the parts of all `participants`.
     pub(crate) async fn prepare(self, participants: &[RangeId]) -> Result<Verdict, Error> {
-        let (link, attempt) = (self.link, self.attempt);
+        let link = self.link;
+        let attempt = self.attempt;
         let renew = async {
             loop {
                 time::sleep(RENEWAL_INTERVAL).await;
@@ -59,12 +60,15 @@ impl LargeWrites<'_> {
     }
 
     async fn extend_all(mut self) -> Result<Verdict, KvError> {
-        let (node, values) = (&self.link.node, &self.footprint.changes.writes.values);
+        let node = &self.link.node;
+        let values = &self.footprint.changes.writes.values;
         for range in self.ranges {
             let bounds = (Bound::Included(&range.start[..]), Bound::Excluded(range.limit()));
-            let (mut rest, mut number) = (values.range::<[u8], _>(bounds).peekable(), 0);
+            let mut rest = values.range::<[u8], _>(bounds).peekable();
+            let mut number = 0;
             while rest.peek().is_some() {
-                let (mut writes, mut bytes) = (Vec::new(), 0);
+                let mut writes = Vec::new();
+                let mut bytes = 0;
                 while writes.len() < node.settings.part_keys.div_ceil(ENTRY_DIVISOR)
                     && let Some((key, value)) = rest.next_if(|(key, value)| {
                         bytes == 0 || bytes + entry_bytes(key, value) <= self.part_bytes

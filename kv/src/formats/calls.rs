@@ -142,7 +142,8 @@ impl Answer {
 
     pub(crate) fn decode(answer: &Bytes) -> Result<Answer, DecodeError> {
         let reader = &mut Decoder::new(answer);
-        let (timestamp, index) = (reader.u64("answer")?, reader.u64("answer")?);
+        let timestamp = reader.u64("answer")?;
+        let index = reader.u64("answer")?;
         Ok(Answer { timestamp, index, content: answer.slice_ref(reader.rest()) })
     }
 }

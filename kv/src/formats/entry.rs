@@ -430,7 +430,8 @@ fn put_write(out: &mut Encoder, (key, value): &Write<'_>) {
 /// Takes a record that a split may copy, or its removal.
 fn take_record<'a>(reader: &mut Decoder<'a>) -> Result<Write<'a>, DecodeError> {
     const WHAT: &str = "record";
-    let (key, value) = (reader.bytes(WHAT)?, reader.option(WHAT, |reader| reader.bytes(WHAT))?);
+    let key = reader.bytes(WHAT)?;
+    let value = reader.option(WHAT, |reader| reader.bytes(WHAT))?;
     let is_valid = match key {
         [CURRENT, key @ ..] => {
             value

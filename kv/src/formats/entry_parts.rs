@@ -13,7 +13,8 @@ pub(crate) struct Span<K> {
 impl<K: AsRef<[u8]>> Span<K> {
     /// Returns whether all keys of the span are less than `key`.
     pub(crate) fn is_before(&self, key: &[u8]) -> bool {
-        let (from, to) = (self.from.as_ref(), self.to.as_ref());
+        let from = self.from.as_ref();
+        let to = self.to.as_ref();
         if to.is_empty() { from < key } else { to <= key }
     }
 }

@@ -110,9 +110,8 @@ impl Page {
         if content.is_empty() {
             return Err(KvError::SnapshotTooOld);
         }
-        let (reader, bytes) = (&mut Decoder::new(content), |reader: &mut Decoder<'_>| {
-            reader.bytes(WHAT).map(|part| content.slice_ref(part))
-        });
+        let reader = &mut Decoder::new(content);
+        let bytes = |reader: &mut Decoder<'_>| reader.bytes(WHAT).map(|part| content.slice_ref(part));
         Ok(Page {
             resume: reader.option(WHAT, bytes)?,
             keys: reader.list(WHAT, |reader| Ok((bytes(reader)?, bytes(reader)?)))?,

@@ -161,7 +161,8 @@ impl QueueBounds {
     pub(crate) fn decode(record: &[u8]) -> Result<QueueBounds, DecodeError> {
         const WHAT: &str = "bounds of a queue";
         let mut reader = Decoder::new(record);
-        let (first, last) = (QueuePosition(reader.u128(WHAT)?), QueuePosition(reader.u128(WHAT)?));
+        let first = QueuePosition(reader.u128(WHAT)?);
+        let last = QueuePosition(reader.u128(WHAT)?);
         Ok(QueueBounds { first, last, bytes: reader.u64(WHAT)? as usize })
     }
 }
@@ -220,7 +221,10 @@ impl Progress {
     pub(crate) fn decode(record: &[u8]) -> Result<Progress, DecodeError> {
         let mut reader = Decoder::new(record);
         let mut next = || reader.u64("progress");
-        let (newest, window_start, horizon, index) = (next()?, next()?, next()?, next()?);
+        let newest = next()?;
+        let window_start = next()?;
+        let horizon = next()?;
+        let index = next()?;
         Ok(Progress {
             newest,
             window_start,
@@ -260,7 +264,8 @@ impl Version {
 
     pub(crate) fn decode(mut record: Bytes) -> Result<Version, DecodeError> {
         let mut reader = Decoder::new(&record);
-        let (timestamp, has_value) = (reader.u64("version")?, reader.u8("version")? != 0);
+        let timestamp = reader.u64("version")?;
+        let has_value = reader.u8("version")? != 0;
         bytes::Buf::advance(&mut record, Version::HEADER_BYTES);
         Ok(Version { timestamp, value: has_value.then_some(record) })
     }
@@ -351,7 +356,8 @@ impl<'a> KeyChange<'a> {
     }
 
     fn decode(reader: &mut Decoder<'a>) -> Result<KeyChange<'a>, DecodeError> {
-        let (flags, key) = (reader.u8("change")?, reader.bytes("changed key")?);
+        let flags = reader.u8("change")?;
+        let key = reader.bytes("changed key")?;
         Ok(KeyChange { key, is_deletion: flags & 1 != 0, has_replaced: flags & 2 != 0 })
     }
 }
@@ -376,12 +382,14 @@ impl HistoryRecord {
         event: AttemptEvent,
         changes: &[KeyChange<'_>],
     ) -> Vec<HistoryRecord> {
-        let (mut parts, mut rest) = (Vec::with_capacity(1), changes.iter());
+        let mut parts = Vec::with_capacity(1);
+        let mut rest = changes.iter();
         while parts.is_empty() || rest.len() > 0 {
             let mut out = Encoder::with_capacity(128);
             attempt.encode(&mut out);
             out.u8(event as u8);
-            let (changes_offset, mut change_count) = (out.len(), 0);
+            let changes_offset = out.len();
+            let mut change_count = 0;
             while change_count < PART_CHANGES
                 && out.len() < PART_BYTES
                 && let Some(change) = rest.next()
@@ -400,11 +408,13 @@ impl HistoryRecord {
         let timestamp = key.get(1..).and_then(<[u8]>::first_chunk).ok_or(DecodeError("history key"))?;
         let timestamp = u64::from_be_bytes(*timestamp);
         let mut reader = Decoder::new(&encoded);
-        let (attempt, code) = (AttemptId::decode(&mut reader)?, reader.u8("outcome")?);
+        let attempt = AttemptId::decode(&mut reader)?;
+        let code = reader.u8("outcome")?;
         use AttemptEvent::{Aborted, Committed, Pending, Refused, Released};
         let events = [Aborted, Committed, Released, Pending, Refused];
         let event = *events.get(usize::from(code)).ok_or(DecodeError("outcome"))?;
-        let (changes_offset, mut change_count) = (encoded.len() - reader.rest().len(), 0);
+        let changes_offset = encoded.len() - reader.rest().len();
+        let mut change_count = 0;
         while !reader.is_empty() {
             KeyChange::decode(&mut reader)?;
             change_count += 1;

@@ -74,7 +74,8 @@ pub(crate) fn filled_writes(
     timestamp: u64,
 ) -> Vec<(Bytes, Option<Bytes>)> {
     let fill = |(own, value): &Write<'_>| {
-        let (mut key, mut value) = (own.to_vec(), value.map(<[u8]>::to_vec));
+        let mut key = own.to_vec();
+        let mut value = value.map(<[u8]>::to_vec);
         for field in fields_of(fields, own) {
             if let Some(bytes) = if field.is_in_key { Some(&mut key) } else { value.as_mut() } {
                 bytes[field.offset..][..FIELD_BYTES].copy_from_slice(&field.bytes(timestamp));

@@ -71,7 +71,8 @@ async fn work_on_each<T, F: Future<Output = ()>>(
     list: impl Fn() -> Vec<(AttemptId, T)>,
     work: impl Fn(AttemptId, T) -> F,
 ) {
-    let (mut tasks, mut running) = (FuturesUnordered::new(), BTreeSet::new());
+    let mut tasks = FuturesUnordered::new();
+    let mut running = BTreeSet::new();
     loop {
         let advanced = pin!(replica.advanced.notified());
         for (attempt, item) in if replica.is_leader() { list() } else { Vec::new() } {
@@ -87,7 +88,9 @@ async fn work_on_each<T, F: Future<Output = ()>>(
 
 /// Ends a part that stays prepared, as its deciding range says.
 async fn end_orphan(link: &Arc<GroupLink>, replica: &Replica, part: Arc<Prepared>) {
-    let (attempt, decider, checked_at) = (part.attempt, part.decider, part.checked_at);
+    let attempt = part.attempt;
+    let decider = part.decider;
+    let checked_at = part.checked_at;
     let renewals = |part: &Prepared| part.intents.as_ref().map(|intents| intents.renewals);
     let earlier = renewals(&part);
     drop(part);

@@ -31,7 +31,8 @@ impl<'a> TimestampService<'a> {
     /// Returns the leader's epoch. In a new one, all timestamps up to the bound count as issued.
     async fn epoch(&self) -> Result<u64, Error> {
         let epoch = self.leader.epoch().await?;
-        let (mut last, node) = (self.last.lock(), &self.leader.link.node);
+        let mut last = self.last.lock();
+        let node = &self.leader.link.node;
         if last.0 < epoch {
             let bound = self.bound(epoch)?;
             *last = (epoch, last.1.max(bound));
@@ -48,7 +49,8 @@ impl<'a> TimestampService<'a> {
 
     /// Returns a timestamp that covers all acknowledged commits, with the index of the first range for it.
     pub(crate) async fn snapshot(&self) -> Result<Answer, Error> {
-        let (epoch, node) = (self.epoch().await?, &self.leader.link.node);
+        let epoch = self.epoch().await?;
+        let node = &self.leader.link.node;
         let latest = node.latest();
         self.leader.read_index(epoch).await?;
         let timestamp = latest.max(node.replica.newest());
@@ -63,7 +65,8 @@ impl<'a> TimestampService<'a> {
 
     /// Returns `count` timestamps for another range.
     pub(crate) async fn issue(&self, count: u32) -> Result<Issued, Error> {
-        let (epoch, node) = (self.epoch().await?, &self.leader.link.node);
+        let epoch = self.epoch().await?;
+        let node = &self.leader.link.node;
         self.leader.confirm(epoch).await?;
         let _turn = self.bound_turn.lock().await;
         loop {
@@ -83,7 +86,8 @@ impl<'a> TimestampService<'a> {
 
     /// Returns `count` new timestamps. If they would exceed `bound`, returns the last one as the error.
     fn take(&self, count: u32, bound: u64, changes_metadata: bool) -> Result<Issued, u64> {
-        let (mut last, node) = (self.last.lock(), &self.leader.link.node);
+        let mut last = self.last.lock();
+        let node = &self.leader.link.node;
         let first = node.clock.wall_micros().max(last.1 + 1).max(node.replica.newest() + 1);
         let end = first + u64::from(count.max(1)) - 1;
         if end > bound {

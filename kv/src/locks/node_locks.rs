@@ -111,7 +111,8 @@ impl NodeLocks {
     /// answer.
     pub(crate) fn on_notification(&self, sender: NodeId, note: &[u8], newest: u64) -> Bytes {
         let Ok(note) = LockNote::decode(note) else { return Bytes::new() };
-        let (now, table) = (self.clock.time_since_boot(), &mut self.state().table);
+        let now = self.clock.time_since_boot();
+        let table = &mut self.state().table;
         match note {
             LockNote::Acquire(request) => {
                 return table.acquire(&request, now, Requester::Node(sender)).encode(newest);
@@ -129,7 +130,8 @@ impl NodeLocks {
     /// Begins to renew the locks of a transaction of this node. Executes its request if this node is the
     /// leader.
     pub(crate) fn acquire_here(&self, request: &LockRequest<'_>, wakeup: &Arc<Notify>) -> Option<LockAnswer> {
-        let (now, mut state) = (self.clock.time_since_boot(), self.state());
+        let now = self.clock.time_since_boot();
+        let mut state = self.state();
         state.running.insert(request.transaction);
         state.role.is_leader().then(|| state.table.acquire(request, now, Requester::Local(wakeup)))
     }
@@ -163,9 +165,10 @@ impl NodeLocks {
 
     /// Renews the locks of this node's transactions. On a follower, returns the notification for the leader.
     pub(crate) fn renew(&self) -> Option<Bytes> {
-        let (now, mut state) = (self.clock.time_since_boot(), self.state());
-        let (running, ended) =
-            (Vec::from_iter(state.running.iter().copied()), mem::take(&mut state.unreleased));
+        let now = self.clock.time_since_boot();
+        let mut state = self.state();
+        let running = Vec::from_iter(state.running.iter().copied());
+        let ended = mem::take(&mut state.unreleased);
         if state.role.is_leader() {
             state.table.renew(&running, now);
             return None;

@@ -76,7 +76,8 @@ impl<'a> LockNote<'a> {
                 number: reader.varint(WHAT)?,
                 waits: reader.u8(WHAT)? != 0,
                 locks: reader.list(WHAT, |reader| {
-                    let (key, code) = (reader.bytes(WHAT)?, reader.u8(WHAT)?);
+                    let key = reader.bytes(WHAT)?;
+                    let code = reader.u8(WHAT)?;
                     Ok((key, *LockMode::ALL.get(usize::from(code)).ok_or(DecodeError(WHAT))?))
                 })?,
             }),

@@ -42,7 +42,8 @@ impl LockReport {
     }
 
     pub(crate) fn list(&self, prefixes: &[u8]) -> Vec<ReportedLock> {
-        let (sources, mut locks) = (self.0.lock().clone(), Vec::new());
+        let sources = self.0.lock().clone();
+        let mut locks = Vec::new();
         sources.iter().for_each(|(transaction, source)| source.report(*transaction, prefixes, &mut locks));
         // The leader names only the transaction ahead. If that has no conflicting lock of a table, the request waits for its last lock.
         let all: BTreeSet<_> = locks.iter().map(|lock| (lock.transaction, &lock.key, lock.mode)).collect();

@@ -116,7 +116,8 @@ impl LockTable {
         now: Duration,
         requester: Requester<'_>,
     ) -> LockAnswer {
-        let (id, number) = (request.transaction, request.number);
+        let id = request.transaction;
+        let number = request.number;
         let (node, wakeup) = match requester {
             Requester::Local(wakeup) => (None, Some(wakeup)),
             Requester::Node(node) => (Some(node), None),
@@ -232,7 +233,8 @@ impl LockTable {
 
     /// Queues `id` unless it is queued already. Returns `None` if it has got the lock by overtaking others.
     fn wait(&mut self, id: TransactionId, mut wait: Wait) -> Option<LockAnswer> {
-        let (key, mode) = (wait.key, wait.mode);
+        let key = wait.key;
+        let mode = wait.mode;
         let earlier = self.wait_of(id).filter(|earlier| (earlier.key, earlier.mode) == (key, mode));
         let is_new = earlier.is_none();
         wait.overtakes = earlier.is_some_and(|earlier| earlier.overtakes);
@@ -276,7 +278,8 @@ impl LockTable {
     /// Searches for sessions that wait for each other, beginning with that of `id`. `follows_queues` adds the waits that
     /// only the order of a queue causes. If there is a cycle, returns the transaction of its first such wait.
     fn find_cycle(&self, id: TransactionId, follows_queues: bool) -> Option<Option<TransactionId>> {
-        let (mut visited, mut open) = (BTreeSet::new(), vec![(session_of(id), None)]);
+        let mut visited = BTreeSet::new();
+        let mut open = vec![(session_of(id), None)];
         while let Some((session, queued)) = open.pop() {
             for (&waiter, owner) in self.owners_in(session) {
                 let Some(Wait { key, mode, .. }) = owner.wait else { continue };

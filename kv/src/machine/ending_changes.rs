@@ -34,7 +34,8 @@ pub(crate) fn plan_end(
     prepared: &Prepared,
     committed_at: Option<u64>,
 ) -> Result<(Verdict, Update), KvError> {
-    let (mut update, mut intents) = (Update::default(), prepared.intents.clone());
+    let mut update = Update::default();
+    let mut intents = prepared.intents.clone();
     let step = intents.as_mut().map(|it| it.take_step(replica, &mut update)).transpose()?.unwrap_or_default();
     if let Some(timestamp) = committed_at {
         let finished_parts = intents.as_ref().map_or(0, |intents| intents.history_parts);

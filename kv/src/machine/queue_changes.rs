@@ -28,7 +28,8 @@ pub(crate) fn scan_queue(
     positions: RangeInclusive<QueuePosition>,
     tier: ReadTier,
 ) -> Result<impl Iterator<Item = Result<(QueuePosition, Bytes), KvError>> + use<>, KvError> {
-    let (from, to) = (queued_key(queue, *positions.start()), queued_key(queue, positions.end().next()));
+    let from = queued_key(queue, *positions.start());
+    let to = queued_key(queue, positions.end().next());
     Ok(replica.scan(&from, &to, tier)?.map(|record| {
         let (key, value) = record?;
         Ok((QueuePosition::of_key(&key)?, value))
@@ -57,7 +58,8 @@ pub(crate) fn plan_enqueue(
 
 /// Returns the effect of a `Dequeue` entry. Changes nothing.
 pub(crate) fn plan_dequeue(replica: &Replica, queues: &[(&[u8], QueuePosition)]) -> Result<Update, KvError> {
-    let (mut update, mut bytes) = (Update::default(), 0);
+    let mut update = Update::default();
+    let mut bytes = 0;
     for &(queue, until) in queues {
         let Some(mut bounds) = replica.queue(queue).filter(|_| bytes < MAX_DEQUEUED_BYTES) else { continue };
         let until = until.min(bounds.last);

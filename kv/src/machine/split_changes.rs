@@ -65,7 +65,8 @@ pub(crate) fn plan_import(
     replica: &Replica,
     import: &Import<'_>,
 ) -> Result<(Verdict, Option<Update>), KvError> {
-    let (mut state, mut update) = (ImportState::of(replica, import.importer)?, Update::default());
+    let mut state = ImportState::of(replica, import.importer)?;
+    let mut update = Update::default();
     if replica.bounds().is_some() {
         return Ok((Verdict::Fenced, None));
     } else if import.part != state.parts {
@@ -155,7 +156,8 @@ pub(crate) fn accepts_split(
 
 /// Adds the effect that a split at `timestamp` has on `replica` to `update`.
 pub(crate) fn plan_split(replica: &Replica, split: &Split<'_>, timestamp: u64, update: &mut Update) {
-    let (start, end) = (Bytes::copy_from_slice(split.key), Bytes::copy_from_slice(split.end));
+    let start = Bytes::copy_from_slice(split.key);
+    let end = Bytes::copy_from_slice(split.end);
     let moved = Range { id: split.child, start, end, since: timestamp };
     match replica.bounds() {
         None => {

@@ -50,7 +50,8 @@ fn read_page(snapshot: Snapshot<'_>, replica: &Arc<Replica>, query: Query<'_>) -
 }
 
 fn changes_page(snapshot: Snapshot<'_>, replica: &Replica, after: u64) -> Result<Page, KvError> {
-    let (mut page, mut bytes) = (Page::default(), 0);
+    let mut page = Page::default();
+    let mut bytes = 0;
     let overflows = |change: KeyChange<'_>| {
         let value = Bytes::from_static(if change.is_deletion { &[] } else { &[1] });
         page.keys.push((Bytes::copy_from_slice(change.key), value));

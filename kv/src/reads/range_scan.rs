@@ -24,7 +24,8 @@ impl<'a> Snapshot<'a> {
         to: &[u8],
     ) -> Result<KeyScan<'a>, KvError> {
         let Some(map) = self.map()? else { return self.scan_in(self.first(), direction, from, to) };
-        let (from, to) = (Bytes::copy_from_slice(shortened(from)), Bytes::copy_from_slice(shortened(to)));
+        let from = Bytes::copy_from_slice(shortened(from));
+        let to = Bytes::copy_from_slice(shortened(to));
         let ranges = direction.arrange(map.between(&from, &to, self.timestamp).into_iter());
         // A range keeps the keys that it has given away, for older snapshots.
         Ok(Box::new(ranges.flat_map(move |range| {

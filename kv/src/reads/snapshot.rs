@@ -117,7 +117,8 @@ impl<'a> Snapshot<'a> {
         from: &[u8],
         to: &[u8],
     ) -> Result<KeyScan<'a>, KvError> {
-        let (mut committed, mut large) = (Vec::new(), Vec::new());
+        let mut committed = Vec::new();
+        let mut large = Vec::new();
         for prepared in self.prepared(replica)? {
             let writes = prepared.writes_in(from, to);
             let intents = prepared.intents.as_ref().filter(|intents| intents.overlaps(from, to));
@@ -244,7 +245,8 @@ where
     T: Send + 'static,
     F: Fn(Snapshot<'_>) -> Result<T, KvError> + Send + 'static,
 {
-    let (mut fetcher, mut tier) = (Fetcher::new(link.clone()), ReadTier::Memory);
+    let mut fetcher = Fetcher::new(link.clone());
+    let mut tier = ReadTier::Memory;
     loop {
         let outcome = if tier == ReadTier::Memory {
             job(fetcher.snapshot(timestamp, tier))

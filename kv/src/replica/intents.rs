@@ -56,7 +56,8 @@ impl Intents {
         if tier == ReadTier::Memory {
             return Err(KvError::WouldBlock);
         }
-        let (from, to) = (self.record_key(from.max(&self.from)), self.record_key(to.min(&self.to)));
+        let from = self.record_key(from.max(&self.from));
+        let to = self.record_key(to.min(&self.to));
         let prefix_bytes = self.record_key(&[]).len();
         Ok(replica.scan_in(direction, &from, &to, tier)?.map(move |record| {
             let (key, version) = record?;
@@ -118,7 +119,9 @@ impl Intents {
         replica: &Replica,
         update: &mut Update,
     ) -> Result<Vec<Intent>, KvError> {
-        let (mut taken, mut bytes, mut rest) = (Vec::new(), 0, self.to.clone());
+        let mut taken = Vec::new();
+        let mut bytes = 0;
+        let mut rest = self.to.clone();
         for intent in self.all(replica, ReadTier::Disk)? {
             let (key, value) = intent?;
             if taken.len() == self.step_keys as usize || bytes >= STEP_BYTES {

@@ -31,7 +31,8 @@ impl Resident {
     pub(crate) fn load(store: &dyn StateStore) -> Result<Resident, Error> {
         let records = |kind: u8| store.scan(&[kind], Some(&[kind + 1]), ReadTier::Disk);
         let attempt_of = |key: &[u8]| AttemptId::decode(&mut Decoder::new(&key[1..]));
-        let (mut resident, mut pieces) = (Resident::default(), BTreeMap::<_, Vec<u8>>::new());
+        let mut resident = Resident::default();
+        let mut pieces = BTreeMap::<_, Vec<u8>>::new();
         for record in records(QUEUES)? {
             let (key, value) = record?;
             resident.queues.insert(Bytes::copy_from_slice(&key[1..]), QueueBounds::decode(&value)?);

@@ -41,7 +41,8 @@ impl Versions {
         from: &[u8],
         to: &[u8],
     ) -> Result<VersionScan, KvError> {
-        let (from, to) = (current_key(shortened(from)), current_key(shortened(to)));
+        let from = current_key(shortened(from));
+        let to = current_key(shortened(to));
         let current = self.replica.scan_in(direction, &from, &to, self.tier)?;
         self.replica.confirm(self.timestamp)?;
         Ok(VersionScan { versions: self, current, skipped: 0 })

@@ -27,7 +27,8 @@ pub(crate) struct ConflictWindow {
 impl ConflictWindow {
     pub(crate) fn new(range: RangeId, start: u64, max_changes: usize) -> ConflictWindow {
         let divisor = if range == RangeId::FIRST { 1 } else { OTHER_RANGES_DIVISOR };
-        let (max_changes, max_bytes) = (max_changes / divisor, MAX_WINDOW_BYTES / divisor);
+        let max_changes = max_changes / divisor;
+        let max_bytes = MAX_WINDOW_BYTES / divisor;
         ConflictWindow { start, records: VecDeque::new(), changes: 0, max_changes, bytes: 0, max_bytes }
     }
 

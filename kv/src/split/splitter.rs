@@ -91,10 +91,12 @@ impl<'a> Splitter<'a> {
     async fn split_by_size(&self, settings: &SplitSettings) -> Result<bool, KvError> {
         let Some(mut rest) = self.replica.bounds() else { return Ok(false) };
         rest.start = rest.start.max(settings.lowest_split.clone().into());
-        let (mut bytes, mut found) = (0, None);
+        let mut bytes = 0;
+        let mut found = None;
         while bytes <= settings.range_bytes {
             let wanted = if found.is_none() { settings.range_bytes / 2 + 1 - bytes } else { u64::MAX };
-            let (replica, part) = (self.replica.clone(), rest.clone());
+            let replica = self.replica.clone();
+            let part = rest.clone();
             let measure = move |_: &dyn Fn() -> bool| measure_end(&replica, &part, wanted.min(SEARCH_BYTES));
             let measured = read_blocking(&self.replica.store(), measure).await??;
             let Some((lowest, more)) = measured.filter(|(lowest, _)| !lowest.is_empty()) else {
@@ -111,7 +113,8 @@ impl<'a> Splitter<'a> {
     /// Gives the range the bounds that the first range has for it. They differ only if one of both has lost a split with most
     /// of its replicas.
     async fn adopt_bounds(&self) -> Result<(), KvError> {
-        let (node, replica) = (&self.link.node, self.replica);
+        let node = &self.link.node;
+        let replica = self.replica;
         let differing = |timestamp| {
             let map = node.replica.map();
             let mapped = map.of_key(map.start_of(replica.id)?, timestamp);
@@ -144,8 +147,11 @@ fn measure_end(replica: &Replica, range: &Range, max_bytes: u64) -> Result<Optio
         .scan(&[PREFIXES], &[PREFIXES + 1], ReadTier::Disk)?
         .map(|found| found.map(|(key, _)| key.slice(1..)));
     let unused: Vec<Bytes> = unused.collect::<Result<_, _>>()?;
-    let (from, to) = (current_key(&range.start), current_key(range.limit()));
-    let (mut lowest, mut bytes, mut read_bytes) = (None, 0, 0);
+    let from = current_key(&range.start);
+    let to = current_key(range.limit());
+    let mut lowest = None;
+    let mut bytes = 0;
+    let mut read_bytes = 0;
     for found in replica.scan_in(ScanDirection::Backward, &from, &to, ReadTier::Disk)? {
         let (record_key, version) = found?;
         let key = &record_key[1..];

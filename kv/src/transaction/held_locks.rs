@@ -64,7 +64,8 @@ impl State {
             if refused.binary_search(&position).is_ok() {
                 refused_keys.push(key.to_vec());
             } else if mode != LockMode::Presence && !self.holds(key, mode) {
-                let (key, previous) = (Arc::<[u8]>::from(key), self.held.get(key).copied());
+                let previous = self.held.get(key).copied();
+                let key = Arc::<[u8]>::from(key);
                 self.bytes += LOCK_BYTES + key.len();
                 self.held.insert(key.clone(), previous.unwrap_or_default().with(mode));
                 self.journal.push((request.number, key, previous));
@@ -144,7 +145,8 @@ impl HeldLocks {
         timeout: Option<Duration>,
     ) -> Result<Vec<Vec<u8>>, KvError> {
         locks.retain(|(key, mode)| !self.holds(key, *mode));
-        let (mut rest, mut refused_keys) = (&locks[..], Vec::new());
+        let mut rest = &locks[..];
+        let mut refused_keys = Vec::new();
         while !rest.is_empty() {
             let mut bytes = 0;
             let fits = |(key, _): &&(&[u8], _)| {

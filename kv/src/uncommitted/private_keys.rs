@@ -111,8 +111,8 @@ impl PrivateChanges {
 
     pub(crate) fn set(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
         // Boxed slices have no spare capacity.
-        let (key, value) =
-            (Bytes::from(key.into_boxed_slice()), value.map(|value| Bytes::from(value.into_boxed_slice())));
+        let key = Bytes::from(key.into_boxed_slice());
+        let value = value.map(|value| Bytes::from(value.into_boxed_slice()));
         self.bytes += entry_bytes(&key, value.as_ref());
         let earlier = Arc::make_mut(&mut self.values).insert(key.clone(), value);
         self.journal.push(Step::Set(key, earlier));

@@ -102,7 +102,8 @@ impl Bucket {
     /// # Errors
     /// See [`Bucket`]. The object may have been stored in spite of an error.
     pub async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
-        let (key, store) = (self.key(name)?, self.uploads.clone());
+        let key = self.key(name)?;
+        let store = self.uploads.clone();
         self.check_credentials(name).await?;
         let mut put = Box::pin(async move { store.put(&key, bytes.into()).await });
         // The first poll hashes the whole object. On a worker, it would delay other tasks by tens of milliseconds.
@@ -141,7 +142,9 @@ impl Bucket {
             _ => format!("{}/", self.key(folder)?),
         };
         self.check_credentials(folder).await?;
-        let (mut names, mut bytes, mut page_token) = (Vec::new(), 0, None);
+        let mut names = Vec::new();
+        let mut bytes = 0;
+        let mut page_token = None;
         for _ in 0..PAGES_MAX {
             let options =
                 PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };

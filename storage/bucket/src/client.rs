@@ -124,7 +124,8 @@ impl Client {
     }
 
     fn take_idle(&self, url: &Url) -> Option<Connection> {
-        let (mut idle, now) = (self.idle(), self.clock.time_since_boot());
+        let mut idle = self.idle();
+        let now = self.clock.time_since_boot();
         idle.retain(|idle| idle.expiry > now);
         let newest = idle.iter().rposition(|idle| idle.origin == origin(url))?;
         Some(idle.remove(newest).connection)

@@ -97,7 +97,8 @@ async fn keys_in_file(environment: &Environment) -> Result<Option<AwsCredential>
         Err(error) => return Err(denied(format!("cannot read {}: {error}", path.display()))),
     };
     let named_profile = environment.get("AWS_PROFILE");
-    let (text, profile) = (String::from_utf8_lossy(&bytes), named_profile.unwrap_or("default"));
+    let text = String::from_utf8_lossy(&bytes);
+    let profile = named_profile.unwrap_or("default");
     let place = format!("the profile `{profile}` in {}", path.display());
     match keys_among(&place, |name| value_in_profile(&text, profile, name))? {
         None if named_profile.is_some() => Err(denied(format!("{place} is missing or has no keys"))),
@@ -107,7 +108,8 @@ async fn keys_in_file(environment: &Environment) -> Result<Option<AwsCredential>
 
 /// Returns the value of `name` in the section `[profile]` of an INI file.
 fn value_in_profile<'a>(text: &'a str, profile: &str, name: &str) -> Option<&'a str> {
-    let (mut is_in_profile, mut found) = (false, None);
+    let mut is_in_profile = false;
+    let mut found = None;
     for line in text.lines().map(str::trim) {
         if let Some((section, _)) = line.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
             is_in_profile = section.trim() == profile;

@@ -58,7 +58,8 @@ impl Location {
                 ));
             }
         };
-        let (mut endpoint, mut region) = (None, None);
+        let mut endpoint = None;
+        let mut region = None;
         for (key, value) in form_urlencoded::parse(query.as_bytes()) {
             match &*key {
                 "endpoint" if endpoint.is_none() => endpoint = Some(value),

@@ -98,7 +98,8 @@ impl BlockWriter {
     /// Copies as much of `data` as fits, and returns the rest.
     pub fn push<'a>(&mut self, mut data: &'a [u8]) -> &'a [u8] {
         while !data.is_empty() && self.data_bytes < TRANSFER_BLOCKS as usize * BLOCK_DATA_BYTES {
-            let (block, within) = (self.data_bytes / BLOCK_DATA_BYTES, self.data_bytes % BLOCK_DATA_BYTES);
+            let block = self.data_bytes / BLOCK_DATA_BYTES;
+            let within = self.data_bytes % BLOCK_DATA_BYTES;
             let (copied, rest) = data.split_at(data.len().min(BLOCK_DATA_BYTES - within));
             self.buffer[block * BLOCK_BYTES + within..][..copied.len()].copy_from_slice(copied);
             self.data_bytes += copied.len();

@@ -72,8 +72,8 @@ impl ChunkFolder {
     /// Refers to the folder on `disk`, which is created with the first chunk. `process` must be new for each start.
     /// Transfers keep at most `max_open_files` files open.
     pub fn new(disk: Disk, process: u64, max_open_files: usize) -> ChunkFolder {
-        let (buffers, (next_number, exists, generation, changes, pins)) =
-            (BufferPool::new(TRANSFER_BYTES), Default::default());
+        let buffers = BufferPool::new(TRANSFER_BYTES);
+        let (next_number, exists, generation, changes, pins) = Default::default();
         let descriptors = Descriptors::new(max_open_files);
         ChunkFolder(Arc::new(Shared {
             disk,
@@ -187,7 +187,8 @@ impl ChunkFolder {
 
     /// Pins all chunks. Waits for the removals and replacements in progress.
     pub fn pin(&self) -> ChunkPin {
-        let (_changes, number) = (self.0.changes.write(), self.0.next_number.fetch_add(1, Relaxed));
+        let _changes = self.0.changes.write();
+        let number = self.0.next_number.fetch_add(1, Relaxed);
         self.0.pins.lock().insert(number, Vec::new());
         ChunkPin { folder: self.clone(), number }
     }

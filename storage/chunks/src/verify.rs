@@ -25,7 +25,8 @@ pub struct ChunkFault {
 /// If the folder cannot be listed.
 pub fn verify(disk: &Disk, report: &mut dyn FnMut(ChunkFault)) -> Result<(u64, u64), Error> {
     let folder = ChunkFolder::new(disk.clone(), 0, 0);
-    let (chunks, mut bytes) = (folder.list()?, 0);
+    let chunks = folder.list()?;
+    let mut bytes = 0;
     for &chunk in &chunks {
         let mut next = Some(0);
         while let Some(first) = next.take() {

@@ -161,7 +161,8 @@ impl ReplicaRead<'_> {
 
     /// Removes the changes after `end`, the last position that a page covers.
     fn clip(&self, mutations: &mut Vec<Mutation>, end: &PagePosition) {
-        let (reversed, last) = (self.spec.is_reversed(), end.clustering.as_deref());
+        let reversed = self.spec.is_reversed();
+        let last = end.clustering.as_deref();
         let rows = covered(&[Slice::all()], reversed, None, last);
         let contains_row = |clustering: &[u8]| rows.iter().any(|slice| slice.contains(clustering));
         mutations.retain_mut(|mutation| match self.compare_partitions(&mutation.key, &end.key) {

@@ -43,7 +43,8 @@ impl ControlState {
 
     /// Records that `segment` was removed. `before` is the checksum of the last batch before this segment.
     pub(crate) fn drop_segment(&mut self, segment: u64, before: u64) {
-        let (mut from, mut range) = (segment, DroppedSegments { to: segment, before });
+        let mut from = segment;
+        let mut range = DroppedSegments { to: segment, before };
         if let Some(next) = self.dropped.remove(&(segment + 1)) {
             range.to = next.to;
         }

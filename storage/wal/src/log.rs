@@ -466,9 +466,11 @@ impl Log {
         self.sync()?;
         self.ensure_reserve();
         let file = self.reserve.take().ok_or(LogError::DiskFull)?;
-        let (id, previous) = (self.active.id + 1, self.chain);
+        let id = self.active.id + 1;
+        let previous = self.chain;
         let bytes = self.settings.segment_bytes;
-        let (log_id, first) = (self.log_id, self.next);
+        let log_id = self.log_id;
+        let first = self.next;
         let header = SegmentHeader { log_id, segment: id, first, previous, segment_bytes: bytes };
         let checksum = match begin_segment(&file, header, &control) {
             Ok(checksum) => checksum,

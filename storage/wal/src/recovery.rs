@@ -60,7 +60,8 @@ impl Log {
         let file = segment_scan.repair_tail(&disk)?;
         remove_reserve(&disk)?;
         let (id, last) = segment_scan.last();
-        let (bytes, end) = (last.header.segment_bytes, last.end);
+        let bytes = last.header.segment_bytes;
+        let end = last.end;
         let active = ActiveSegment::new(id, file, bytes, end);
         let dropped: BTreeSet<u64> =
             ids.iter().copied().filter(|&id| segment_scan.control.dropped(id).is_some()).collect();
@@ -139,9 +140,11 @@ fn create_log(
     limits: SizeLimits,
     entropy: &Entropy,
 ) -> Result<Log, LogError> {
-    let (id, segment_bytes) = (1, settings.segment_bytes);
+    let id = 1;
+    let segment_bytes = settings.segment_bytes;
     let file = disk.create(RESERVE, segment_bytes)?;
-    let (log_id, first) = (entropy.u64(), Lsn(1));
+    let log_id = entropy.u64();
+    let first = Lsn(1);
     let header = SegmentHeader { log_id, segment: id, first, previous: 0, segment_bytes };
     let control = ControlState::default();
     let chain = begin_segment(&file, header, &control)?;
@@ -217,7 +220,8 @@ fn scan_segment(
 ) -> Result<ScannedSegment, LogError> {
     let name = segment_name(header.segment);
     let end = SEGMENT_HEADER as u64;
-    let (chain, next) = (header.previous, header.first);
+    let chain = header.previous;
+    let next = header.first;
     let mut scanned =
         ScannedSegment { header, last_batch: (end, end), chain, next, linked: false, end, tail_error: None };
     let why = loop {

@@ -166,7 +166,9 @@ impl SegmentVerifier<'_> {
 
     /// Reads the batches of one segment. After damaged bytes, continues with the next valid batch.
     fn batches(&mut self, name: &str, header: SegmentHeader, bytes: &[u8]) -> SegmentBounds {
-        let (previous, chain, end) = (header.previous, header.previous, SEGMENT_HEADER as u64);
+        let previous = header.previous;
+        let chain = header.previous;
+        let end = SEGMENT_HEADER as u64;
         let mut segment_bounds = SegmentBounds { previous, chain, end, tail_error: None, linked: false };
         let mut next = header.first;
         // `false` after damaged bytes, with which the next batch cannot be compared.
@@ -287,7 +289,8 @@ impl SegmentVerifier<'_> {
         let Some(first) = lost.next() else { return };
         let last = lost.next_back().unwrap_or(first);
         if self.is_control_uncertain {
-            let (first, last) = (segment_name(first), segment_name(last));
+            let first = segment_name(first);
+            let last = segment_name(last);
             (self.report)(LogFinding::Unchecked(format!(
                 "whether {first} to {last} were lost or removed on purpose, because the list of removed segments may be \
                  damaged"

@@ -133,7 +133,9 @@ impl LogWorker {
     /// Returns the number of appends in the next batch, and their total number of bytes and of records. The batch has
     /// as many appends as fit into the active segment, or into the next segment if not even the first append fits.
     fn next_batch(&self) -> (usize, usize, u32) {
-        let (mut count, mut bytes, mut records) = (0, 0, 0);
+        let mut count = 0;
+        let mut bytes = 0;
+        let mut records = 0;
         let limit = self.log.limits.batch_bytes;
         let fits_active = self.log.fits(self.appends[0].bytes as u64);
         for append in &self.appends {

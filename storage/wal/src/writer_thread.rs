@@ -103,7 +103,8 @@ impl WriterThread {
     }
 
     pub(crate) fn run(mut self) -> Result<(), LogError> {
-        let (mut expected, mut are_large) = (0, false);
+        let mut expected = 0;
+        let mut are_large = false;
         let is_real = self.log_worker.log.disk.is_real();
         let ended = loop {
             if are_large && (2..MANY).contains(&expected) {
@@ -114,7 +115,8 @@ impl WriterThread {
             if self.sleep_until_work() {
                 break self.log_worker.close();
             }
-            let (begun, written_bytes) = (self.clock.time_since_boot(), self.log_worker.log.stats.bytes);
+            let begun = self.clock.time_since_boot();
+            let written_bytes = self.log_worker.log.stats.bytes;
             match self.log_worker.advance() {
                 Ok(StepResult::Done(done)) => {
                     let took = self.clock.time_since_boot().saturating_sub(begun);

@@ -53,7 +53,9 @@ impl Partitions {
         else {
             return completion.complete(Err(not_leader()));
         };
-        let (record, log, local) = (partition.record(&self.topics), partition.log.lock(), self.local());
+        let record = partition.record(&self.topics);
+        let log = partition.log.lock();
+        let local = self.local();
         let followers = || record.replicas.iter().filter(|node| **node != local);
         let reported = |node: &NodeId| leadership.compacted.get(&(*node, record.added_by(*node)?)).copied();
         let mut compacted = log.progress.compacted;
@@ -63,9 +65,11 @@ impl Partitions {
             let all = followers().map(|node| reported(node).unwrap_or(0));
             compacted = if is_settled { all.fold(compacted, i64::min) } else { 0 };
         }
-        let (state, now_ms) = (log.state.compaction, self.context.env.clock.wall_millis());
+        let state = log.state.compaction;
+        let now_ms = self.context.env.clock.wall_millis();
         let target = log.compaction_target(policy, now_ms).unwrap_or(0);
-        let (next, epoch) = (state.next(target, compacted, policy.tombstone_ms, now_ms), leadership.epoch);
+        let next = state.next(target, compacted, policy.tombstone_ms, now_ms);
+        let epoch = leadership.epoch;
         drop(log);
         let behind = followers()
             .filter(|node| reported(node).unwrap_or(0) < state.target && self.live_nodes.contains(node));
@@ -131,7 +135,9 @@ impl Partitions {
     /// Lets another thread take the next step of a pass.
     pub(super) fn step_pass(&mut self, mut pass: Box<CompactionPass>) {
         self.compactions.is_stepping = true;
-        let (context, settings, group) = (self.context.clone(), self.context.settings, pass.group);
+        let context = self.context.clone();
+        let settings = self.context.settings;
+        let group = pass.group;
         let limits =
             PassLimits { memory_bytes: settings.file_bytes, batch_bytes: settings.max_batch_bytes() };
         self.context.read_pool.submit(Box::new(move |ready| {

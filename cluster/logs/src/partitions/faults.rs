@@ -9,7 +9,8 @@ use crate::context::ReplicaFault;
 impl Partitions {
     /// See [`LogsEvent::find_faults`](crate::LogsEvent::find_faults).
     pub(super) fn find_faults(&self) -> Vec<(GroupId, ReplicaFault)> {
-        let (cluster, topics) = (self.context.published.cluster(), self.context.published.topics());
+        let cluster = self.context.published.cluster();
+        let topics = self.context.published.topics();
         let all = topics.iter().flat_map(|topic| &topic.partitions);
         let own = all.filter(|partition| partition.replicas.contains(&cluster.local));
         own.filter_map(|partition| Some((partition.group, self.fault_of(partition, &cluster)?))).collect()

@@ -206,7 +206,8 @@ impl Partitions {
                     .map(|(group, _)| *group),
             );
         }
-        let (mut content, mut covered) = (Vec::new(), files.last_lsn);
+        let mut content = Vec::new();
+        let mut covered = files.last_lsn;
         for (group, partition) in
             groups.into_iter().filter_map(|group| Some((group, self.replicas.get(&group)?)))
         {
@@ -237,7 +238,8 @@ impl Partitions {
         }
         files.last_number += 1;
         files.step = Step::Writing { covered, replaced };
-        let (context, number) = (self.context.clone(), files.last_number);
+        let context = self.context.clone();
+        let number = files.last_number;
         self.context.read_pool.submit(Box::new(move |ready| {
             let not_begun = |cause: core_types::Error| DiskError::Failed {
                 op: "write",
@@ -254,7 +256,8 @@ impl Partitions {
     pub(super) fn on_file_written(&mut self, content: Vec<StoredPartition>, result: Result<(), DiskError>) {
         let files = &mut self.files;
         let Step::Writing { covered, replaced } = &mut files.step else { return };
-        let (covered, replaced) = (*covered, mem::take(replaced));
+        let covered = *covered;
+        let replaced = mem::take(replaced);
         if let Err(error) = result {
             if !files.has_failed() {
                 tracing::warn!(%error, "cannot write a batch file, will try again");
@@ -307,7 +310,8 @@ impl Partitions {
 
     pub(super) fn on_manifest_durable(&mut self) {
         let Step::Committing { removed, .. } = &mut self.files.step else { return };
-        let (removed, disk) = (mem::take(removed), self.context.env.disk.clone());
+        let removed = mem::take(removed);
+        let disk = self.context.env.disk.clone();
         self.files.step = Step::Idle;
         self.context.publish_files(&self.files.sizes);
         self.wal.trim(PARTITIONS, self.files.covered);
@@ -351,8 +355,10 @@ impl Partition {
             .cloned()
             .collect();
         runs.reverse();
-        let (checkpoint, state) = (self.replica.checkpoint(), log.state.clone());
-        let (stored_end, progress) = (log.stored_end(), log.progress);
+        let checkpoint = self.replica.checkpoint();
+        let state = log.state.clone();
+        let stored_end = log.stored_end();
+        let progress = log.progress;
         let mut stored =
             StoredPartition { id: self.id, covered, checkpoint, state, stored_end, progress, runs };
         self.rewrite.iter().for_each(|rewrite| rewrite.apply_to(&mut stored));

@@ -63,7 +63,8 @@ impl Partitions {
     /// Begins or ends the service of clients, after the replica has gained or lost the leadership.
     pub(super) fn on_leadership_change(&mut self, group: GroupId) {
         let Some(partition) = self.replicas.get_mut(&group) else { return };
-        let (log, replica) = (partition.log.clone(), partition.replica.shared.clone());
+        let log = partition.log.clone();
+        let replica = partition.replica.shared.clone();
         let epoch = partition.leading_epoch();
         partition.leadership =
             epoch.map(|epoch| Leadership { epoch, applied_at_rounds: [0; 2], compacted: BTreeMap::new() });
@@ -95,7 +96,8 @@ impl Partitions {
     }
 
     fn announce_if_changed(&mut self, group: GroupId) {
-        let (node, partition) = (self.local(), &self.replicas[&group]);
+        let node = self.local();
+        let partition = &self.replicas[&group];
         let Some(Leadership { epoch, applied_at_rounds: [applied, _], .. }) = partition.leadership else {
             return;
         };
@@ -193,8 +195,10 @@ impl Partitions {
 
     /// Begins to transfer the leadership of all partitions with other voters. Returns whether there are such transfers.
     fn transfer_leaderships(&mut self) -> Result<bool, Error> {
-        let (cluster, local) = (self.context.published.cluster(), self.local());
-        let (mut is_transferring, mut lacks_successor) = (false, false);
+        let cluster = self.context.published.cluster();
+        let local = self.local();
+        let mut is_transferring = false;
+        let mut lacks_successor = false;
         let serves = |id: &NodeId| cluster.nodes.iter().any(|node| node.id == *id && node.takes_partitions());
         for (nth, group) in self.led_groups(Bound::Unbounded).enumerate().collect::<Vec<_>>() {
             let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();

@@ -130,7 +130,8 @@ impl Partitions {
         index: usize,
         recovered: &mut BTreeMap<ReplicaId, RecoveredPartition>,
     ) -> Result<(), Error> {
-        let (record, local) = (&topic.partitions[index], self.local());
+        let record = &topic.partitions[index];
+        let local = self.local();
         let (group, Some(added_by)) = (record.group, record.added_by(local)) else { return Ok(()) };
         if !self.replicas.contains_key(&group) {
             let id = ReplicaId { group, added_by };
@@ -165,7 +166,8 @@ impl Partitions {
         record: &ReplicaSet,
         recovered: Option<RecoveredPartition>,
     ) -> Result<(), Error> {
-        let (group, is_new) = (id.group, recovered.is_none());
+        let group = id.group;
+        let is_new = recovered.is_none();
         let RecoveredPartition { stored, records } = recovered.unwrap_or_default();
         let (log, checkpoint, state_file) = match stored {
             Some((stored, file)) => (

@@ -49,7 +49,8 @@ enum LeaderStep {
 impl Partitions {
     /// Begins the moves that the cluster needs. Plans on another thread, because all partitions are visited.
     pub(super) fn plan_moves(&mut self) {
-        let (cluster, topics) = (self.context.published.cluster(), self.context.published.topics());
+        let cluster = self.context.published.cluster();
+        let topics = self.context.published.topics();
         if topics.partitions() == 0
             || !self.moves.timer.take_turn(&[cluster.clone(), topics.clone()], self.ticks)
         {
@@ -93,8 +94,10 @@ impl Partitions {
     /// Returns the leader epoch and the next step, if this node leads the partition and need not wait.
     fn next_step(&self, group: GroupId) -> Option<(i32, LeaderStep)> {
         let partition = self.replicas.get(&group).filter(|partition| !partition.replica.is_changing())?;
-        let (epoch, moves) = (partition.leading_epoch()?, &partition.record(&self.topics).moves);
-        let (begun, status) = (partition.log.lock().state.move_number, partition.replica.status());
+        let epoch = partition.leading_epoch()?;
+        let moves = &partition.record(&self.topics).moves;
+        let begun = partition.log.lock().state.move_number;
+        let status = partition.replica.status();
         if begun != moves.number {
             // Under load, some entries are always unapplied. Then the entry may be proposed twice, which does no harm.
             let is_due = status.applied_index == status.last_index || self.ticks.is_multiple_of(REPEAT_TICKS);
@@ -105,7 +108,8 @@ impl Partitions {
         actual.caught_up.insert(actual.leader);
         let is_done = actual.has_moved_to(&moves.target);
         if is_done || is_injected!(self.context.settings.injected_bug, InjectedBug::MoveFinishedEarly) {
-            let ((topic, partition), action) = (partition.topic, MoveAction::Finish(status.applied_index));
+            let (topic, partition) = partition.topic;
+            let action = MoveAction::Finish(status.applied_index);
             return Some((
                 epoch,
                 LeaderStep::Finish(MoveStep { topic: Some(topic), partition, group, number: begun, action }),

@@ -117,7 +117,8 @@ impl Partitions {
     pub fn tick(&mut self, NodeRole { leads_catalog, is_drained }: NodeRole) {
         self.ticks += 1;
         self.follow_live_nodes();
-        let (local, is_round) = (self.local(), self.ticks.is_multiple_of(ROUND_TICKS));
+        let local = self.local();
+        let is_round = self.ticks.is_multiple_of(ROUND_TICKS);
         self.awake_leaders = 0;
         for group in self.driver.begin_tick() {
             let Some(partition) =

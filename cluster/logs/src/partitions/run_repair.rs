@@ -33,7 +33,8 @@ impl Partitions {
         let Some(partition) = self.replicas.get(&group).filter(|_| self.run_repair.is_none()) else { return };
         let sources =
             partition.replica.other_members().filter(|node| self.live_nodes.contains(node)).collect();
-        let (fetched, compacted) = ((Vec::new(), run.first_offset), partition.log.lock().progress.compacted);
+        let fetched = (Vec::new(), run.first_offset);
+        let compacted = partition.log.lock().progress.compacted;
         self.ask_for_run(RunRepair { group, run, fetched, compacted, sources, asked_at: 0 });
     }
 

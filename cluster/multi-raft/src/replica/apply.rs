@@ -47,7 +47,8 @@ impl RaftReplica {
             return;
         }
         let (Some(first), Some(last)) = (committed.first(), committed.last()) else { return };
-        let (first, last, term) = (first.index, last.index, last.term);
+        let first = first.index;
+        let &Entry { index: last, term, .. } = last;
         let mut changes = StateChanges::new();
         for entry in committed {
             if let Err(error) = self.apply_one(&entry, &mut changes) {

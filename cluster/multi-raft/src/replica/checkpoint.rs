@@ -33,7 +33,8 @@ pub struct Checkpoint {
 impl Checkpoint {
     /// Returns the checkpoint of a new group.
     pub fn initial(members: &Members) -> Checkpoint {
-        let (members, hard_state) = (members.to_conf(), bootstrap_hard_state());
+        let members = members.to_conf();
+        let hard_state = bootstrap_hard_state();
         Checkpoint { index: BOOTSTRAP_INDEX, term: BOOTSTRAP_TERM, members, hard_state, entries: Vec::new() }
     }
 
@@ -47,7 +48,8 @@ impl Checkpoint {
         for entry in self.entries.iter_mut().filter(|entry| entry.entry_type != EntryType::EntryNormal) {
             *entry = Entry { index: entry.index, term: entry.term, ..Entry::default() };
         }
-        let (index, term) = (self.index.max(BOOTSTRAP_INDEX), self.term.max(BOOTSTRAP_TERM));
+        let index = self.index.max(BOOTSTRAP_INDEX);
+        let term = self.term.max(BOOTSTRAP_TERM);
         let hard_state =
             HardState { term: self.hard_state.term + SKIPPED_TERMS, commit: index, ..Default::default() };
         Checkpoint { index, term, members: Members::of([node]).to_conf(), hard_state, ..self }
@@ -62,8 +64,10 @@ impl Checkpoint {
     }
 
     pub fn decode(reader: &mut Decoder<'_>) -> Result<Checkpoint, DecodeError> {
-        let (index, term) = (reader.varint("applied index")?, reader.varint("applied term")?);
-        let (members, hard_state) = (take_members(reader)?, take_hard_state(reader)?);
+        let index = reader.varint("applied index")?;
+        let term = reader.varint("applied term")?;
+        let members = take_members(reader)?;
+        let hard_state = take_hard_state(reader)?;
         let entries = reader.list("entries", |reader| match RaftRecord::decode(reader.bytes("entry")?)? {
             RaftRecord::Entry(entry) => Ok(entry),
             _ => Err(DecodeError("entry")),
@@ -116,7 +120,8 @@ impl RaftReplica {
 
     /// Returns the checkpoint for the present state of the state machine. The WAL must keep the unapplied entries.
     pub fn checkpoint(&self) -> Checkpoint {
-        let (store, (index, term)) = (self.core.store(), self.truncated_state);
+        let store = self.core.store();
+        let (index, term) = self.truncated_state;
         // Later entries may be committed, but the WAL may still have other entries at their indexes.
         let hard_state = HardState { commit: index, ..store.hard_state.clone() };
         Checkpoint { index, term, members: store.conf_state.clone(), hard_state, entries: Vec::new() }
@@ -142,7 +147,9 @@ impl RaftReplica {
     /// Returns the checkpoint with which this replica can continue from the state of another one. Returns `None` if its
     /// own log already leads to this state, and it can apply these entries.
     pub fn adapt_checkpoint(&self, other: &Checkpoint) -> Option<Checkpoint> {
-        let (raft, index, term) = (&self.core.raft, other.index, other.term);
+        let raft = &self.core.raft;
+        let index = other.index;
+        let term = other.term;
         let is_in_log = index <= raft.raft_log.committed || raft.raft_log.match_term(index, term);
         if is_in_log && !(self.is_halted() && index >= self.least_state()) {
             return None;
@@ -156,7 +163,8 @@ impl RaftReplica {
 
     /// Tells `leader` that the state from it is durable here, so that it sends the next entries.
     pub fn acknowledge_state(&mut self, leader: NodeId) {
-        let (term, index) = (self.core.raft.term, self.applied);
+        let term = self.core.raft.term;
+        let index = self.applied;
         let msg_type = MessageType::MsgAppendResponse;
         self.queue_message(Message {
             msg_type,

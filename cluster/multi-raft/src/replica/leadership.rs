@@ -189,7 +189,8 @@ impl RaftReplica {
         if self.tick_state.idle_ticks < QUIESCE_AFTER_TICKS || !self.core.raft.msgs.is_empty() {
             return;
         }
-        let (term, index) = (self.core.raft.term, self.applied);
+        let term = self.core.raft.term;
+        let index = self.applied;
         for other in others(&self.core.store().conf_state, self.node.0) {
             self.messages.push((NodeId(other), GroupMessage::Quiesce { term, index }));
         }

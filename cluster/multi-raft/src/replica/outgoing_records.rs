@@ -73,7 +73,8 @@ impl RaftReplica {
             self.restart_raft();
             self.take_readies();
         }
-        let (mut count, mut sum) = (0, 0);
+        let mut count = 0;
+        let mut sum = 0;
         for outgoing in &self.outgoing {
             sum += outgoing.parts().iter().map(|part| part.len()).sum::<usize>() + RECORD_BYTES;
             if count > 0 && sum > bytes {
@@ -126,7 +127,8 @@ impl RaftReplica {
             durable_effect: None,
         }));
         self.outgoing.extend(postponed);
-        let (immediate, dependent) = (ready.take_messages(), ready.take_persisted_messages());
+        let immediate = ready.take_messages();
+        let dependent = ready.take_persisted_messages();
         let moved = ready.ss().is_some();
         self.core.advance_append_async(ready);
         self.last_ready = number;
@@ -162,7 +164,8 @@ impl RaftReplica {
         // The commit index is written only if one of the newly committed entries changes the members. After a restart,
         // the replica needs the right members for elections: if its log also contains the next change, the replica must
         // know that the previous change is committed. A leader knows whether there can be such an entry (`maybe`).
-        let (from, to) = (before.commit + 1, hard_state.commit);
+        let from = before.commit + 1;
+        let to = hard_state.commit;
         let raft = &self.core.raft;
         let maybe = raft.state != StateRole::Leader || raft.pending_conf_index >= from;
         let changes_members = maybe && self.core.store().changes_members(from, to);

@@ -390,7 +390,8 @@ impl RaftReplica {
             .take()
             .expect("the `raft` crate gets a `MsgSnapshot` only when its state is here");
         let replaced = self.tree().generation();
-        let (index, term) = (metadata.index, metadata.term);
+        let index = metadata.index;
+        let term = metadata.term;
         let store = self.core.mut_store();
         store.conf_state = metadata.get_conf_state().clone();
         self.entry_locations.clear();

@@ -94,7 +94,8 @@ impl SnapshotChunk {
         let mut reader = Decoder::new(&self.records);
         let mut entries = Vec::new();
         while !reader.is_empty() {
-            let (key, value) = (reader.bytes("key")?, reader.bytes("value")?);
+            let key = reader.bytes("key")?;
+            let value = reader.bytes("value")?;
             entries.push((self.records.slice_ref(key), self.records.slice_ref(value)));
         }
         Ok(entries)
@@ -142,7 +143,8 @@ impl SnapshotMessage {
         if kind == NOT_FOUND {
             return Ok(SnapshotMessage::NotFound { snapshot });
         }
-        let (number, chain) = (reader.varint("number of a chunk")?, reader.u64("checksum of chunks")?);
+        let number = reader.varint("number of a chunk")?;
+        let chain = reader.u64("checksum of chunks")?;
         match kind {
             REQUEST_CHUNK => Ok(SnapshotMessage::RequestChunk(ChunkRequest {
                 snapshot,

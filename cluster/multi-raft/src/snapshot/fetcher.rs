@@ -110,7 +110,8 @@ impl SnapshotFetcher {
         let mut actions = self.cancel();
         self.tickets += 1;
         let chunk_request = ChunkRequest { snapshot, number: 0, chain: 0, from: Bytes::new() };
-        let (ticket, phase) = (self.tickets, Phase::Waiting);
+        let ticket = self.tickets;
+        let phase = Phase::Waiting;
         self.fetch = Some(Fetch { ticket, from, offer, chunk_request, next: None, phase, silent_ticks: 0 });
         actions.extend(self.request_chunk());
         actions
@@ -165,7 +166,8 @@ impl SnapshotFetcher {
                         .collect();
                 }
                 if let Some((from, chain)) = fetch.next.take() {
-                    let (snapshot, number) = (fetch.chunk_request.snapshot, fetch.chunk_request.number + 1);
+                    let snapshot = fetch.chunk_request.snapshot;
+                    let number = fetch.chunk_request.number + 1;
                     fetch.chunk_request = ChunkRequest { snapshot, number, chain, from };
                 }
                 fetch.phase = Phase::Waiting;

@@ -151,7 +151,8 @@ pub fn read_chunk(
     bytes: usize,
 ) -> Result<SnapshotChunk, Error> {
     let mut out = Encoder::new();
-    let (mut last, mut gathered) = (true, 0);
+    let mut last = true;
+    let mut gathered = 0;
     for found in snapshot_tree.snapshot.scan(snapshot_tree.tree, chunk_request.from.clone(), None, false)? {
         let (key, value) = found?;
         if decode_overwrite(value.clone())?.is_none() {

@@ -126,7 +126,8 @@ impl Reporter {
     /// Returns a completion that adds the status of the chunks and of the disk to a report, and passes it on.
     fn adding_chunks(&self, completion: Completion<NodeReport>) -> Completion<NodeReport> {
         let Some(local) = self.context.objects.clone() else { return completion };
-        let (read_pool, node) = (self.context.read_pool.clone(), self.context.published.local);
+        let read_pool = self.context.read_pool.clone();
+        let node = self.context.published.local;
         let disk = Some(self.disk.clone()).filter(Disk::is_real);
         on_completion(move |report: Result<NodeReport, Error>| {
             read_pool.submit(Box::new(move |ready| {
@@ -170,7 +171,8 @@ impl Reporter {
                 ..
             } = status;
             let [voters, learners] = [status.members.voters, status.members.learners].map(Vec::from_iter);
-            let (is_current, members) = (current.contains(&group), Placement { voters, learners });
+            let is_current = current.contains(&group);
+            let members = Placement { voters, learners };
             (
                 group,
                 ReplicaReport {

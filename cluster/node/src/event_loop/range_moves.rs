@@ -44,14 +44,15 @@ impl EventLoop {
         if self.ranges.known.is_empty() || !self.ranges.moves.ticks.is_multiple_of(STEP_TICKS) {
             return;
         }
-        let (cluster, is_round) =
-            (self.context.published.cluster(), self.ranges.moves.ticks.is_multiple_of(ROUND_TICKS));
+        let cluster = self.context.published.cluster();
+        let is_round = self.ranges.moves.ticks.is_multiple_of(ROUND_TICKS);
         let is_staying = cluster.local_node().is_some_and(|node| node.state == NodeState::Active)
             && !self.context.is_drained.load(Ordering::Relaxed);
         let may_lead = is_staying
             && !self.context.is_disk_full.load(Ordering::Relaxed)
             && self.context.clock.time_since_boot() >= *self.context.resigned_until.lock();
-        let (mut unconfirmed, mut reports) = (Vec::new(), Vec::new());
+        let mut unconfirmed = Vec::new();
+        let mut reports = Vec::new();
         for (position, range) in self.ranges.known.iter().enumerate() {
             let id = find_replica(&self.groups, range.group);
             let Some(replica) = self.groups.get_mut(&id) else { continue };
@@ -68,7 +69,9 @@ impl EventLoop {
                 }
                 None if is_preferred && !replica.is_leader() && !replica.campaign_if_new() && is_round => {
                     // A replica that lags would stop the writes while it catches up.
-                    let (context, group, to) = (self.context.clone(), range.group, cluster.local);
+                    let context = self.context.clone();
+                    let group = range.group;
+                    let to = cluster.local;
                     replica.barrier(on_completion(move |result: Result<(), Error>| {
                         if result.is_ok() {
                             context.post(Event::TransferLeadership {
@@ -97,9 +100,11 @@ impl EventLoop {
 
     /// Takes the next step of each replica that must continue alone. This needs no ticks, which a single node may not have.
     pub(super) fn continue_survivors(&mut self) {
-        let (Ranges { known, survivors, catalog, moves, .. }, mut reports) = (&mut self.ranges, Vec::new());
+        let Ranges { known, survivors, catalog, moves, .. } = &mut self.ranges;
+        let mut reports = Vec::new();
         survivors.retain(|&position| {
-            let (range, id) = (&known[position], find_replica(&self.groups, known[position].group));
+            let range = &known[position];
+            let id = find_replica(&self.groups, known[position].group);
             let Some(replica) = self.groups.get_mut(&id) else { return false };
             self.driver.touch(id);
             if !awaits_survivor(range) {
@@ -144,7 +149,8 @@ fn lead(
     cluster: &Cluster,
     is_staying: bool,
 ) -> Option<MoveAction> {
-    let (status, wanted) = (replica.status(), ReplicaSet::placement_of(range.wanted()));
+    let status = replica.status();
+    let wanted = ReplicaSet::placement_of(range.wanted());
     let actual = ObservedGroup::new(&status, cluster.local);
     let live = cluster.live_nodes.keys().copied().chain([cluster.local]).collect();
     if range.is_moving() && actual.has_moved_to(range.wanted()) {

@@ -168,7 +168,8 @@ impl EventLoop {
 
     /// Passes a message to the replica of the range with the Raft group `group`, unless it concerns a deleted replica.
     pub(super) fn step_range(&mut self, from: NodeId, group: GroupId, mut message: GroupMessage) {
-        let (id, cluster) = (find_replica(&self.groups, group), self.context.published.cluster());
+        let id = find_replica(&self.groups, group);
+        let cluster = self.context.published.cluster();
         let (Some(replica), Some(range)) = (self.groups.get_mut(&id), cluster.range(group)) else { return };
         // A node that lags in the catalog may still have a replica from before the range has left it and returned. It will
         // delete this replica, so its acknowledgements must not count. Only a leader that has checked this gives it a vote.

@@ -33,7 +33,8 @@ pub(crate) struct ReplicaStart {
 impl ReplicaStarter {
     pub(crate) fn start(&self, start: ReplicaStart) -> Result<RaftReplica, Error> {
         let ReplicaStart { id, machine, recovered, initial_members, known_nodes, recovered_from } = start;
-        let (context, injected_bug) = (&self.context, self.context.settings.injected_bug);
+        let context = &self.context;
+        let injected_bug = self.context.settings.injected_bug;
         let lsm = context.tables.store.lsm().clone();
         let state = LsmStateStore::new(lsm, id, recovered.generation, context.read_pool.clone());
         // Drop trees with an incomplete snapshot, which this node was receiving when it stopped, and trees whose state

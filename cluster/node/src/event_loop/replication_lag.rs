@@ -18,7 +18,8 @@ impl Node {
         context.post(Event::GetStatus { completion });
         let (completion, partitions) = api::completion();
         context.post(Event::Logs(LogsEvent::list_leaders(completion)));
-        let (status, partitions) = (status.await?, partitions.await?);
+        let status = status.await?;
+        let partitions = partitions.await?;
         let mut lag = BTreeMap::new();
         for replica in status.groups.iter().chain(&status.ranges).chain(&partitions) {
             for (node, index) in &replica.match_indexes {

@@ -7,7 +7,8 @@ use core_types::GroupId;
 use crate::census::{Census, report::ReplicaReport};
 
 pub(super) fn problems(census: &Census) -> Vec<String> {
-    let (cluster, voters) = (&census.cluster, census.voters());
+    let cluster = &census.cluster;
+    let voters = census.voters();
     let planned = planned_placements(cluster, &census.schema);
     // The first node creates its groups before the catalog lists them.
     let is_alone = cluster.nodes.len() == 1;

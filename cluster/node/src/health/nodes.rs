@@ -69,7 +69,8 @@ fn reported_problems(census: &Census, id: NodeId, report: &NodeReport) -> Vec<St
 
 /// Says which clock is ahead if two nodes exchange no rows because of their clocks, and what to do.
 fn describe_clocks(id: NodeId, peer: NodeId, difference: ClockDifference) -> Option<String> {
-    let (limit_us, ahead_us) = (runtime::CLOCK_DIFFERENCE_MAX_US, difference.hybrid_us.unsigned_abs());
+    let limit_us = runtime::CLOCK_DIFFERENCE_MAX_US;
+    let ahead_us = difference.hybrid_us.unsigned_abs();
     let excess_us = ahead_us.checked_sub(limit_us).filter(|excess_us| *excess_us > 0)?;
     let (ahead, behind) = if difference.hybrid_us > 0 { (peer, id) } else { (id, peer) };
     if difference.wall_us.unsigned_abs() > limit_us {

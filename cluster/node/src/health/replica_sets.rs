@@ -31,7 +31,8 @@ pub(super) fn problems_of_ranges(census: &Census) -> Vec<String> {
     let describe = |problem: &str, has_problem: Test<'_>| {
         let found = (1..).zip(&*census.cluster.ranges).filter(|(_, range)| has_problem(range));
         let numbers: Vec<u32> = found.map(|(number, _)| number).collect();
-        let (ranges, problem) = (count_of(numbers.len(), "range"), inflect(problem, numbers.len()));
+        let ranges = count_of(numbers.len(), "range");
+        let problem = inflect(problem, numbers.len());
         (!numbers.is_empty()).then(|| format!("{ranges} of SQL (number {}) {problem}", list_names(numbers)))
     };
     let lost = "have lost most replicas, and will refuse all requests: restore a backup, or run `holdfast repair accept-loss --sql`";
@@ -81,6 +82,7 @@ fn describe_partitions(census: &Census, problem: &str, has_problem: Test<'_>) ->
         .map(|topic| (&topic.name, topic.partitions.iter().filter(|it| has_problem(it)).count()));
     let (names, counts): (Vec<_>, Vec<_>) = counts.filter(|(_, count)| *count > 0).unzip();
     let sum: usize = counts.iter().sum();
-    let (partitions, problem) = (count_of(sum, "partition"), inflect(problem, sum));
+    let partitions = count_of(sum, "partition");
+    let problem = inflect(problem, sum);
     (sum > 0).then(|| format!("{partitions} (topic {}) {problem}", list_names(names)))
 }

@@ -8,7 +8,8 @@ use core_types::NodeId;
 use crate::census::Census;
 
 pub(super) fn problems(census: &Census) -> Vec<String> {
-    let (mut problems, mut moving) = (Vec::new(), Vec::new());
+    let mut problems = Vec::new();
+    let mut moving = Vec::new();
     let mut waiting: BTreeMap<NodeId, Vec<&str>> = BTreeMap::new();
     for (name, keyspace) in census.schema.keyspaces.iter().filter(|(_, keyspace)| !keyspace.tables.is_empty())
     {

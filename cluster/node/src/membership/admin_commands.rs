@@ -99,7 +99,8 @@ impl Node {
                 let schema = self.store().catalog.schema();
                 let missing = || Error::not_found(format!("the keyspace {name} does not exist"));
                 let Keyspace { id, ring, .. } = &**schema.keyspaces.get(&name).ok_or_else(missing)?;
-                let (version, step) = (ring.version, RingStep::AcceptLoss);
+                let version = ring.version;
+                let step = RingStep::AcceptLoss;
                 (!ring.lost_ranges.is_empty()).then_some(CatalogCommand::StepRing {
                     keyspace: *id,
                     version,
@@ -107,7 +108,8 @@ impl Node {
                 })
             }
             AdminCommand::Forget { node: id, .. } => {
-                let (catalog, status) = (&self.store().catalog, self.status().await?);
+                let catalog = &self.store().catalog;
+                let status = self.status().await?;
                 let decide = |status: &NodeStatus| forget(&catalog.cluster(), &catalog.schema(), status, id);
                 match decide(&status)? {
                     Some(_) if is_alive(&catalog.cluster(), &status, id) => {

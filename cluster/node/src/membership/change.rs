@@ -23,7 +23,8 @@ pub(crate) fn execute(
     let context = reporter.context.clone();
     let own = context.clone();
     let decide = move |status: Result<NodeStatus, Error>| {
-        let (cluster, schema) = (own.published.cluster(), own.published.schema());
+        let cluster = own.published.cluster();
+        let schema = own.published.schema();
         let command = status.and_then(|status| next_command(&cluster, &schema, &status, change));
         let applied = on_completion(move |result: Result<u64, Error>| {
             completion.complete(result.map(|_| own.published.cluster()));

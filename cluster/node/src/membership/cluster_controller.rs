@@ -66,7 +66,8 @@ impl Node {
             }
             log_error(registered, "cannot register this node in the catalog");
         }
-        let (cluster, schema) = (self.store().catalog.cluster(), self.store().catalog.schema());
+        let cluster = self.store().catalog.cluster();
+        let schema = self.store().catalog.schema();
         let mut command = next_command((&cluster, &schema), &status, names);
         if command.is_none() {
             let removal = next_removal(&self.node_core.context, &status);
@@ -108,7 +109,8 @@ impl Node {
     /// Returns the addresses of the other nodes, according to this node's copy of the catalog. `saved` has addresses for
     /// the nodes for which the catalog has none.
     pub fn peer_addresses(&self, saved: &BTreeMap<NodeId, SocketAddr>) -> BTreeMap<NodeId, SocketAddr> {
-        let (cluster, identity) = (self.store().catalog.cluster(), self.identity());
+        let cluster = self.store().catalog.cluster();
+        let identity = self.identity();
         let mut peers = saved.clone();
         peers.retain(|id, _| {
             !cluster.nodes.iter().any(|node| node.id == *id && node.state == NodeState::Removed)
@@ -133,7 +135,8 @@ impl Node {
         let is_of_it = cluster.id == self.identity().cluster;
         is_of_it
             && cluster.local_node().is_some_and(|known| {
-                let (state, tokens) = (known.state, known.tokens.clone());
+                let state = known.state;
+                let tokens = known.tokens.clone();
                 // If the node's addresses have changed, another node may have registered the new addresses. This node
                 // gets its tokens when it registers itself.
                 let is_whole = state != NodeState::Joining && !tokens.is_empty();

@@ -149,7 +149,8 @@ impl CatalogPeerAuthorizer {
 /// Returns the descriptor of a node that has no id and no tokens yet.
 fn joining_node(request: JoinRequest) -> NodeDescriptor {
     let JoinRequest { host_uuid, locality, version_range, addresses, .. } = request;
-    let (id, state) = (NodeId(0), NodeState::Joining);
+    let id = NodeId(0);
+    let state = NodeState::Joining;
     NodeDescriptor { id, host_uuid, locality, state, version_range, tokens: Vec::new(), addresses }
 }
 

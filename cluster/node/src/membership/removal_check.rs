@@ -66,7 +66,8 @@ fn removal(
     accepted: AcceptedLosses,
     successor: Option<NodeDescriptor>,
 ) -> Result<CatalogCommand, Error> {
-    let (nodes, mut voters) = (&census.cluster.nodes, census.voters());
+    let nodes = &census.cluster.nodes;
+    let mut voters = census.voters();
     if census.is_heard(id) {
         // A leader that still hears from the node may give it a vote before the removal is applied.
         voters.iter_mut().for_each(|(group, voters)| voters.sets.extend(census.wanted_voters(*group)));

@@ -39,7 +39,8 @@ impl Node {
     pub async fn flush(&self) -> Result<bool, Error> {
         let (completion, has_partitions) = completion();
         self.shared().post(Event::Logs(LogsEvent::flush(completion)));
-        let (has_partitions, tables) = (has_partitions.await?, &self.shared().tables);
+        let has_partitions = has_partitions.await?;
+        let tables = &self.shared().tables;
         let lsm = tables.store.lsm();
         lsm.request_flush(self.node_core.log.stats().next_lsn);
         tables.wake_maintenance();

@@ -56,7 +56,8 @@ pub(super) struct Capture {
 impl Capture {
     /// Collects all files except the segments of the WAL. This may take a while, and delays no client.
     pub(super) fn prepare(owners: FileOwners, attempt: u64) -> Result<Capture, Error> {
-        let (disk, mut files) = (&owners.disk, Vec::new());
+        let disk = &owners.disk;
+        let mut files = Vec::new();
         disk.make_folder(BACKUP_FOLDER)?;
         // The keys come first: see `has_all_keys`.
         for name in KEY_FILES.into_iter().chain(SMALL_FILES) {

@@ -138,8 +138,11 @@ impl RunningAttempt<'_> {
         }
         self.step(Step::Prepare, PREPARE_LIMIT).await?;
         self.step(Step::Mark, PAUSE_LIMIT).await?;
-        let (time_ms, published) = (context.clock.wall_millis(), &context.published);
-        let (cluster, schema, topics) = (published.cluster(), published.schema(), published.topics());
+        let time_ms = context.clock.wall_millis();
+        let published = &context.published;
+        let cluster = published.cluster();
+        let schema = published.schema();
+        let topics = published.topics();
         self.step(Step::Resume, PAUSE_LIMIT).await?;
 
         let (present, absent): (Vec<_>, Vec<_>) =

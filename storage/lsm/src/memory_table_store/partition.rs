@@ -83,7 +83,8 @@ impl Partition {
     pub(crate) fn not_stored(&self, change: &PartitionChange) -> Vec<PartitionChange> {
         match change {
             PartitionChange::Row { clustering, cells, elements } => {
-                let (mut cells, mut elements) = (cells.clone(), elements.clone());
+                let mut cells = cells.clone();
+                let mut elements = elements.clone();
                 if let Some(row) = self.rows.get(clustering) {
                     cells.retain(|(column, cell)| !row.has(*column, cell));
                     elements.retain(|element| !row.has_element(element));

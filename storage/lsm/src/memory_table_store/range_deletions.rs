@@ -119,7 +119,8 @@ impl RangeDeletions {
         }
         let upper = to.as_deref().map_or(Unbounded, Excluded);
         let mut found = Vec::new();
-        let (mut start, mut value) = (from.clone(), self.at(from));
+        let mut start = from.clone();
+        let mut value = self.at(from);
         for (key, &next) in self.steps.range::<[u8], _>((Excluded(from.as_ref()), upper)) {
             found.push((std::mem::replace(&mut start, key.clone()), Some(key.clone()), value));
             value = next;

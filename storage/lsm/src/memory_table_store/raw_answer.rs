@@ -53,7 +53,8 @@ impl MemoryRawRead {
                 let position = position.filter(|position| position.key == mutation.key)?;
                 position.clustering.clone()
             };
-            let (after, last) = (within(spec.after.as_ref()), within(more));
+            let after = within(spec.after.as_ref());
+            let last = within(more);
             mutation
                 .changes
                 .retain_mut(|change| clip_deletion(change, reversed, after.as_deref(), last.as_deref()));

@@ -136,7 +136,8 @@ impl MemoryRowSink for MemoryLiveRows<'_> {
     fn open(&mut self, _: &Partition, _: &[Slice]) {}
 
     fn live(&mut self, partition: &Partition, clustering: &Bytes, row: &MemoryRow) -> usize {
-        let (cells, elements) = (row.cells.clone(), row.elements.clone());
+        let cells = row.cells.clone();
+        let elements = row.elements.clone();
         let mut row = Row { clustering: clustering.clone(), cells, elements };
         self.spec.retain_returned(&mut row);
         add_row(&mut self.partitions, &partition.key, row)

@@ -143,7 +143,9 @@ fn some_tombstones(
     slices: &[Slice],
     reversed: bool,
 ) -> Result<(Vec<RangeTombstone>, Option<Bytes>), TreeError> {
-    let (view, tier, limit) = (row_scan.view, row_scan.tier, tombstones_max(row_scan.spec));
+    let view = row_scan.view;
+    let tier = row_scan.tier;
+    let limit = tombstones_max(row_scan.spec);
     let row_at = |key: &[u8]| partition.clustering(key).map_err(|error| damaged(view, error));
     let mut found: Vec<RangeTombstone> = Vec::new();
     for slice in slices {
@@ -283,7 +285,8 @@ impl Partitions {
         partition: &PartitionKey,
         key: &Bytes,
     ) -> Result<(), TreeError> {
-        let (from, to) = (partition.start(), partition.rows());
+        let from = partition.start();
+        let to = partition.rows();
         let whole = row_scan.view.range_tombstones(&from, Some(&to), usize::MAX, row_scan.tier)?;
         if let Some(deletion) = whole.found.first() {
             let raw = self.at(key);

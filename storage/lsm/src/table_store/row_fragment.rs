@@ -126,7 +126,8 @@ impl<'a> RowFragment<'a> {
             cells: reader,
         };
         if flags & ROW_DELETION != 0 {
-            let (timestamp, died_at_seconds) = (reader.i64(WHAT)?, reader.u32(WHAT)?);
+            let timestamp = reader.i64(WHAT)?;
+            let died_at_seconds = reader.u32(WHAT)?;
             if timestamp == MIN_TIMESTAMP {
                 return Err(DecodeError(WHAT));
             }
@@ -264,7 +265,8 @@ pub(crate) fn encode_after(
     let mut last_column = 0;
     for (key, cell) in cells {
         let age = newest.map_or(0, |newest| newest.abs_diff(cell.timestamp));
-        let (expiry, shared) = (expiry_of(cell), shared.unwrap_or_default());
+        let expiry = expiry_of(cell);
+        let shared = shared.unwrap_or_default();
         let flags = if cell.value.is_some() { VALUE } else { 0 }
             | if age != 0 { OWN_TIMESTAMP } else { 0 }
             | if expiry == (0, 0) { 0 } else { EXPIRES }

@@ -22,7 +22,8 @@ pub(crate) struct RowMerge;
 
 impl MergeOperator for RowMerge {
     fn merge(&self, older: &[u8], newer: &[u8]) -> Result<Vec<u8>, DecodeError> {
-        let (older, newer) = (RowFragment::decode(older)?, RowFragment::decode(newer)?);
+        let older = RowFragment::decode(older)?;
+        let newer = RowFragment::decode(newer)?;
         let deletion_time = older.deletion_time.max(newer.deletion_time);
         let mut deletions = Deletions::new(deletion_time.timestamp);
         let mut cells = Vec::with_capacity(16);
@@ -98,7 +99,8 @@ fn merge_cells<'a>(
     other: FragmentCells<'a>,
     mut emit: impl FnMut(RowCell<'a>),
 ) -> Result<(), DecodeError> {
-    let (mut one, mut other) = (one.peekable(), other.peekable());
+    let mut one = one.peekable();
+    let mut other = other.peekable();
     loop {
         let next = match (one.peek(), other.peek()) {
             (Some(Ok((a, _))), Some(Ok((b, _)))) if a == b => {

@@ -69,7 +69,8 @@ fn partitions_on_disk(sst: &SstKeys, range: &RangeInclusive<Token>) -> f64 {
 }
 
 fn partitions_in_memory(view: &ReadView, range: &RangeInclusive<Token>) -> Result<f64, TreeError> {
-    let (mut from, to) = (first_key(*range.start()), key_after(*range.end()));
+    let mut from = first_key(*range.start());
+    let to = key_after(*range.end());
     let mut count = 0;
     while let Some(key) = view.first_key_in_memory(&from, to.as_deref()) {
         count += 1;

@@ -33,8 +33,8 @@ impl AdmissionFilter {
 
     /// Returns true if this hash was inserted recently.
     pub(crate) fn contains(&self, hash: u64) -> bool {
-        let (fingerprint, bucket) =
-            (fingerprint_of(hash), self.bucket(hash).map_or(0, |bucket| bucket.load(Relaxed)));
+        let fingerprint = fingerprint_of(hash);
+        let bucket = self.bucket(hash).map_or(0, |bucket| bucket.load(Relaxed));
         (0..BUCKET_ENTRIES as u32).any(|nth| bucket >> (nth * MARK_BITS) & 0xffff == fingerprint)
     }
 

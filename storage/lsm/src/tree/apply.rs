@@ -134,7 +134,8 @@ impl Inner {
         let sequence = lsn.0.max(self.snapshots.visible_sequence() + 1);
         let write_context = WriteContext { sequence, lsn: lsn.0, pinned_sequences: &watched };
         let mut tree_lookup = TreeLookup::new(state);
-        let (mut grown, mut is_applied) = (0, false);
+        let mut grown = 0;
+        let mut is_applied = false;
         // The row cache cannot check whether a range deletion covers a value of the same batch. So if the batch has a
         // range deletion, all rows that the batch writes are removed from the row cache.
         let deletes = batch.changes.iter().any(|(_, change)| matches!(change, WriteOp::DeleteRange { .. }));
@@ -143,7 +144,8 @@ impl Inner {
             let Some(tree) = due else { continue };
             grown += match change {
                 WriteOp::Put { key, value } => {
-                    let (key, value) = (std::mem::take(key), std::mem::take(value));
+                    let key = std::mem::take(key);
+                    let value = std::mem::take(value);
                     let cache_key = RowCacheKey { tree: *id, hash: filter::hash(&key), key: &key };
                     self.write_row(&cache_key, sequence, tree, deletes, &value);
                     let put = tree.active().put(tree.merge_operator().as_ref(), write_context, key, value);

@@ -104,7 +104,8 @@ impl BackgroundJob {
             // time.
             Arc::make_mut(&mut settings).compression = Compression::None;
         }
-        let (kept, lower) = (RangeTombstones::default(), Bytes::new());
+        let kept = RangeTombstones::default();
+        let lower = Bytes::new();
         let mut job = BackgroundJob { disk, settings, kept, plan, lower, builder: None, done: Vec::new() };
         job.kept = job.kept_ranges();
         job

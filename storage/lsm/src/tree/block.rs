@@ -42,7 +42,9 @@ impl BlockBuilder {
     /// Creates a builder with at most `interval` entries from one restart point to the next. A lower `interval` makes
     /// the block larger. With a higher one, a search has to decode more entries.
     pub(crate) fn new(interval: usize) -> BlockBuilder {
-        let (bytes, restarts, last_key) = (Vec::new(), Vec::new(), Vec::new());
+        let bytes = Vec::new();
+        let restarts = Vec::new();
+        let last_key = Vec::new();
         BlockBuilder { interval, bytes, restarts, run_entries: 0, entries: 0, last_key }
     }
 
@@ -80,7 +82,9 @@ impl BlockBuilder {
     fn restart_key(&self, at: u32) -> &[u8] {
         let mut reader = Decoder::new(&self.bytes[at as usize..]);
         let mut number = || reader.varint(BLOCK.0).expect("the builder has encoded this entry") as usize;
-        let (_, len, _) = (number(), number(), number());
+        let _ = number();
+        let len = number();
+        let _ = number();
         reader.take(len, BLOCK.0).expect("the builder has encoded this entry")
     }
 
@@ -159,7 +163,8 @@ impl Block {
     pub(crate) fn parse(bytes: Bytes) -> Result<Block, DecodeError> {
         let tail = bytes.len().checked_sub(TAIL).ok_or(BLOCK)?;
         let mut reader = Decoder::new(&bytes[tail..]);
-        let (common, restarts) = (reader.u32(BLOCK.0)? as usize, reader.u32(BLOCK.0)? as usize);
+        let common = reader.u32(BLOCK.0)? as usize;
+        let restarts = reader.u32(BLOCK.0)? as usize;
         let tables = restarts.checked_mul(8).ok_or(BLOCK)?;
         let end = tail.checked_sub(tables).ok_or(BLOCK)?;
         Ok(Block { bytes, end, restarts, common })
@@ -191,7 +196,8 @@ impl Block {
             return Ok(if key < shared { (0, 0) } else { (self.restarts, self.restarts) });
         };
         let wanted = abbreviate_restart_key(rest);
-        let (mut low, mut high) = (0, self.restarts);
+        let mut low = 0;
+        let mut high = self.restarts;
         while low < high {
             let middle = low + (high - low) / 2;
             if self.table(self.restarts + middle)? < wanted { low = middle + 1 } else { high = middle }
@@ -317,7 +323,8 @@ impl<'a> Search<'a> {
             shared if shared > self.matched => return Ordering::Less,
             _ => {}
         }
-        let (rest, sought) = (&self.block.bytes[entry.rest.clone()], &self.key[self.matched..]);
+        let rest = &self.block.bytes[entry.rest.clone()];
+        let sought = &self.key[self.matched..];
         let more = common(rest, sought);
         self.matched += more;
         rest[more..].cmp(&sought[more..])
@@ -418,7 +425,8 @@ impl BlockCursor {
     /// Moves to the entry that ends at offset `end`.
     fn before(&mut self, end: usize) -> Result<(), DecodeError> {
         self.entry = None;
-        let (mut low, mut high) = (0, self.block.restarts);
+        let mut low = 0;
+        let mut high = self.block.restarts;
         while low < high {
             let middle = low + (high - low) / 2;
             if self.block.restart(middle)? < end { low = middle + 1 } else { high = middle }

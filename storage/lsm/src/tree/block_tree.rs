@@ -102,7 +102,8 @@ impl BlockTreeBuilder {
 
     fn end_index(&mut self, out: &mut impl BlockSink, level: usize) -> Result<(), TreeError> {
         let Level { block, last: (sequence, _) } = &mut self.index[level];
-        let (key, sequence) = (block.last_key().to_vec(), *sequence);
+        let key = block.last_key().to_vec();
+        let sequence = *sequence;
         let handle = block.finish(|payload| out.block(payload))?;
         self.add_to_index(out, level + 1, (&key, sequence), handle)
     }

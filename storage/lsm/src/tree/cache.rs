@@ -74,7 +74,8 @@ impl BlockCache {
 
     /// Adds a block that was read from the disk, if it is admitted.
     pub(crate) fn put(&self, file_id: u64, offset: u64, block: &Bytes) {
-        let (key, hash) = ((file_id, offset), mix((file_id, offset)));
+        let key = (file_id, offset);
+        let hash = mix((file_id, offset));
         if !self.shard(key).put(key, block, self.admission.contains(hash)) {
             self.admission.insert(hash);
         }

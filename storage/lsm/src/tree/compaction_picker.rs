@@ -158,7 +158,8 @@ pub(crate) fn pick_recent_runs(runs: &[SortedRun]) -> Option<CompactionPick> {
 /// Returns the newest runs of level 0. The list ends before the first run that is more than `factor` times as large as
 /// all newer runs together.
 fn newest_within(level0: &[SortedRun], factor: u64) -> &[SortedRun] {
-    let (mut sum, mut count) = (0, 0);
+    let mut sum = 0;
+    let mut count = 0;
     for run in level0 {
         if count > 0 && run.bytes() > factor * sum {
             break;

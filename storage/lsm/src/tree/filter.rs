@@ -60,7 +60,8 @@ fn bits_of(hash: u64, probes: u8, bytes: usize) -> impl Iterator<Item = usize> {
     // The hash must be mixed again: its upper bits have selected the page, so they are nearly the same for all keys of
     // the page.
     let mixed = mix(hash, SALT[3]);
-    let (first, step) = (mixed as u32, (mixed >> 32) as u32 | 1);
+    let first = mixed as u32;
+    let step = (mixed >> 32) as u32 | 1;
     let bits = bytes as u64 * 8;
     (0..u32::from(probes)).map(move |probe| {
         let position = first.wrapping_add(probe.wrapping_mul(step));

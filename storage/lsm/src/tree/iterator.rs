@@ -123,7 +123,9 @@ impl RunIterator {
         if !backward {
             files.reverse();
         }
-        let (cursor, ended, taken) = (None, false, Vec::new());
+        let cursor = None;
+        let ended = false;
+        let taken = Vec::new();
         let mut source = RunIterator { files, from, to, backward, access, cursor, ended, taken };
         source.settle()?;
         Ok(source)

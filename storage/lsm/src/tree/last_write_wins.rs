@@ -98,7 +98,8 @@ fn split_cell(value: &[u8]) -> Result<(Cell, &[u8]), DecodeError> {
     let mut reader = Decoder::new(value);
     let flags = reader.u8("cell flags")?;
     let timestamp = reader.i64("cell timestamp")?;
-    let (mut ttl_seconds, mut expires_at_seconds) = (0, 0);
+    let mut ttl_seconds = 0;
+    let mut expires_at_seconds = 0;
     if flags & EXPIRING != 0 {
         (ttl_seconds, expires_at_seconds) = (reader.u32("cell ttl")?, reader.u32("cell expiry")?);
     }

@@ -309,7 +309,8 @@ impl MaintenanceState {
             if tree.is_unreadable {
                 continue;
             }
-            let (runs, super_version) = (&tree.super_version.runs, || tree.super_version.clone());
+            let runs = &tree.super_version.runs;
+            let super_version = || tree.super_version.clone();
             let requested = if self.recent_run_merges.remove(&id) { pick_recent_runs(runs) } else { None };
             #[cfg(test)]
             let requested = if self.full_compactions.remove(&id) {
@@ -422,7 +423,8 @@ impl MaintenanceState {
     fn run(&mut self, inner: &Inner, budget_bytes: u64, slot: Slot) -> Result<(), TreeError> {
         let mut next_file = self.manifest.next_file;
         let job = slot(self).as_mut().expect("the caller has started this job");
-        let (tree, stepped) = (job.plan.tree, job.step(&mut next_file, budget_bytes));
+        let tree = job.plan.tree;
+        let stepped = job.step(&mut next_file, budget_bytes);
         self.manifest.next_file = next_file;
         let ended = match stepped {
             Ok(false) => return Ok(()),
@@ -466,7 +468,9 @@ impl MaintenanceState {
     /// Installs the output of a finished job.
     fn install(&mut self, inner: &Inner, slot: Slot) -> Result<(), TreeError> {
         let job = slot(self).as_ref().expect("the job has just ended");
-        let (id, done, level) = (job.plan.tree, job.done.clone(), job.plan.level);
+        let id = job.plan.tree;
+        let done = job.done.clone();
+        let level = job.plan.level;
         let open = |meta: &SstMeta| {
             let file = SstReader::new(meta.clone(), &inner.files);
             file.preload_footer();

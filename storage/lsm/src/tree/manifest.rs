@@ -188,8 +188,11 @@ fn put_file(out: &mut Encoder, file: &SstMeta) {
 
 fn take_file(reader: &mut Decoder<'_>, tree: TreeId) -> Result<SstMeta, DecodeError> {
     const FILE: &str = "file of a manifest";
-    let (id, bytes, entries) = (reader.varint(FILE)?, reader.varint(FILE)?, reader.varint(FILE)?);
-    let (oldest, newest) = (reader.i64(FILE)?, reader.i64(FILE)?);
+    let id = reader.varint(FILE)?;
+    let bytes = reader.varint(FILE)?;
+    let entries = reader.varint(FILE)?;
+    let oldest = reader.i64(FILE)?;
+    let newest = reader.i64(FILE)?;
     let droppable_stats = DroppableStats {
         max_timestamp: newest,
         tombstones: reader.varint(FILE)?,

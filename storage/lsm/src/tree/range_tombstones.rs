@@ -232,7 +232,8 @@ pub(crate) fn decode_versions(bytes: &[u8]) -> Result<Vec<TombstoneVersion>, Dec
     let mut versions: Vec<TombstoneVersion> = Vec::new();
     while !reader.is_empty() {
         let sequence = reader.varint(WHAT)?;
-        let (timestamp, died_at_seconds) = (reader.i64(WHAT)?, reader.u32(WHAT)?);
+        let timestamp = reader.i64(WHAT)?;
+        let died_at_seconds = reader.u32(WHAT)?;
         let version = (sequence, DeletionTime { timestamp, died_at_seconds });
         if versions.last().is_some_and(|last| last.0 >= version.0 || last.1 >= version.1) {
             return Err(DecodeError(WHAT));

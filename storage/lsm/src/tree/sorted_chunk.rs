@@ -42,7 +42,9 @@ impl ReadView {
         let TombstoneScan { found: mut tombstones, more } =
             self.range_tombstones(&from, to.as_deref(), TOMBSTONES_MAX, ReadTier::Disk)?;
         let mut scan = self.scan_with_access(from, more.clone().or(to), false, AccessMode::ReadAhead)?;
-        let (mut entries, mut scanned_bytes, mut next_key) = (Encoder::new(), 0, more);
+        let mut entries = Encoder::new();
+        let mut scanned_bytes = 0;
+        let mut next_key = more;
         while let Some(ScanEntry { key, value }) = scan.advance()? {
             if scanned_bytes >= limit_bytes.max(1) {
                 tombstones.retain(|tombstone| tombstone.from < key);
@@ -96,8 +98,10 @@ impl SortedChunk {
         let mut reader = Decoder::new(encoded);
         let entries = encoded.slice_ref(reader.bytes("entries")?);
         let tombstones = reader.list("range tombstones", |reader| {
-            let (from, to) = (key(reader)?, reader.option("end of a range", key)?);
-            let (timestamp, died_at_seconds) = (reader.i64("timestamp")?, reader.u32("time of death")?);
+            let from = key(reader)?;
+            let to = reader.option("end of a range", key)?;
+            let timestamp = reader.i64("timestamp")?;
+            let died_at_seconds = reader.u32("time of death")?;
             Ok(RangeTombstone { from, to, deletion_time: DeletionTime { timestamp, died_at_seconds } })
         })?;
         let next_key = reader.option("next key", key)?;

@@ -109,8 +109,8 @@ impl SstBuilder {
         tree: TreeId,
         id: u64,
     ) -> Result<SstBuilder, TreeError> {
-        let (file, block_encoder) =
-            (disk.create(&file_name(id), 0)?, BlockEncoder::new(settings.compression));
+        let file = disk.create(&file_name(id), 0)?;
+        let block_encoder = BlockEncoder::new(settings.compression);
         Ok(SstBuilder {
             settings: settings.clone(),
             rule: rule.clone(),

@@ -136,7 +136,8 @@ impl TreeState {
         self.pending_bytes = pending_bytes(&runs, settings);
         self.may_be_droppable = may_be_droppable(&runs);
         let (flushed, left) = self.super_version.memtables.split_at(flushed);
-        let (flushed, left) = (flushed.to_vec(), left.to_vec());
+        let flushed = flushed.to_vec();
+        let left = left.to_vec();
         self.replace(left, Arc::new(runs));
         flushed
     }
@@ -155,8 +156,9 @@ impl TreeState {
     fn replace(&mut self, memtables: Vec<Arc<Memtable>>, runs: Arc<Vec<SortedRun>>) {
         let SuperVersion { merge_operator, files, row_cache_valid_from: last_range_delete, .. } =
             self.super_version.as_ref();
-        let (merge_operator, files, last_range_delete) =
-            (merge_operator.clone(), files.clone(), last_range_delete.clone());
+        let merge_operator = merge_operator.clone();
+        let files = files.clone();
+        let last_range_delete = last_range_delete.clone();
         self.super_version = Arc::new(SuperVersion {
             merge_operator,
             files,

@@ -33,7 +33,8 @@ impl ReadView {
     pub(crate) fn values_on_disk(&self, now_seconds: u32) -> (u64, u64) {
         let files = self.super_version.runs.iter().flat_map(|run| &run.files);
         files.fold((0, 0), |(values, dead), file| {
-            let (entries, droppable) = (file.meta.entries, &file.meta.droppable);
+            let entries = file.meta.entries;
+            let droppable = &file.meta.droppable;
             let has_expired = droppable.expires_at <= now_seconds;
             (values + entries, dead + if has_expired { entries } else { droppable.tombstones })
         })
@@ -43,7 +44,8 @@ impl ReadView {
     pub(crate) fn sst_keys(&self, tier: ReadTier) -> Result<Vec<SstKeys>, TreeError> {
         let files = self.super_version.runs.iter().flat_map(|run| &run.files);
         let keys = files.map(|file| {
-            let (from, to) = (file.meta.from.clone(), file.meta.to.clone());
+            let from = file.meta.from.clone();
+            let to = file.meta.to.clone();
             Ok(SstKeys { from, to, prefixes: file.prefix_count(tier)? })
         });
         keys.collect()

@@ -51,7 +51,8 @@ impl WriteBatch {
         to: Option<Bytes>,
         deletion_time: impl Into<DeletionTime>,
     ) {
-        let (from, deletion_time) = (from.into(), deletion_time.into());
+        let from = from.into();
+        let deletion_time = deletion_time.into();
         self.changes.push((tree, WriteOp::DeleteRange { from, to, deletion_time }));
     }
 }
