@@ -28,7 +28,7 @@ use std::{
 };
 
 const USAGE: &str = "usage: cargo xtask test [--more | --long [PART [FILTERS]] | unit|sim|it [FILTERS]] [--record]
-       cargo xtask test fmt|clippy|tidy|console
+       cargo xtask test fmt|clippy|tidy|console|ruff|doc|deny
        cargo xtask check [COMMIT]
        cargo xtask promises [PROTOCOLS]
        cargo xtask fuzz [FILTER] [--seconds N]
@@ -36,17 +36,13 @@ const USAGE: &str = "usage: cargo xtask test [--more | --long [PART [FILTERS]] |
        cargo xtask upgrade COMMIT|FILE
        cargo xtask tidy
        cargo xtask console
-       cargo xtask python
-       cargo xtask java|node|go
-       cargo xtask moto|minio
+       cargo xtask install NAME
        cargo xtask bench [ARGS]
        cargo xtask diff zookeeper [--three] [--operations N] [--seed N] [--record]
        cargo xtask diff cql [--record FOLDER] [FILES]
        cargo xtask diff etcd [--operations N] [--seed N] [--record]
        cargo xtask diff postgresql [--seeds N] [--seed N] [--binary FILE] [--record]
-       cargo xtask suite cqlengine|python-driver|cqlsh|python-etcd3|etcd-client|etcd-auth|vitess|kafka-python
-                         |sqlalchemy|django|tokio-postgres|moto|minio-py|minio-go|object-store|gcs-retry|python-hdfs
-                         |opendal|librdkafka [--source FOLDER] [--record]
+       cargo xtask suite NAME [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
        cargo xtask application (mirror-maker | flink) [--nodes 3 | --kafka HOST:PORT]
@@ -74,17 +70,13 @@ dist    builds a static binary and its packages in target/dist; --check installs
 upgrade upgrades a cluster under load, node by node, from the build of COMMIT or the binary FILE to the release build
 tidy    checks project rules that the compiler does not check
 console formats the sources of the web console and builds console/dist; needs Node.js
-python  creates the Python environment of the tests and prints the path of its interpreter
-java|node|go
-        downloads the clients of the tests for the language and prints their folder
-moto|minio
-        installs this S3 server for the tests and prints the program that runs it
+install installs a tool of the tests, such as python, java or minio, and prints its path; without NAME, lists them
 bench   measures the release build next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
         ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
 suite   runs the public tests of a client of Cassandra, etcd, Kafka, PostgreSQL, S3, GCS or HDFS, those of etcd for
         logins, or those of Vitess for locks, from their Git repository or from a checkout in FOLDER; --record writes the
-        list of the tests that do not pass
+        list of the tests that do not pass; without NAME, lists the suites
 application
         runs Kubernetes' API server or Patroni with Holdfast instead of etcd, or Zipkin with Holdfast instead of
         Cassandra, or MirrorMaker 2 from Kafka to Holdfast, or eight tools for S3, on one node or three; --etcd, --cql,
@@ -111,12 +103,7 @@ fn main() -> ExitCode {
             count.exit_code()
         }
         ["console"] => print_path(console::update(&root())),
-        ["python"] => print_path(python::environment(&root())),
-        ["java"] => print_path(java::clients(&root())),
-        ["node"] => print_path(node::clients(&root())),
-        ["go"] => print_path(go::clients(&root())),
-        ["moto"] => print_path(s3::moto(&root())),
-        ["minio"] => print_path(s3::minio(&root())),
+        ["install", name @ ..] => print_path(test::clients::install(&root(), &name.join(" "))),
         ["bench", rest @ ..] => {
             let mut cargo = run::cargo(&root());
             cargo.args(["run", "--release", "--package", "bench", "--bin", "bench-run", "--"]).args(rest);

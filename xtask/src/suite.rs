@@ -385,11 +385,12 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         [name, "--record"] => (name, None, true),
         [name, "--source", source] => (name, Some(*source), false),
         [name, "--source", source, "--record"] => (name, Some(*source), true),
+        [] => return list_names(),
         _ => return crate::usage(),
     };
     let suites: Vec<&Suite> = SUITES.iter().filter(|suite| suite.name == *name).collect();
     if suites.is_empty() {
-        return crate::usage();
+        return list_names();
     }
     let mut exit_code = ExitCode::SUCCESS;
     for suite in suites {
@@ -403,6 +404,13 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
         }
     }
     exit_code
+}
+
+fn list_names() -> ExitCode {
+    let mut names = SUITES.map(|suite| suite.name).to_vec();
+    names.dedup();
+    eprintln!("xtask: the suites are {}", names.join(", "));
+    ExitCode::from(2)
 }
 
 impl Suite {

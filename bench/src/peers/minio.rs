@@ -1,6 +1,6 @@
 //! Starts MinIO with one drive. By default, MinIO syncs every object before acknowledging it.
 //!
-//! `cargo xtask minio` installs the program.
+//! `cargo xtask install minio` installs the program.
 
 use std::{fs, process::Command};
 
@@ -18,7 +18,7 @@ pub(crate) async fn start() -> BenchResult<Server> {
     let (program, data) =
         (paths::root().join("target/minio/bin/minio"), paths::data(ServerKind::Minio.name()));
     if !program.exists() {
-        return Err("MinIO is missing: run `cargo xtask minio`".into());
+        return Err("MinIO is missing: run `cargo xtask install minio`".into());
     }
     paths::emptied(&data)?;
     // MinIO treats each folder of its drive as a bucket.

@@ -18,17 +18,26 @@ type Install = fn(&Path) -> Result<PathBuf, String>;
 
 /// Each tool beyond the Python clients: its name, the variable that gives its path to the tests, its installation, and whether CI requires it.
 const TOOLS: [(&str, &str, Install, bool); 10] = [
-    ("Spanner's client", "HOLDFAST_SPANNER_PYTHON", python::spanner_environment, true),
-    ("Procrastinate", "HOLDFAST_PROCRASTINATE", python::procrastinate_environment, true),
+    ("spanner", "HOLDFAST_SPANNER_PYTHON", python::spanner_environment, true),
+    ("procrastinate", "HOLDFAST_PROCRASTINATE", python::procrastinate_environment, true),
     ("moto", "HOLDFAST_MOTO", s3::moto, true),
-    ("MinIO", "HOLDFAST_MINIO", s3::minio, false),
+    ("minio", "HOLDFAST_MINIO", s3::minio, false),
     ("promtool", "HOLDFAST_PROMTOOL", promtool, false),
-    ("Java clients", "HOLDFAST_JAVA", java::clients, false),
-    ("Hadoop's client", "HOLDFAST_HADOOP", java::hadoop_client, false),
-    ("Hibernate", "HOLDFAST_HIBERNATE", java::hibernate, false),
-    ("Node.js clients", "HOLDFAST_NODE", node::clients, false),
-    ("Go clients", "HOLDFAST_GO", go::clients, false),
+    ("java", "HOLDFAST_JAVA", java::clients, false),
+    ("hadoop", "HOLDFAST_HADOOP", java::hadoop_client, false),
+    ("hibernate", "HOLDFAST_HIBERNATE", java::hibernate, false),
+    ("node", "HOLDFAST_NODE", node::clients, false),
+    ("go", "HOLDFAST_GO", go::clients, false),
 ];
+
+/// Installs the Python clients or one of [`TOOLS`], and returns its path.
+pub(crate) fn install(root: &Path, name: &str) -> Result<PathBuf, String> {
+    match TOOLS.into_iter().find(|(known, ..)| *known == name) {
+        Some((_, _, install, _)) => install(root),
+        None if name == "python" => python::environment(root),
+        None => Err(format!("the tools are python, {}", TOOLS.map(|(name, ..)| name).join(", "))),
+    }
+}
 
 /// Finds `promtool` on the `PATH`. The package `prometheus` of Debian has it, but not that of conda-forge.
 fn promtool(_: &Path) -> Result<PathBuf, String> {
@@ -52,8 +61,8 @@ impl Clients {
         for (name, variable, install, is_required) in TOOLS.into_iter().filter(|_| tools == Tools::All) {
             match install(root) {
                 Ok(path) => paths.push((variable, path)),
-                Err(why) if is_required && in_ci() => return Err(format!("no {name}: {why}")),
-                Err(why) => eprintln!("xtask: no {name}: {why}"),
+                Err(why) if is_required && in_ci() => return Err(format!("cannot install {name}: {why}")),
+                Err(why) => eprintln!("xtask: cannot install {name}: {why}"),
             }
         }
         Ok(Clients(paths))
