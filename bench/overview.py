@@ -1,6 +1,7 @@
 """Makes the table and the plot of the README from one run. bench/README.md has the commands.
 
-Argument: the folder with the results of `cargo xtask bench`. If it has none for SQL, this program first runs `pgbench`."""
+Argument: the folder with the results of `cargo xtask bench`. If it has none for SQL, this program first runs
+`pgbench`."""
 
 import json
 import os
@@ -40,14 +41,19 @@ def cpu_us(pid):
 
 
 def measure_sql():
-    with (server_folder("overview") as folder, started_postgresql(folder / "peer") as peer,
-          started_holdfast(ROOT / "target/release/holdfast", folder / "own") as own):
+    with (
+        server_folder("overview") as folder,
+        started_postgresql(folder / "peer") as peer,
+        started_holdfast(ROOT / "target/release/holdfast", folder / "own") as own,
+    ):
         servers = {"holdfast": own, "postgresql": (peer, (folder / "peer/postmaster.pid").read_text().split()[0])}
         for address, _ in servers.values():
             output_of("pgbench", "--initialize", "--scale=10", address)
         for name, (address, pid) in [*servers.items()] * ROUNDS:
             before = cpu_us(pid)
-            report = output_of("pgbench", "--no-vacuum", "--protocol=prepared", f"--client={CLIENTS}", f"--time={SECONDS}", address)
+            report = output_of(
+                "pgbench", "--no-vacuum", "--protocol=prepared", f"--client={CLIENTS}", f"--time={SECONDS}", address
+            )
             # The processes of PostgreSQL's sessions must have ended.
             time.sleep(1)
             operations = int(re.search(r"actually processed: (\d+)", report)[1])
@@ -65,22 +71,30 @@ def rate_and_cpu(run):
 
 def medians(suite, fields, server):
     results = json.loads((RESULTS / f"{suite}.json").read_text())["results"]
-    runs = [run for run in (results["runs"] if suite == "kafka" else results) if run.items() >= {**fields, "server": server}.items()]
+    runs = [
+        run
+        for run in (results["runs"] if suite == "kafka" else results)
+        if run.items() >= {**fields, "server": server}.items()
+    ]
     return [statistics.median(values) for values in zip(*map(rate_and_cpu, runs))]
 
 
 def plot(ratios):
     """Returns an SVG picture with a bar for each ratio."""
     left, unit, bottom = 230, 440 / max(1, *ratios.values()), 44 + 24 * len(ratios)
-    lines = [f'<svg xmlns="http://www.w3.org/2000/svg" width="740" height="{bottom + 28}" font-family="sans-serif" font-size="13" fill="#222">',
-             '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
-             '<text x="16" y="24" font-weight="bold">Server CPU time for an operation: Holdfast ÷ original (less is better)</text>',
-             f'<path d="M{left + unit:.0f} 38V{bottom}" stroke="#999" stroke-dasharray="3"/>',
-             f'<text x="{left + unit:.0f}" y="{bottom + 16}" text-anchor="middle">original = 1</text>']
+    lines = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="740" height="{bottom + 28}" font-family="sans-serif" font-size="13" fill="#222">',
+        '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
+        '<text x="16" y="24" font-weight="bold">Server CPU time for an operation: Holdfast ÷ original (less is better)</text>',
+        f'<path d="M{left + unit:.0f} 38V{bottom}" stroke="#999" stroke-dasharray="3"/>',
+        f'<text x="{left + unit:.0f}" y="{bottom + 16}" text-anchor="middle">original = 1</text>',
+    ]
     for top, (label, ratio) in zip(range(44, bottom, 24), ratios.items()):
-        lines += [f'<text x="{left - 10}" y="{top + 13}" text-anchor="end">{label}</text>',
-                  f'<rect x="{left}" y="{top}" width="{ratio * unit:.0f}" height="17" fill="{"#2563a8" if ratio <= 1 else "#c2691d"}"/>',
-                  f'<text x="{left + ratio * unit + 6:.0f}" y="{top + 13}" stroke="#fff" stroke-width="5" paint-order="stroke">{ratio:.2f}</text>']
+        lines += [
+            f'<text x="{left - 10}" y="{top + 13}" text-anchor="end">{label}</text>',
+            f'<rect x="{left}" y="{top}" width="{ratio * unit:.0f}" height="17" fill="{"#2563a8" if ratio <= 1 else "#c2691d"}"/>',
+            f'<text x="{left + ratio * unit + 6:.0f}" y="{top + 13}" stroke="#fff" stroke-width="5" paint-order="stroke">{ratio:.2f}</text>',
+        ]
     return "\n".join([*lines, "</svg>\n"])
 
 

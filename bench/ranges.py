@@ -1,6 +1,7 @@
 """Measures transactions of SQL over ranges with pgbench: `python3 bench/ranges.py BINARY [EARLIER_BINARY]`.
 
-It needs `psql` and `pgbench`, and prints tables in Markdown. With an earlier binary, it compares both without a split instead.
+It needs `psql` and `pgbench`, and prints tables in Markdown. With an earlier binary, it compares both without a split
+instead.
 """
 
 import contextlib
@@ -47,7 +48,9 @@ class Node:
 
     def start(self):
         with open(self.data.with_suffix(".log"), "a") as log:
-            self.process = subprocess.Popen([self.binary, "start", "--data-dir", self.data, *self.options], stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                [self.binary, "start", "--data-dir", self.data, *self.options], stdout=log, stderr=log
+            )
         listeners = self.data / "listen.json"
         while not (listeners.exists() and json.loads(listeners.read_text())["pid"] == self.process.pid):
             assert self.process.poll() is None, self.data.with_suffix(".log").read_text()
@@ -75,18 +78,37 @@ def cluster(binary, size, options=(), first=1):
         for number in range(first, first + size):
             nodes.append(Node(binary, pathlib.Path(folder), number, [*join, *options]))
             stack.callback(nodes[-1].kill)
-            join = join or [f"--join={nodes[0].host}:7071", "--token=" + output(binary, "token", "--data-dir", nodes[0].data).strip()]
+            join = join or [
+                f"--join={nodes[0].host}:7071",
+                "--token=" + output(binary, "token", "--data-dir", nodes[0].data).strip(),
+            ]
         nodes[0].await_health()
         yield nodes
 
 
 def create(node, table):
-    node.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, n int); INSERT INTO {table} SELECT generate_series(0, {ROWS}), 0")
+    node.sql(
+        f"CREATE TABLE {table} (id int PRIMARY KEY, n int); INSERT INTO {table} SELECT generate_series(0, {ROWS}), 0"
+    )
 
 
 def pgbench(node, script, clients, seconds=SECONDS):
-    command = ["pgbench", "-n", "-Mprepared", f"-c{clients}", f"-T{seconds}", "-f-", "-h", node.host, "-U", "postgres", "postgres"]
-    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    command = [
+        "pgbench",
+        "-n",
+        "-Mprepared",
+        f"-c{clients}",
+        f"-T{seconds}",
+        "-f-",
+        "-h",
+        node.host,
+        "-U",
+        "postgres",
+        "postgres",
+    ]
+    process = subprocess.Popen(
+        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    )
     process.stdin.write(script + ";\n")
     process.stdin.close()
     return process
@@ -100,11 +122,15 @@ def finish(processes):
 
 
 def measure(clusters, statement):
-    """Loads all clusters at once, each with 24 clients. Returns their rates, and each node's microseconds for a transaction."""
+    """Loads all clusters at once, each with 24 clients. Returns their rates, and each node's microseconds for a
+    transaction."""
     before = {node: node.cpu_seconds() for nodes in clusters for node in nodes}
     runs = [[pgbench(node, KEY + statement, 24 // len(nodes)) for node in nodes] for nodes in clusters]
     counts = [finish(processes) for processes in runs]
-    return [(count / SECONDS, [(node.cpu_seconds() - before[node]) / count * 1e6 for node in nodes]) for count, nodes in zip(counts, clusters)]
+    return [
+        (count / SECONDS, [(node.cpu_seconds() - before[node]) / count * 1e6 for node in nodes])
+        for count, nodes in zip(counts, clusters)
+    ]
 
 
 def print_cases(binary, size):
@@ -121,7 +147,8 @@ def print_cases(binary, size):
 
 
 def print_comparison(binary, earlier, size):
-    """Runs both binaries at the same time, because the speed of a shared machine changes from one second to the next."""
+    """Runs both binaries at the same time, because the speed of a shared machine changes from one second to the
+    next."""
     with cluster(binary, size) as nodes, cluster(earlier, size, first=11) as earlier_nodes:
         for node in nodes[0], earlier_nodes[0]:
             create(node, "whole")
@@ -157,7 +184,9 @@ def main(binary, earlier=None):
         for size in 1, 3:
             print_comparison(binary, earlier, size)
         return
-    print("| nodes | transaction | one client, ms | 24 clients, per second | CPU, µs | of each node |\n|---|---|--:|--:|--:|--:|")
+    print(
+        "| nodes | transaction | one client, ms | 24 clients, per second | CPU, µs | of each node |\n|---|---|--:|--:|--:|--:|"
+    )
     for size in 1, 3:
         print_cases(binary, size)
     print("\n| signal to the coordinator | reader waits, s | writer waits, s |\n|---|--:|--:|")

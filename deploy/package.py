@@ -1,4 +1,5 @@
-"""Packs the static binary `holdfast`. `cargo xtask dist` runs this at the workspace's root, with the folder of the binary."""
+"""Packs the static binary `holdfast`. `cargo xtask dist` runs this at the workspace's root, with the folder of the
+binary."""
 
 import base64
 import gzip
@@ -21,8 +22,11 @@ DEPLOY = Path(__file__).parent
 DIST = Path(sys.argv[1])
 BINARY = DIST / "holdfast"
 MACHINE = platform.machine()
-COMPLETIONS = {"bash": "bash-completion/completions/holdfast", "zsh": "zsh/vendor-completions/_holdfast",
-               "fish": "fish/vendor_completions.d/holdfast.fish"}
+COMPLETIONS = {
+    "bash": "bash-completion/completions/holdfast",
+    "zsh": "zsh/vendor-completions/_holdfast",
+    "fish": "fish/vendor_completions.d/holdfast.fish",
+}
 GLIBC_NOTICE = """The binary contains the GNU C Library {} under the GNU Lesser General Public License 2.1 or later:
 https://www.gnu.org/software/libc/. `cargo xtask dist` links Holdfast with the version on your machine."""
 
@@ -46,8 +50,16 @@ def collect_licences():
     for crate in json.loads(output_of(cargo, "metadata", "--format-version=1"))["packages"]:
         name = f"{crate['name']} v{crate['version']}"
         if crate["source"] and name in linked:
-            files = sorted(file for file in Path(crate["manifest_path"]).parent.rglob("*") if not file.parent.name.startswith("test"))
-            texts = [file.read_text("utf-8") for file in files if file.is_file() and re.match("(?i)licen[cs]e|notice", file.name)]
+            files = sorted(
+                file
+                for file in Path(crate["manifest_path"]).parent.rglob("*")
+                if not file.parent.name.startswith("test")
+            )
+            texts = [
+                file.read_text("utf-8")
+                for file in files
+                if file.is_file() and re.match("(?i)licen[cs]e|notice", file.name)
+            ]
             for text in dict.fromkeys(texts or [crate["license"]]):
                 users.setdefault(text, []).append(name)
     for name, text in re.findall(r"(?s)/\*! (\w+)\n(.*?)\*/", Path("console/dist/console.js").read_text("utf-8")):
@@ -73,9 +85,13 @@ def pack_debian(root, version, licences):
         print("there is no Debian package, because dpkg-deb is missing", file=sys.stderr)
         return
     source, share = DEPLOY / "debian", root / "usr/share"
-    for name, folder, mode in [("holdfast.service", "lib/systemd/system", 0o644), ("holdfast.toml", "etc/holdfast", 0o644),
-                               ("environment", "etc/holdfast", 0o600), ("conffiles", "DEBIAN", 0o644),
-                               *((script, "DEBIAN", 0o755) for script in ["postinst", "prerm", "postrm"])]:
+    for name, folder, mode in [
+        ("holdfast.service", "lib/systemd/system", 0o644),
+        ("holdfast.toml", "etc/holdfast", 0o644),
+        ("environment", "etc/holdfast", 0o600),
+        ("conffiles", "DEBIAN", 0o644),
+        *((script, "DEBIAN", 0o755) for script in ["postinst", "prerm", "postrm"]),
+    ]:
         write(root / folder / name, (source / name).read_bytes(), mode)
     write(root / "usr/bin/holdfast", BINARY.read_bytes(), 0o755)
     write(share / "doc/holdfast/copyright", (source / "copyright").read_bytes())
@@ -88,8 +104,11 @@ def pack_debian(root, version, licences):
     (share / "man/man1").mkdir(parents=True)
     output_of(BINARY, "man", share / "man/man1")
     output_of("gzip", "--best", "--no-name", "--recursive", share / "man")
-    fields = {"version": version, "architecture": output_of("dpkg", "--print-architecture").strip(),
-              "kibibytes": sum(file.stat().st_size for file in root.rglob("*")) // 1024}
+    fields = {
+        "version": version,
+        "architecture": output_of("dpkg", "--print-architecture").strip(),
+        "kibibytes": sum(file.stat().st_size for file in root.rglob("*")) // 1024,
+    }
     write(root / "DEBIAN/control", Template((source / "control").read_text()).substitute(fields))
     output_of("dpkg-deb", "--root-owner-group", "-Zgzip", "--build", root, DIST)
 
@@ -106,7 +125,9 @@ def pack_wheel(root, version, licences):
     write(information / "entry_points.txt", "[pytest11]\nholdfast = holdfast.fixtures\n")
     tags = "".join(f"Tag: py3-none-{name}\n" for name in platforms)
     write(information / "WHEEL", f"Wheel-Version: 1.0\nGenerator: xtask\nRoot-Is-Purelib: false\n{tags}")
-    with zipfile.ZipFile(DIST / f"holdfast-{version}-py3-none-{'.'.join(platforms)}.whl", "w", zipfile.ZIP_DEFLATED) as wheel:
+    with zipfile.ZipFile(
+        DIST / f"holdfast-{version}-py3-none-{'.'.join(platforms)}.whl", "w", zipfile.ZIP_DEFLATED
+    ) as wheel:
         record = ""
         for file in sorted(filter(Path.is_file, root.rglob("*"))):
             wheel.write(file, file.relative_to(root))
@@ -122,7 +143,9 @@ def prepare_image(licences):
     write(context / "system/usr/bin/holdfast", BINARY.read_bytes(), 0o755)
     write(context / "system/usr/share/doc/holdfast/LICENSES", licences)
     # Backups to S3 need authorities. Debian keeps the public ones apart from those that only this machine trusts.
-    files = sorted(Path("/usr/share/ca-certificates/mozilla").glob("*.crt")) or [Path(ssl.get_default_verify_paths().openssl_cafile)]
+    files = sorted(Path("/usr/share/ca-certificates/mozilla").glob("*.crt")) or [
+        Path(ssl.get_default_verify_paths().openssl_cafile)
+    ]
     write(context / "system/etc/ssl/certs/ca-certificates.crt", b"".join(file.read_bytes() for file in files))
     (context / "state/holdfast").mkdir(parents=True, exist_ok=True)
 
@@ -137,7 +160,10 @@ def main():
             pack(Path(root), version, licences)
     prepare_image(licences)
     files = sorted(file for file in DIST.iterdir() if file.is_file() and file.name != "SHA256SUMS")
-    write(DIST / "SHA256SUMS", "".join(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in files))
+    write(
+        DIST / "SHA256SUMS",
+        "".join(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in files),
+    )
     for file in files:
         print(f"{file.stat().st_size / 1e6:5.1f} MB  {file}")
 

@@ -80,9 +80,15 @@ class Node:
     def environment(self):
         """The environment variables that direct libpq and the clients of AWS and Google to this node."""
         return {
-            "PGHOST": self.postgresql.host, "PGPORT": str(self.postgresql.port), "PGUSER": "postgres", "PGDATABASE": "postgres",
-            "AWS_ENDPOINT_URL_S3": self.s3.url, "AWS_ACCESS_KEY_ID": "holdfast", "AWS_SECRET_ACCESS_KEY": "holdfast",
-            "SPANNER_EMULATOR_HOST": str(self.spanner), "STORAGE_EMULATOR_HOST": self.gcs.url,
+            "PGHOST": self.postgresql.host,
+            "PGPORT": str(self.postgresql.port),
+            "PGUSER": "postgres",
+            "PGDATABASE": "postgres",
+            "AWS_ENDPOINT_URL_S3": self.s3.url,
+            "AWS_ACCESS_KEY_ID": "holdfast",
+            "AWS_SECRET_ACCESS_KEY": "holdfast",
+            "SPANNER_EMULATOR_HOST": str(self.spanner),
+            "STORAGE_EMULATOR_HOST": self.gcs.url,
         }
 
     @property
@@ -130,10 +136,15 @@ class Node:
         # A token in the environment belongs to another cluster.
         variables = {name: value for name, value in os.environ.items() if name != "HOLDFAST_TOKEN"}
         with self._log.open("ab") as log:
-            self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, env=variables)
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log, env=variables
+            )
         # In its own session, the watcher survives a signal to Python's process group.
-        self._watcher = subprocess.Popen(["/bin/sh", "-c", WATCHER, str(self._process.pid), self._folder.name],
-                                         stdin=subprocess.PIPE, start_new_session=True)
+        self._watcher = subprocess.Popen(
+            ["/bin/sh", "-c", WATCHER, str(self._process.pid), self._folder.name],
+            stdin=subprocess.PIPE,
+            start_new_session=True,
+        )
         with selectors.DefaultSelector() as selector:
             selector.register(self._process.stdout, selectors.EVENT_READ)
             if not selector.select(START_LIMIT_S):

@@ -59,8 +59,15 @@ def start_cluster(binary, folder, count, cleanup):
         cleanup.callback(node.kill)
         node.wait()
         nodes.append(node)
-        join = join or [f"--join={node.listeners['node']}", f"--token={output_of(binary, 'token', '--data-dir', node.data).strip()}"]
-    soon("all nodes are voters", lambda: all(len(group["voters"]) == count and group["leader"] for group in nodes[0].groups()), 60)
+        join = join or [
+            f"--join={node.listeners['node']}",
+            f"--token={output_of(binary, 'token', '--data-dir', node.data).strip()}",
+        ]
+    soon(
+        "all nodes are voters",
+        lambda: all(len(group["voters"]) == count and group["leader"] for group in nodes[0].groups()),
+        60,
+    )
     return nodes
 
 
@@ -95,7 +102,10 @@ def passes(name, command, address, nodes, limit_s):
     began, steps = time.monotonic(), failures(nodes)
     command = [*command, f"{name}-{int(time.time())}", schema]
     environment = os.environ | {"SPANNER_EMULATOR_HOST": address}
-    with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program, ExitStack() as cleanup:
+    with (
+        subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as program,
+        ExitStack() as cleanup,
+    ):
         timer = threading.Timer(limit_s, program.kill)
         timer.start()
         for undo in timer.cancel, steps.close, program.kill:
@@ -109,7 +119,14 @@ def passes(name, command, address, nodes, limit_s):
                 else:
                     program.stdin.close()
         code = program.wait()
-    say(name, "passes" if code == 0 else f"does not end within {limit_s} s" if time.monotonic() - began >= limit_s else "fails")
+    say(
+        name,
+        "passes"
+        if code == 0
+        else f"does not end within {limit_s} s"
+        if time.monotonic() - began >= limit_s
+        else "fails",
+    )
     return code == 0
 
 

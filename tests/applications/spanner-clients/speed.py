@@ -9,11 +9,11 @@ import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
+import psycopg
+from google.cloud.spanner_v1 import KeySet, param_types
 from run import Node
 
-import psycopg
 from helpers.checks import expect, free_port, say, soon
-from google.cloud.spanner_v1 import KeySet, param_types
 from helpers.spanner_checks import mutate, new_database, psql, query, read
 
 ROWS = 1_000
@@ -30,7 +30,9 @@ def spanner_operations(address):
 
     return {
         "read by key": lambda id: len(read(database, "counters", ["value", "note"], KeySet([[id]]))),
-        "query by key": lambda id: len(query(database, "SELECT value, note FROM counters WHERE id = $1", {"p1": id}, TYPES)),
+        "query by key": lambda id: len(
+            query(database, "SELECT value, note FROM counters WHERE id = $1", {"p1": id}, TYPES)
+        ),
         "transaction": lambda id: database.run_in_transaction(update, id),
     }
 
@@ -43,7 +45,10 @@ def postgresql_operations(address):
         with db.transaction():
             return db.execute("UPDATE counters SET value = value + 1 WHERE id = %s", [id]).rowcount
 
-    return {"query by key": lambda id: db.execute("SELECT value, note FROM counters WHERE id = %s", [id]).rowcount, "transaction": update}
+    return {
+        "query by key": lambda id: db.execute("SELECT value, note FROM counters WHERE id = %s", [id]).rowcount,
+        "transaction": update,
+    }
 
 
 def measure(server, pid, operations, seconds, pause_s=0):

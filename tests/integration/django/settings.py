@@ -7,7 +7,10 @@ NAME = os.environ.get("PGDATABASE", "postgres")
 DATABASES = {
     "default": {"ENGINE": "django.db.backends.postgresql", "HOST": HOST, "PORT": PORT, "USER": "postgres", "NAME": NAME}
 }
-INSTALLED_APPS = [*(f"django.contrib.{name}" for name in ["admin", "auth", "contenttypes", "messages", "sessions"]), "library"]
+INSTALLED_APPS = [
+    *(f"django.contrib.{name}" for name in ["admin", "auth", "contenttypes", "messages", "sessions"]),
+    "library",
+]
 MIDDLEWARE = [
     "django.contrib.sessions.middleware.SessionMiddleware",
     "django.contrib.auth.middleware.AuthenticationMiddleware",
@@ -19,7 +22,11 @@ PROCESSORS = [
     "django.contrib.messages.context_processors.messages",
 ]
 TEMPLATES = [
-    {"BACKEND": "django.template.backends.django.DjangoTemplates", "APP_DIRS": True, "OPTIONS": {"context_processors": PROCESSORS}}
+    {
+        "BACKEND": "django.template.backends.django.DjangoTemplates",
+        "APP_DIRS": True,
+        "OPTIONS": {"context_processors": PROCESSORS},
+    }
 ]
 ROOT_URLCONF = "library.urls"
 STATIC_URL = "static/"

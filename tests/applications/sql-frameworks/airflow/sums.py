@@ -1,4 +1,5 @@
-"""Defines a DAG whose tasks pass values through Airflow's database. One task is mapped over a list, and one needs a retry."""
+"""Defines a DAG whose tasks pass values through Airflow's database. One task is mapped over a list, and one needs a
+retry."""
 
 from datetime import datetime, timedelta
 

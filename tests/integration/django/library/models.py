@@ -38,4 +38,6 @@ class Loan(models.Model):
     returned = models.DateTimeField(null=True)
 
     class Meta:
-        constraints = [models.UniqueConstraint(fields=["book", "reader"], condition=Q(returned=None), name="one_open_loan")]
+        constraints = [
+            models.UniqueConstraint(fields=["book", "reader"], condition=Q(returned=None), name="one_open_loan")
+        ]

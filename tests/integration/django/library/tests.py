@@ -25,7 +25,9 @@ class Queries(TestCase):
         cls.reader = User.objects.create_superuser("ann")
 
     def test_lookups(self):
-        self.assertEqual(titles(Book.objects.filter(author__name__istartswith="émile", tags="crime")), ["Thérèse Raquin"])
+        self.assertEqual(
+            titles(Book.objects.filter(author__name__istartswith="émile", tags="crime")), ["Thérèse Raquin"]
+        )
         self.assertEqual(titles(Book.objects.filter(details__pages__gt=300, published__year=1815)), ["Emma"])
         self.assertEqual(titles(Book.objects.exclude(details__has_key="pages")), ["Thérèse Raquin"])
 
@@ -61,7 +63,9 @@ class Queries(TestCase):
         book = {"author": 2, "title": "Nana", "price": 8, "published": "1880-02-15", "copies": 1, "details": '{"a": 1}'}
         self.assertRedirects(self.client.post("/admin/library/book/add/", book), "/admin/library/book/")
         self.assertEqual(LogEntry.objects.get().get_edited_object().title, "Nana")
-        self.assertContains(self.client.post("/admin/library/book/add/", {**book, "title": "NANA"}), "one_title_per_author")
+        self.assertContains(
+            self.client.post("/admin/library/book/add/", {**book, "title": "NANA"}), "one_title_per_author"
+        )
 
 
 class Transactions(TransactionTestCase):

@@ -5,5 +5,7 @@ from django.urls import path
 
 from .models import Book
 
-admin.site.register(Book, list_display=["title", "author"], search_fields=["title", "author__name"], date_hierarchy="published")
+admin.site.register(
+    Book, list_display=["title", "author"], search_fields=["title", "author__name"], date_hierarchy="published"
+)
 urlpatterns = [path("admin/", admin.site.urls)]

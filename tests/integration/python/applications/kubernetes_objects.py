@@ -43,21 +43,26 @@ class ApiServer:
         # The key of the certificate also signs the tokens of service accounts, which nothing uses here.
         key = folder / "apiserver.key"
         with open(folder / "kube-apiserver.log", "wb") as log:
-            self.process = subprocess.Popen([
-                program,
-                "--etcd-servers=" + ",".join(f"http://{address}" for address in etcd),
-                "--bind-address=127.0.0.1",
-                "--advertise-address=127.0.0.1",
-                "--endpoint-reconciler-type=none",
-                f"--secure-port={self.port}",
-                f"--cert-dir={folder}",
-                f"--token-auth-file={tokens}",
-                "--authorization-mode=RBAC",
-                "--service-cluster-ip-range=10.0.0.0/24",
-                "--service-account-issuer=https://127.0.0.1",
-                f"--service-account-key-file={key}",
-                f"--service-account-signing-key-file={key}",
-            ], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                [
+                    program,
+                    "--etcd-servers=" + ",".join(f"http://{address}" for address in etcd),
+                    "--bind-address=127.0.0.1",
+                    "--advertise-address=127.0.0.1",
+                    "--endpoint-reconciler-type=none",
+                    f"--secure-port={self.port}",
+                    f"--cert-dir={folder}",
+                    f"--token-auth-file={tokens}",
+                    "--authorization-mode=RBAC",
+                    "--service-cluster-ip-range=10.0.0.0/24",
+                    "--service-account-issuer=https://127.0.0.1",
+                    f"--service-account-key-file={key}",
+                    f"--service-account-signing-key-file={key}",
+                ],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
 
     def open(self, method, path, body=None, query=(), content_type="application/json"):
         """Sends a request, and returns the open response."""

@@ -17,6 +17,7 @@ import time
 import urllib.request
 
 import psycopg2
+
 from helpers.checks import change_cluster, expect, free_port, say, soon
 
 TTL_S, LOOP_WAIT_S, RETRY_TIMEOUT_S = 20, 2, 5
@@ -35,8 +36,14 @@ def unprivileged():
         return []
     users = {user.pw_name: user for user in pwd.getpwall()}
     user = users.get("postgres") or users["nobody"]
-    return ["setpriv", f"--reuid={user.pw_uid}", f"--regid={user.pw_gid}", "--clear-groups",
-            "--inh-caps=+dac_override", "--ambient-caps=+dac_override"]
+    return [
+        "setpriv",
+        f"--reuid={user.pw_uid}",
+        f"--regid={user.pw_gid}",
+        "--clear-groups",
+        "--inh-caps=+dac_override",
+        "--ambient-caps=+dac_override",
+    ]
 
 
 class Node:
@@ -49,39 +56,47 @@ class Node:
         self.log = folder / f"{name}.log"
         self.settings = folder / f"{name}.yml"
         # JSON is valid YAML.
-        self.settings.write_text(json.dumps({
-            "scope": f"test-{os.getpid()}",
-            "name": name,
-            "etcd3": {"hosts": etcd},
-            "restapi": {"listen": f"127.0.0.1:{self.api}", "connect_address": f"127.0.0.1:{self.api}"},
-            "bootstrap": {
-                "dcs": {
-                    "ttl": TTL_S,
-                    "loop_wait": LOOP_WAIT_S,
-                    "retry_timeout": RETRY_TIMEOUT_S,
-                    "postgresql": {"use_pg_rewind": True},
-                },
-                "initdb": [{"encoding": "UTF8"}, {"locale": "C"}],
-            },
-            "postgresql": {
-                "listen": f"127.0.0.1:{self.port}",
-                "connect_address": f"127.0.0.1:{self.port}",
-                "bin_dir": programs,
-                "data_dir": str(self.data),
-                "pgpass": str(folder / f"{name}.pgpass"),
-                "authentication": {
-                    "superuser": {"username": "postgres", "password": "secret"},
-                    "replication": {"username": "replicator", "password": "secret"},
-                },
-                "parameters": {"unix_socket_directories": ""},
-                "pg_hba": ACCESS,
-            },
-        }))
+        self.settings.write_text(
+            json.dumps(
+                {
+                    "scope": f"test-{os.getpid()}",
+                    "name": name,
+                    "etcd3": {"hosts": etcd},
+                    "restapi": {"listen": f"127.0.0.1:{self.api}", "connect_address": f"127.0.0.1:{self.api}"},
+                    "bootstrap": {
+                        "dcs": {
+                            "ttl": TTL_S,
+                            "loop_wait": LOOP_WAIT_S,
+                            "retry_timeout": RETRY_TIMEOUT_S,
+                            "postgresql": {"use_pg_rewind": True},
+                        },
+                        "initdb": [{"encoding": "UTF8"}, {"locale": "C"}],
+                    },
+                    "postgresql": {
+                        "listen": f"127.0.0.1:{self.port}",
+                        "connect_address": f"127.0.0.1:{self.port}",
+                        "bin_dir": programs,
+                        "data_dir": str(self.data),
+                        "pgpass": str(folder / f"{name}.pgpass"),
+                        "authentication": {
+                            "superuser": {"username": "postgres", "password": "secret"},
+                            "replication": {"username": "replicator", "password": "secret"},
+                        },
+                        "parameters": {"unix_socket_directories": ""},
+                        "pg_hba": ACCESS,
+                    },
+                }
+            )
+        )
 
     def start(self):
         with open(self.log, "ab") as log:
-            self.patroni = subprocess.Popen([*unprivileged(), sys.executable, "-m", "patroni", self.settings],
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.patroni = subprocess.Popen(
+                [*unprivileged(), sys.executable, "-m", "patroni", self.settings],
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
 
     def kill(self):
         """Kills Patroni, and then PostgreSQL."""
@@ -114,8 +129,14 @@ class Node:
 
     def execute(self, statement):
         """Executes a statement, and returns the rows of its result."""
-        connection = psycopg2.connect(host="127.0.0.1", port=self.port, user="postgres", dbname="postgres",
-                                      connect_timeout=10, options="-c statement_timeout=10000")
+        connection = psycopg2.connect(
+            host="127.0.0.1",
+            port=self.port,
+            user="postgres",
+            dbname="postgres",
+            connect_timeout=10,
+            options="-c statement_timeout=10000",
+        )
         connection.autocommit = True
         with contextlib.closing(connection), connection.cursor() as cursor:
             cursor.execute(statement)
@@ -126,8 +147,10 @@ class Node:
 
     def wait_for_replica(self):
         """Waits until the replica has applied every change of this node."""
-        soon("the replica has every change", lambda: self.execute(
-            "SELECT 1 FROM pg_stat_replication WHERE replay_lsn >= pg_current_wal_lsn()"))
+        soon(
+            "the replica has every change",
+            lambda: self.execute("SELECT 1 FROM pg_stat_replication WHERE replay_lsn >= pg_current_wal_lsn()"),
+        )
 
 
 def roles(one, two):

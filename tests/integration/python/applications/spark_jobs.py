@@ -80,8 +80,10 @@ def kill_node_during_commit():
 
 def restart_stream():
     """Kills a streaming job before its sink commits a batch, and then between that commit and the checkpoint's."""
-    for name, arguments, text in [("stream-killed-in-batch", ["fill"], "Committed offsets for batch 2"),
-                                  ("stream-killed-after-sink", [], "Committed batch 5")]:
+    for name, arguments, text in [
+        ("stream-killed-in-batch", ["fill"], "Committed offsets for batch 2"),
+        ("stream-killed-after-sink", [], "Committed batch 5"),
+    ]:
         submit(name, STREAM, *arguments, triggers={text: subprocess.Popen.kill}, status=-signal.SIGKILL)
     expect(submit("stream-to-the-end", STREAM), ["1000 records, 0 lost, 0 doubled"])
 

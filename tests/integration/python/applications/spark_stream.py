@@ -1,4 +1,5 @@
-"""Copies a Kafka topic to Parquet files with a streaming query, for `applications/spark_jobs.py`. The checkpoints are in HDFS.
+"""Copies a Kafka topic to Parquet files with a streaming query, for `applications/spark_jobs.py`. The checkpoints are
+in HDFS.
 
 With the argument `fill`, the job first fills the topic. At the end, it counts lost and doubled records."""
 

@@ -34,12 +34,18 @@ class Zipkin:
             "SELF_TRACING_ENABLED": "false",
         }
         with open(folder / "zipkin.log", "wb") as log:
-            self.process = subprocess.Popen(["java", "-Xmx512m", "-jar", jar], env={**os.environ, **settings},
-                                            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.process = subprocess.Popen(
+                ["java", "-Xmx512m", "-jar", jar],
+                env={**os.environ, **settings},
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
 
     def request(self, path, body=None):
-        request = urllib.request.Request(f"http://127.0.0.1:{self.port}{path}", body,
-                                         {"Content-Type": "application/json"})
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{self.port}{path}", body, {"Content-Type": "application/json"}
+        )
         with urllib.request.urlopen(request, timeout=REQUEST_LIMIT_S) as answer:
             text = answer.read()
         return json.loads(text) if text else None
@@ -77,11 +83,13 @@ def span(trace, name, service, duration, annotations, tags):
 def use(zipkin):
     soon("Zipkin is healthy", zipkin.is_healthy, START_LIMIT_S)
     say("Zipkin is running")
-    zipkin.send([
-        span("a", "get", "web", 5_000, ["cache miss"], {"http.path": "/orders", "error": "500"}),
-        span("b", "post", "web", 50_000, [], {"http.path": "/orders"}),
-        span("c", "get", "shop", 500_000, ["cache miss"], {"http.path": "/items"}),
-    ])
+    zipkin.send(
+        [
+            span("a", "get", "web", 5_000, ["cache miss"], {"http.path": "/orders", "error": "500"}),
+            span("b", "post", "web", 50_000, [], {"http.path": "/orders"}),
+            span("c", "get", "shop", 500_000, ["cache miss"], {"http.path": "/items"}),
+        ]
+    )
     # Zipkin answers before it has stored the spans.
     soon("all traces are found", lambda: zipkin.search() == ["a", "b", "c"])
     expect(zipkin.request("/api/v2/services"), ["shop", "web"], "services")

@@ -1,8 +1,8 @@
 """Writes row n, then znode n, then etcd's key n, for n = 1, 2, 3 and so on. Or checks a copy of this chain.
 
-    write NODE...    each NODE is CQL,ZOOKEEPER,ETCD with the three addresses. For each line on standard input, the
-                     program completes some rounds, and prints `rounds`, their total number and the time
-    check            checks that the copy is from one moment, and prints `rounds` and their number
+write NODE...    each NODE is CQL,ZOOKEEPER,ETCD with the three addresses. For each line on standard input, the
+                 program completes some rounds, and prints `rounds`, their total number and the time
+check            checks that the copy is from one moment, and prints `rounds` and their number
 """
 
 import datetime
@@ -18,10 +18,11 @@ import etcd3
 from cassandra import ConsistencyLevel
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
 from cassandra.policies import ConstantReconnectionPolicy, HostFilterPolicy, RoundRobinPolicy
-from helpers.common import address, expect, say, zookeeper
-from helpers.etcd_clients import connect
 from kazoo.client import KazooClient
 from kazoo.exceptions import NodeExistsError
+
+from helpers.common import address, expect, say, zookeeper
+from helpers.etcd_clients import connect
 
 # Time after which a write is repeated through the next node.
 PATIENCE_S = 2
@@ -32,8 +33,14 @@ def cql_session(host, port):
     """Returns a session that uses only this node."""
     policy = HostFilterPolicy(RoundRobinPolicy(), lambda node: node.endpoint.port == port)
     profile = ExecutionProfile(policy, consistency_level=ConsistencyLevel.QUORUM, request_timeout=30)
-    return Cluster([host], port=port, execution_profiles={EXEC_PROFILE_DEFAULT: profile}, connect_timeout=30,
-                   control_connection_timeout=30, reconnection_policy=ConstantReconnectionPolicy(0.2, None)).connect()
+    return Cluster(
+        [host],
+        port=port,
+        execution_profiles={EXEC_PROFILE_DEFAULT: profile},
+        connect_timeout=30,
+        control_connection_timeout=30,
+        reconnection_policy=ConstantReconnectionPolicy(0.2, None),
+    ).connect()
 
 
 def repeated(call):

@@ -9,6 +9,7 @@ from cassandra import ConsistencyLevel
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, ExecutionProfile
 from cassandra.policies import RoundRobinPolicy
 from cassandra.query import tuple_factory
+
 from helpers.common import PatientRetryPolicy, cluster, expect, keyspace, say, soon, wait_for_line
 
 DEFINITIONS = [
@@ -47,11 +48,24 @@ def fill(session):
         session.execute(statement)
     insert = session.prepare(
         "INSERT INTO orders (customer, year, placed, item, note, old, city, home, homes, steps) "
-        "VALUES (?, 2026, ?, ?, ?, 1, ?, ?, ?, ?) USING TIMESTAMP ?")
+        "VALUES (?, 2026, ?, ?, ?, 1, ?, ?, ?, ?) USING TIMESTAMP ?"
+    )
     for n in range(30):
         home = (f"street {n}", (n, ["a", "b"]))
-        session.execute(insert, (f"c{n % 7}", Decimal(n) / 4, n, f"number {n}", ["Oslo", "Bern"][n % 2], home,
-                                 {["summer", "winter", "fall"][n % 3]: home}, ["b", "c"], 1000 + n))
+        session.execute(
+            insert,
+            (
+                f"c{n % 7}",
+                Decimal(n) / 4,
+                n,
+                f"number {n}",
+                ["Oslo", "Bern"][n % 2],
+                home,
+                {["summer", "winter", "fall"][n % 3]: home},
+                ["b", "c"],
+                1000 + n,
+            ),
+        )
     row = "customer = 'c0' AND year = 2026 AND placed = 0 AND item = 0"
     for statement in [
         "ALTER TABLE orders DROP old",
@@ -111,8 +125,13 @@ def has_ready_indexes(session):
         return False
 
 
-profile = ExecutionProfile(request_timeout=30, consistency_level=ConsistencyLevel.ALL, row_factory=tuple_factory,
-                           load_balancing_policy=RoundRobinPolicy(), retry_policy=PatientRetryPolicy())
+profile = ExecutionProfile(
+    request_timeout=30,
+    consistency_level=ConsistencyLevel.ALL,
+    row_factory=tuple_factory,
+    load_balancing_policy=RoundRobinPolicy(),
+    retry_policy=PatientRetryPolicy(),
+)
 with cluster(execution_profiles={EXEC_PROFILE_DEFAULT: profile}, schema_metadata_enabled=False) as nodes:
     session = nodes.connect(wait_for_all_pools=True)
     keyspace(session, "spread", factor=1)
@@ -143,5 +162,5 @@ with cluster(execution_profiles={EXEC_PROFILE_DEFAULT: profile}, schema_metadata
     for _ in range(3):
         session.execute("UPDATE hits SET n = n + 1 WHERE page = 'home' AND day = 0")
     expect(session.execute("SELECT n, total FROM hits WHERE page = 'home' AND day = 0").one(), (23, -9))
-    expect(sorted(n for n, in session.execute("SELECT n FROM spread_old.numbers")), list(range(50)))
+    expect(sorted(n for (n,) in session.execute("SELECT n FROM spread_old.numbers")), list(range(50)))
     say("compared")

@@ -1,20 +1,20 @@
 """Writes data of all protocols to a cluster, and reads it from the one node that was restored from its backup.
 
-    schema REPLICATION     creates the keyspace `shop` with this replication, and topics for three brokers
-    write                  writes through all protocols
-    single                 writes rows that have one copy
-    read [single]          reads all of it, and writes again
+schema REPLICATION     creates the keyspace `shop` with this replication, and topics for three brokers
+write                  writes through all protocols
+single                 writes rows that have one copy
+read [single]          reads all of it, and writes again
 """
 
 import json
 import subprocess
 import sys
 
-from helpers import kafka_checks
-from helpers import postgresql_checks
 from cassandra import ConsistencyLevel
-from helpers.common import PatientRetryPolicy, address, cluster, expect, keyspace, zookeeper
 from confluent_kafka import TopicPartition
+
+from helpers import kafka_checks, postgresql_checks
+from helpers.common import PatientRetryPolicy, address, cluster, expect, keyspace, zookeeper
 from helpers.etcd_clients import connect, retried
 
 ROWS = 40
@@ -88,8 +88,11 @@ def check_topic(topic):
     consumer.assign([TopicPartition(topic, number, 0) for number in range(PARTITIONS)])
     messages = kafka_checks.receive(consumer, 2 * PARTITIONS)
     records = [(it.partition(), it.offset(), it.value().decode()) for it in messages]
-    wanted = [(number, offset, f"{value} {number}") for number in range(PARTITIONS)
-              for offset, value in enumerate(["saved", "new"])]
+    wanted = [
+        (number, offset, f"{value} {number}")
+        for number in range(PARTITIONS)
+        for offset, value in enumerate(["saved", "new"])
+    ]
     expect(sorted(records), wanted, topic)
 
 

@@ -15,9 +15,10 @@ import sys
 import zlib
 
 import etcd3
+from confluent_kafka import TopicPartition
+
 from helpers import kafka_checks
 from helpers.common import cluster, expect, keyspace, refused, say
-from confluent_kafka import TopicPartition
 from helpers.etcd_clients import connect, retried
 from probes import MARKER, PROBES, listeners_of, new_probe, patiently
 

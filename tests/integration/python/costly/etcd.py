@@ -12,7 +12,11 @@ ALL_KEYS = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"costly/", range_en
 def connect(target):
     """Yields a function that begins a call of the service KV."""
     with grpc.insecure_channel(f"{target.host}:{target.port}") as channel:
-        token = rpc.AuthStub(channel).Authenticate(rpc.AuthenticateRequest(name=target.user, password=target.password), 60).token
+        token = (
+            rpc.AuthStub(channel)
+            .Authenticate(rpc.AuthenticateRequest(name=target.user, password=target.password), 60)
+            .token
+        )
         yield lambda method, request: getattr(rpc.KVStub(channel), method).future(request, 60, [("token", token)])
 
 

@@ -60,8 +60,11 @@ def stalled_uploads(target):
     sessions = in_parallel(100, lambda number: location(send(target, "POST", f"{UPLOAD}resumable&name={number}")))
     length = {"content-length": 5 << 30}
     chunk = length | {"content-range": f"bytes 0-{(5 << 30) - 1}/*"}
-    stall([begin(target, "PUT", session, chunk) for session in sessions if session]
-          + [begin(target, "POST", f"{UPLOAD}media&name={number}", length) for number in range(100)], bytes(MIB))
+    stall(
+        [begin(target, "PUT", session, chunk) for session in sessions if session]
+        + [begin(target, "POST", f"{UPLOAD}media&name={number}", length) for number in range(100)],
+        bytes(MIB),
+    )
 
 
 def stalled_downloads(target):

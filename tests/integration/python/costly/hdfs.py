@@ -13,6 +13,7 @@ def connect(target):
 
 def in_parallel(count, action):
     """Calls `action` with each number below `count`. Returns the results of the calls that the server has accepted."""
+
     def attempt(number):
         with contextlib.suppress(RpcError, ConnectionError):
             return action(number)
@@ -46,6 +47,7 @@ def stall(connections):
 
 def stalled_reads(target):
     """Many clients ask for a large block, and read nothing."""
+
     def store(_):
         with connect(target) as rpc:
             block = rpc.begin_file("/costly-hdfs/large")
@@ -65,6 +67,7 @@ def stalled_reads(target):
 
 def stalled_writers(target):
     """Many clients open a file, and stop before the last byte of their fourth packet."""
+
     def begin(number):
         with connect(target) as rpc:
             writer = rpc.begin_file(f"/costly-hdfs/stalled/{number}").writer()
@@ -75,6 +78,7 @@ def stalled_writers(target):
 
 def unread_listings(target):
     """Clients send thousands of calls that list 200 long names, and read no answer."""
+
     def begin(_):
         rpc = connect(target)
         arguments = encode({1: "/costly-hdfs/wide", 2: b"", 3: True})
@@ -95,6 +99,7 @@ def deep_paths(target):
 
 def empty_repeated_fields(target):
     """Each two bytes of a request become a node or a path in memory."""
+
     def transfer(_):
         with Transfer(f"{target.host}:{target.port}", WRITE_BLOCK, empty(2)) as writer:
             writer.status()

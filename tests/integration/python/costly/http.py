@@ -17,7 +17,8 @@ def log_in(target):
 
 
 def send_and_leave(target, paths):
-    """Asks for each path several times on each connection, reads only the first status, and disconnects a little later."""
+    """Asks for each path several times on each connection, reads only the first status, and disconnects a little
+    later."""
     headers = f"host: {target.host}\r\nauthorization: Bearer {log_in(target)}\r\n"
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(socket.create_connection(target[:2], 30)) for _ in range(CONNECTIONS)]
@@ -34,7 +35,9 @@ def reports(target):
 
 
 def pages(target):
-    send_and_leave(target, [f"/data/{model}?limit=1000" for model in ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3"]])
+    send_and_leave(
+        target, [f"/data/{model}?limit=1000" for model in ["cql", "zookeeper", "etcd", "kafka", "postgresql", "s3"]]
+    )
 
 
 ATTACKS = [reports, pages]

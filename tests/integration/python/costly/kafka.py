@@ -22,7 +22,11 @@ def create(target, topic, partitions=1, **configs):
     """Creates a topic if the user may. Returns the leader of its first partition, or else the target."""
     configs = [{"Name": name.replace("_", "."), "Value": str(value)} for name, value in configs.items()]
     with contextlib.closing(connect(target)) as wire:
-        wire.call("CreateTopics", 7, Topics=[{"Name": topic, "NumPartitions": partitions, "ReplicationFactor": -1, "Configs": configs}])
+        wire.call(
+            "CreateTopics",
+            7,
+            Topics=[{"Name": topic, "NumPartitions": partitions, "ReplicationFactor": -1, "Configs": configs}],
+        )
         metadata = wire.call("Metadata", 12, Topics=[{"Name": topic}])
     leaders = [broker for broker in metadata["Brokers"] if [broker["NodeId"]] == find(metadata, "LeaderId")[:1]]
     return (leaders[0]["Host"], leaders[0]["Port"]) if leaders else None
@@ -36,7 +40,8 @@ def coordinator(target):
 
 
 def repeated(request, element, count):
-    """Returns a request whose last array, which has one `element`, has `count` of them. Encoding each would take long."""
+    """Returns a request whose last array, which has one `element`, has `count` of them. Encoding each would take
+    long."""
     before, found, after = request.rpartition(struct.pack(">i", 1) + element)
     assert found
     return before + struct.pack(">i", count) + element * count + after
@@ -61,7 +66,9 @@ def send_and_leave(target, broker, requests, connections, seconds):
 
 
 def produce(topic, *batches):
-    return encode("Produce", 8, Acks=-1, TopicData=[{"Name": topic, "PartitionData": [{"Records": one} for one in batches]}])
+    return encode(
+        "Produce", 8, Acks=-1, TopicData=[{"Name": topic, "PartitionData": [{"Records": one} for one in batches]}]
+    )
 
 
 def long_refusals(target):
@@ -70,7 +77,11 @@ def long_refusals(target):
     no_records = struct.pack(">ii", 0, -1)
     requests = [
         repeated(encode("Produce", 8, Acks=-1, TopicData=[topic]), no_records, MANY),
-        repeated(encode("Produce", 8, TransactionalId=LONG_NAME, Acks=-1, TopicData=[{"Name": "costly"}]), b"\0\6costly" + bytes(4), MANY),
+        repeated(
+            encode("Produce", 8, TransactionalId=LONG_NAME, Acks=-1, TopicData=[{"Name": "costly"}]),
+            b"\0\6costly" + bytes(4),
+            MANY,
+        ),
         repeated(encode("ListOffsets", 1, Topics=[topic]), bytes(12), MANY),
         repeated(encode("OffsetForLeaderEpoch", 2, Topics=[topic]), struct.pack(">iii", 0, -1, 0), MANY),
     ]
@@ -90,7 +101,10 @@ def many_members(target):
     member = {"SessionTimeoutMs": 1_800_000, "Protocols": [{"Name": "p", "Metadata": bytes(780_000)}]}
     # `call` fails with an assertion if the server has closed the connection.
     with contextlib.closing(connect(target, coordinator(target))) as wire, contextlib.suppress(OSError, AssertionError):
-        joined = {group: wire.call("JoinGroup", 3, **{**join(group), **member}) for group in map("costly-{}".format, range(86))}
+        joined = {
+            group: wire.call("JoinGroup", 3, **{**join(group), **member})
+            for group in map("costly-{}".format, range(86))
+        }
         # The next attack needs the user's memory.
         for group, response in joined.items():
             wire.call("LeaveGroup", 2, GroupId=group, MemberId=response["MemberId"])
@@ -106,7 +120,9 @@ def many_offsets(target):
 
 def many_producers(target):
     """One request has 10,000 batches for a partition, each from a new producer."""
-    exchange(target, create(target, "costly"), [produce("costly", *(batch([b""], number, 0, 0) for number in range(10_000)))])
+    exchange(
+        target, create(target, "costly"), [produce("costly", *(batch([b""], number, 0, 0) for number in range(10_000)))]
+    )
 
 
 def searches_by_time(target):
@@ -120,7 +136,9 @@ def searches_by_time(target):
 def pipelined_batches(target):
     """Each batch for a compacted topic has 60 MB after decompression, and needs another codec."""
     leader = create(target, "costly-compacted", cleanup_policy="compact", compression_type="zstd")
-    send_and_leave(target, leader, [produce("costly-compacted", batch([bytes(60_000_000)], codec=GZIP, key=b"k"))] * 20, 8, 2)
+    send_and_leave(
+        target, leader, [produce("costly-compacted", batch([bytes(60_000_000)], codec=GZIP, key=b"k"))] * 20, 8, 2
+    )
 
 
 def unread_fetches(target):
@@ -132,14 +150,23 @@ def unread_fetches(target):
 
 
 def requests_of_operators(target):
-    """Sessions of Fetch with many partitions, and very many reads of the topic of offsets, which every user may send."""
+    """Sessions of Fetch with many partitions, and very many reads of the topic of offsets, which every user may
+    send."""
     partitions = [{"Partition": number} for number in range(20_000)]
-    offsets = {"Topic": "__consumer_offsets", "Name": "__consumer_offsets", "Partitions": [{"PartitionMaxBytes": 1 << 20}] * 2000}
+    offsets = {
+        "Topic": "__consumer_offsets",
+        "Name": "__consumer_offsets",
+        "Partitions": [{"PartitionMaxBytes": 1 << 20}] * 2000,
+    }
     with contextlib.closing(connect(target, coordinator(target))) as wire:
-        session = wire.call("Fetch", 7, SessionEpoch=0, Topics=[{"Topic": "none", "Partitions": partitions}])["SessionId"]
+        session = wire.call("Fetch", 7, SessionEpoch=0, Topics=[{"Topic": "none", "Partitions": partitions}])[
+            "SessionId"
+        ]
         wire.call("Fetch", 7, SessionId=session, SessionEpoch=1)
         wire.call("Fetch", 4, Topics=[offsets])
-        wire.call("ListTransactions", 2, TransactionalIdPattern="(a*)*" * 50 + "b", ProducerIdFilters=list(range(100_000)))
+        wire.call(
+            "ListTransactions", 2, TransactionalIdPattern="(a*)*" * 50 + "b", ProducerIdFilters=list(range(100_000))
+        )
 
 
 def large_share_sessions(target):
@@ -149,5 +176,15 @@ def large_share_sessions(target):
             assert wire.send(request).frame()
 
 
-ATTACKS = [requests_of_operators, large_share_sessions, long_refusals, long_group_name, many_members, many_offsets, many_producers,
-           searches_by_time, pipelined_batches, unread_fetches]
+ATTACKS = [
+    requests_of_operators,
+    large_share_sessions,
+    long_refusals,
+    long_group_name,
+    many_members,
+    many_offsets,
+    many_producers,
+    searches_by_time,
+    pipelined_batches,
+    unread_fetches,
+]

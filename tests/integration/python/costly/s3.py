@@ -9,13 +9,17 @@ from helpers import s3_checks
 
 def begin(target, method, path, headers):
     at = f"{target.host}:{target.port}"
-    return s3_checks.begin(method, path, s3_checks.signed(method, path, (target.user, target.password), headers, at), at)
+    return s3_checks.begin(
+        method, path, s3_checks.signed(method, path, (target.user, target.password), headers, at), at
+    )
 
 
 def send(target, method, path, body=b"", headers=None):
     """Returns the status of the response, or None if the server closes the connection."""
     with contextlib.suppress(ConnectionError):
-        with contextlib.closing(begin(target, method, path, {"content-length": str(len(body))} | (headers or {}))) as connection:
+        with contextlib.closing(
+            begin(target, method, path, {"content-length": str(len(body))} | (headers or {}))
+        ) as connection:
             connection.send(body)
             return connection.getresponse().status
 

@@ -3,6 +3,7 @@
 import threading
 
 from cassandra.query import BatchStatement
+
 from helpers.common import cluster, expect, keyspace, say, soon
 
 with cluster() as mine, cluster() as theirs:
@@ -68,8 +69,10 @@ with cluster() as mine, cluster() as theirs:
     session.execute("ALTER KEYSPACE altering WITH durable_writes = false")
     altered = mine.metadata.keyspaces["altering"]
     table, address = altered.tables["t"], altered.user_types["address"]
-    expect({name: column.cql_type for name, column in table.columns.items()},
-           {"id": "int", "place": "int", "plan": "text", "home": "address", "tags": "set<text>", "v": "text"})
+    expect(
+        {name: column.cql_type for name, column in table.columns.items()},
+        {"id": "int", "place": "int", "plan": "text", "home": "address", "tags": "set<text>", "v": "text"},
+    )
     expect([name for name, column in table.columns.items() if column.is_static], ["plan"])
     expect((table.options["comment"], table.options["gc_grace_seconds"]), ("changed", 60))
     expect(dict(zip(address.field_names, address.field_types)), {"street": "text", "zip": "int"})

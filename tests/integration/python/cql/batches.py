@@ -2,6 +2,7 @@
 
 from cassandra import InvalidRequest
 from cassandra.query import BatchStatement, BatchType, SimpleStatement
+
 from helpers.common import cluster, expect, keyspace, refused, say
 
 with cluster() as c:
@@ -26,8 +27,12 @@ with cluster() as c:
         return [tuple(row) for row in session.execute(text)]
 
     # All kinds of statements in one batch, for several partitions and tables. They get the same timestamp.
-    batch((insert, (1, 1, "prepared")), insert.bind((1, 2, "bound")), "INSERT INTO u (id, v) VALUES (1, 'text')",
-          (SimpleStatement("INSERT INTO u (id, v) VALUES (%s, %s)"), (2, "simple")))
+    batch(
+        (insert, (1, 1, "prepared")),
+        insert.bind((1, 2, "bound")),
+        "INSERT INTO u (id, v) VALUES (1, 'text')",
+        (SimpleStatement("INSERT INTO u (id, v) VALUES (%s, %s)"), (2, "simple")),
+    )
     expect(rows("SELECT * FROM t"), [(1, 1, "prepared"), (1, 2, "bound")])
     expect(sorted(rows("SELECT * FROM u")), [(1, "text"), (2, "simple")])
     times = rows("SELECT writetime(v) FROM t") + rows("SELECT writetime(v) FROM u")

@@ -9,6 +9,7 @@ import sys
 
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
+
 from helpers.common import cluster, expect, refused, say
 
 FOLDER = os.environ["HOLDFAST_TLS"]

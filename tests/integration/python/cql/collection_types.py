@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from cassandra import InvalidRequest
 from cassandra.query import UNSET_VALUE
+
 from helpers.common import cluster, expect, keyspace, refused, say
 
 
@@ -43,8 +44,11 @@ with cluster() as c:
     run("UPDATE t SET l[?] = ?, m[?] = ? WHERE id = ?", 1, 10, "new", 5, 1)
     run("DELETE l[?], s[?], m[?] FROM t WHERE id = ?", 0, "b", "y", 1)
     expect(stored(), ([10, 1, 4, 5], {"c"}, {"new": 5, "z": 4}), "after changes of single elements")
-    refused(lambda: run("UPDATE t SET l[?] = ? WHERE id = ?", 4, 0, 1), InvalidRequest,
-            "List index 4 out of bound, list has size 4")
+    refused(
+        lambda: run("UPDATE t SET l[?] = ? WHERE id = ?", 4, 0, 1),
+        InvalidRequest,
+        "List index 4 out of bound, list has size 4",
+    )
     row = run("SELECT m[?] AS one, m[?..?] AS some, s[?] AS missing FROM t WHERE id = ?", "z", "a", "p", "b", 1).one()
     expect(tuple(row), (4, {"new": 5}, None), "selected elements")
     for relation, value in (("l CONTAINS ?", 4), ("s CONTAINS ?", "c"), ("m CONTAINS ?", 5), ("m CONTAINS KEY ?", "z")):

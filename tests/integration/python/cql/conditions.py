@@ -1,6 +1,7 @@
 """Conditional writes: IF NOT EXISTS, IF EXISTS, IF column = ..., and the value of `[applied]`."""
 
 from cassandra import InvalidRequest
+
 from helpers.common import cluster, expect, keyspace, refused, say
 
 with cluster() as c:
@@ -25,8 +26,16 @@ with cluster() as c:
     expect((answer.was_applied, answer.one().a), (False, 12))
     answer = run("UPDATE t SET a = 13 WHERE id = 1 IF a = 12 AND b = 'z'")
     expect((answer.was_applied, answer.one().b), (False, "x"))
-    for condition, holds in [("a > 11", True), ("a < 12", False), ("a >= 12", True), ("a <= 11", False),
-                             ("a != 12", False), ("a IN (1, 12)", True), ("b = null", False), ("b != null", True)]:
+    for condition, holds in [
+        ("a > 11", True),
+        ("a < 12", False),
+        ("a >= 12", True),
+        ("a <= 11", False),
+        ("a != 12", False),
+        ("a IN (1, 12)", True),
+        ("b = null", False),
+        ("b != null", True),
+    ]:
         expect(run(f"UPDATE t SET b = 'x' WHERE id = 1 IF {condition}").was_applied, holds, condition)
 
     expect(run("UPDATE t SET a = 1 WHERE id = 2 IF EXISTS").was_applied, False)

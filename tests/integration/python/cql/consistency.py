@@ -4,12 +4,14 @@ from cassandra import ConsistencyLevel as Level
 from cassandra import Unavailable
 from cassandra.cluster import NoHostAvailable
 from cassandra.query import SimpleStatement
+
 from helpers.common import cluster, expect, say
 
 with cluster() as c:
     session = c.connect()
     future = session.execute_async(
-        "CREATE KEYSPACE three WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+        "CREATE KEYSPACE three WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
+    )
     future.result()
     expect(future.warnings, ["Your replication factor 3 for keyspace three is higher than the number of nodes 1"])
     session.execute("CREATE KEYSPACE one WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -30,8 +32,10 @@ with cluster() as c:
             details = list(error.errors.values())[0]
         else:
             raise AssertionError(f"{text} at {Level.value_to_name[level]} did not fail")
-        details = getattr(details, "info", None) or {"required_replicas": details.required_replicas,
-                                                     "alive_replicas": details.alive_replicas}
+        details = getattr(details, "info", None) or {
+            "required_replicas": details.required_replicas,
+            "alive_replicas": details.alive_replicas,
+        }
         expect((details["required_replicas"], details["alive_replicas"]), (required, 1), f"{text} at {level}")
 
     write, read = "INSERT INTO three.t (id, v) VALUES (1, 'x')", "SELECT v FROM three.t WHERE id = 1"

@@ -6,6 +6,7 @@ import sys
 import threading
 
 from cassandra.query import BatchStatement, BatchType
+
 from helpers.common import cluster, expect, keyspace, say
 
 clients, rounds = int(sys.argv[1]), int(sys.argv[2])

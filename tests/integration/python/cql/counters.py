@@ -6,6 +6,7 @@ import sys
 import threading
 
 from cassandra import ConsistencyLevel
+
 from helpers.common import cluster, expect, keyspace, say
 
 clients, increments = int(sys.argv[1]), int(sys.argv[2])

@@ -6,11 +6,14 @@ import sys
 
 from cassandra import InvalidRequest
 from cassandra.query import SimpleStatement
+
 from helpers.common import cluster, expect, keyspace, refused, say
 
-CASSANDRA_ERROR = ("Cannot execute this query as it might involve data filtering and thus may have "
-                   "unpredictable performance. If you want to execute this query despite the "
-                   "performance unpredictability, use ALLOW FILTERING")
+CASSANDRA_ERROR = (
+    "Cannot execute this query as it might involve data filtering and thus may have "
+    "unpredictable performance. If you want to execute this query despite the "
+    "performance unpredictability, use ALLOW FILTERING"
+)
 rule = sys.argv[1]
 
 

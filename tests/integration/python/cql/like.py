@@ -1,6 +1,7 @@
 """The driver finds texts with LIKE and a SASI index, also over several pages, and sees the options of the index."""
 
 from cassandra import InvalidRequest
+
 from helpers.common import cluster, expect, keyspace, refused, say, soon
 
 TEXTS = 700

@@ -7,6 +7,7 @@ import os
 from cassandra import Unauthorized
 from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import NoHostAvailable
+
 from helpers.common import cluster, expect, keyspace, refused, say
 
 
@@ -33,14 +34,19 @@ with log_in("admin", os.environ["HOLDFAST_ADMIN_PASSWORD"]) as administration:
         insert = alice.prepare("INSERT INTO orders (id, note) VALUES (?, ?)")
         alice.execute(insert, (1, "one"))
         expect(alice.execute("SELECT note FROM orders WHERE id = 1").one().note, "one")
-        refused(lambda: alice.execute("DROP TABLE orders"), Unauthorized,
-                "User alice has no DROP permission on <table shop.orders> or any of its parents")
+        refused(
+            lambda: alice.execute("DROP TABLE orders"),
+            Unauthorized,
+            "User alice has no DROP permission on <table shop.orders> or any of its parents",
+        )
         refused(lambda: alice.execute("CREATE ROLE bob"), Unauthorized, "CREATE", "<all roles>")
         refused(lambda: alice.execute("SELECT * FROM system_auth.roles"), Unauthorized, "SELECT")
         expect(names(alice.execute("LIST ROLES")), {"alice", "sellers"})
         own = alice.execute("LIST ALL PERMISSIONS OF alice")
-        expect({(row.role, row.resource, row.permission) for row in own},
-               {("sellers", "<keyspace shop>", "SELECT"), ("sellers", "<table shop.orders>", "MODIFY")})
+        expect(
+            {(row.role, row.resource, row.permission) for row in own},
+            {("sellers", "<keyspace shop>", "SELECT"), ("sellers", "<table shop.orders>", "MODIFY")},
+        )
 
         # A revoked permission is lost at once, also for prepared statements.
         admin.execute("REVOKE MODIFY ON TABLE shop.orders FROM sellers")

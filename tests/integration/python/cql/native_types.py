@@ -6,6 +6,7 @@ import math
 import uuid
 
 from cassandra.util import Date, Duration, Time
+
 from helpers.common import cluster, expect, keyspace, say
 
 # Type, CQL literal, and the same value in Python, which a SELECT must return.
@@ -85,20 +86,28 @@ with cluster() as c:
         "blob": [b"", b"\x00", b"\x00\x00", b"\x01", b"\xff"],
         "boolean": [False, True],
         "inet": ["10.0.0.1", "192.0.2.7"],
-        "timeuuid": [uuid.UUID("8d5ed678-fe57-11ed-be56-0242ac120002"),
-                     uuid.UUID("00000000-fe58-11ed-be56-0242ac120002")],
+        "timeuuid": [
+            uuid.UUID("8d5ed678-fe57-11ed-be56-0242ac120002"),
+            uuid.UUID("00000000-fe58-11ed-be56-0242ac120002"),
+        ],
     }
     for kind, values in order.items():
         for direction, wanted in (("ASC", values), ("DESC", values[::-1])):
             name = f"by_{kind}_{direction.lower()}"
-            session.execute(f"CREATE TABLE {name} (p int, c {kind}, v int, PRIMARY KEY (p, c)) "
-                            f"WITH CLUSTERING ORDER BY (c {direction})")
+            session.execute(
+                f"CREATE TABLE {name} (p int, c {kind}, v int, PRIMARY KEY (p, c)) "
+                f"WITH CLUSTERING ORDER BY (c {direction})"
+            )
             insert = session.prepare(f"INSERT INTO {name} (p, c, v) VALUES (1, ?, 0)")
             for value in values[1:] + values[:1]:
                 session.execute(insert, (value,))
             got = [row.c for row in session.execute(f"SELECT c FROM {name} WHERE p = 1")]
             expect(got, wanted, f"order of {kind} {direction}")
-            backwards = [row.c for row in session.execute(
-                f"SELECT c FROM {name} WHERE p = 1 ORDER BY c {'DESC' if direction == 'ASC' else 'ASC'}")]
+            backwards = [
+                row.c
+                for row in session.execute(
+                    f"SELECT c FROM {name} WHERE p = 1 ORDER BY c {'DESC' if direction == 'ASC' else 'ASC'}"
+                )
+            ]
             expect(backwards, wanted[::-1], f"reversed order of {kind} {direction}")
     say("orders:", len(order))

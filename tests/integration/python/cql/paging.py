@@ -1,7 +1,8 @@
 """Results of several pages are complete and in order: scans of a table, and reads of a long partition."""
 
-from cassandra.query import SimpleStatement
 from cassandra.concurrent import execute_concurrent_with_args
+from cassandra.query import SimpleStatement
+
 from helpers.common import cluster, expect, keyspace, say
 
 ROWS = 5_300

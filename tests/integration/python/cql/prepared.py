@@ -6,6 +6,7 @@ import time
 from cassandra import ConsistencyLevel
 from cassandra.cluster import NoHostAvailable
 from cassandra.policies import ConstantReconnectionPolicy
+
 from helpers.common import cluster, expect, keyspace, say, wait_for_line
 
 c = cluster(reconnection_policy=ConstantReconnectionPolicy(0.2))
@@ -35,7 +36,13 @@ while True:
         time.sleep(0.1)
 expect(session.execute(select, {"id": 1}).one().v, "before")
 expect(session.execute(select, {"id": 2}).one().v, "after")
-expect((session.prepare("INSERT INTO t (id, v) VALUES (?, ?)").query_id,
-        session.prepare("SELECT v FROM t WHERE id = :id").query_id), ids, "ids after the restart")
+expect(
+    (
+        session.prepare("INSERT INTO t (id, v) VALUES (?, ?)").query_id,
+        session.prepare("SELECT v FROM t WHERE id = :id").query_id,
+    ),
+    ids,
+    "ids after the restart",
+)
 c.shutdown()
 say("done")

@@ -30,8 +30,9 @@ def replicas_of_pairs():
     of the nodes, and those that really store the rows, as the server lists them."""
     token_map = c.metadata.token_map
     computed = {str(token.value): token_map.get_replicas("pairs", token) for token in token_map.ring}
-    computed = {token: [f"/{host.endpoint.address}:{host.endpoint.port}" for host in hosts]
-                for token, hosts in computed.items()}
+    computed = {
+        token: [f"/{host.endpoint.address}:{host.endpoint.port}" for host in hosts] for token, hosts in computed.items()
+    }
     session.set_keyspace("pairs")
     stored = session.execute("DESCRIBE CLUSTER").one().range_ownership
     return computed, {token: list(hosts) for token, hosts in stored.items()}

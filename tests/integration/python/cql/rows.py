@@ -5,6 +5,7 @@ import time
 
 from cassandra import InvalidRequest
 from cassandra.query import UNSET_VALUE
+
 from helpers.common import cluster, expect, keyspace, refused, say
 
 with cluster() as c:
@@ -99,13 +100,22 @@ with cluster() as c:
     high = {r.id for r in run("SELECT id FROM t WHERE token(id) > %s", middle)}
     expect((low | high, low & high), (everyone, set()))
     for id, token in run("SELECT id, token(id) FROM t"):
-        expect(token, c.metadata.token_map.token_class.from_key(id.to_bytes(4, "big", signed=True)).value,
-               "the server's token and the driver's")
+        expect(
+            token,
+            c.metadata.token_map.token_class.from_key(id.to_bytes(4, "big", signed=True)).value,
+            "the server's token and the driver's",
+        )
 
     # Invalid statements are rejected and change nothing.
-    for text in ("INSERT INTO t (a) VALUES (1)", "INSERT INTO t (id, nope) VALUES (1, 1)",
-                 "INSERT INTO t (id, a) VALUES (8, 'text')", "UPDATE t SET id = 2 WHERE id = 1",
-                 "UPDATE t SET a = 1 WHERE a = 2", "DELETE FROM t WHERE a = 1", "SELECT * FROM t ORDER BY id"):
+    for text in (
+        "INSERT INTO t (a) VALUES (1)",
+        "INSERT INTO t (id, nope) VALUES (1, 1)",
+        "INSERT INTO t (id, a) VALUES (8, 'text')",
+        "UPDATE t SET id = 2 WHERE id = 1",
+        "UPDATE t SET a = 1 WHERE a = 2",
+        "DELETE FROM t WHERE a = 1",
+        "SELECT * FROM t ORDER BY id",
+    ):
         refused(lambda text=text: run(text), InvalidRequest)
     expect(row(8), None)
     say("done")

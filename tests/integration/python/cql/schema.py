@@ -2,6 +2,7 @@
 
 from cassandra import AlreadyExists, InvalidRequest
 from cassandra.protocol import SyntaxException
+
 from helpers.common import cluster, expect, keyspace, refused, say, soon
 
 with cluster() as mine, cluster() as theirs:
@@ -23,8 +24,10 @@ with cluster() as mine, cluster() as theirs:
     session.execute('CREATE TABLE "Mixed" ("Id" int PRIMARY KEY, "select" text)')
 
     # DDL is effective for all sessions when the server answers. The event that informs the drivers follows.
-    other.execute("INSERT INTO shop.orders (customer, year, placed, item, total) "
-                  "VALUES ('a', 2026, '2026-01-01', 11111111-2222-4333-8444-555555555555, 9.50)")
+    other.execute(
+        "INSERT INTO shop.orders (customer, year, placed, item, total) "
+        "VALUES ('a', 2026, '2026-01-01', 11111111-2222-4333-8444-555555555555, 9.50)"
+    )
     soon("the other driver learns of the keyspace", lambda: "shop" in theirs.metadata.keyspaces)
     soon("and of its tables", lambda: {"orders", "Mixed"} <= set(theirs.metadata.keyspaces["shop"].tables))
 
@@ -36,9 +39,18 @@ with cluster() as mine, cluster() as theirs:
         expect([column.name for column in table.partition_key], ["customer", "year"])
         expect([column.name for column in table.clustering_key], ["placed", "item"])
         expect([table.columns[name].is_reversed for name in ("placed", "item")], [True, False])
-        expect({name: column.cql_type for name, column in table.columns.items()},
-               {"customer": "text", "year": "int", "placed": "timestamp", "item": "uuid",
-                "total": "decimal", "note": "text", "paid": "boolean"})
+        expect(
+            {name: column.cql_type for name, column in table.columns.items()},
+            {
+                "customer": "text",
+                "year": "int",
+                "placed": "timestamp",
+                "item": "uuid",
+                "total": "decimal",
+                "note": "text",
+                "paid": "boolean",
+            },
+        )
         expect(table.options["comment"], "what was sold")
         expect(table.options["gc_grace_seconds"], 4321)
         assert table.is_cql_compatible

@@ -6,6 +6,7 @@ import urllib.error
 import urllib.request
 
 from cassandra.cluster import NoHostAvailable
+
 from helpers.common import address, cluster, expect, keyspace, refused, say
 
 
@@ -39,7 +40,9 @@ for url, context in ((f"http://{host}:{port}", None), (f"https://{host}:{port}",
         text = answer.read().decode()
 handshakes = [line for line in text.splitlines() if line.startswith("holdfast_protocol_tls_handshakes_total")]
 assert any('protocol="cql"' in line and not line.endswith(" 0") for line in handshakes), handshakes
-refused(lambda: urllib.request.urlopen(f"https://{host}:{port}/health", timeout=10,
-                                       context=trusting("other-ca.pem")),
-        urllib.error.URLError, "certificate verify failed")
+refused(
+    lambda: urllib.request.urlopen(f"https://{host}:{port}/health", timeout=10, context=trusting("other-ca.pem")),
+    urllib.error.URLError,
+    "certificate verify failed",
+)
 say("done")

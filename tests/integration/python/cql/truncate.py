@@ -3,6 +3,7 @@
 import threading
 
 from cassandra import InvalidRequest
+
 from helpers.common import cluster, expect, keyspace, say
 
 ROWS = 200

@@ -10,6 +10,7 @@ from cassandra.cqlengine.management import sync_table
 from cassandra.cqlengine.models import Model
 from cassandra.cqlengine.query import BatchQuery, BatchType, LWTException
 from cassandra.cqlengine.usertype import UserType
+
 from helpers.common import cluster, expect, keyspace, refused, say
 
 os.environ["CQLENG_ALLOW_SCHEMA_MANAGEMENT"] = "yes"
@@ -43,6 +44,7 @@ class LongAddress(UserType):
 
 class LongVisit(Visit):
     """The same table, with a new column and a new field."""
+
     __table_name__ = "visits"
     place = columns.UserDefinedType(LongAddress)
     device = columns.Text()
@@ -65,8 +67,10 @@ with cluster() as c:
     high = Address(street="High", zip=5)
     Visit.create(user="ada", day=1, plan="free", tags={"a"}, pages=[1, 2], seconds={"x": 1}, place=high)
     visit = Visit.get(user="ada", day=1)
-    expect(dict(visit), {"user": "ada", "day": 1, "plan": "free", "tags": {"a"}, "pages": [1, 2],
-                         "seconds": {"x": 1}, "place": high})
+    expect(
+        dict(visit),
+        {"user": "ada", "day": 1, "plan": "free", "tags": {"a"}, "pages": [1, 2], "seconds": {"x": 1}, "place": high},
+    )
     visit.tags.add("b")
     visit.pages.append(3)
     visit.seconds["y"] = 2

@@ -5,6 +5,7 @@ import io
 import etcd3
 import grpc
 from etcd3 import etcdrpc
+
 from helpers.common import address, expect, refused, say
 from helpers.etcd_clients import ENDPOINT, connect
 
@@ -35,12 +36,16 @@ expect([client.delete("/n/0"), client.delete("/n/0"), client.delete_prefix("/n/"
 succeeded, responses = client.transaction(
     compare=[txn.value("/a") == "2", txn.version("/a") > 1],
     success=[txn.put("/a", "3"), txn.get("/a"), txn.txn([txn.create("/b") == 0], [txn.put("/b", "new")], [])],
-    failure=[txn.delete("/a")])
+    failure=[txn.delete("/a")],
+)
 expect((succeeded, responses[1][0][0], responses[2].response_txn.succeeded), (True, b"3", True))
 expect(client.get("/a")[1].mod_revision, client.get("/b")[1].mod_revision)
 expect([client.replace("/a", "2", "4"), client.put_if_not_exists("/a", "4"), client.get("/a")[0]], [False, False, b"3"])
-refused(lambda: client.transaction([], [txn.put("/c", "1"), txn.put("/c", "2")], []), grpc.RpcError,
-        "etcdserver: duplicate key given in txn request")
+refused(
+    lambda: client.transaction([], [txn.put("/c", "1"), txn.put("/c", "2")], []),
+    grpc.RpcError,
+    "etcdserver: duplicate key given in txn request",
+)
 
 # Watches deliver all changes in order. They can begin in the past.
 events, cancel = client.watch_prefix("/w/", prev_kv=True)
@@ -48,8 +53,10 @@ client.put("/w/1", "x")
 client.put("/w/1", "y")
 client.delete("/w/1")
 seen = [next(events) for _ in range(3)]
-expect([(type(event).__name__, event.value, event.prev_value) for event in seen],
-       [("PutEvent", b"x", b""), ("PutEvent", b"y", b"x"), ("DeleteEvent", b"", b"y")])
+expect(
+    [(type(event).__name__, event.value, event.prev_value) for event in seen],
+    [("PutEvent", b"x", b""), ("PutEvent", b"y", b"x"), ("DeleteEvent", b"", b"y")],
+)
 cancel()
 events, cancel = client.watch("/a", start_revision=2)
 expect([next(events).value for _ in range(3)], [b"1", b"2", b"3"])
@@ -85,8 +92,9 @@ expect(lock.is_acquired(), False)
 for number in range(8):
     client.put(f"/large/{number}", "x" * 600_000)
 refused(lambda: list(client.get_prefix("/large/")), grpc.RpcError, "larger than max")
-stream = client.channel.unary_stream("/etcdserverpb.KV/RangeStream", etcdrpc.RangeRequest.SerializeToString,
-                                     etcdrpc.ResponseOp.FromString)
+stream = client.channel.unary_stream(
+    "/etcdserverpb.KV/RangeStream", etcdrpc.RangeRequest.SerializeToString, etcdrpc.ResponseOp.FromString
+)
 chunks = [chunk.response_range for chunk in stream(etcdrpc.RangeRequest(key=b"/large/", range_end=b"/large0"))]
 expect([sum(len(chunk.kvs) for chunk in chunks), chunks[-1].count, len(chunks) > 1], [8, 8, True])
 client.delete_prefix("/large/")

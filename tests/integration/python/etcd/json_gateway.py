@@ -34,16 +34,29 @@ revision = taken["header"]["revision"]
 expect(taken["succeeded"], True)
 expect("succeeded" in take_leadership("two"), False)
 found = call("/kv/range", {**PREFIX, "serializable": True})
-expect(found["kvs"], [{"key": KEY, "value": b64("one"), "lease": lease, "version": "1",
-                       "create_revision": revision, "mod_revision": revision}])
+expect(
+    found["kvs"],
+    [
+        {
+            "key": KEY,
+            "value": b64("one"),
+            "lease": lease,
+            "version": "1",
+            "create_revision": revision,
+            "mod_revision": revision,
+        }
+    ],
+)
 expect(call("/lease/keepalive", {"ID": lease})["result"]["TTL"], "30")
 next_revision = str(int(found["header"]["revision"]) + 1)
 with post("/watch", {"create_request": {**PREFIX, "start_revision": next_revision, "filters": []}}) as watch:
     expect(json.loads(watch.readline())["result"]["created"], True)
     compare = {"target": "MOD", "mod_revision": revision, "key": KEY}
     call("/kv/txn", {"compare": [compare], "success": [{"request_delete_range": {"key": KEY}}]})
-    expect(json.loads(watch.readline())["result"]["events"],
-           [{"type": "DELETE", "kv": {"key": KEY, "mod_revision": next_revision}}])
+    expect(
+        json.loads(watch.readline())["result"]["events"],
+        [{"type": "DELETE", "kv": {"key": KEY, "mod_revision": next_revision}}],
+    )
 call("/lease/revoke", {"ID": lease})
 error = refused(lambda: call("/lease/revoke", {"ID": lease}), urllib.error.HTTPError, "404")
 text = "etcdserver: requested lease not found"

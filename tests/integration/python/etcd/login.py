@@ -19,18 +19,20 @@ def as_ann(line, password="secret"):
 
 
 for line, output in [
-        ("user add ann:secret", "User ann created"),
-        ("role add app", "Role app created"),
-        ("role grant-permission app readwrite /app/ --prefix", "Role app updated"),
-        ("role grant-permission app read /shared", "Role app updated"),
-        ("role get app", "Role app\nKV Read:\n\t[/app/, /app0) (prefix /app/)\n\t/shared\n"
-                         "KV Write:\n\t[/app/, /app0) (prefix /app/)"),
-        ("user grant-role ann app", "Role app is granted to user ann"),
-        ("user get ann", "User: ann\nRoles: app"),
-        ("user list", "admin\nann"),
-        ("role list", "app\nroot"),
-        ("auth enable", "Authentication Enabled"),
-        ("put /shared x", "OK"),
+    ("user add ann:secret", "User ann created"),
+    ("role add app", "Role app created"),
+    ("role grant-permission app readwrite /app/ --prefix", "Role app updated"),
+    ("role grant-permission app read /shared", "Role app updated"),
+    (
+        "role get app",
+        "Role app\nKV Read:\n\t[/app/, /app0) (prefix /app/)\n\t/shared\nKV Write:\n\t[/app/, /app0) (prefix /app/)",
+    ),
+    ("user grant-role ann app", "Role app is granted to user ann"),
+    ("user get ann", "User: ann\nRoles: app"),
+    ("user list", "admin\nann"),
+    ("role list", "app\nroot"),
+    ("auth enable", "Authentication Enabled"),
+    ("put /shared x", "OK"),
 ]:
     expect(as_admin(line), output, line)
 
@@ -38,8 +40,11 @@ expect([as_ann("put /app/1 x"), as_ann("get /app/1"), as_ann("get /shared")], ["
 for line in ("put /shared y", "get /other", "get --prefix /app", "del --prefix /", "user list", "compaction 2"):
     refused(lambda: as_ann(line), EtcdctlError, "etcdserver: permission denied")
 refused(lambda: etcdctl("get /shared"), EtcdctlError, "etcdserver: user name is empty")
-refused(lambda: as_ann("get /shared", "wrong"), EtcdctlError,
-        "etcdserver: authentication failed, invalid user ID or password")
+refused(
+    lambda: as_ann("get /shared", "wrong"),
+    EtcdctlError,
+    "etcdserver: authentication failed, invalid user ID or password",
+)
 
 # A token is valid until the user gets a new password. A revoked permission is gone at once.
 token = call("/auth/authenticate", {"name": "ann", "password": "secret"})["token"]

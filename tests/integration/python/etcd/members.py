@@ -17,15 +17,17 @@ def members():
 
 
 expect(len(members()), 2)
-added = matches(f"member add third --learner --peer-urls={URL}",
-                # Older versions of `etcdctl` do not mention learners here.
-                r'Member +([0-9a-f]+) added (?:as learner )?to cluster +([0-9a-f]+)\n\nETCD_NAME="third"\n'
-                rf'ETCD_INITIAL_CLUSTER="node-1=https://.*,node-2=https://.*,third={URL}"\n(?:.|\n)*')
+added = matches(
+    f"member add third --learner --peer-urls={URL}",
+    # Older versions of `etcdctl` do not mention learners here.
+    r'Member +([0-9a-f]+) added (?:as learner )?to cluster +([0-9a-f]+)\n\nETCD_NAME="third"\n'
+    rf'ETCD_INITIAL_CLUSTER="node-1=https://.*,node-2=https://.*,third={URL}"\n(?:.|\n)*',
+)
 member, cluster = added.groups()
 expect(members()[member], ["unstarted", "", URL, "", "true"])
 for line, error in [
-        (f"member promote {member}", "can only promote a learner member which is in sync with leader"),
-        (f"member add fourth --peer-urls={URL}", "etcdserver: Peer URLs already exists"),
+    (f"member promote {member}", "can only promote a learner member which is in sync with leader"),
+    (f"member add fourth --peer-urls={URL}", "etcdserver: Peer URLs already exists"),
 ]:
     refused(lambda: etcdctl(line), EtcdctlError, error)
 say("added")

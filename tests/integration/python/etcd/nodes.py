@@ -6,6 +6,7 @@ import sys
 import time
 
 from etcd3 import etcdrpc
+
 from helpers.common import expect, say, wait_for_line
 from helpers.etcd_clients import connect, retried
 

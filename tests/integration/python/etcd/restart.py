@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from etcd3 import etcdrpc
+
 from helpers.common import expect, say, wait_for_line
 from helpers.etcd_clients import connect, retried
 

@@ -18,42 +18,46 @@ def stop(process):
 
 
 for line, output in [
-        ("put foo bar", "OK"),
-        ("put foo baz --prev-kv", "OK\nfoo\nbar"),
-        ("get foo", "foo\nbaz"),
-        ("get foo --rev 2", "foo\nbar"),
-        ("put foo2 x", "OK"),
-        ("get --prefix foo --print-value-only", "baz\nx"),
-        ("get --prefix foo --sort-by VALUE --order DESCEND", "foo2\nx\nfoo\nbaz"),
-        ("get --from-key foo --limit 1 --keys-only", "foo"),
-        ("get foo foo3 --consistency s --print-value-only", "baz\nx"),
-        ("del --prefix foo2 --prev-kv", "1\nfoo2\nx"),
-        ("del foo2", "0"),
-        ("compaction 4 --physical", "compacted revision 4"),
-        ("get foo2 --rev 4", "foo2\nx"),
-        ("alarm list", ""),
+    ("put foo bar", "OK"),
+    ("put foo baz --prev-kv", "OK\nfoo\nbar"),
+    ("get foo", "foo\nbaz"),
+    ("get foo --rev 2", "foo\nbar"),
+    ("put foo2 x", "OK"),
+    ("get --prefix foo --print-value-only", "baz\nx"),
+    ("get --prefix foo --sort-by VALUE --order DESCEND", "foo2\nx\nfoo\nbaz"),
+    ("get --from-key foo --limit 1 --keys-only", "foo"),
+    ("get foo foo3 --consistency s --print-value-only", "baz\nx"),
+    ("del --prefix foo2 --prev-kv", "1\nfoo2\nx"),
+    ("del foo2", "0"),
+    ("compaction 4 --physical", "compacted revision 4"),
+    ("get foo2 --rev 4", "foo2\nx"),
+    ("alarm list", ""),
 ]:
     expect(etcdctl(line), output, line)
 matches("defrag", rf"Finished defragmenting etcd member\[{ENDPOINT}\].*")
 for line, error in [
-        ("get foo --rev 3", "etcdserver: mvcc: required revision has been compacted"),
-        ("compaction 4", "etcdserver: mvcc: required revision has been compacted"),
-        ("get foo --rev 1000", "etcdserver: mvcc: required revision is a future revision"),
-        ("lease revoke 4711", "etcdserver: requested lease not found"),
-        ("member remove 1", "etcdserver: member not found"),
-        ("member promote 1", "etcdserver: member not found"),
-        ("auth enable", "etcdserver: root user does not exist"),
+    ("get foo --rev 3", "etcdserver: mvcc: required revision has been compacted"),
+    ("compaction 4", "etcdserver: mvcc: required revision has been compacted"),
+    ("get foo --rev 1000", "etcdserver: mvcc: required revision is a future revision"),
+    ("lease revoke 4711", "etcdserver: requested lease not found"),
+    ("member remove 1", "etcdserver: member not found"),
+    ("member promote 1", "etcdserver: member not found"),
+    ("auth enable", "etcdserver: root user does not exist"),
 ]:
     refused(lambda: etcdctl(line), EtcdctlError, error)
 
-expect(etcdctl("txn", 'value("foo") = "baz"\nversion("none") = "0"\n\nput foo new\nget foo\n\nget none\n\n'),
-       "SUCCESS\n\nOK\n\nfoo\nnew")
+expect(
+    etcdctl("txn", 'value("foo") = "baz"\nversion("none") = "0"\n\nput foo new\nget foo\n\nget none\n\n'),
+    "SUCCESS\n\nOK\n\nfoo\nnew",
+)
 expect(etcdctl("txn", 'mod("foo") < "2"\n\nput foo newer\n\nget foo\n\n'), "FAILURE\n\nfoo\nnew")
 
 lease = matches("lease grant 60", r"lease ([0-9a-f]{16}) granted with TTL\(60s\)")[1]
 expect(etcdctl(f"put leased x --lease={lease}"), "OK")
-matches(f"lease timetolive {lease} --keys",
-        rf"lease {lease} granted with TTL\(60s\), remaining\([56]\ds\), attached keys\(\[leased\]\)")
+matches(
+    f"lease timetolive {lease} --keys",
+    rf"lease {lease} granted with TTL\(60s\), remaining\([56]\ds\), attached keys\(\[leased\]\)",
+)
 expect(etcdctl(f"lease keep-alive --once {lease}"), f"lease {lease} keepalived with TTL(60)")
 expect(etcdctl("lease list"), f"found 1 leases\n{lease}")
 expect(etcdctl(f"lease revoke {lease}"), f"lease {lease} revoked")
@@ -63,8 +67,10 @@ expect(etcdctl("get leased"), "")
 started = rf"([0-9a-f]+), started, node-1, https://[0-9.:]+, http://{ENDPOINT}, false"
 member = matches("member list", started)[1]
 refused(lambda: etcdctl(f"member remove {member}"), EtcdctlError, "it is the only one that is active")
-added = matches("member add second --peer-urls=https://10.0.0.2:7071",
-                r"Member +([0-9a-f]+) added to cluster +[0-9a-f]+\n\nETCD_NAME=(.|\n)*")[1]
+added = matches(
+    "member add second --peer-urls=https://10.0.0.2:7071",
+    r"Member +([0-9a-f]+) added to cluster +[0-9a-f]+\n\nETCD_NAME=(.|\n)*",
+)[1]
 matches("member list", rf"{started}\n{added}, unstarted, , https://10\.0\.0\.2:7071, , false")
 matches(f"member remove {added}", rf"Member +{added} removed from cluster +[0-9a-f]+")
 matches("endpoint status", rf"{ENDPOINT}, [0-9a-f]+, 3\.7\.3, .*[0-9.]+ k?B, .*true, false, \d+, \d+, \d+,.*")

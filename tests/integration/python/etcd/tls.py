@@ -11,6 +11,7 @@ import urllib.request
 
 import grpc
 from etcd3.exceptions import ConnectionFailedError
+
 from helpers.common import expect, refused, say
 from helpers.etcd_clients import ENDPOINT, ask, b64, connect, etcdctl, open_websocket
 

@@ -2,9 +2,10 @@
 
 import json
 
+from websocket import ABNF, WebSocketBadStatusException
+
 from helpers.common import expect, refused, say
 from helpers.etcd_clients import ask, b64, call, open_websocket
-from websocket import ABNF, WebSocketBadStatusException
 
 # A client creates and cancels watchers while the WebSocket is open.
 watch = open_websocket("/watch")

@@ -17,11 +17,11 @@ from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote, urlsplit
 
 import google_crc32c
-from helpers import hdfs_checks
-from helpers import s3_checks
-from helpers.checks import expect, refused, say
 from google.api_core.exceptions import Conflict, NotFound, NotModified, PreconditionFailed
 from google.cloud import storage
+
+from helpers import hdfs_checks, s3_checks
+from helpers.checks import expect, refused, say
 from helpers.s3_checks import data
 
 PASSWORD = sys.argv[2] if sys.argv[1:2] == ["logins"] else None
@@ -144,7 +144,7 @@ def uploads():
 def downloads():
     blob = put("down/file", LARGE)
     for start, end in [(0, 0), (CHUNK - 5, CHUNK + 5), (len(LARGE) - 1, len(LARGE) + 9)]:
-        expect(read(blob.name, start=start, end=end), LARGE[start:end + 1], f"bytes {start} to {end}")
+        expect(read(blob.name, start=start, end=end), LARGE[start : end + 1], f"bytes {start} to {end}")
     expect((read(blob.name, start=CHUNK), read(blob.name, start=-10)), (LARGE[CHUNK:], LARGE[-10:]))
     downloaded = bucket.blob(blob.name)
     downloaded.download_as_bytes()
@@ -178,8 +178,10 @@ def metadata():
     generation, blob.metadata = blob.generation, {"removed": None, "added": "3"}
     blob.patch()
     blob = check(blob.name, SMALL)
-    expect((blob.metadata, blob.content_type, blob.cache_control, blob.generation, blob.metageneration),
-           ({"kept": "1", "added": "3"}, "text/csv", "no-cache", generation, 2))
+    expect(
+        (blob.metadata, blob.content_type, blob.cache_control, blob.generation, blob.metageneration),
+        ({"kept": "1", "added": "3"}, "text/csv", "no-cache", generation, 2),
+    )
     blob.metadata, blob.cache_control = {"only": "4"}, None
     blob.update()
     blob = check(blob.name, SMALL)
@@ -200,18 +202,29 @@ def conditions():
     assert new > old
     blob = lambda: bucket.blob(key)
     reads = [blob().reload, blob().download_as_bytes]
-    writes = [blob().patch, blob().update, blob().delete,
-              lambda **options: blob().rewrite(bucket.blob("up/media"), **options),
-              lambda **options: bucket.copy_blob(bucket.blob("up/media"), bucket, key, **options),
-              lambda **options: bucket.move_blob(bucket.blob("up/media"), key, **options)]
-    for name, value in [("generation_match", 0), ("generation_match", old), ("metageneration_match", 2),
-                        ("generation_not_match", new), ("metageneration_not_match", 1)]:
+    writes = [
+        blob().patch,
+        blob().update,
+        blob().delete,
+        lambda **options: blob().rewrite(bucket.blob("up/media"), **options),
+        lambda **options: bucket.copy_blob(bucket.blob("up/media"), bucket, key, **options),
+        lambda **options: bucket.move_blob(bucket.blob("up/media"), key, **options),
+    ]
+    for name, value in [
+        ("generation_match", 0),
+        ("generation_match", old),
+        ("metageneration_match", 2),
+        ("generation_not_match", new),
+        ("metageneration_not_match", 1),
+    ]:
         for call in reads + writes:
             error = NotModified if "not" in name and call in reads else PreconditionFailed
             refused(lambda: call(**{f"if_{name}": value}), error)
-        for call in [lambda **options: bucket.blob("if/other").rewrite(blob(), **options),
-                     lambda **options: bucket.copy_blob(blob(), bucket, "if/other", **options),
-                     lambda **options: bucket.move_blob(blob(), "if/other", **options)]:
+        for call in [
+            lambda **options: bucket.blob("if/other").rewrite(blob(), **options),
+            lambda **options: bucket.copy_blob(blob(), bucket, "if/other", **options),
+            lambda **options: bucket.move_blob(blob(), "if/other", **options),
+        ]:
             refused(lambda: call(**{f"if_source_{name}": value}), PreconditionFailed)
         # The client misspells `ifMetagenerationNotMatch` in uploads, so a raw request takes its place.
         fails(412, "POST", f"{UPLOAD}media&name={key}&if{name.title().replace('_', '')}={value}", b"lost")
@@ -257,8 +270,9 @@ def versions():
     gcs.create_bucket(kept)
     old, new = (put("file", content, kept) for content in [b"old", b"new"])
     generations = lambda **options: [blob.generation for blob in kept.list_blobs(**options)]
-    expect((generations(), generations(versions=True, page_size=1)),
-           ([new.generation], [old.generation, new.generation]))
+    expect(
+        (generations(), generations(versions=True, page_size=1)), ([new.generation], [old.generation, new.generation])
+    )
     kept.delete_blob("file")
     expect((kept.get_blob("file"), generations(), old.download_as_bytes()), (None, [], b"old"))
     old.delete()
@@ -285,7 +299,10 @@ def concurrent_appends():
 
     def append(_):
         while True:
-            first = {"name": "append/log", "objectPreconditions": {"ifGenerationMatch": bucket.get_blob("append/log").generation}}
+            first = {
+                "name": "append/log",
+                "objectPreconditions": {"ifGenerationMatch": bucket.get_blob("append/log").generation},
+            }
             body = json.dumps({"sourceObjects": [first, {"name": "append/byte"}]}).encode()
             if s3_checks.send("POST", f"{OBJECTS}/append%2Flog/compose", {}, body, ADDRESS).status != 412:
                 return
@@ -299,7 +316,9 @@ def compressed_objects():
     packed = gzip.compress(LARGE)
     send(200, "POST", f"{UPLOAD}media&name=packed&contentEncoding=gzip", packed)
     expect(send(200, "GET", "/objects/packed", headers={"range": "bytes=5-"}).body, LARGE)
-    expect(send(206, "GET", "/objects/packed", headers={"range": "bytes=5-", "accept-encoding": "gzip"}).body, packed[5:])
+    expect(
+        send(206, "GET", "/objects/packed", headers={"range": "bytes=5-", "accept-encoding": "gzip"}).body, packed[5:]
+    )
     expect(bucket.blob("packed").download_as_bytes(), LARGE)
 
 
@@ -348,8 +367,9 @@ def resumed_uploads():
     expect((ask(308, session, total).getheader("range"), names("resumed/")), (f"bytes=0-{CHUNK - 1}", []))
     expect(send_chunk(308, session, 0, 2 * CHUNK).getheader("range"), f"bytes=0-{2 * CHUNK - 1}")
     answers = [send_chunk(200, session, 2 * CHUNK, total, total) for _ in range(2)] + [ask(200, session)]
-    expect({json.loads(answer.body)["generation"] for answer in answers},
-           {str(check("resumed/file", LARGE).generation)})
+    expect(
+        {json.loads(answer.body)["generation"] for answer in answers}, {str(check("resumed/file", LARGE).generation)}
+    )
 
 
 def failed_uploads():
@@ -398,8 +418,16 @@ def broken_bodies():
     for body in [b"{", b"[" * 50_000, b"\xff", b'{"name": 1}']:
         fails(400, "POST", f"{BUCKETS}?project=any", body, {"content-type": "application/json"})
     whole = related({"name": "broken/file"})
-    for body in [b"", b"no boundary", whole[:40], whole[:-20], whole.replace(b'"}', b'"', 1), related({}),
-                 related({"name": "broken/file"}, b"cut\r\n--edge--\r\noff"), multipart((b"application/json", b'{"name": "broken/file"}'))]:
+    for body in [
+        b"",
+        b"no boundary",
+        whole[:40],
+        whole[:-20],
+        whole.replace(b'"}', b'"', 1),
+        related({}),
+        related({"name": "broken/file"}, b"cut\r\n--edge--\r\noff"),
+        multipart((b"application/json", b'{"name": "broken/file"}')),
+    ]:
         fails(400, "POST", f"{UPLOAD}multipart", body, RELATED)
     fails(400, "POST", f"{UPLOAD}multipart", whole, {"content-type": "multipart/related"})
     expect(names("broken/"), [])
@@ -413,14 +441,22 @@ def broken_bodies():
 
 def refusals():
     here, upload, key = f"{BUCKETS}/objects", f"{UPLOAD}media&name=refused", bytes(32)
-    file, customer_key = f"{OBJECTS}/{put('plain').name}", {
-        "x-goog-encryption-algorithm": "AES256", "x-goog-encryption-key": base64_of(key),
-        "x-goog-encryption-key-sha256": base64_of(hashlib.sha256(key).digest())}
+    file, customer_key = (
+        f"{OBJECTS}/{put('plain').name}",
+        {
+            "x-goog-encryption-algorithm": "AES256",
+            "x-goog-encryption-key": base64_of(key),
+            "x-goog-encryption-key-sha256": base64_of(hashlib.sha256(key).digest()),
+        },
+    )
     for feature, *request in [
-        ("acl", "GET", f"{here}/acl"), ("acl", "GET", f"{file}/acl"), ("iam", "GET", f"{here}/iam"),
+        ("acl", "GET", f"{here}/acl"),
+        ("acl", "GET", f"{file}/acl"),
+        ("iam", "GET", f"{here}/iam"),
         ("acl", "POST", f"{upload}&predefinedAcl=publicRead"),
         ("acl", "PATCH", file, {"acl": [{"entity": "allUsers", "role": "READER"}]}),
-        ("kms", "POST", f"{upload}&kmsKeyName=key"), ("customer|encryption", "POST", upload, SMALL, customer_key),
+        ("kms", "POST", f"{upload}&kmsKeyName=key"),
+        ("customer|encryption", "POST", upload, SMALL, customer_key),
         ("hold", "PATCH", file, {"temporaryHold": True}),
         ("hold", "POST", f"{UPLOAD}resumable", {"name": "refused", "eventBasedHold": True}),
         ("retention", "PATCH", here, {"retentionPolicy": {"retentionPeriod": "60"}}),
@@ -428,7 +464,8 @@ def refusals():
         ("cors", "PATCH", here, {"cors": [{"origin": ["*"], "method": ["GET"]}]}),
         ("notification", "POST", f"{here}/notificationConfigs", {"topic": "topic"}),
         ("hmac", "POST", "/storage/v1/projects/any/hmacKeys?serviceAccountEmail=any"),
-        ("glob", "GET", f"{OBJECTS}?matchGlob=*"), ("folder", "POST", f"{here}/folders", {"name": "folder/"}),
+        ("glob", "GET", f"{OBJECTS}?matchGlob=*"),
+        ("folder", "POST", f"{here}/folders", {"name": "folder/"}),
         ("soft.?delet", "GET", f"{OBJECTS}?softDeleted=true"),
         ("soft.?delet", "PATCH", here, {"softDeletePolicy": {"retentionDurationSeconds": "604800"}}),
     ]:
@@ -477,8 +514,13 @@ def gcs_grants():
     forbidden = lambda method, path, body=b"": fails(403, method, f"/storage/v1/{path}", body, user)
     for key in [*SECRETS, "shared/other/missing"]:
         secret = path_of(key)
-        for request in [("GET", secret), ("GET", f"{secret}?alt=media"), ("PATCH", secret, {}), ("PUT", secret, {}),
-                        ("DELETE", secret)]:
+        for request in [
+            ("GET", secret),
+            ("GET", f"{secret}?alt=media"),
+            ("PATCH", secret, {}),
+            ("PUT", secret, {}),
+            ("DELETE", secret),
+        ]:
             forbidden(*request)
         for path in [f"/{key}", f"/download/storage/v1/{secret}?alt=media"]:
             send(403, "GET", path, headers=user)
@@ -487,19 +529,31 @@ def gcs_grants():
         for source, target in [(given, secret), (secret, given)]:
             forbidden("POST", f"{source}/copyTo/{target}", {})
             forbidden("POST", f"{source}/rewriteTo/{target}", {})
-        requests = [f"GET /storage/v1/{given}", f"GET /storage/v1/{secret}", f"DELETE /storage/v1/{secret}",
-                    f"POST /storage/v1/{secret}/copyTo/{given}", f"POST /storage/v1/{given}/copyTo/{secret}"]
+        requests = [
+            f"GET /storage/v1/{given}",
+            f"GET /storage/v1/{secret}",
+            f"DELETE /storage/v1/{secret}",
+            f"POST /storage/v1/{secret}/copyTo/{given}",
+            f"POST /storage/v1/{given}/copyTo/{secret}",
+        ]
         expect(batch_statuses(mixed(*requests), user), [200, 403, 403, 403, 403], key)
     for source, target in [("granted%2Fgiven", "other%2Fsecret"), ("other%2Fsecret", "granted%2Fgiven")]:
         forbidden("POST", f"b/shared/o/{source}/moveTo/o/{target}")
         sources = [{"name": "granted/given"}, {"name": source.replace("%2F", "/")}]
         forbidden("POST", f"b/shared/o/{target}/compose", {"sourceObjects": sources})
-    for request in [("GET", "b/shared/o?prefix=other/"), ("GET", "b/private/o"), ("DELETE", "b/shared"),
-                    ("PATCH", "b/shared", {"labels": {"a": "b"}}), ("POST", "b?project=any", {"name": "mine"})]:
+    for request in [
+        ("GET", "b/shared/o?prefix=other/"),
+        ("GET", "b/private/o"),
+        ("DELETE", "b/shared"),
+        ("PATCH", "b/shared", {"labels": {"a": "b"}}),
+        ("POST", "b?project=any", {"name": "mine"}),
+    ]:
         forbidden(*request)
-    for path, body in [(f"{given}/copyTo/b/shared/o/granted%2Fcopy", {}),
-                       ("b/shared/o/granted%2Fcopy/compose", {"sourceObjects": [{"name": "granted/given"}]}),
-                       ("b/shared/o/granted%2Fcopy/moveTo/o/granted%2Fmoved", b"")]:
+    for path, body in [
+        (f"{given}/copyTo/b/shared/o/granted%2Fcopy", {}),
+        ("b/shared/o/granted%2Fcopy/compose", {"sourceObjects": [{"name": "granted/given"}]}),
+        ("b/shared/o/granted%2Fcopy/moveTo/o/granted%2Fmoved", b""),
+    ]:
         send(200, "POST", f"/storage/v1/{path}", body, user)
     items = json.loads(send(200, "GET", f"{BUCKETS}/shared/o?prefix=granted/", headers=user).body)["items"]
     expect([item["name"] for item in items], ["granted/given", "granted/moved", "granted/resumed"])
@@ -538,11 +592,16 @@ def webhdfs_grants():
         for method, path in [
             *(("GET", f"{key}?op={op}") for op in ["OPEN", "GETFILESTATUS", "GETFILECHECKSUM"]),
             *(("GET", f"{folder}?op={op}") for op in ["LISTSTATUS", "GETCONTENTSUMMARY"]),
-            ("PUT", f"{key}?op=CREATE&overwrite=true"), ("POST", f"{key}?op=APPEND"), ("DELETE", f"{key}?op=DELETE"),
-            ("POST", f"{key}?op=TRUNCATE&newlength=0"), ("PUT", f"{key}?op=SETOWNER&owner=granted"),
-            ("PUT", f"{folder}/new?op=MKDIRS"), ("POST", f"{GIVEN}?op=CONCAT&sources=/{key}"),
+            ("PUT", f"{key}?op=CREATE&overwrite=true"),
+            ("POST", f"{key}?op=APPEND"),
+            ("DELETE", f"{key}?op=DELETE"),
+            ("POST", f"{key}?op=TRUNCATE&newlength=0"),
+            ("PUT", f"{key}?op=SETOWNER&owner=granted"),
+            ("PUT", f"{folder}/new?op=MKDIRS"),
+            ("POST", f"{GIVEN}?op=CONCAT&sources=/{key}"),
             ("PUT", f"{key}?op=RENAME&destination=/shared/granted/stolen"),
-            ("PUT", f"{GIVEN}?op=RENAME&destination=/{folder}/new"), ("DELETE", "shared?op=DELETE&recursive=true"),
+            ("PUT", f"{GIVEN}?op=RENAME&destination=/{folder}/new"),
+            ("DELETE", "shared?op=DELETE&recursive=true"),
         ]:
             error = json.loads(webhdfs(403, method, path, basic("granted"), b"x"))["RemoteException"]
             expect(error["exception"], "AccessControlException", path)
@@ -555,9 +614,27 @@ def refused_requests_have_changed_nothing():
 
 
 LOGIN_TESTS = [gcs_logins, gcs_grants, webhdfs_logins, webhdfs_grants, refused_requests_have_changed_nothing]
-TESTS = [buckets, uploads, downloads, listings, metadata, s3_shares_metadata, conditions, copies, versions, batches,
-         concurrent_appends, compressed_objects, wrong_hashes, resumed_uploads, failed_uploads, compressed_requests,
-         endless_json, broken_bodies, refusals]
+TESTS = [
+    buckets,
+    uploads,
+    downloads,
+    listings,
+    metadata,
+    s3_shares_metadata,
+    conditions,
+    copies,
+    versions,
+    batches,
+    concurrent_appends,
+    compressed_objects,
+    wrong_hashes,
+    resumed_uploads,
+    failed_uploads,
+    compressed_requests,
+    endless_json,
+    broken_bodies,
+    refusals,
+]
 for test in LOGIN_TESTS if PASSWORD else TESTS:
     test()
 say("done")

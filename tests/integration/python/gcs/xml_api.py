@@ -17,13 +17,14 @@ from xml.etree import ElementTree
 
 import google_crc32c
 import requests
-from helpers import s3_checks
-from helpers.checks import expect, say
 from cryptography.hazmat.primitives.asymmetric import rsa
 from google.auth.crypt import RSASigner
 from google.cloud import storage
 from google.cloud.storage import transfer_manager
 from google.oauth2.service_account import Credentials
+
+from helpers import s3_checks
+from helpers.checks import expect, say
 
 SECRET = sys.argv[1] if sys.argv[1:] else None
 ADDRESS = os.environ["HOLDFAST_GCS"]
@@ -56,11 +57,14 @@ def objects():
     new = {"x-goog-if-generation-match": "0", "x-goog-meta-colour": "red", "content-type": "text/plain"}
     written = send(200, "PUT", "/xml/a%20b/c", data=CONTENT, headers=new).headers
     blob = bucket.get_blob("a b/c")
-    expect((blob.generation, blob.crc32c, blob.metadata, blob.content_type),
-           (int(written["x-goog-generation"]), crc32c(CONTENT), {"colour": "red"}, "text/plain"))
+    expect(
+        (blob.generation, blob.crc32c, blob.metadata, blob.content_type),
+        (int(written["x-goog-generation"]), crc32c(CONTENT), {"colour": "red"}, "text/plain"),
+    )
     expect(written["x-goog-hash"], f"crc32c={blob.crc32c}, md5={blob.md5_hash}")
     for status, code, headers in [
-        (412, "PreconditionFailed", new), (400, "BadDigest", {"x-goog-hash": f"crc32c={blob.crc32c}"}),
+        (412, "PreconditionFailed", new),
+        (400, "BadDigest", {"x-goog-hash": f"crc32c={blob.crc32c}"}),
         (400, "BadDigest", {"x-goog-hash": f"md5={blob.md5_hash}"}),
         (400, "EntityTooLarge", {"x-goog-content-length-range": "0,4"}),
         (400, "AccessControlListNotSupported", {"x-goog-acl": "public-read"}),
@@ -90,13 +94,25 @@ def versions():
     while query:
         page = ElementTree.fromstring(send(200, "GET", "/versions?versions", params=query).text)
         listed += [generation.text for generation in page.iterfind("{*}Version/{*}Generation")]
-        markers = {"marker": page.findtext("{*}NextMarker"), "generation-marker": page.findtext("{*}NextGenerationMarker")}
+        markers = {
+            "marker": page.findtext("{*}NextMarker"),
+            "generation-marker": page.findtext("{*}NextGenerationMarker"),
+        }
         query = markers["marker"] and query | markers
     expect(sorted(listed), written)
     send(409, "DELETE", "/versions", "BucketNotEmpty")
     for generation in listed:
         send(204, "DELETE", f"/versions/key?generation={generation}")
-    for setting in ["billing", "cors", "defaultObjectAcl", "encryptionConfig", "lifecycle", "storageClass", "tagging", "websiteConfig"]:
+    for setting in [
+        "billing",
+        "cors",
+        "defaultObjectAcl",
+        "encryptionConfig",
+        "lifecycle",
+        "storageClass",
+        "tagging",
+        "websiteConfig",
+    ]:
         send(200, "GET", f"/versions/?{setting}")
     send(204, "DELETE", "/versions/")
 
@@ -117,13 +133,22 @@ def multipart_upload():
 def signed_urls():
     for version in ["v2", "v4"]:
         blob = bucket.blob(f"signed/{version}")
-        url = lambda **options: blob.generate_signed_url(version=version, api_access_endpoint=ORIGIN, **SIGNING | options)
+        url = lambda **options: blob.generate_signed_url(
+            version=version, api_access_endpoint=ORIGIN, **SIGNING | options
+        )
         send(200, "PUT", url(method="PUT"), data=b"old")
-        begun = send(201, "POST", url(method="RESUMABLE", headers={"x-goog-meta-a": "b"}),
-                     headers={"x-goog-resumable": "start", "x-goog-meta-a": "b"})
+        begun = send(
+            201,
+            "POST",
+            url(method="RESUMABLE", headers={"x-goog-meta-a": "b"}),
+            headers={"x-goog-resumable": "start", "x-goog-meta-a": "b"},
+        )
         send(200, "PUT", begun.headers["location"], data=CONTENT)
         read = send(200, "GET", url(response_disposition="attachment"))
-        expect((read.content, read.headers["content-disposition"], read.headers["x-goog-meta-a"]), (CONTENT, "attachment", "b"))
+        expect(
+            (read.content, read.headers["content-disposition"], read.headers["x-goog-meta-a"]),
+            (CONTENT, "attachment", "b"),
+        )
     send(403, "GET", blob.generate_signed_url(1, ORIGIN, credentials=ACCOUNT), "AccessDenied")
     form = gcs.generate_signed_post_policy_v4("xml", "form", fields={"x-goog-meta-a": "b"}, **SIGNING)
     send(204, "POST", "/xml/", data=form["fields"], files={"file": CONTENT})
@@ -157,9 +182,25 @@ def signed(method, path, headers=None, user="granted", secret=SECRET):
     """Returns a URL with a signature of version 4, made with an HMAC key."""
     time, headers = datetime.datetime.now(datetime.UTC).strftime("%Y%m%dT%H%M%SZ"), {"host": ADDRESS} | (headers or {})
     scope, names = f"{time[:8]}/auto/storage/goog4_request", ";".join(sorted(headers))
-    query = urlencode({"X-Goog-Algorithm": "GOOG4-HMAC-SHA256", "X-Goog-Credential": f"{user}/{scope}", "X-Goog-Date": time,
-                       "X-Goog-Expires": 60, "X-Goog-SignedHeaders": names}, quote_via=quote)
-    lines = [method, path, query, *(f"{name}:{headers[name]}" for name in sorted(headers)), "", names, "UNSIGNED-PAYLOAD"]
+    query = urlencode(
+        {
+            "X-Goog-Algorithm": "GOOG4-HMAC-SHA256",
+            "X-Goog-Credential": f"{user}/{scope}",
+            "X-Goog-Date": time,
+            "X-Goog-Expires": 60,
+            "X-Goog-SignedHeaders": names,
+        },
+        quote_via=quote,
+    )
+    lines = [
+        method,
+        path,
+        query,
+        *(f"{name}:{headers[name]}" for name in sorted(headers)),
+        "",
+        names,
+        "UNSIGNED-PAYLOAD",
+    ]
     text = "\n".join(["GOOG4-HMAC-SHA256", time, scope, hashlib.sha256("\n".join(lines).encode()).hexdigest()])
     return f"{path}?{query}&X-Goog-Signature={sign(text, time[:8], secret)}"
 
@@ -197,16 +238,25 @@ def signatures_and_grants():
     send(403, "PUT", signed("PUT", "/shared/granted/copy"), headers={"x-goog-copy-source": given})
     send(201, "POST", signed("POST", given, start), headers=start | {"x-http-method-override": "DELETE"})
     # A second hash must not replace the signed one.
-    hashed = s3_checks.signed("PUT", given, ("granted", SECRET), {"x-amz-content-sha256": hashlib.sha256().hexdigest()}, ADDRESS)
+    hashed = s3_checks.signed(
+        "PUT", given, ("granted", SECRET), {"x-amz-content-sha256": hashlib.sha256().hexdigest()}, ADDRESS
+    )
     send(400, "PUT", given, data=b"forged", headers=hashed | {"x-goog-content-sha256": "UNSIGNED-PAYLOAD"})
     url = gcs.bucket("shared").blob("secret").generate_signed_url(version="v4", api_access_endpoint=ORIGIN, **SIGNING)
     assert "service accounts" in send(403, "GET", url).text
     send(403, "GET", given, "AccessDenied")
-    public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::shared/granted/*"}
+    public = {
+        "Effect": "Allow",
+        "Principal": "*",
+        "Action": "s3:GetObject",
+        "Resource": "arn:aws:s3:::shared/granted/*",
+    }
     admin.put_bucket_policy(Bucket="shared", Policy=json.dumps({"Statement": [public]}))
     expect((send(200, "GET", given).content, s3_checks.read(admin, "shared", "secret")), (CONTENT, b"secret"))
 
 
-for test in [signatures_and_grants] if SECRET else [objects, versions, multipart_upload, signed_urls, browsers, objects_of_s3]:
+for test in (
+    [signatures_and_grants] if SECRET else [objects, versions, multipart_upload, signed_urls, browsers, objects_of_s3]
+):
     test()
 say("done")

@@ -10,8 +10,27 @@ import struct
 import sys
 
 from helpers.checks import expect, refused, say, soon, wait_for_line
-from helpers.hdfs_checks import (ERROR_ACCESS_TOKEN, ERROR_CHECKSUM, ERROR_UNSUPPORTED, FATAL, SASL_CALL, SUCCESS, Rpc, RpcError,
-                         Transfer, addresses, client, delegation_token, encode, fails, field, names, read, repeated, write)
+from helpers.hdfs_checks import (
+    ERROR_ACCESS_TOKEN,
+    ERROR_CHECKSUM,
+    ERROR_UNSUPPORTED,
+    FATAL,
+    SASL_CALL,
+    SUCCESS,
+    Rpc,
+    RpcError,
+    Transfer,
+    addresses,
+    client,
+    delegation_token,
+    encode,
+    fails,
+    field,
+    names,
+    read,
+    repeated,
+    write,
+)
 
 KEY = sys.argv[2] if sys.argv[1:2] == ["logins"] else None
 CONTENT = random.Random(1).randbytes(3000)
@@ -41,9 +60,14 @@ def errors_keep_the_connection():
 
 def fatal_errors_close_the_connection():
     length = lambda size: struct.pack(">I", size)
-    for greeting, request in [(b"hrpc\x0a\0\0", b""), (b"hrpc\x09\0\0", length((16 << 10) + 1)),
-                              (None, length((256 << 10) + 1)), (None, length(0xFFFF_FFFF)),
-                              (None, length(4) + b"\x03\xff\xff\xff"), (None, length(2) + b"\x7f\x08")]:
+    for greeting, request in [
+        (b"hrpc\x0a\0\0", b""),
+        (b"hrpc\x09\0\0", length((16 << 10) + 1)),
+        (None, length((256 << 10) + 1)),
+        (None, length(0xFFFF_FFFF)),
+        (None, length(4) + b"\x03\xff\xff\xff"),
+        (None, length(2) + b"\x7f\x08"),
+    ]:
         connection = Rpc(greeting=greeting)
         connection.send(request)
         fails("", connection.answer, FATAL)
@@ -105,8 +129,11 @@ def repeated_calls_have_one_effect():
     expect(field(rpc.call("getFileInfo", {1: "/bad/created"}), 1, 13), field(first, 1, 13), "the id of the file")
     path = "/bad/repeated"
     write(hdfs, path, b"first")
-    for method, arguments in [("rename", {1: path, 2: "/bad/renamed"}), ("delete", {1: path, 2: False}),
-                              ("rename2", {1: path, 2: "/bad/renamed2", 3: True})]:
+    for method, arguments in [
+        ("rename", {1: path, 2: "/bad/renamed"}),
+        ("delete", {1: path, 2: False}),
+        ("rename2", {1: path, 2: "/bad/renamed2", 3: True}),
+    ]:
         first, second = twice(method, arguments, lambda: write(hdfs, path, method.encode()))
         expect((second, read(hdfs, path)), (first, method.encode()), method)
     expect([read(hdfs, "/bad/renamed"), read(hdfs, "/bad/renamed2")], [b"first", b"delete"])
@@ -125,7 +152,13 @@ def each_packet_goes_to_all_nodes():
         expect([writer.ack() for writer in writers], [SUCCESS] * len(writers), f"the acks up to {end}")
     # Go's client asks a DataNode for the length of an open file.
     read_block, protocol = rpc.first_block(block.path), "org.apache.hadoop.hdfs.protocol.ClientDatanodeProtocol"
-    rpc.send(rpc.frame(next(rpc.call_ids), {1: "getReplicaVisibleLength", 2: protocol, 3: 1}, {1: read_block.extended(read_block.length)}))
+    rpc.send(
+        rpc.frame(
+            next(rpc.call_ids),
+            {1: "getReplicaVisibleLength", 2: protocol, 3: 1},
+            {1: read_block.extended(read_block.length)},
+        )
+    )
     expect(field(rpc.answer(), 1), len(CONTENT), "the visible length")
     rpc.complete(block, len(CONTENT))
     for address in addresses():
@@ -157,8 +190,13 @@ def a_stale_writer_is_refused():
 def bad_logins():
     fails("org.apache.hadoop.security.AccessControlException", lambda: Rpc().call("getFileInfo", {1: "/"}), FATAL)
     stolen = delegation_token("admin", KEY)[0], delegation_token("granted", KEY)[1]
-    for token in [delegation_token("admin", "wrong"), delegation_token("nobody", KEY), stolen, (b"\xff" * 9, b"x"),
-                  delegation_token("admin", KEY, lifetime_s=-3600)]:
+    for token in [
+        delegation_token("admin", "wrong"),
+        delegation_token("nobody", KEY),
+        stolen,
+        (b"\xff" * 9, b"x"),
+        delegation_token("admin", KEY, lifetime_s=-3600),
+    ]:
         fails("", lambda: Rpc(token=token), FATAL)
     with Rpc(greeting=b"hrpc\x09\0\xdf") as kerberos:
         kerberos.send(kerberos.frame(SASL_CALL, {2: 1}, retry_count=-1))
@@ -175,12 +213,17 @@ def grants():
     user.rename("/shared/granted/new", "/shared/granted/mine")
     expect((names(user, "/shared/granted"), read(user, "/shared/granted/given")), (["given", "mine"], CONTENT))
     expect((user.get_file_info("/shared").isdir, names(user, "/")), (True, ["shared"]))
-    for call in [lambda: names(user, "/shared"), lambda: names(user, "/shared/other"),
-                 lambda: user.read("/shared/other/secret"), lambda: user.append("/shared/other/secret"),
-                 lambda: user.create("/shared/other/new"), lambda: user.delete("/shared/other/secret"),
-                 lambda: user.delete("/shared", recursive=True),
-                 lambda: user.rename("/shared/other/secret", "/shared/granted/stolen"),
-                 lambda: user.rename("/shared/granted/mine", "/shared/other/mine")]:
+    for call in [
+        lambda: names(user, "/shared"),
+        lambda: names(user, "/shared/other"),
+        lambda: user.read("/shared/other/secret"),
+        lambda: user.append("/shared/other/secret"),
+        lambda: user.create("/shared/other/new"),
+        lambda: user.delete("/shared/other/secret"),
+        lambda: user.delete("/shared", recursive=True),
+        lambda: user.rename("/shared/other/secret", "/shared/granted/stolen"),
+        lambda: user.rename("/shared/granted/mine", "/shared/other/mine"),
+    ]:
         refused(call, RuntimeError, "AccessControlException")
     with Rpc(token=delegation_token("granted", KEY)) as raw:
         fails("AccessControlException", lambda: raw.first_block("/shared/other/secret"))
@@ -194,7 +237,7 @@ def forged_block_tokens():
         yield encode(parts | {2: b""})
         for number in (1, 2):
             for at, byte in enumerate(parts[number]):
-                yield encode(parts | {number: parts[number][:at] + bytes([byte ^ 1]) + parts[number][at + 1:]})
+                yield encode(parts | {number: parts[number][:at] + bytes([byte ^ 1]) + parts[number][at + 1 :]})
 
     with Rpc(token=delegation_token("granted", KEY)) as user:
         block, opened = stored_block("/shared/granted/file", user), user.begin_file("/shared/granted/forged")
@@ -218,9 +261,16 @@ def block_tokens_end_with_the_grant():
 
 
 LOGIN_TESTS = [bad_logins, grants, wrong_block_tokens, forged_block_tokens, block_tokens_end_with_the_grant]
-INPUT_TESTS = [errors_keep_the_connection, fatal_errors_close_the_connection, bad_packets_store_nothing, bad_operations,
-               wrong_block_tokens, repeated_calls_have_one_effect, each_packet_goes_to_all_nodes,
-               a_stale_writer_is_refused]
+INPUT_TESTS = [
+    errors_keep_the_connection,
+    fatal_errors_close_the_connection,
+    bad_packets_store_nothing,
+    bad_operations,
+    wrong_block_tokens,
+    repeated_calls_have_one_effect,
+    each_packet_goes_to_all_nodes,
+    a_stale_writer_is_refused,
+]
 for test in LOGIN_TESTS if KEY else INPUT_TESTS:
     test()
     write(hdfs, f"/normal/{test.__name__}", CONTENT)

@@ -13,7 +13,8 @@ from pathlib import Path
 
 PROGRAM, JARS, FOLDER, *ADDRESSES = sys.argv[1:]
 SOURCES = Path(__file__).parents[2] / "java"
-# Each workload of `HdfsLoad.java`, with its count. The JVM of HDFS gets faster in the first rounds, so the last one counts.
+# Each workload of `HdfsLoad.java`, with its count. The JVM of HDFS gets faster in the first rounds, so the last one
+# counts.
 WORKLOADS = {"small": 5_000, "write": 1_024, "read": 1_024, "flush": 2_000}
 ROUNDS = 3
 RENAMED_FILES = int(os.environ.get("HOLDFAST_RENAMED_FILES", 20_000))
@@ -63,7 +64,9 @@ def spark_job(session, table):
     rows = session.range(2_000_000, numPartitions=8).selectExpr("id", "id % 50 AS day", "md5(string(id)) AS text")
     for mode in ["overwrite", "append"]:
         rows.write.partitionBy("day").parquet(table, mode)
-    rows.where("day = 0").write.option("partitionOverwriteMode", "dynamic").partitionBy("day").parquet(table, "overwrite")
+    rows.where("day = 0").write.option("partitionOverwriteMode", "dynamic").partitionBy("day").parquet(
+        table, "overwrite"
+    )
     assert session.read.parquet(table).where("length(text) = 32").count() == 3_960_000
 
 
@@ -72,12 +75,19 @@ def spark(servers):
     from pyspark.sql import SparkSession
 
     os.environ["SPARK_HOME"] = str(Path(sys.modules["pyspark"].__file__).parent)
-    session = SparkSession.builder.master("local[2]").config(map={"spark.ui.enabled": False, "spark.ui.showConsoleProgress": False}).getOrCreate()
+    session = (
+        SparkSession.builder.master("local[2]")
+        .config(map={"spark.ui.enabled": False, "spark.ui.showConsoleProgress": False})
+        .getOrCreate()
+    )
     for round_ in range(1, ROUNDS + 1):
         for name, (uri, pids) in servers.items():
             began, before = time.monotonic(), cpu_s(pids)
             spark_job(session, f"{uri}/spark/table")
-            print(f"round {round_} {name:8} {time.monotonic() - began:6.1f} s, CPU {cpu_s(pids) - before:5.2f} s", flush=True)
+            print(
+                f"round {round_} {name:8} {time.monotonic() - began:6.1f} s, CPU {cpu_s(pids) - before:5.2f} s",
+                flush=True,
+            )
 
 
 with real_hdfs() as (peer_uri, peer_pid):

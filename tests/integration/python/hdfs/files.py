@@ -1,6 +1,7 @@
 """Tests files and directories with hdfs-native, and then that HDFS and S3 show the same data."""
 
 import fsspec
+
 from helpers import s3_checks
 from helpers.checks import expect, refused, say
 from helpers.hdfs_checks import MIB, SUCCESS, Rpc, addresses, append, client, fails, names, read, write
@@ -22,7 +23,7 @@ def reads_and_writes():
         expect(read(hdfs, "/files/read/file"), content)
     file = hdfs.read("/files/read/file")
     for offset, length in [(0, 1), (511, 2), (MIB - 10, 20), (MIB, MIB), (len(LARGE) - 1, 1)]:
-        expect(file.read_range(offset, length), LARGE[offset:offset + length], f"{length} bytes at {offset}")
+        expect(file.read_range(offset, length), LARGE[offset : offset + length], f"{length} bytes at {offset}")
 
 
 def listings():
@@ -79,14 +80,23 @@ def attributes():
         hdfs.set_owner(path, "ann", "team")
         hdfs.set_permission(path, 0o750)
         status = hdfs.get_file_info(path)
-        expect((status.modification_time, status.owner, status.group, status.permission),
-               (1_500_000_000_123, "ann", "team", 0o750), path)
+        expect(
+            (status.modification_time, status.owner, status.group, status.permission),
+            (1_500_000_000_123, "ann", "team", 0o750),
+            path,
+        )
 
 
 def errors():
     write(hdfs, "/files/errors/file", SMALL)
-    for call in [hdfs.read, hdfs.append, hdfs.get_content_summary, hdfs.mkdirs, lambda path: names(hdfs, path),
-                 lambda path: write(hdfs, path, b"", create_parent=False)]:
+    for call in [
+        hdfs.read,
+        hdfs.append,
+        hdfs.get_content_summary,
+        hdfs.mkdirs,
+        lambda path: names(hdfs, path),
+        lambda path: write(hdfs, path, b"", create_parent=False),
+    ]:
         refused(lambda: call("/files/errors/missing/file"), FileNotFoundError)
     refused(lambda: hdfs.create("/files/errors/file"), FileExistsError)
     refused(lambda: hdfs.mkdirs("/files/errors/file"), FileExistsError)
@@ -116,8 +126,10 @@ def put(key, content, bucket="files"):
 def put_in_parts(key, content):
     upload = {"Bucket": "files", "Key": key}
     upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
-    parts = [{"PartNumber": number, "ETag": s3.upload_part(**upload, PartNumber=number, Body=part)["ETag"]}
-             for number, part in enumerate([content[:5 * MIB + 1], content[5 * MIB + 1:]], 1)]
+    parts = [
+        {"PartNumber": number, "ETag": s3.upload_part(**upload, PartNumber=number, Body=part)["ETag"]}
+        for number, part in enumerate([content[: 5 * MIB + 1], content[5 * MIB + 1 :]], 1)
+    ]
     s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
 
 
@@ -146,8 +158,12 @@ def check_both(key, content):
 
 
 def an_append_changes_the_etag_of_each_kind_of_object():
-    for store, content in [(put_by_hdfs, LARGE), (put, b""), (put_in_parts, data(3, 5 * MIB + 700)),
-                           (put_by_copy, LARGE)]:
+    for store, content in [
+        (put_by_hdfs, LARGE),
+        (put, b""),
+        (put_in_parts, data(3, 5 * MIB + 700)),
+        (put_by_copy, LARGE),
+    ]:
         folder = f"{store.__name__}-{len(content)}"
         store(f"{folder}/old", content)
         etag = check_both(f"{folder}/old", content)
@@ -180,8 +196,10 @@ def directories_and_buckets():
     put("marker/", b"", "made")
     put("implied/inner/file", SMALL, "made")
     hdfs.rename("/made/implied", "/made/moved")
-    expect([(status.path, status.isdir) for status in hdfs.list_status("/made")],
-           [(f"/made/{name}", True) for name in ["folder", "marker", "moved"]])
+    expect(
+        [(status.path, status.isdir) for status in hdfs.list_status("/made")],
+        [(f"/made/{name}", True) for name in ["folder", "marker", "moved"]],
+    )
     expect((s3_checks.read(s3, "made", "moved/inner/file"), keys(s3, "made", Prefix="implied")), (SMALL, []))
     hdfs.delete("/made/moved", recursive=True)
     expect(keys(s3, "made"), ["folder/", "marker/"])
@@ -192,8 +210,10 @@ def hidden_names():
     stored = [f"hidden/{name}" for name in ["../a", "./b", "/c", "d:e", "both", "both/inner", "plain"]]
     for key in stored:
         put(key, key.encode())
-    expect([(status.path, status.isdir) for status in hdfs.list_status("/files/hidden")],
-           [("/files/hidden/both", True), ("/files/hidden/plain", False)])
+    expect(
+        [(status.path, status.isdir) for status in hdfs.list_status("/files/hidden")],
+        [("/files/hidden/both", True), ("/files/hidden/plain", False)],
+    )
     assert hdfs.get_file_info("/files/hidden/both").isdir
     expect([s3_checks.read(s3, "files", key).decode() for key in stored], stored)
 
@@ -204,9 +224,13 @@ def a_bucket_with_versions_is_read_only():
     for key, content in [("file", b"old"), ("file", b"new"), ("deleted", b"")]:
         put(key, content, "versions")
     s3.delete_object(Bucket="versions", Key="deleted")
-    for change in [lambda: hdfs.create("/versions/other"), lambda: hdfs.mkdirs("/versions/other"),
-                   lambda: hdfs.append("/versions/file"), lambda: hdfs.delete("/versions/file"),
-                   lambda: hdfs.rename("/versions/file", "/versions/other")]:
+    for change in [
+        lambda: hdfs.create("/versions/other"),
+        lambda: hdfs.mkdirs("/versions/other"),
+        lambda: hdfs.append("/versions/file"),
+        lambda: hdfs.delete("/versions/file"),
+        lambda: hdfs.rename("/versions/file", "/versions/other"),
+    ]:
         refused(change, RuntimeError, "RPCError")
     fails("", lambda: rpc.truncate("/versions/file", 1))
     expect((names(hdfs, "/versions"), read(hdfs, "/versions/file")), (["file"], b"new"))
@@ -222,8 +246,20 @@ def a_put_ends_the_lease():
     check_both("lease/file", b"from S3")
 
 
-for test in [reads_and_writes, listings, renames_and_deletions, changes_of_length, attributes, errors, through_fsspec,
-             an_append_changes_the_etag_of_each_kind_of_object, copies_are_independent, directories_and_buckets,
-             hidden_names, a_bucket_with_versions_is_read_only, a_put_ends_the_lease]:
+for test in [
+    reads_and_writes,
+    listings,
+    renames_and_deletions,
+    changes_of_length,
+    attributes,
+    errors,
+    through_fsspec,
+    an_append_changes_the_etag_of_each_kind_of_object,
+    copies_are_independent,
+    directories_and_buckets,
+    hidden_names,
+    a_bucket_with_versions_is_read_only,
+    a_put_ends_the_lease,
+]:
     test()
 say("done")

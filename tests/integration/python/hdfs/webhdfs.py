@@ -9,11 +9,12 @@ from urllib.parse import urlsplit
 
 import fsspec
 import requests
+from hdfs import HdfsError, InsecureClient
+
 from helpers import s3_checks
 from helpers.checks import expect, refused, say, soon
-from hdfs import HdfsError, InsecureClient
-from probes import split
 from helpers.s3_checks import data
+from probes import split
 
 ADDRESS, MIB = os.environ["HOLDFAST_WEBHDFS"], 1 << 20
 SMALL, LARGE = data(1, 700), data(2, MIB + 1000)
@@ -26,8 +27,13 @@ def read(path, **options):
 
 
 def send(method, path, op, follows=True, **query):
-    return requests.request(method, f"http://{ADDRESS}/webhdfs/v1{hdfs.resolve(path)}",
-                            params={"op": op, "user.name": "ann"} | query, allow_redirects=follows, timeout=30)
+    return requests.request(
+        method,
+        f"http://{ADDRESS}/webhdfs/v1{hdfs.resolve(path)}",
+        params={"op": op, "user.name": "ann"} | query,
+        allow_redirects=follows,
+        timeout=30,
+    )
 
 
 def call(*request, **query):
@@ -52,8 +58,8 @@ def reads_and_writes():
         expect([status[name] for name in ["length", "type", "blockSize"]], [len(content), "FILE", MIB])
         expect(read("read/file"), content)
     for offset, length in [(0, 1), (511, 2), (MIB - 10, 20), (MIB, MIB)]:
-        expect(read("read/file", offset=offset, length=length), LARGE[offset:offset + length], f"bytes at {offset}")
-    expect(read("read/file", offset=MIB + 1), LARGE[MIB + 1:])
+        expect(read("read/file", offset=offset, length=length), LARGE[offset : offset + length], f"bytes at {offset}")
+    expect(read("read/file", offset=MIB + 1), LARGE[MIB + 1 :])
     blocks = call("GET", "read/file", "GETFILEBLOCKLOCATIONS")["BlockLocations"]["BlockLocation"]
     expect([(block["offset"], block["length"]) for block in blocks], [(0, MIB), (MIB, 1000)])
     # A generator makes the client send chunks without a total length.
@@ -64,8 +70,11 @@ def reads_and_writes():
 
 
 def redirects():
-    for method, op, content, status in [("PUT", "CREATE", SMALL, 201), ("POST", "APPEND", b"more", 200),
-                                        ("GET", "OPEN", None, 200)]:
+    for method, op, content, status in [
+        ("PUT", "CREATE", SMALL, 201),
+        ("POST", "APPEND", b"more", 200),
+        ("GET", "OPEN", None, 200),
+    ]:
         response = send(method, "redirect/file", op, follows=False)
         expect(response.status_code, 307, op)
         location = call(method, "redirect/file", op, noredirect="true", replication=1)["Location"]
@@ -79,8 +88,10 @@ def listings():
     hdfs.makedirs("list/a/empty")
     for name in ["a/inner", "a b", "b=1", "cü"]:
         hdfs.write(f"list/{name}", SMALL)
-    expect([(name, status["type"]) for name, status in hdfs.list("list", status=True)],
-           [("a", "DIRECTORY"), ("a b", "FILE"), ("b=1", "FILE"), ("cü", "FILE")])
+    expect(
+        [(name, status["type"]) for name, status in hdfs.list("list", status=True)],
+        [("a", "DIRECTORY"), ("a b", "FILE"), ("b=1", "FILE"), ("cü", "FILE")],
+    )
     expect(list(hdfs.walk("list/a")), [("/web/list/a", ["empty"], ["inner"]), ("/web/list/a/empty", [], [])])
     assert "web" in hdfs.list("/")
     page = call("GET", "list", "LISTSTATUS_BATCH", startafter="a b")["DirectoryListing"]
@@ -102,8 +113,10 @@ def renames_and_deletions():
     call("PUT", "new/inner/a", "RENAME", destination="/web/new/inner/b", renameoptions="OVERWRITE")
     expect((hdfs.list("new/inner"), read("new/inner/b")), (["b"], b"a"))
     fails(403, "PathIsNotEmptyDirectoryException", "DELETE", "new", "DELETE")
-    expect([hdfs.delete("new/inner/b"), hdfs.delete("new/inner/b"), hdfs.delete("new", recursive=True)],
-           [True, False, True])
+    expect(
+        [hdfs.delete("new/inner/b"), hdfs.delete("new/inner/b"), hdfs.delete("new", recursive=True)],
+        [True, False, True],
+    )
 
 
 def checksums():
@@ -124,8 +137,11 @@ def attributes():
         hdfs.set_permission(path, "750")
         hdfs.set_times(path, modification_time=1_500_000_000_123)
         status = hdfs.status(path)
-        expect([status[name] for name in ["owner", "group", "permission", "modificationTime"]],
-               ["bob", "team", "750", 1_500_000_000_123], path)
+        expect(
+            [status[name] for name in ["owner", "group", "permission", "modificationTime"]],
+            ["bob", "team", "750", 1_500_000_000_123],
+            path,
+        )
 
 
 def folders():
@@ -167,15 +183,27 @@ def through_fsspec():
 def errors():
     hdfs.write("errors/file", SMALL)
     expect(refused(lambda: hdfs.write("errors/file", b""), HdfsError).exception, "FileAlreadyExistsException")
-    for method, op in [("GET", "OPEN"), ("GET", "GETFILESTATUS"), ("GET", "LISTSTATUS"), ("GET", "GETCONTENTSUMMARY"),
-                       ("GET", "GETFILECHECKSUM"), ("POST", "APPEND"), ("PUT", "SETPERMISSION")]:
+    for method, op in [
+        ("GET", "OPEN"),
+        ("GET", "GETFILESTATUS"),
+        ("GET", "LISTSTATUS"),
+        ("GET", "GETCONTENTSUMMARY"),
+        ("GET", "GETFILECHECKSUM"),
+        ("POST", "APPEND"),
+        ("PUT", "SETPERMISSION"),
+    ]:
         fails(404, "FileNotFoundException", method, "errors/missing", op)
     fails(404, "FileNotFoundException", "GET", "errors", "OPEN")
     fails(403, "FileAlreadyExistsException", "PUT", "errors/file", "CREATE")
     fails(403, "FileAlreadyExistsException", "PUT", "errors/file", "MKDIRS")
     fails(403, "ParentNotDirectoryException", "PUT", "errors/file/below", "MKDIRS")
-    for method, op, query in [("GET", "UNKNOWN", {}), ("GET", "DELETE", {}), ("GET", "OPEN", {"offset": -1}),
-                              ("GET", "OPEN", {"length": "x"}), ("PUT", "SETPERMISSION", {"permission": "999"})]:
+    for method, op, query in [
+        ("GET", "UNKNOWN", {}),
+        ("GET", "DELETE", {}),
+        ("GET", "OPEN", {"offset": -1}),
+        ("GET", "OPEN", {"length": "x"}),
+        ("PUT", "SETPERMISSION", {"permission": "999"}),
+    ]:
         fails(400, "IllegalArgumentException", method, "errors/file", op, **query)
     refused(lambda: hdfs.write("errors/tiny", b"", blocksize=MIB // 2), HdfsError)
     expect((hdfs.list("errors"), read("errors/file")), (["file"], SMALL))
@@ -185,7 +213,9 @@ def failed_uploads():
     hdfs.write("kept", SMALL)
     for name in ["kept", "never/there"]:
         path = f"/webhdfs/v1/web/{name}?op=CREATE&overwrite=true&data=true"
-        with contextlib.closing(s3_checks.begin("PUT", path, {"content-length": 9, "expect": "100-continue"}, ADDRESS)) as upload:
+        with contextlib.closing(
+            s3_checks.begin("PUT", path, {"content-length": 9, "expect": "100-continue"}, ADDRESS)
+        ) as upload:
             # The server asks for the body after it has opened the file.
             assert upload.sock.recv(100).startswith(b"HTTP/1.1 100")
             upload.send(b"half")
@@ -209,13 +239,30 @@ def long_paths():
 
 def differences_from_hadoop():
     refused(lambda: hdfs.write("/file-in-root", b""), HdfsError)
-    for op, query in [("SETACL", {"aclspec": "user::rwx,user:bob:r--,group::r--,other::---"}),
-                      ("SETXATTR", {"xattr.name": "user.a", "xattr.value": "b", "flag": "CREATE"}),
-                      ("ALLOWSNAPSHOT", {}), ("CREATESNAPSHOT", {}), ("SETQUOTA", {"namespacequota": 10})]:
+    for op, query in [
+        ("SETACL", {"aclspec": "user::rwx,user:bob:r--,group::r--,other::---"}),
+        ("SETXATTR", {"xattr.name": "user.a", "xattr.value": "b", "flag": "CREATE"}),
+        ("ALLOWSNAPSHOT", {}),
+        ("CREATESNAPSHOT", {}),
+        ("SETQUOTA", {"namespacequota": 10}),
+    ]:
         fails(400, "UnsupportedOperationException", "PUT", "errors", op, **query)
 
 
-for test in [reads_and_writes, redirects, listings, renames_and_deletions, checksums, attributes, folders,
-             changes_of_length, through_fsspec, errors, failed_uploads, long_paths, differences_from_hadoop]:
+for test in [
+    reads_and_writes,
+    redirects,
+    listings,
+    renames_and_deletions,
+    checksums,
+    attributes,
+    folders,
+    changes_of_length,
+    through_fsspec,
+    errors,
+    failed_uploads,
+    long_paths,
+    differences_from_hadoop,
+]:
     test()
 say("done")

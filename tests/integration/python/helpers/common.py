@@ -7,8 +7,16 @@ import time
 from cassandra import WriteType
 from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
 from cassandra.policies import RetryPolicy
-from helpers.checks import end_if_hanging, expect, refused, say, soon, wait_for_line  # noqa: F401 (for the programs that import this module)
 from kazoo.client import KazooClient
+
+from helpers.checks import (  # noqa: F401 (for the programs that import this module)
+    end_if_hanging,
+    expect,
+    refused,
+    say,
+    soon,
+    wait_for_line,
+)
 
 end_if_hanging()
 
@@ -57,8 +65,9 @@ def zookeeper(**options):
 
 
 def keyspace(session, name, factor=1):
-    session.execute(f"CREATE KEYSPACE {name} WITH replication = "
-                    f"{{'class': 'SimpleStrategy', 'replication_factor': {factor}}}")
+    session.execute(
+        f"CREATE KEYSPACE {name} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': {factor}}}"
+    )
     session.set_keyspace(name)
 
 

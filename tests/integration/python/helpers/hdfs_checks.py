@@ -19,6 +19,7 @@ import uuid
 import zlib
 
 import hdfs_native
+
 from helpers.checks import expect, refused, soon
 
 MIB = 1 << 20
@@ -120,9 +121,12 @@ def encode(message):
     """Encodes {field number: value}. A list is a repeated field, None is left out, and bytes stay as they are."""
     if not isinstance(message, dict):
         return message.encode() if isinstance(message, str) else message
-    return b"".join(varint(key << 3) + varint(value) if isinstance(value, int) else varint(key << 3 | 2) + sized(value)
-                    for key, values in message.items() for value in (values if isinstance(values, list) else [values])
-                    if value is not None)
+    return b"".join(
+        varint(key << 3) + varint(value) if isinstance(value, int) else varint(key << 3 | 2) + sized(value)
+        for key, values in message.items()
+        for value in (values if isinstance(values, list) else [values])
+        if value is not None
+    )
 
 
 def sized(message):
@@ -143,7 +147,7 @@ class Cursor:
 
     def take(self, size):
         self.offset += size
-        return self.content[self.offset - size:self.offset]
+        return self.content[self.offset - size : self.offset]
 
     def take_sized(self):
         return self.take(take_varint(self.take))
@@ -229,8 +233,10 @@ class Rpc(Connection):
         md5 = lambda *parts: hashlib.md5(b":".join(parts)).hexdigest().encode()
         secret = md5(hashlib.md5(b":".join([user, b"default", password])).digest(), nonce, own_nonce)
         proof = lambda method: md5(secret, nonce, b"00000001", own_nonce, b"auth", md5(method, b"/default"))
-        response = (b'charset=utf-8,username="%s",realm="default",nonce="%s",nc=00000001,cnonce="%s",'
-                    b'digest-uri="/default",response=%s,qop=auth' % (user, nonce, own_nonce, proof(b"AUTHENTICATE")))
+        response = (
+            b'charset=utf-8,username="%s",realm="default",nonce="%s",nc=00000001,cnonce="%s",'
+            b'digest-uri="/default",response=%s,qop=auth' % (user, nonce, own_nonce, proof(b"AUTHENTICATE"))
+        )
         choice = {1: "TOKEN", 2: "DIGEST-MD5", 3: "", 4: "default"}
         self.send(self.frame(SASL_CALL, {2: 2, 3: response, 4: choice}, retry_count=-1))
         expect(field(self.answer(), 3), b"rspauth=" + proof(b""), "the proof of the server")
@@ -301,10 +307,21 @@ class Block:
     def writer(self, token=None, only_at=None, new_stamp=None, length=0):
         """Begins a pipeline through all nodes, or to the node `only_at`. `new_stamp` continues after `length` bytes."""
         targets = [] if only_at else self.nodes[1:]
-        return Transfer(only_at or self.addresses[0], WRITE_BLOCK, {
-            1: self.header(token, length), 2: targets, 4: STAGE_RECOVERY if new_stamp else STAGE_CREATE,
-            5: 1 + len(targets), 6: length, 7: length, 8: new_stamp or self.stamp, 9: {1: 1, 2: 512},
-            12: [1] * len(targets)})
+        return Transfer(
+            only_at or self.addresses[0],
+            WRITE_BLOCK,
+            {
+                1: self.header(token, length),
+                2: targets,
+                4: STAGE_RECOVERY if new_stamp else STAGE_CREATE,
+                5: 1 + len(targets),
+                6: length,
+                7: length,
+                8: new_stamp or self.stamp,
+                9: {1: 1, 2: 512},
+                12: [1] * len(targets),
+            },
+        )
 
 
 class Transfer(Connection):
@@ -325,7 +342,7 @@ class Transfer(Connection):
 
     def packet(self, offset, content, checksums=None):
         """Returns a packet with checksums of the type CRC32. A packet without content ends the block."""
-        pieces = (content[start:start + 512] for start in range(0, len(content), 512))
+        pieces = (content[start : start + 512] for start in range(0, len(content), 512))
         checksums = checksums or b"".join(struct.pack(">I", zlib.crc32(piece)) for piece in pieces)
         number = next(self.packet_numbers)
         header = struct.pack("<BqBqB?Bi", 0x09, offset, 0x11, number, 0x18, not content, 0x25, len(content))
@@ -347,6 +364,6 @@ class Transfer(Connection):
         while True:
             length, header_length = struct.unpack(">IH", self.take(6))
             header, rest = self.take(header_length), self.take(length - 4)
-            content += rest[len(rest) - field(header, 4):]
+            content += rest[len(rest) - field(header, 4) :]
             if field(header, 3):
                 return content

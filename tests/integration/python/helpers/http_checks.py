@@ -4,12 +4,23 @@ import os
 import re
 
 import requests
+
 from helpers.checks import expect
 
 URL = "http://" + os.environ["HOLDFAST_HTTP"]
 TYPES = {dict: "object", list: "array", str: "string", int: "integer", bool: "boolean", type(None): "null"}
-KEYWORDS = {"type", "enum", "oneOf", "items", "required", "properties", "additionalProperties", "minProperties",
-            "maxProperties", "description"}
+KEYWORDS = {
+    "type",
+    "enum",
+    "oneOf",
+    "items",
+    "required",
+    "properties",
+    "additionalProperties",
+    "minProperties",
+    "maxProperties",
+    "description",
+}
 
 plain = requests.Session()
 plain.trust_env = False
@@ -44,8 +55,11 @@ def faults(value, schema):
 
 
 def check_response(method, path, response):
-    (responses,) = (operations[method]["responses"] for pattern, operations in DESCRIPTION["paths"].items()
-                    if re.fullmatch(re.sub("{.*?}", "[^/]+", pattern), path))
+    (responses,) = (
+        operations[method]["responses"]
+        for pattern, operations in DESCRIPTION["paths"].items()
+        if re.fullmatch(re.sub("{.*?}", "[^/]+", pattern), path)
+    )
     described = resolve(responses.get(str(response.status_code), responses["default"]))
     content = described["content"][response.headers["content-type"].split(";")[0]]
     if "schema" in content:
@@ -61,7 +75,11 @@ class Api:
     def call(self, method, route, status=200, headers=None, **options):
         """Sends a request. Any status is accepted if `status` is None."""
         response = plain.request(method, URL + route, headers=self.headers | (headers or {}), **options)
-        expect(response.status_code, status or response.status_code, f"{route} {str(options):.200} {response.content[:300]}")
+        expect(
+            response.status_code,
+            status or response.status_code,
+            f"{route} {str(options):.200} {response.content[:300]}",
+        )
         check_response(method, route, response)
         return response
 
@@ -75,7 +93,9 @@ class Api:
         return self.post(f"/data/{model}/statements", status, text=text, **more)
 
     def upload(self, path, content, status=200):
-        self.call("post", "/data/s3/content", status, {"content-type": "text/html"}, params={"path": path}, data=content)
+        self.call(
+            "post", "/data/s3/content", status, {"content-type": "text/html"}, params={"path": path}, data=content
+        )
 
     def pages(self, model, *path, limit=100, cursor=None):
         while True:

@@ -4,10 +4,11 @@ import os
 import time
 import urllib.request
 
-from helpers.checks import expect
-from helpers.common import address, say  # noqa: F401 (importing the module sets the time limit)
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
+
+from helpers.checks import expect
+from helpers.common import address, say  # noqa: F401 (importing the module sets the time limit)
 
 BROKER = os.environ.get("HOLDFAST_KAFKA")
 
@@ -25,7 +26,12 @@ def admin(**options):
 
 
 def consumer(group, kind=Consumer, protocol="classic", **options):
-    defaults = {"auto_offset_reset": "earliest", "enable_auto_commit": False, "group_protocol": protocol, "check_crcs": True}
+    defaults = {
+        "auto_offset_reset": "earliest",
+        "enable_auto_commit": False,
+        "group_protocol": protocol,
+        "check_crcs": True,
+    }
     defaults |= {"heartbeat_interval_ms": 200} if protocol == "classic" else {}
     return kind(settings(group_id=group, **{**defaults, **options}))
 
@@ -61,7 +67,9 @@ def alter(client, topic, configs, operation=AlterConfigOpType.SET):
 
 
 def configs_of(client, topic):
-    return {name: entry.value for name, entry in result(client.describe_configs([ConfigResource("topic", topic)])).items()}
+    return {
+        name: entry.value for name, entry in result(client.describe_configs([ConfigResource("topic", topic)])).items()
+    }
 
 
 def produce(topic, records, **options):

@@ -30,15 +30,25 @@ class Peer:
     def broker(self, settings=(), **java_options):
         """Runs a single node, and yields its process."""
         properties = {
-            "process.roles": "broker,controller", "node.id": 1, "log.dirs": self.folder / "kafka",
+            "process.roles": "broker,controller",
+            "node.id": 1,
+            "log.dirs": self.folder / "kafka",
             "listeners": f"PLAINTEXT://{self.address},CONTROLLER://{self.controller}",
-            "controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": self.controller,
-            "offsets.topic.replication.factor": 1, "offsets.topic.num.partitions": 1, "transaction.state.log.min.isr": 1,
-            "transaction.state.log.replication.factor": 1, "transaction.state.log.num.partitions": 1,
-            "share.coordinator.state.topic.replication.factor": 1, "share.coordinator.state.topic.min.isr": 1,
-            "share.coordinator.state.topic.num.partitions": 1, **dict(settings),
+            "controller.listener.names": "CONTROLLER",
+            "controller.quorum.bootstrap.servers": self.controller,
+            "offsets.topic.replication.factor": 1,
+            "offsets.topic.num.partitions": 1,
+            "transaction.state.log.min.isr": 1,
+            "transaction.state.log.replication.factor": 1,
+            "transaction.state.log.num.partitions": 1,
+            "share.coordinator.state.topic.replication.factor": 1,
+            "share.coordinator.state.topic.min.isr": 1,
+            "share.coordinator.state.topic.num.partitions": 1,
+            **dict(settings),
         }
-        with self.java("kafka.tools.StorageTool", properties, "format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", None) as tool:
+        with self.java(
+            "kafka.tools.StorageTool", properties, "format", "--standalone", "-t", "MkU3OEVBNTcwNTJENDM2Qk", "-c", None
+        ) as tool:
             expect(tool.wait(), 0, "the exit code of Kafka's StorageTool")
         with self.java("kafka.Kafka", properties, None, **java_options) as process:
             yield process

@@ -1,4 +1,5 @@
-"""Acts as a member of a share group, request by request. Unlike a real client, it fetches only when the test says so."""
+"""Acts as a member of a share group, request by request. Unlike a real client, it fetches only when the test says
+so."""
 
 import struct
 

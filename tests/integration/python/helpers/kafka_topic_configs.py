@@ -1,4 +1,5 @@
-"""Lists the configs of topics in Kafka 4.3. kafka/mirror_maker.py checks the names and defaults against Kafka itself."""
+"""Lists the configs of topics in Kafka 4.3. kafka/mirror_maker.py checks the names and defaults against Kafka
+itself."""
 
 UNLIMITED = 2**63 - 1
 # Each config has Kafka's default, another valid value, and an invalid one.

@@ -10,12 +10,22 @@ import struct
 import time
 
 import kafka
-from helpers.checks import expect
-from helpers.common import address
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
+from helpers.checks import expect
+from helpers.common import address
+
 DEFINITIONS = pathlib.Path(kafka.__file__).parent / "protocol/schemas/resources"
-NUMBERS = {"bool": "?", "int8": "b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q", "float64": ">d", "uuid": "16s"}
+NUMBERS = {
+    "bool": "?",
+    "int8": "b",
+    "int16": ">h",
+    "uint16": ">H",
+    "int32": ">i",
+    "int64": ">q",
+    "float64": ">d",
+    "uuid": "16s",
+}
 # The time of all records. Retention would remove much older ones.
 TIMESTAMP = int(time.time()) * 1000
 
@@ -33,7 +43,8 @@ def definition(name):
 
 
 def api_names():
-    """Returns the name of each API by its key. The package lacks the APIs of the consumer protocol and of share groups."""
+    """Returns the name of each API by its key. The package lacks the APIs of the consumer protocol and of share
+    groups."""
     names = [path.stem.removesuffix("Request") for path in DEFINITIONS.glob("*Request.json")]
     return {definition(name + "Request")["apiKey"]: name for name in names}
 
@@ -55,7 +66,9 @@ class Codec:
         self.is_flexible = version in versions(definition(api + "Request")["flexibleVersions"])
 
     def fields(self, field):
-        return [inner for inner in field["fields"] if self.version in versions(inner["versions"]) and "tag" not in inner]
+        return [
+            inner for inner in field["fields"] if self.version in versions(inner["versions"]) and "tag" not in inner
+        ]
 
     def is_nullable(self, field):
         return self.version in versions(field.get("nullableVersions", "none"))
@@ -66,13 +79,21 @@ class Codec:
     def encode(self, field, kind, value):
         """Encodes a value. None stands for null if the field allows it, and otherwise for the default."""
         if kind in NUMBERS:
-            default = b"" if kind == "uuid" else 0 if field.get("default") == "null" else int(str(field.get("default", 0)).lower().replace("true", "1").replace("false", "0"), 0)
+            default = (
+                b""
+                if kind == "uuid"
+                else 0
+                if field.get("default") == "null"
+                else int(str(field.get("default", 0)).lower().replace("true", "1").replace("false", "0"), 0)
+            )
             return struct.pack(NUMBERS[kind], default if value is None else value)
         form = ">h" if kind == "string" else ">i"
         if value is None and self.is_nullable(field):
             return self.length(-1, form)
         if kind.startswith("[]"):
-            return self.length(len(value or []), form) + b"".join(self.encode(field, kind[2:], one) for one in value or [])
+            return self.length(len(value or []), form) + b"".join(
+                self.encode(field, kind[2:], one) for one in value or []
+            )
         if "fields" not in field:
             data = value.encode() if isinstance(value, str) else value or b""
             return self.length(len(data), form) + data
@@ -181,14 +202,39 @@ def batch(values, producer=-1, epoch=-1, sequence=-1, is_transactional=False, co
 def requests(topic, topic_id, group):
     """Returns a request for each API that needs neither a login nor a membership. Each names a topic or a group in the
     fields of all versions."""
-    partition = {"Index": 0, "Partition": 0, "PartitionIndex": 0, "PartitionMaxBytes": 1000, "Timestamp": -1, "Records": batch([b"v"])}
-    named = {"Name": topic, "Topic": topic, "TopicId": topic_id, "Partitions": [partition], "PartitionData": [partition],
-             "PartitionIndexes": [0]}
-    config = {"Resources": [{"ResourceType": 2, "ResourceName": topic, "Configs": [{"Name": "segment.ms", "Value": "9"}]}]}
-    acl = {"ResourceType": 2, "ResourceName": topic, "Principal": "User:wire", "Host": "*", "Operation": 3, "PermissionType": 3}
+    partition = {
+        "Index": 0,
+        "Partition": 0,
+        "PartitionIndex": 0,
+        "PartitionMaxBytes": 1000,
+        "Timestamp": -1,
+        "Records": batch([b"v"]),
+    }
+    named = {
+        "Name": topic,
+        "Topic": topic,
+        "TopicId": topic_id,
+        "Partitions": [partition],
+        "PartitionData": [partition],
+        "PartitionIndexes": [0],
+    }
+    config = {
+        "Resources": [{"ResourceType": 2, "ResourceName": topic, "Configs": [{"Name": "segment.ms", "Value": "9"}]}]
+    }
+    acl = {
+        "ResourceType": 2,
+        "ResourceName": topic,
+        "Principal": "User:wire",
+        "Host": "*",
+        "Operation": 3,
+        "PermissionType": 3,
+    }
     acls = {"ResourceTypeFilter": 1, "Operation": 1, "PermissionType": 1}
     scram = {"Name": "wire", "Mechanism": 1, "Iterations": 4096, "Salt": b"s", "SaltedPassword": bytes(32)}
-    quota = {"Entity": [{"EntityType": "client-id", "EntityName": "other"}], "Ops": [{"Key": "producer_byte_rate", "Value": 5}]}
+    quota = {
+        "Entity": [{"EntityType": "client-id", "EntityName": "other"}],
+        "Ops": [{"Key": "producer_byte_rate", "Value": 5}],
+    }
     return {
         "AlterUserScramCredentials": {"Upsertions": [scram]},
         "DescribeUserScramCredentials": {},
@@ -232,7 +278,10 @@ def transaction_requests(topic, group, producer):
     fields = {"TransactionalId": "t", "ProducerId": producer["ProducerId"], "ProducerEpoch": producer["ProducerEpoch"]}
     topics = [{"Name": topic, "Partitions": [0]}]
     return {
-        "AddPartitionsToTxn": {**{f"V3AndBelow{name}": value for name, value in fields.items()}, "V3AndBelowTopics": topics},
+        "AddPartitionsToTxn": {
+            **{f"V3AndBelow{name}": value for name, value in fields.items()},
+            "V3AndBelowTopics": topics,
+        },
         "AddOffsetsToTxn": {**fields, "GroupId": group},
         "TxnOffsetCommit": {**fields, "GroupId": group, "Topics": [{"Name": topic, "Partitions": [{}]}]},
         "DescribeTransactions": {"TransactionalIds": ["t"]},
@@ -251,8 +300,14 @@ def creation(topic):
 
 
 def join(group, member=""):
-    return {"GroupId": group, "SessionTimeoutMs": 30_000, "RebalanceTimeoutMs": 1000, "MemberId": member,
-            "ProtocolType": "test", "Protocols": [{"Name": "p", "Metadata": b"m"}]}
+    return {
+        "GroupId": group,
+        "SessionTimeoutMs": 30_000,
+        "RebalanceTimeoutMs": 1000,
+        "MemberId": member,
+        "ProtocolType": "test",
+        "Protocols": [{"Name": "p", "Metadata": b"m"}],
+    }
 
 
 def text(value):
@@ -268,10 +323,17 @@ def flexible_request(key, version, body):
 
 
 def share_requests(group, topic, topic_id, partitions=1):
-    """Returns a request of each API of share groups, in an order in which all are valid. The first three name a member."""
+    """Returns a request of each API of share groups, in an order in which all are valid. The first three name a
+    member."""
     member, indexes = text(group) + text("m"), [struct.pack(">i", index) for index in range(partitions)]
     # Each partition has one acceptance of its first 2,000 records. A zero byte ends a structure.
-    accepted = array([topic_id + array([index + array([struct.pack(">qq", 0, 1999) + b"\2\1\0"]) + b"\0" for index in indexes]) + b"\0"])
+    accepted = array(
+        [
+            topic_id
+            + array([index + array([struct.pack(">qq", 0, 1999) + b"\2\1\0"]) + b"\0" for index in indexes])
+            + b"\0"
+        ]
+    )
     bodies = {
         (76, 1): member + bytes(5) + array([text(topic)]),
         (78, 1): member + struct.pack(">6i", 0, 0, 0, 1 << 30, 1 << 30, 1) + accepted + array([]),

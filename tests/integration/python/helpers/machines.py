@@ -5,7 +5,6 @@ A program that uses this module must be the root user of user, network and proce
 
 import os
 import subprocess
-import time
 
 from helpers.checks import soon
 

@@ -10,6 +10,7 @@ import sys
 import traceback
 
 import psycopg
+
 from helpers.checks import end_if_hanging, expect, refused, say
 
 end_if_hanging()
@@ -20,8 +21,9 @@ URL = f"postgresql+psycopg://postgres@{HOST}:{PORT}/{DATABASE}"
 
 
 def connect(**options):
-    return psycopg.connect(**{"host": HOST, "port": PORT, "user": "postgres", "dbname": DATABASE, "autocommit": True,
-                              **options})
+    return psycopg.connect(
+        **{"host": HOST, "port": PORT, "user": "postgres", "dbname": DATABASE, "autocommit": True, **options}
+    )
 
 
 def rows(db, query, parameters=None, **options):
@@ -89,7 +91,8 @@ class Wire:
         self.socket.close()
 
     def answers(self, until="Z"):
-        """Returns the tag and the body of each message, up to one with a tag in `until` or the end of the connection."""
+        """Returns the tag and the body of each message, up to one with a tag in `until` or the end of the
+        connection."""
         found = []
         while not found or found[-1][0] not in until:
             try:

@@ -42,7 +42,9 @@ def started_postgresql(data):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
     settings = " ".join(f"-c {setting}" for setting in POSTGRESQL_SETTINGS.split())
-    run("pg_ctl", "start", "--log", data / "log", "-o", f"-p {port} -h 127.0.0.1 -c unix_socket_directories= {settings}")
+    run(
+        "pg_ctl", "start", "--log", data / "log", "-o", f"-p {port} -h 127.0.0.1 -c unix_socket_directories= {settings}"
+    )
     try:
         yield f"host=127.0.0.1 port={port} user=postgres"
     finally:

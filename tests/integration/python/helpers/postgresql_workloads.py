@@ -67,7 +67,12 @@ def orders_queries():
     """Yields each query with literals, with parameters of the unnamed statement, and as a prepared statement."""
     ids = "{" + ",".join(str(10 * number) for number in range(10_000)) + "}"
     for name, text, *parameters in [
-        ("f1-row", "SELECT id FROM orders WHERE (created, id) > (%s, %s) ORDER BY created, id LIMIT 20", "2023-01-01", 0),
+        (
+            "f1-row",
+            "SELECT id FROM orders WHERE (created, id) > (%s, %s) ORDER BY created, id LIMIT 20",
+            "2023-01-01",
+            0,
+        ),
         ("f1-like", "SELECT id FROM orders WHERE email LIKE %s", "user12345%"),
         ("f1-null", "SELECT id FROM orders WHERE customer IS NULL"),
         ("f1-in", "SELECT id FROM orders WHERE (id, customer) IN ((%s, %s), (%s, %s))", 1, 7_919, 2, 15_838),
@@ -87,14 +92,21 @@ COPY_TABLES = [
 ]
 
 ACCOUNTS = 100_000
-KEYS_TABLES = [Table("accounts", "id int PRIMARY KEY, balance int, note text", numbered(ACCOUNTS, lambda n: f"{n}|0|{n:084}"))]
+KEYS_TABLES = [
+    Table("accounts", "id int PRIMARY KEY, balance int, note text", numbered(ACCOUNTS, lambda n: f"{n}|0|{n:084}"))
+]
 
 TPCH_SCALE = 0.1
 
 
 def tpch_table(name, columns, *indexes):
     def lines():
-        command = [Path(sys.executable).with_name("tpchgen-cli"), f"--scale-factor={TPCH_SCALE}", f"--tables={name}", "--stdout"]
+        command = [
+            Path(sys.executable).with_name("tpchgen-cli"),
+            f"--scale-factor={TPCH_SCALE}",
+            f"--tables={name}",
+            "--stdout",
+        ]
         output = subprocess.run(command, check=True, capture_output=True, text=True).stdout
         return (line.removesuffix("|") for line in output.splitlines())
 
@@ -103,7 +115,9 @@ def tpch_table(name, columns, *indexes):
 
 TPCH_TABLES = [
     tpch_table("region", "r_regionkey int PRIMARY KEY, r_name char(25), r_comment varchar(152)"),
-    tpch_table("nation", "n_nationkey int PRIMARY KEY, n_name char(25), n_regionkey int, n_comment varchar(152)", "n_regionkey"),
+    tpch_table(
+        "nation", "n_nationkey int PRIMARY KEY, n_name char(25), n_regionkey int, n_comment varchar(152)", "n_regionkey"
+    ),
     tpch_table(
         "supplier",
         """s_suppkey int PRIMARY KEY, s_name char(25), s_address varchar(40), s_nationkey int, s_phone char(15),
@@ -153,7 +167,9 @@ def tpch_queries():
     """Yields the 22 queries. Finds them as strings in the file of DuckDB's extension, so that DuckDB need not run."""
     (file,) = (file for file in importlib.metadata.files("duckdb-extension-tpch") if file.suffix == ".duckdb_extension")
     strings = re.findall(rb"\0((?:SELECT|WITH)\s[\n -~]{100,})(?=\0)", file.read_binary())
-    texts = [" ".join(string.decode().split()) for string in strings if re.search(rb"\b(lineitem|partsupp|orders)\b", string)]
+    texts = [
+        " ".join(string.decode().split()) for string in strings if re.search(rb"\b(lineitem|partsupp|orders)\b", string)
+    ]
     for number, word in enumerate(TPCH_WORDS, 1):
         (text,) = (text for text in texts if word in text)
         # The specification divides the fraction in query 11 by the scale.

@@ -12,6 +12,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.config import Config
 from botocore.credentials import Credentials
 from botocore.exceptions import ClientError
+
 from helpers.checks import expect, refused
 
 # A server without logins accepts any key.
@@ -34,8 +35,15 @@ def client(at=None, login=None, ca_file=None, **config):
     config = Config(**{"retries": {"total_max_attempts": 1}, "signature_version": "s3v4"} | config)
     url = f"{'https' if ca_file else 'http'}://{at or address()}"
     with _session_lock:
-        return _session().create_client("s3", "us-east-1", endpoint_url=url, verify=ca_file, config=config,
-                                        aws_access_key_id=key, aws_secret_access_key=secret)
+        return _session().create_client(
+            "s3",
+            "us-east-1",
+            endpoint_url=url,
+            verify=ca_file,
+            config=config,
+            aws_access_key_id=key,
+            aws_secret_access_key=secret,
+        )
 
 
 def data(seed, size):

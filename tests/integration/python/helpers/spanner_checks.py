@@ -38,7 +38,9 @@ def new_database(name, *definitions, **place):
 def psql(name, address=None):
     """Connects to the same database through the protocol of PostgreSQL."""
     host, port = (address or os.environ["HOLDFAST_POSTGRESQL"]).rsplit(":", 1)
-    return psycopg.connect(host=host, port=port, dbname=f"test.test.{name}", user="postgres", autocommit=True, connect_timeout=10)
+    return psycopg.connect(
+        host=host, port=port, dbname=f"test.test.{name}", user="postgres", autocommit=True, connect_timeout=10
+    )
 
 
 def query(database, text, params=None, types=None, **bound):
@@ -60,19 +62,23 @@ def mutate(database, *mutations):
 
 
 def change_records(database, stream, start, end=None, token=None):
-    """Yields the records of a change stream in the dialect of PostgreSQL, from all partitions, as Google describes it."""
+    """Yields the records of a change stream in the dialect of PostgreSQL, from all partitions, as Google describes
+    it."""
     types = {"p1": param_types.TIMESTAMP, "p2": param_types.TIMESTAMP, "p3": param_types.STRING}
     with database.snapshot() as snapshot:
         text = f"SELECT * FROM spanner.read_json_{stream}($1, $2, $3, 1000, NULL)"
         for (record,) in snapshot.execute_sql(text, {"p1": start, "p2": end, "p3": token}, types):
             record = json.loads(record.serialize())
             for child in record.get("child_partitions_record", {}).get("child_partitions", []):
-                yield from change_records(database, stream, record["child_partitions_record"]["start_timestamp"], end, child["token"])
+                yield from change_records(
+                    database, stream, record["child_partitions_record"]["start_timestamp"], end, child["token"]
+                )
             yield record
 
 
 class Proxy:
-    """Passes each connection to the next of some addresses that accepts it. It cuts one after `limit` bytes of responses."""
+    """Passes each connection to the next of some addresses that accepts it. It cuts one after `limit` bytes of
+    responses."""
 
     def __init__(self, addresses, limit=float("inf")):
         self.addresses, self.limit, self.cuts = itertools.cycle(addresses), limit, 0
@@ -97,7 +103,7 @@ class Proxy:
             while data := source.recv(1 << 16):
                 count += len(data)
                 if is_limited and count > self.limit:
-                    sink.sendall(data[:max(0, len(data) - (count - self.limit))])
+                    sink.sendall(data[: max(0, len(data) - (count - self.limit))])
                     self.cuts += 1
                     # A gRPC client discards the messages that it has not handed out when the connection ends.
                     time.sleep(0.03)

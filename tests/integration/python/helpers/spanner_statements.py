@@ -1,7 +1,8 @@
-"""Runs statements of GoogleSQL through Spanner's gRPC API, without retries, and returns each answer as one line of text.
+"""Runs statements of GoogleSQL through Spanner's gRPC API, without retries, and returns each answer as one line of
+text.
 
-A statement may end with parameters, as in `SELECT @a, @b -- with {"a ARRAY<INT64>": ["1"], "b": "no type"}`. The values have
-the form that the API uses. The character `⏎` stands for a line break."""
+A statement may end with parameters, as in `SELECT @a, @b -- with {"a ARRAY<INT64>": ["1"], "b": "no type"}`. The values
+have the form that the API uses. The character `⏎` stands for a line break."""
 
 import json
 import re
@@ -62,7 +63,10 @@ class Database:
 
     def operate(self, api, method, **fields):
         """Starts an operation and waits for its end."""
-        operation, end = operations_pb2.Operation.FromString(self.call(api, method, **fields)), time.monotonic() + LIMIT_S
+        operation, end = (
+            operations_pb2.Operation.FromString(self.call(api, method, **fields)),
+            time.monotonic() + LIMIT_S,
+        )
         while not operation.done:
             if time.monotonic() > end:
                 raise Failure("DEADLINE_EXCEEDED", "the operation does not end")
@@ -76,7 +80,9 @@ class Database:
         self.operate(databases, "UpdateDatabaseDdl", database=self.name, statements=list(statements))
 
     def definitions(self):
-        return list(self.call(databases, "GetDatabaseDdl", databases.GetDatabaseDdlResponse, database=self.name).statements)
+        return list(
+            self.call(databases, "GetDatabaseDdl", databases.GetDatabaseDdlResponse, database=self.name).statements
+        )
 
     def show_ddl(self):
         """Returns the definitions, and a remark if a new database does not accept or repeat them."""
@@ -92,7 +98,9 @@ class Database:
         return compact(statements) + remark, ""
 
     def change(self, request):
-        transaction = self.call(data, "BeginTransaction", data.Transaction, session=self.session, options={"read_write": {}})
+        transaction = self.call(
+            data, "BeginTransaction", data.Transaction, session=self.session, options={"read_write": {}}
+        )
         identity = json_format.MessageToDict(transaction)["id"]
         try:
             result = self.call(data, "ExecuteSql", data.ResultSet, transaction={"id": identity}, seqno=1, **request)
@@ -103,10 +111,13 @@ class Database:
                 pass  # The error may have ended the transaction already.
             raise
         self.call(data, "Commit", session=self.session, transaction_id=identity)
-        return f"count {result.stats.row_count_exact}" + (f" {table(result, False)}" if result.metadata.row_type.fields else "")
+        return f"count {result.stats.row_count_exact}" + (
+            f" {table(result, False)}" if result.metadata.row_type.fields else ""
+        )
 
     def answer(self, line):
-        """Returns the answer to a statement, and the message of its error. The first word after any hint selects the call."""
+        """Returns the answer to a statement, and the message of its error. The first word after any hint selects the
+        call."""
         text, _, parameters = line.replace("⏎", "\n").partition(" -- with ")
         word = re.match(r"(@\{.*?\})?\s*(\w*)", text)[2].upper()
         request = {"session": self.session, "sql": text, "params": {}, "param_types": {}}
@@ -123,7 +134,13 @@ class Database:
                 return "OK", ""
             if word in ("INSERT", "UPDATE", "DELETE"):
                 return self.change(request), ""
-            result = self.call(data, "ExecuteSql", data.ResultSet, transaction={"single_use": {"read_only": {"strong": True}}}, **request)
+            result = self.call(
+                data,
+                "ExecuteSql",
+                data.ResultSet,
+                transaction={"single_use": {"read_only": {"strong": True}}},
+                **request,
+            )
             return table(result, is_ordered(text)), ""
         except Failure as failure:
             return failure.args
@@ -138,7 +155,8 @@ def is_ordered(text):
 
 
 def parse_type(words):
-    """Removes the words of one type from the start of a list, and returns the type. Each field of a struct needs a name."""
+    """Removes the words of one type from the start of a list, and returns the type. Each field of a struct needs a
+    name."""
     kind, fields = {"code": words.pop(0)}, []
     if kind["code"] == "ARRAY":
         words.pop(0)
@@ -184,6 +202,9 @@ def report(statement, wanted, got, message):
     start = max(0, same - 100) if max(len(wanted), len(got)) > 400 else 0
     print(statement)
     for label, text in ("wanted", wanted), ("got   ", got):
-        print(f"  {label} {'... ' if start else ''}{text[start:start + 400]}{' ...' if text[start + 400:] else ''}", flush=True)
+        print(
+            f"  {label} {'... ' if start else ''}{text[start : start + 400]}{' ...' if text[start + 400 :] else ''}",
+            flush=True,
+        )
     if message:
         print(f"  error  {message.splitlines()[0][:300]}", flush=True)

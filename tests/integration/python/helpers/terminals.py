@@ -8,9 +8,8 @@ import subprocess
 import sys
 import tempfile
 
-from helpers.checks import expect
-from helpers.checks import soon
-from helpers.machines import Machine, PATIENCE_S
+from helpers.checks import expect, soon
+from helpers.machines import PATIENCE_S, Machine
 
 ROOT = pathlib.Path(__file__).parents[4]
 NETWORK = "10.0.0"
@@ -27,7 +26,8 @@ def without_comment(line):
 
 
 def steps(block, machines):
-    """Yields each command of a block with its machine. Comments such as `# on the first machine` choose the machines."""
+    """Yields each command of a block with its machine. Comments such as `# on the first machine` choose the
+    machines."""
     choices = {"the": machines[:1], "every": machines[1:], "each": machines, "any": machines[-1:]}
     for part in re.split("(?m)^# on ", block)[1:]:
         heading, *lines = part.splitlines()
@@ -56,17 +56,33 @@ class Terminal(Machine):
         self.folder = folder / self.address
         self.folder.mkdir()
         self.log = self.folder / "server.log"
-        self.environment = {**os.environ, "PATH": f"{programs}:{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}"}
+        self.environment = {
+            **os.environ,
+            "PATH": f"{programs}:{pathlib.Path(sys.executable).parent}:{os.environ['PATH']}",
+        }
 
     def run(self, line):
-        return subprocess.run(self.command("sh", "-c", line), cwd=self.folder, env=self.environment,
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+        return subprocess.run(
+            self.command("sh", "-c", line),
+            cwd=self.folder,
+            env=self.environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
 
     def begin(self, *command):
         """Starts the node of this machine, and does not wait."""
         with self.log.open("wb") as log:
-            self.node = subprocess.Popen(self.command(*command), cwd=self.folder, env=self.environment,
-                                         stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+            self.node = subprocess.Popen(
+                self.command(*command),
+                cwd=self.folder,
+                env=self.environment,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+            )
 
     def execute(self, line):
         """Runs a line of a page, and returns its output. If the line starts a node, waits until the node is ready."""

@@ -10,14 +10,14 @@ import time
 from http.client import HTTPConnection
 from pathlib import Path
 
-from helpers import kafka_checks
 import requests
-from helpers import s3_checks
-from helpers.checks import expect, expect_in, refused, say, soon
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AclBinding, AclOperation, AclPermissionType, ResourcePatternType, ResourceType
-from helpers.http_checks import URL, Api, plain
 from kazoo.security import make_acl
+
+from helpers import kafka_checks, s3_checks
+from helpers.checks import expect, expect_in, refused, say, soon
+from helpers.http_checks import URL, Api, plain
 from probes import new_probe
 
 LOGIN = ADMIN, PASSWORD = tuple(sys.argv[1:3])
@@ -29,9 +29,14 @@ HOSTILE = [HTML.encode(), b"\0\xff", LONG.encode()]
 # So many values of this size need two pages.
 NAMES, VALUE = [f"{number:03}" for number in range(520)], "v" * 1000
 # The path of these items in each model, the column with their names, and the first cursor.
-ITEMS = {"postgresql": (["postgres", "public", "items"], 0, None), "cql": (["shop", "items"], 1, None),
-         "kafka": (["topics", "items", "0"], 2, "0"), "s3": (["files", "items/"], 0, None),
-         "zookeeper": (["/app/items"], 0, None), "etcd": (["/app/items/"], 0, None)}
+ITEMS = {
+    "postgresql": (["postgres", "public", "items"], 0, None),
+    "cql": (["shop", "items"], 1, None),
+    "kafka": (["topics", "items", "0"], 2, "0"),
+    "s3": (["files", "items/"], 0, None),
+    "zookeeper": (["/app/items"], 0, None),
+    "etcd": (["/app/items/"], 0, None),
+}
 
 
 def probe(name):
@@ -51,8 +56,10 @@ def cells(page):
 
 
 def store_items():
-    sql("CREATE TABLE items (name text PRIMARY KEY, value text);"
-        f"INSERT INTO items SELECT lpad(n::text, 3, '0'), '{VALUE}' FROM generate_series(0, {len(NAMES) - 1}) n")
+    sql(
+        "CREATE TABLE items (name text PRIMARY KEY, value text);"
+        f"INSERT INTO items SELECT lpad(n::text, 3, '0'), '{VALUE}' FROM generate_series(0, {len(NAMES) - 1}) n"
+    )
     admin.execute("cql", "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
     admin.execute("cql", "CREATE TABLE items (p int, name text, value text, PRIMARY KEY (p, name))", path=["shop"])
     admin.execute("cql", f"UPDATE shop.items SET value = '{VALUE}' WHERE p = 0 AND name IN {tuple(NAMES)}")
@@ -88,20 +95,29 @@ def pages_have_each_item_once():
 def hostile_values_are_shortened():
     kafka_checks.create(brokers, "odd")
     kafka_checks.produce("odd", [{"value": value, "headers": {"a": "1", "b": None}} for value in HOSTILE], **kafka)
-    expect([row[2:] for row in admin.cells("kafka", "topics", "odd", "0")], [[None, it, "a=1\nb="] for it in (HTML, BINARY, SHORTENED)])
+    expect(
+        [row[2:] for row in admin.cells("kafka", "topics", "odd", "0")],
+        [[None, it, "a=1\nb="] for it in (HTML, BINARY, SHORTENED)],
+    )
     # These names are too long for a cursor.
     for number, value in enumerate(HOSTILE):
         zookeeper.create(f"/odd/{'n' * 3000}{number}", value, makepath=True)
         etcd.put(b"\xff%41/" + b"n" * 20_000 + bytes([number]), value)
     for model, path in [("zookeeper", ["/odd"]), ("etcd", admin.get("/data/etcd")["rows"][-1]["open"])]:
         expect([row[1] for row in admin.cells(model, *path, limit=1)], [HTML, BINARY, SHORTENED], model)
-    admin.execute("cql", "CREATE TABLE shop.odd (a text PRIMARY KEY, b blob, c text, d bigint, e set<text>, f double, g int)")
-    probe("cql").session.execute("INSERT INTO shop.odd (a, b, c, d, e, f) VALUES (%s, 0x00ff, %s, %s, {'x'}, NaN)", (HTML, LONG, 2**63 - 1))
+    admin.execute(
+        "cql", "CREATE TABLE shop.odd (a text PRIMARY KEY, b blob, c text, d bigint, e set<text>, f double, g int)"
+    )
+    probe("cql").session.execute(
+        "INSERT INTO shop.odd (a, b, c, d, e, f) VALUES (%s, 0x00ff, %s, %s, {'x'}, NaN)", (HTML, LONG, 2**63 - 1)
+    )
     expect(admin.cells("cql", "shop", "odd"), [[HTML, BINARY, SHORTENED, str(2**63 - 1), '["x"]', "NaN", None]])
     name = '"' + HTML.replace('"', '""') + '"'
-    sql(f"CREATE TABLE {name} (n int, {name} text, v text, PRIMARY KEY ({name}, n)); CREATE VIEW numbers AS VALUES (1), (2), (3);"
+    sql(
+        f"CREATE TABLE {name} (n int, {name} text, v text, PRIMARY KEY ({name}, n)); CREATE VIEW numbers AS VALUES (1), (2), (3);"
         f"INSERT INTO {name} VALUES (1, $${HTML}$$, repeat('€', 300000)), (2, $${HTML}$$, NULL);"
-        f"INSERT INTO {name} VALUES (3, repeat('k', 2000)), (4, repeat('k', 2000)), (0, 'z')")
+        f"INSERT INTO {name} VALUES (3, repeat('k', 2000)), (4, repeat('k', 2000)), (0, 'z')"
+    )
     rows = admin.cells("postgresql", "postgres", "public", HTML, limit=1)
     expect((rows[0], [row[0] for row in rows]), (["1", HTML, SHORTENED], list("12340")))
     expect(admin.names("postgresql", "postgres", "public", "numbers", limit=2), list("123"))
@@ -109,10 +125,18 @@ def hostile_values_are_shortened():
 
 def statements_are_limited():
     expect(sql("SELECT generate_series(1, 1000000)", limit=2)["messages"], ["only the first 2 rows are shown"])
-    expect(sql("CREATE TABLE t (n int); INSERT INTO t VALUES (1), (2) RETURNING n", limit=1)["messages"][0], "CREATE TABLE")
-    for text, error in [("BEGIN; DELETE FROM t", "rolled back"), ("DELETE FROM t; SELECT 1/0", "22012"), ("COPY t FROM STDIN", "0A000")]:
+    expect(
+        sql("CREATE TABLE t (n int); INSERT INTO t VALUES (1), (2) RETURNING n", limit=1)["messages"][0], "CREATE TABLE"
+    )
+    for text, error in [
+        ("BEGIN; DELETE FROM t", "rolled back"),
+        ("DELETE FROM t; SELECT 1/0", "22012"),
+        ("COPY t FROM STDIN", "0A000"),
+    ]:
         expect_in(sql(text, 400)["error"], error)
-    sql("CREATE FUNCTION wipe() RETURNS int LANGUAGE sql AS 'DELETE FROM t RETURNING n'; CREATE VIEW trap AS SELECT wipe()")
+    sql(
+        "CREATE FUNCTION wipe() RETURNS int LANGUAGE sql AS 'DELETE FROM t RETURNING n'; CREATE VIEW trap AS SELECT wipe()"
+    )
     expect_in(admin.get("/data/postgresql", 400, path=["postgres", "public", "trap"])["error"], "read-only")
     expect(cells(sql("TABLE t")), [["1"], ["2"]])
     sql(" " * 66_000, 413)
@@ -130,7 +154,9 @@ def records_arrive_and_groups_lag():
     group.commit(offsets=[TopicPartition("items", 0, 500), TopicPartition("odd", 0, 0)], asynchronous=False)
     group.close()
     expect(admin.cells("kafka", "groups"), [[HTML, "0", "23"]])
-    expect(admin.cells("kafka", "groups", HTML, limit=1), [["items", "0", "500", "520", "20"], ["odd", "0", "0", "3", "3"]])
+    expect(
+        admin.cells("kafka", "groups", HTML, limit=1), [["items", "0", "500", "520", "20"], ["odd", "0", "0", "3", "3"]]
+    )
     producer = Producer(kafka_checks.settings(transactional_id="t", **kafka))
     producer.init_transactions()
     for value, end in [("aborted", producer.abort_transaction), ("committed", producer.commit_transaction)]:
@@ -164,7 +190,9 @@ def a_user_without_grants_sees_nothing(ann):
         ann.get(f"/data/{model}", 403, path=path)
         expect(Api().call("get", f"/data/{model}", 401).headers["www-authenticate"], "Bearer")
         admin.call("get", f"/data/{model}", 403, {"sec-fetch-site": "cross-site"})
-        expect(plain.get(f"{URL}/data/{model}", headers=admin.headers | {"origin": "http://evil.example"}).status_code, 403)
+        expect(
+            plain.get(f"{URL}/data/{model}", headers=admin.headers | {"origin": "http://evil.example"}).status_code, 403
+        )
     for place in ["postgresql postgres", "cql", "cql shop", "kafka topics", "kafka groups", "s3", "zookeeper", "etcd"]:
         expect(ann.names(*place.split()), [], place)
     for path in [["topics", "items"], ["groups", HTML]]:
@@ -197,16 +225,38 @@ def unread_pages_use_up_only_the_memory_of_their_user(ann):
 
 
 def grants_policies_and_acls_apply(ann):
-    for resource in ["table:shop.items", "data:kafka:*", "data:objects:files/items/*", "znodes:/app/items", "keys:/app/items/00*"]:
+    for resource in [
+        "table:shop.items",
+        "data:kafka:*",
+        "data:objects:files/items/*",
+        "znodes:/app/items",
+        "keys:/app/items/00*",
+    ]:
         admin.post("/access", grant={"role": "ann", "resource": resource, "permissions": ["read"]})
-    sql("GRANT SELECT ON items TO ann; ALTER TABLE items ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON items USING (name < '002')")
+    sql(
+        "GRANT SELECT ON items TO ann; ALTER TABLE items ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON items USING (name < '002')"
+    )
     for name, user in [("000", "ann"), ("001", "bob")]:
         zookeeper.set_acls(f"/app/items/{name}", [make_acl("sasl", user, read=True)])
-    denial = AclBinding(ResourceType.TOPIC, "odd", ResourcePatternType.LITERAL, "User:ann", "*", AclOperation.ALL, AclPermissionType.DENY)
+    denial = AclBinding(
+        ResourceType.TOPIC,
+        "odd",
+        ResourcePatternType.LITERAL,
+        "User:ann",
+        "*",
+        AclOperation.ALL,
+        AclPermissionType.DENY,
+    )
     kafka_checks.result(brokers.create_acls([denial]))
-    for place, names in [("postgresql postgres public items", NAMES[:2]), ("cql shop", ["items"]), ("kafka topics", ["items"]),
-                         ("s3 files", ["items/"]), ("zookeeper", ["/app/items"]), ("etcd", ["/"]),
-                         ("etcd /app/items/", [f"/app/items/{name}" for name in NAMES[:10]])]:
+    for place, names in [
+        ("postgresql postgres public items", NAMES[:2]),
+        ("cql shop", ["items"]),
+        ("kafka topics", ["items"]),
+        ("s3 files", ["items/"]),
+        ("zookeeper", ["/app/items"]),
+        ("etcd", ["/"]),
+        ("etcd /app/items/", [f"/app/items/{name}" for name in NAMES[:10]]),
+    ]:
         expect(ann.names(*place.split(), limit=3), names, place)
     expect(ann.names("kafka", "groups", HTML), ["items"])
     expect([row[1] for row in cells(ann.get("/data/zookeeper", path="/app/items", limit=2))], [VALUE, None])
@@ -235,7 +285,11 @@ def logins_are_slowed_down_and_audited():
 
     def logins():
         lines = [line for file in Path(sys.argv[3], "audit").iterdir() for line in file.read_text().split("\n")[:-1]]
-        return {(it["who"], it["outcome"]) for it in map(json.loads, lines) if (it["what"], it.get("protocol")) == ("login", "http")}
+        return {
+            (it["who"], it["outcome"])
+            for it in map(json.loads, lines)
+            if (it["what"], it.get("protocol")) == ("login", "http")
+        }
 
     soon("the audit log", lambda: logins() >= {("ann", "allowed"), (ADMIN, "refused")})
 

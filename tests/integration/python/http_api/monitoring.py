@@ -8,11 +8,11 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-from helpers import kafka_checks
 import psycopg
-from helpers import s3_checks
-from helpers.checks import expect, refused, soon
 from confluent_kafka import TopicPartition
+
+from helpers import kafka_checks, s3_checks
+from helpers.checks import expect, refused, soon
 from probes import cql
 
 SIZE = 200_000
@@ -20,11 +20,18 @@ WAIT_S = 6
 
 
 def http(listener, path, body=None):
-    return urllib.request.urlopen(f"http://{os.environ['HOLDFAST_' + listener]}{path}", body and json.dumps(body).encode()).read().decode()
+    return (
+        urllib.request.urlopen(f"http://{os.environ['HOLDFAST_' + listener]}{path}", body and json.dumps(body).encode())
+        .read()
+        .decode()
+    )
 
 
 def metrics():
-    return {name: float(value) for name, value in (line.rsplit(" ", 1) for line in http("HTTP", "/metrics").splitlines() if line[:1].isalpha())}
+    return {
+        name: float(value)
+        for name, value in (line.rsplit(" ", 1) for line in http("HTTP", "/metrics").splitlines() if line[:1].isalpha())
+    }
 
 
 def sql(database="postgres"):
@@ -46,7 +53,9 @@ def sizes():
         kafka_checks.produce(topic, [{"value": value}])
     kafka_checks.consumer("readers").commit(offsets=[TopicPartition("kept", 0, 0)], asynchronous=False)
 
-    names = [f'holdfast_data_bytes{{kind="{kind}",name="probe"}}' for kind in ("keyspace", "topic", "database", "bucket")]
+    names = [
+        f'holdfast_data_bytes{{kind="{kind}",name="probe"}}' for kind in ("keyspace", "topic", "database", "bucket")
+    ]
     soon("all sizes appear", lambda: metrics().keys() >= set(names), 180)
     expect({name: size for name, size in metrics().items() if name in names and not SIZE <= size < 2 * SIZE}, {})
 
@@ -76,7 +85,11 @@ def wait_for_records():
     kafka_checks.create(kafka_checks.admin(), "empty")
     consumer = kafka_checks.consumer("readers", fetch_wait_max_ms=WAIT_S * 1000)
     consumer.assign([TopicPartition("empty", 0, 0)])
-    soon("a fetch has ended", lambda: metrics().get('holdfast_protocol_requests_total{protocol="kafka",op="Fetch"}', 0) > 1, 60)
+    soon(
+        "a fetch has ended",
+        lambda: metrics().get('holdfast_protocol_requests_total{protocol="kafka",op="Fetch"}', 0) > 1,
+        60,
+    )
 
 
 def upload_slowly():
@@ -85,20 +98,34 @@ def upload_slowly():
         yield b"x"
 
     s3_checks.client().create_bucket(Bucket="slow")
-    urllib.request.urlopen(urllib.request.Request(f"http://{os.environ['HOLDFAST_S3']}/slow/key", body(), {"Content-Length": "1"}, method="PUT"))
+    urllib.request.urlopen(
+        urllib.request.Request(
+            f"http://{os.environ['HOLDFAST_S3']}/slow/key", body(), {"Content-Length": "1"}, method="PUT"
+        )
+    )
 
 
 def waits():
     sql().execute("CREATE TABLE t AS SELECT 1 AS n")
-    calls = [(wait_for_sql_lock, "UPDATE t SET n = 2"), (wait_for_sql_lock, "SELECT pg_advisory_lock(1)"),
-             (sql().execute, f"SELECT pg_sleep({WAIT_S})"), (wait_for_etcd_lock,), (wait_for_records,), (upload_slowly,)]
+    calls = [
+        (wait_for_sql_lock, "UPDATE t SET n = 2"),
+        (wait_for_sql_lock, "SELECT pg_advisory_lock(1)"),
+        (sql().execute, f"SELECT pg_sleep({WAIT_S})"),
+        (wait_for_etcd_lock,),
+        (wait_for_records,),
+        (upload_slowly,),
+    ]
     with ThreadPoolExecutor(len(calls)) as pool:
         for running in [pool.submit(*call) for call in calls]:
             running.result()
     found = metrics()
     short = {name: count for name, count in found.items() if name.endswith('le="5"}')}
     assert len(short) > 5, short
-    expect([name for name, count in short.items() if count < found[name.replace('"5"', '"+Inf"')]], [], "operations with long requests")
+    expect(
+        [name for name, count in short.items() if count < found[name.replace('"5"', '"+Inf"')]],
+        [],
+        "operations with long requests",
+    )
 
 
 {"sizes": sizes, "waits": waits}[sys.argv[1]]()

@@ -1,8 +1,9 @@
 """Reads leaders, disks and records through the first of three nodes, and its advice after the third one was killed."""
 
+from confluent_kafka.admin import NewTopic
+
 from helpers import kafka_checks
 from helpers.checks import expect, expect_in, say, soon, wait_for_line
-from confluent_kafka.admin import NewTopic
 from helpers.http_checks import Api
 
 api, brokers = Api(), kafka_checks.admin()
@@ -16,7 +17,10 @@ expect_in(api.get("/data/kafka", 503, path=["topics", "elsewhere", "0"])["error"
 
 groups = len(api.get("/groups")["groups"]) + 2
 soon("each group has one leader", lambda: sum(node["leaders"] for node in api.get("/status")["nodes"]) == groups)
-soon("three disks", lambda: sum(0 < it["disk"]["free_bytes"] < it["disk"]["total_bytes"] for it in api.get("/status")["nodes"]) == 3)
+soon(
+    "three disks",
+    lambda: sum(0 < it["disk"]["free_bytes"] < it["disk"]["total_bytes"] for it in api.get("/status")["nodes"]) == 3,
+)
 say("ready")
 wait_for_line("killed")
 soon("the advice", lambda: "start node 3" in "".join(api.get("/status")["advice"]), 60)

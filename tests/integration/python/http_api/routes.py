@@ -2,8 +2,7 @@
 
 import sys
 
-from helpers import kafka_checks
-from helpers import s3_checks
+from helpers import kafka_checks, s3_checks
 from helpers.checks import expect, expect_in, say, soon
 from helpers.http_checks import DESCRIPTION, URL, Api, faults, plain
 
@@ -20,14 +19,29 @@ api.post("/backup/start", **SCHEDULE)
 soon("a restore point", lambda: "complete" in [point["state"] for point in api.get("/backup/points")["points"]], 60)
 soon("the table", lambda: api.get("/tables")["tables"])
 
-VALUES = {"id": 99, "index": 1, "step": 0, "token": 0, "name": "k", "model": "s3", "value": "default",
-          "ticket": api.call("post", "/data/s3/tickets", params=OBJECT).json()["ticket"]}
-OWN_VALUES = {"/logging/{name}/{value}": {"name": "level", "value": "warn"},
-              "/settings/{name}/{value}": {"name": "groups.voters"}, "/data/{model}/statements": {"model": "postgresql"},
-              "/tables/{id}/check/{token}": {"id": api.get("/tables")["tables"][0]["id"]}}
-BODIES = {"/login": {"name": "ann", "password": "a"}, "/access/password": {"name": "ann", "password": "a"},
-          "/access": {"create_role": {"name": "bob"}}, "/backup/start": SCHEDULE,
-          "/data/{model}/statements": {"text": "CREATE TABLE t AS SELECT 1"}}
+VALUES = {
+    "id": 99,
+    "index": 1,
+    "step": 0,
+    "token": 0,
+    "name": "k",
+    "model": "s3",
+    "value": "default",
+    "ticket": api.call("post", "/data/s3/tickets", params=OBJECT).json()["ticket"],
+}
+OWN_VALUES = {
+    "/logging/{name}/{value}": {"name": "level", "value": "warn"},
+    "/settings/{name}/{value}": {"name": "groups.voters"},
+    "/data/{model}/statements": {"model": "postgresql"},
+    "/tables/{id}/check/{token}": {"id": api.get("/tables")["tables"][0]["id"]},
+}
+BODIES = {
+    "/login": {"name": "ann", "password": "a"},
+    "/access/password": {"name": "ann", "password": "a"},
+    "/access": {"create_role": {"name": "bob"}},
+    "/backup/start": SCHEDULE,
+    "/data/{model}/statements": {"text": "CREATE TABLE t AS SELECT 1"},
+}
 # These need logins, a master key, other nodes, a loss or a restoration. They must only be known.
 MAY_FAIL = ("/login", "/encryption/", "/nodes/", "/groups/", "/ranges/", "/keyspaces/", "/etcd/")
 
@@ -44,8 +58,14 @@ for pattern, operations in DESCRIPTION["paths"].items():
         allowed = set(response.headers.get("allow", "").lower().split(", ")) - {"head"}
         expect((response.status_code, allowed), (405, set(operations)), f"{method} {path}")
 
-for path, kind in [("/", "text/html"), ("/console.js", "text/javascript"), ("/console.css", "text/css"),
-                   ("/icon.svg", "image/svg+xml"), ("/nodes", "application/json"), ("/<b>", "application/json")]:
+for path, kind in [
+    ("/", "text/html"),
+    ("/console.js", "text/javascript"),
+    ("/console.css", "text/css"),
+    ("/icon.svg", "image/svg+xml"),
+    ("/nodes", "application/json"),
+    ("/<b>", "application/json"),
+]:
     headers = plain.get(URL + path).headers
     expect((headers["content-type"].split(";")[0], headers["x-content-type-options"]), (kind, "nosniff"))
     expect_in(headers["content-security-policy"], "default-src 'none';", "script-src 'self';", "frame-ancestors 'none'")

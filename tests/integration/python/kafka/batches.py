@@ -7,10 +7,11 @@ import time
 
 import cramjam
 import lz4.frame
-from helpers.checks import expect, say
 from confluent_kafka import TopicPartition
 from kafka.codec import snappy_encode
 from kafka.record.util import calc_crc32c
+
+from helpers.checks import expect, say
 from helpers.kafka_checks import admin, consumer, create, receive
 from helpers.kafka_wire import Connection, encode, find, varint
 
@@ -21,7 +22,10 @@ CODECS = {
     "snappy": (2, lambda data: snappy_encode(data, xerial_compatible=False)),
     "xerial": (2, snappy_encode),
     "lz4": (3, lambda data: lz4.frame.compress(data, block_linked=False, store_size=False)),
-    "lz4-sums": (3, lambda data: lz4.frame.compress(data, block_linked=False, block_checksum=True, content_checksum=True)),
+    "lz4-sums": (
+        3,
+        lambda data: lz4.frame.compress(data, block_linked=False, block_checksum=True, content_checksum=True),
+    ),
     "zstd": (4, lambda data: bytes(cramjam.zstd.compress(data))),
 }
 client, wire, reader = admin(), Connection(), consumer("reader", fetch_wait_max_ms=20)
@@ -61,7 +65,10 @@ def damaged_batches_are_refused(topic, codec, compress):
     damaged = {
         **{f"without its last {count} bytes": whole[:-count] for count in range(1, len(whole) + 1)},
         **{f"with {count} further bytes": whole + bytes(count) for count in (1, 4, 20)},
-        **{f"with the offsets {offsets}": compress(three(offsets)) for offsets in [(0, 1000, 2000), (0, 0, 0), (2, 1, 0)]},
+        **{
+            f"with the offsets {offsets}": compress(three(offsets))
+            for offsets in [(0, 1000, 2000), (0, 0, 0), (2, 1, 0)]
+        },
         "twice": whole * 2,
         "with too few records": compress(record(0) + record(1)),
         "with too many records": compress(three() + record(3)),
@@ -86,8 +93,13 @@ def highest_timestamps_are_corrected(topic, codec, compress):
 
 def timestamps_have_limits(topic, codec, compress):
     now, hour = int(time.time() * 1000), 3_600_000
-    for name, first_time, code in [(topic, now + 2 * hour, INVALID_TIMESTAMP), ("recent", now + 2 * hour, 0),
-                                   ("recent", now - 2 * hour, INVALID_TIMESTAMP), ("recent", -1, 0), ("stamped", 2 * now, 0)]:
+    for name, first_time, code in [
+        (topic, now + 2 * hour, INVALID_TIMESTAMP),
+        ("recent", now + 2 * hour, 0),
+        ("recent", now - 2 * hour, INVALID_TIMESTAMP),
+        ("recent", -1, 0),
+        ("stamped", 2 * now, 0),
+    ]:
         expect(send(name, batch(codec, compress(record(0)), 1, first_time, now)), [code], f"{name} at {first_time}")
 
 

@@ -1,4 +1,5 @@
-"""Checks that Burrow, which reads `__consumer_offsets`, shows the lag of a group. It also keeps its own state in ZooKeeper.
+"""Checks that Burrow, which reads `__consumer_offsets`, shows the lag of a group. It also keeps its own state in
+ZooKeeper.
 
 Argument: the path of its binary."""
 
@@ -11,9 +12,10 @@ import sys
 import time
 import urllib.request
 
+from confluent_kafka import Producer, TopicPartition
+
 from helpers import kafka_checks
 from helpers.checks import free_port, soon
-from confluent_kafka import Producer, TopicPartition
 
 PORT = free_port()
 KAFKA = {"class-name": "kafka", "servers": [os.environ["HOLDFAST_KAFKA"]], "client-profile": "current"}
@@ -30,7 +32,10 @@ def lag_after_commit(offset):
     # Burrow drops the commits that it reads before it knows their topic, so each attempt commits again.
     consumer.commit(offsets=[TopicPartition("orders", 0, offset)], asynchronous=False)
     time.sleep(0.5)
-    with contextlib.suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{PORT}/v3/kafka/local/consumer/billing/lag") as response:
+    with (
+        contextlib.suppress(OSError),
+        urllib.request.urlopen(f"http://127.0.0.1:{PORT}/v3/kafka/local/consumer/billing/lag") as response,
+    ):
         return json.load(response)["status"]["totallag"]
     return None
 
@@ -43,6 +48,8 @@ pathlib.Path("burrow.json").write_text(json.dumps(SETTINGS))
 burrow = subprocess.Popen([sys.argv[1], "--config-dir", "."])
 try:
     for committed in [30, 95]:
-        soon(f"Burrow shows the lag after offset {committed}", lambda: lag_after_commit(committed) == 100 - committed, 90)
+        soon(
+            f"Burrow shows the lag after offset {committed}", lambda: lag_after_commit(committed) == 100 - committed, 90
+        )
 finally:
     burrow.kill()

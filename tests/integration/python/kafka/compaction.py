@@ -4,11 +4,12 @@ unless the argument is `rarely`."""
 import sys
 import time
 
-from helpers.checks import expect, say, soon
 from confluent_kafka import KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 from kafka import KafkaConsumer
 from kafka import TopicPartition as PythonPartition
+
+from helpers.checks import expect, say, soon
 from helpers.kafka_checks import BROKER, admin, consumer, create, fails, produce, result, settings
 
 client = admin()
@@ -39,7 +40,10 @@ def keys_and_tombstones():
     create(client, "keys", **EAGER)
     latest, offset = {}, 0
     for nth, codec in enumerate(["none", "gzip", "snappy", "lz4", "zstd"]):
-        records = [{"key": b"%d" % (100 * nth + n % 150), "value": b"%d" % n * 500, "timestamp": 1000 + offset + n} for n in range(1000)]
+        records = [
+            {"key": b"%d" % (100 * nth + n % 150), "value": b"%d" % n * 500, "timestamp": 1000 + offset + n}
+            for n in range(1000)
+        ]
         produce("keys", records, compression_codec=codec, batch_num_messages=70)
         latest |= {record["key"]: (offset + n, record["key"], record["value"]) for n, record in enumerate(records)}
         offset += len(records)
@@ -57,9 +61,19 @@ def keys_and_tombstones():
     configure("keys", "delete.retention.ms", "0")
     becomes("keys", kept[:2])
     # A consumer reaches the end although the last records are gone.
-    other, partition, seen = KafkaConsumer(bootstrap_servers=BROKER, auto_offset_reset="earliest"), PythonPartition("keys", 0), []
+    other, partition, seen = (
+        KafkaConsumer(bootstrap_servers=BROKER, auto_offset_reset="earliest"),
+        PythonPartition("keys", 0),
+        [],
+    )
     other.assign([partition])
-    soon("the end is reached", lambda: [seen.extend(other.poll(100).get(partition, [])), other.position(partition)][1] == tombstones[-1][0] + 1, 30)
+    soon(
+        "the end is reached",
+        lambda: (
+            [seen.extend(other.poll(100).get(partition, [])), other.position(partition)][1] == tombstones[-1][0] + 1
+        ),
+        30,
+    )
     expect([(record.offset, record.key, record.value) for record in seen], kept[:2])
 
 
@@ -67,8 +81,12 @@ def transactions():
     create(client, "marked", delete_retention_ms=0, **EAGER)
     producer = Producer(settings(transactional_id="compacted"))
     producer.init_transactions(20)
-    for value, end in [(b"old", producer.commit_transaction), (b"committed", producer.commit_transaction),
-                       (b"aborted", producer.abort_transaction), (b"open", lambda _: None)]:
+    for value, end in [
+        (b"old", producer.commit_transaction),
+        (b"committed", producer.commit_transaction),
+        (b"aborted", producer.abort_transaction),
+        (b"open", lambda _: None),
+    ]:
         producer.begin_transaction()
         producer.produce("marked", value, b"key")
         producer.flush(20)
@@ -81,7 +99,8 @@ def transactions():
 
 
 def policies():
-    """Without further settings, compaction waits for a gigabyte or a week. Old records stay unless the policy deletes."""
+    """Without further settings, compaction waits for a gigabyte or a week. Old records stay unless the policy
+    deletes."""
     create(client, "late", cleanup_policy="compact", retention_ms=1)
     create(client, "young", min_compaction_lag_ms=600_000, cleanup_policy="compact", segment_ms=1)
     for topic in ["late", "young"]:

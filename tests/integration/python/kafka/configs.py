@@ -1,7 +1,8 @@
 """Creates and changes topics with every config of Kafka."""
 
-from helpers.checks import expect, say
 from confluent_kafka.admin import AlterConfigOpType
+
+from helpers.checks import expect, say
 from helpers.kafka_checks import admin, alter, configs_of, create, fails, produce
 from helpers.kafka_topic_configs import DEFAULTS, INVALID, OTHERS, OWN_DEFAULTS
 
@@ -21,5 +22,8 @@ fails(lambda: alter(client, "plain", {THROTTLED: ",".join(["0:1"] * 8192)}, Alte
 expect(configs_of(client, "plain")[THROTTLED], "1:1,2:1")
 
 produce("others", [{"key": b"k", "value": bytes(2 << 20)}], message_max_bytes=1 << 25)
-fails(lambda: produce("others", [{"key": b"k", "value": bytes(15 << 20)}], message_max_bytes=1 << 25), "MSG_SIZE_TOO_LARGE")
+fails(
+    lambda: produce("others", [{"key": b"k", "value": bytes(15 << 20)}], message_max_bytes=1 << 25),
+    "MSG_SIZE_TOO_LARGE",
+)
 say("done")

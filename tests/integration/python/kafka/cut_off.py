@@ -10,10 +10,11 @@ import threading
 import time
 
 import kafka
-from helpers.checks import expect, say, soon
-from helpers.common import report_progress
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import NewTopic
+
+from helpers.checks import expect, say, soon
+from helpers.common import report_progress
 from helpers.kafka_checks import BROKER, admin, consumer, create, produce, repeat, result, settings
 from helpers.kafka_wire import Connection, errors, find
 
@@ -65,8 +66,14 @@ def read_with_python():
             yield member.commit()
 
 
-CLIENTS = [write(), write_transactions(), write_with_python(), read("idempotent", "classic"),
-           read("transactional", "consumer"), read_with_python()]
+CLIENTS = [
+    write(),
+    write_transactions(),
+    write_with_python(),
+    read("idempotent", "classic"),
+    read("transactional", "consumer"),
+    read_with_python(),
+]
 steps = dict.fromkeys(CLIENTS, 0)
 
 

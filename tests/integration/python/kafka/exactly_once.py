@@ -6,9 +6,10 @@ transaction stores must be that of the last committed one."""
 import itertools
 import threading
 
+from confluent_kafka import Producer, TopicPartition
+
 from helpers.checks import expect, say, soon
 from helpers.common import report_progress
-from confluent_kafka import Producer, TopicPartition
 from helpers.kafka_checks import admin, consumer, create, receive, repeat, settings
 
 PARTITIONS = 3

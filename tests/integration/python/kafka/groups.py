@@ -6,9 +6,10 @@ import multiprocessing
 import sys
 import time
 
-from helpers.checks import expect, say, soon
 from confluent_kafka import Consumer, ConsumerGroupState, ConsumerGroupTopicPartitions, TopicPartition
 from confluent_kafka.admin import NewPartitions
+
+from helpers.checks import expect, say, soon
 from helpers.kafka_checks import admin, consumer, create, fails, produce, receive, result
 
 PROTOCOL = sys.argv[1]
@@ -22,7 +23,9 @@ class Member(Consumer):
 
 
 def member(group, topics="work", protocol=PROTOCOL, **options):
-    client = consumer(group, Member, protocol, **({"session_timeout_ms": 3000} if protocol == "classic" else {}), **options)
+    client = consumer(
+        group, Member, protocol, **({"session_timeout_ms": 3000} if protocol == "classic" else {}), **options
+    )
 
     def count(*_):
         client.assignments += 1
@@ -37,6 +40,7 @@ def partitions(client):
 
 def share(members, sizes):
     """Waits until the members have these numbers of partitions, and each partition has one member."""
+
     def is_shared():
         for client in members:
             client.poll(0.02)
@@ -59,11 +63,17 @@ def rebalances():
     for strategy in ["range", "cooperative-sticky" if IS_CLASSIC else "uniform"]:
         members = []
         for sizes in [[6], [3, 3], [2, 2, 2]]:
-            members.append(member(strategy, **{"partition_assignment_strategy" if IS_CLASSIC else "group_remote_assignor": strategy}))
+            members.append(
+                member(
+                    strategy, **{"partition_assignment_strategy" if IS_CLASSIC else "group_remote_assignor": strategy}
+                )
+            )
             share(members, sizes)
         soon("the group is stable", lambda: describe(strategy).state == ConsumerGroupState.STABLE, 10)
         described = describe(strategy)
-        expect((described.type.name.lower(), described.partition_assignor, len(described.members)), (PROTOCOL, strategy, 3))
+        expect(
+            (described.type.name.lower(), described.partition_assignor, len(described.members)), (PROTOCOL, strategy, 3)
+        )
         fails(lambda: result(client.delete_consumer_groups([strategy])), "NON_EMPTY_GROUP")
         members.pop(0).close()
         share(members, [3, 3])

@@ -6,10 +6,11 @@ import threading
 import time
 import urllib.request
 
-from helpers.checks import expect, say
 from confluent_kafka import Producer, TopicPartition
-from helpers.kafka_checks import admin, consumer, create, receive, settings
 from kazoo.client import KazooClient
+
+from helpers.checks import expect, say
+from helpers.kafka_checks import admin, consumer, create, receive, settings
 
 SECONDS = 8
 PARTITIONS = 6
@@ -29,7 +30,10 @@ def on_delivery(error, _):
 
 
 def write():
-    producer, end = Producer(settings(enable_idempotence=True, queue_buffering_max_kbytes=50_000)), time.time() + SECONDS
+    producer, end = (
+        Producer(settings(enable_idempotence=True, queue_buffering_max_kbytes=50_000)),
+        time.time() + SECONDS,
+    )
     number = 0
     while time.time() < end and number < MAX_RECORDS:
         try:

@@ -6,13 +6,33 @@ import contextlib
 import sys
 
 import psycopg
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import (
+    AclBinding,
+    AclBindingFilter,
+    ScramCredentialInfo,
+    ScramMechanism,
+    UserScramCredentialDeletion,
+    UserScramCredentialUpsertion,
+)
+from kafka import KafkaConsumer
+
 from helpers.checks import expect, say, wait_for_line
 from helpers.common import address
-from confluent_kafka import KafkaException
-from confluent_kafka.admin import AclBinding, AclBindingFilter, ScramCredentialInfo, ScramMechanism, UserScramCredentialDeletion, UserScramCredentialUpsertion
-from kafka import KafkaConsumer
 from helpers.kafka_checks import BROKER, admin, consumer, create, fails, produce, receive, result
-from helpers.kafka_wire import Connection, abort, api_names, creation, encode, errors, find, join, requests, share_requests, transaction_requests
+from helpers.kafka_wire import (
+    Connection,
+    abort,
+    api_names,
+    creation,
+    encode,
+    errors,
+    find,
+    join,
+    requests,
+    share_requests,
+    transaction_requests,
+)
 
 ADMIN, PASSWORD = sys.argv[1:]
 
@@ -23,7 +43,12 @@ def log_in(user, password=PASSWORD):
 
 
 def login_of(user, mechanism, password=PASSWORD):
-    return {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": mechanism, "sasl_username": user, "sasl_password": password}
+    return {
+        "security_protocol": "SASL_PLAINTEXT",
+        "sasl_mechanism": mechanism,
+        "sasl_username": user,
+        "sasl_password": password,
+    }
 
 
 def can_log_in(*login):
@@ -41,14 +66,24 @@ root, _ = log_in(ADMIN)
 topic_id = find(root.call("CreateTopics", 7, **creation("secret")), "TopicId")[0]
 member = {"GroupId": "secret", "MemberId": "m"}
 all_requests = {
-    **requests("secret", topic_id, "secret"), "CreateTopics": creation("other"), "DeleteTopics": {"Topics": [{"Name": "secret"}]},
-    "JoinGroup": join("secret"), "SyncGroup": member, "Heartbeat": member, "LeaveGroup": member, "DeleteGroups": {"GroupsNames": ["secret"]},
+    **requests("secret", topic_id, "secret"),
+    "CreateTopics": creation("other"),
+    "DeleteTopics": {"Topics": [{"Name": "secret"}]},
+    "JoinGroup": join("secret"),
+    "SyncGroup": member,
+    "Heartbeat": member,
+    "LeaveGroup": member,
+    "DeleteGroups": {"GroupsNames": ["secret"]},
     **transaction_requests("secret", "secret", {"ProducerId": 1, "ProducerEpoch": 0}),
     "WriteTxnMarkers": abort("secret", {"ProducerId": 1, "ProducerEpoch": 0}),
 }
 expect(errors(root.call("OffsetCommit", 8, **all_requests["OffsetCommit"])), set())
 names = api_names()
-newest = {names[api["ApiKey"]]: api["MaxVersion"] for api in Connection().call("ApiVersions", 3)["ApiKeys"] if api["ApiKey"] in names}
+newest = {
+    names[api["ApiKey"]]: api["MaxVersion"]
+    for api in Connection().call("ApiVersions", 3)["ApiKeys"]
+    if api["ApiKey"] in names
+}
 expect(set(newest) - set(all_requests), {"SaslHandshake", "SaslAuthenticate"}, "APIs that this test does not know")
 del all_requests["ApiVersions"]
 newest["AddPartitionsToTxn"] = 3
@@ -103,19 +138,40 @@ for group, topic, error in [("secret", "ann.orders", "GROUP"), ("ann", "secret",
     reader.close()
 
 # SCRAM works with the passwords of the store, and with those that Kafka's tools set.
-expect([can_log_in("ann", "SCRAM-SHA-256"), can_log_in("ann", "SCRAM-SHA-512", "wrong"), can_log_in("nobody", "SCRAM-SHA-256")], [True, False, False])
+expect(
+    [
+        can_log_in("ann", "SCRAM-SHA-256"),
+        can_log_in("ann", "SCRAM-SHA-512", "wrong"),
+        can_log_in("nobody", "SCRAM-SHA-256"),
+    ],
+    [True, False, False],
+)
 for version in [None, (0, 10, 2)]:
-    scram = {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "SCRAM-SHA-512", "sasl_plain_username": "ann", "sasl_plain_password": PASSWORD}
+    scram = {
+        "security_protocol": "SASL_PLAINTEXT",
+        "sasl_mechanism": "SCRAM-SHA-512",
+        "sasl_plain_username": "ann",
+        "sasl_plain_password": PASSWORD,
+    }
     expect(KafkaConsumer(bootstrap_servers=BROKER, api_version=version, **scram).topics(), {"ann.orders"})
 operator = admin(**login_of(ADMIN, "SCRAM-SHA-512"))
 credential = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 5000)
 result(operator.alter_user_scram_credentials([UserScramCredentialUpsertion("bob", credential, b"bob's")]))
-expect([info.iterations for info in result(operator.describe_user_scram_credentials(["bob"])).scram_credential_infos], [5000])
+expect(
+    [info.iterations for info in result(operator.describe_user_scram_credentials(["bob"])).scram_credential_infos],
+    [5000],
+)
 expect([can_log_in("bob", mechanism, "bob's") for mechanism in ["SCRAM-SHA-512", "SCRAM-SHA-256"]], [True, False])
-fails(lambda: result(client.alter_user_scram_credentials([UserScramCredentialUpsertion(ADMIN, credential, b"mine")])), "CLUSTER_AUTHORIZATION_FAILED")
+fails(
+    lambda: result(client.alter_user_scram_credentials([UserScramCredentialUpsertion(ADMIN, credential, b"mine")])),
+    "CLUSTER_AUTHORIZATION_FAILED",
+)
 
 # ACLs are the grants of the store.
-bob, acl = login_of("bob", "SCRAM-SHA-512", "bob's"), AclBinding("topic", "ann.", "prefixed", "User:bob", "*", "write", "allow")
+bob, acl = (
+    login_of("bob", "SCRAM-SHA-512", "bob's"),
+    AclBinding("topic", "ann.", "prefixed", "User:bob", "*", "write", "allow"),
+)
 fails(lambda: result(client.create_acls([acl])), "CLUSTER_AUTHORIZATION_FAILED")
 result(operator.create_acls([acl]))
 produce("ann.orders", [{"value": b"two"}], **bob)
@@ -125,7 +181,9 @@ expect(sorted((one.principal, one.name) for one in found), [("User:ann", "ann.")
 
 def may_insert():
     host, port = address("postgresql")
-    with psycopg.connect(host=host, port=port, user="ann", password=PASSWORD, dbname="postgres", autocommit=True) as database:
+    with psycopg.connect(
+        host=host, port=port, user="ann", password=PASSWORD, dbname="postgres", autocommit=True
+    ) as database:
         try:
             return database.execute("""INSERT INTO kafka."ann.orders" VALUES ('k', 'v')""").rowcount == 1
         except psycopg.errors.InsufficientPrivilege:
@@ -134,27 +192,51 @@ def may_insert():
 
 ANYTHING = AclBindingFilter("any", "ann.orders", "literal", None, None, "any", "any")
 for principal, host, kind, operation, is_ann_allowed in [
-        ("User:ann", "*", "deny", "write", False), ("User:*", "127.0.0.1", "deny", "all", False), ("User:ann", "10.0.0.1", "deny", "write", True)]:
+    ("User:ann", "*", "deny", "write", False),
+    ("User:*", "127.0.0.1", "deny", "all", False),
+    ("User:ann", "10.0.0.1", "deny", "write", True),
+]:
     listed = AclBinding("topic", "ann.orders", "literal", principal, host, operation, kind)
     fails(lambda: result(client.create_acls([listed])), "CLUSTER_AUTHORIZATION_FAILED")
     result(operator.create_acls([listed]))
-    expect(errors(ann.call("Produce", 9, **requests("ann.orders", b"", "")["Produce"])), set() if is_ann_allowed else {29})
+    expect(
+        errors(ann.call("Produce", 9, **requests("ann.orders", b"", "")["Produce"])), set() if is_ann_allowed else {29}
+    )
     expect(may_insert(), is_ann_allowed)
     expect(errors(ann.call("Metadata", 12, Topics=[{"Name": "ann.orders"}])), {29} if operation == "all" else set())
     expect(errors(root.call("Produce", 9, **requests("ann.orders", b"", "")["Produce"])), set())
     expect({(one.principal, one.host) for one in result(operator.delete_acls([ANYTHING]))}, {(principal, host)})
 # The numbers of READ and DESCRIBE are 3 and 8.
-for principal, host, operations in [("User:*", "*", 264), ("User:ann", "127.0.0.1", 264), ("User:ann", "10.0.0.1", None), ("User:later", "*", None)]:
+for principal, host, operations in [
+    ("User:*", "*", 264),
+    ("User:ann", "127.0.0.1", 264),
+    ("User:ann", "10.0.0.1", None),
+    ("User:later", "*", None),
+]:
     listed = AclBinding("topic", "secret", "literal", principal, host, "read", "allow")
     result(operator.create_acls([listed]))
     [seen] = ann.call("Metadata", 12, Topics=[{"Name": "secret"}], IncludeTopicAuthorizedOperations=True)["Topics"]
     expect(None if errors(seen) else seen["TopicAuthorizedOperations"] & 511, operations, principal)
     if principal == "User:later":
-        result(operator.alter_user_scram_credentials([
-            UserScramCredentialUpsertion("later", ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096), b"x")]))
-        expect(list(admin(**login_of("later", "SCRAM-SHA-256", "x")).list_topics("secret", 20).topics["secret"].partitions), [0])
-    expect(result(operator.delete_acls([AclBindingFilter("topic", "secret", "literal", None, None, "any", "any")])), [listed])
-fails(lambda: result(operator.create_acls([AclBinding("topic", "*", "literal", "User:bob", "a host", "read", "allow")])), "INVALID_REQUEST")
+        result(
+            operator.alter_user_scram_credentials(
+                [UserScramCredentialUpsertion("later", ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096), b"x")]
+            )
+        )
+        expect(
+            list(
+                admin(**login_of("later", "SCRAM-SHA-256", "x")).list_topics("secret", 20).topics["secret"].partitions
+            ),
+            [0],
+        )
+    expect(
+        result(operator.delete_acls([AclBindingFilter("topic", "secret", "literal", None, None, "any", "any")])),
+        [listed],
+    )
+fails(
+    lambda: result(operator.create_acls([AclBinding("topic", "*", "literal", "User:bob", "a host", "read", "allow")])),
+    "INVALID_REQUEST",
+)
 expect(result(operator.delete_acls([AclBindingFilter("any", None, "any", "User:bob", None, "any", "any")])), [acl])
 fails(lambda: produce("ann.orders", [{"value": b"three"}], **bob), "TOPIC_AUTHORIZATION_FAILED")
 result(operator.alter_user_scram_credentials([UserScramCredentialDeletion("bob", ScramMechanism.SCRAM_SHA_512)]))

@@ -4,6 +4,7 @@
 
 JARS is the folder with Kafka's jars. FOLDER is for the data of Kafka, and for the logs."""
 
+import contextlib
 import os
 import pathlib
 import sys
@@ -13,9 +14,10 @@ JARS, FOLDER, TARGET = sys.argv[1], pathlib.Path(sys.argv[2]), ",".join(sys.argv
 # The helpers read these variables when they are imported.
 os.environ.update(HOLDFAST_KAFKA=TARGET, HOLDFAST_PROGRAM_LIMIT_S="1700")
 
-from helpers.checks import expect, say, soon
 from confluent_kafka import KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import NewPartitions
+
+from helpers.checks import expect, say, soon
 from helpers.kafka_checks import admin, alter, configs_of, consumer, create, produce, result, settings
 from helpers.kafka_peer import Peer
 from helpers.kafka_topic_configs import DEFAULTS, OTHERS, OWN_DEFAULTS
@@ -24,8 +26,13 @@ LIMIT_S = 180
 peer = Peer(JARS, FOLDER)
 SOURCE = peer.address
 # MirrorMaker does not copy these configs.
-EXCLUDED = {"follower.replication.throttled.replicas", "leader.replication.throttled.replicas", "message.timestamp.type",
-            "min.insync.replicas", "unclean.leader.election.enable"}
+EXCLUDED = {
+    "follower.replication.throttled.replicas",
+    "leader.replication.throttled.replicas",
+    "message.timestamp.type",
+    "min.insync.replicas",
+    "unclean.leader.election.enable",
+}
 TOPICS = {
     "plain": {},
     "permanent": {"retention.ms": -1, "remote.storage.enable": "false"},
@@ -35,14 +42,32 @@ TOPICS = {
     "others": OTHERS | {"remote.storage.enable": "false"},
 }
 MIRROR_MAKER = {
-    "clusters": "old,new", "old.bootstrap.servers": SOURCE, "new.bootstrap.servers": TARGET, "old->new.enabled": "true",
+    "clusters": "old,new",
+    "old.bootstrap.servers": SOURCE,
+    "new.bootstrap.servers": TARGET,
+    "old->new.enabled": "true",
     "replication.policy.class": "org.apache.kafka.connect.mirror.IdentityReplicationPolicy",
-    "old.consumer.isolation.level": "read_committed", "new.producer.compression.type": "lz4",
-    "sync.group.offsets.enabled": "true", "offset.lag.max": 0, "new.offset.flush.interval.ms": 1000,
-    **{f"{topic}replication.factor": -1 for topic in ["", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.",
-                                                      "offset.storage.", "status.storage.", "config.storage."]},
-    **{f"{work}.interval.seconds": 2 for work in ["refresh.topics", "refresh.groups", "sync.topic.configs",
-                                                  "emit.checkpoints", "sync.group.offsets"]},
+    "old.consumer.isolation.level": "read_committed",
+    "new.producer.compression.type": "lz4",
+    "sync.group.offsets.enabled": "true",
+    "offset.lag.max": 0,
+    "new.offset.flush.interval.ms": 1000,
+    **{
+        f"{topic}replication.factor": -1
+        for topic in [
+            "",
+            "checkpoints.topic.",
+            "heartbeats.topic.",
+            "offset-syncs.topic.",
+            "offset.storage.",
+            "status.storage.",
+            "config.storage.",
+        ]
+    },
+    **{
+        f"{work}.interval.seconds": 2
+        for work in ["refresh.topics", "refresh.groups", "sync.topic.configs", "emit.checkpoints", "sync.group.offsets"]
+    },
 }
 source, target = admin(bootstrap_servers=SOURCE), admin()
 
@@ -57,8 +82,15 @@ def fill(topic):
     """Writes records with every codec, with headers and tombstones, and in an aborted and a committed transaction."""
     now = int(time.time() * 1000)
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"]:
-        records = [{"key": f"{now} {codec} {n}", "value": os.urandom(n) if n % 10 else None, "timestamp": now - n,
-                    "headers": {"n": str(n)}} for n in range(200)]
+        records = [
+            {
+                "key": f"{now} {codec} {n}",
+                "value": os.urandom(n) if n % 10 else None,
+                "timestamp": now - n,
+                "headers": {"n": str(n)},
+            }
+            for n in range(200)
+        ]
         produce(topic, records, bootstrap_servers=SOURCE, compression_type=codec)
     producer = Producer(settings(bootstrap_servers=SOURCE, transactional_id="filler"))
     producer.init_transactions(LIMIT_S)
@@ -100,23 +132,33 @@ def become_equal(what, probe, wanted):
 
 def compare(topic):
     become_equal(f"partitions of {topic}", lambda: partitions(target, topic), partitions(source, topic))
-    configs = configs_of(source, topic) | {name: value for name, value in OWN_DEFAULTS.items() if name not in TOPICS[topic]}
+    configs = configs_of(source, topic) | {
+        name: value for name, value in OWN_DEFAULTS.items() if name not in TOPICS[topic]
+    }
     configs = {(name, value) for name, value in configs.items() if name not in EXCLUDED}
     become_equal(f"configs that {topic} lacks", lambda: configs - configs_of(target, topic).items(), set())
     records = contents(SOURCE, topic)
     become_equal(f"records of {topic}", lambda: contents(TARGET, topic), records)
-    say(f"{topic}: {len(records)} records in {len(partitions(target, topic))} partitions and {len(configs)} configs are equal")
+    say(
+        f"{topic}: {len(records)} records in {len(partitions(target, topic))} partitions and {len(configs)} configs are equal"
+    )
 
 
 def compare_offsets():
     """A group that has read all records must continue after their copies, which have other offsets."""
+
     def ends(address):
-        return [TopicPartition(topic, partition, messages[-1].offset() + 1)
-                for topic in TOPICS for partition, messages in read(address, topic).items()]
+        return [
+            TopicPartition(topic, partition, messages[-1].offset() + 1)
+            for topic in TOPICS
+            for partition, messages in read(address, topic).items()
+        ]
 
     original, copy, wanted = consumer("readers", bootstrap_servers=SOURCE), consumer("readers"), ends(TARGET)
     original.commit(offsets=ends(SOURCE), asynchronous=False)
-    become_equal("offsets", lambda: [end.offset for end in copy.committed(wanted, LIMIT_S)], [end.offset for end in wanted])
+    become_equal(
+        "offsets", lambda: [end.offset for end in copy.committed(wanted, LIMIT_S)], [end.offset for end in wanted]
+    )
     say(f"readers: the group continues after the same record in {len(wanted)} partitions")
 
 

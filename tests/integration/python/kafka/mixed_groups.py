@@ -1,12 +1,14 @@
 """Moves a busy group from the classic protocol to the consumer protocol and back, one member at a time.
 
-The argument is the strategy of the classic members. No partition may have two members, and each record must come once."""
+The argument is the strategy of the classic members. No partition may have two members, and each record must come
+once."""
 
 import sys
 import threading
 
-from helpers.checks import expect, say, soon
 from confluent_kafka import ConsumerGroupState, Producer
+
+from helpers.checks import expect, say, soon
 from helpers.kafka_checks import admin, consumer, create, result, settings
 
 STRATEGY, PARTITIONS = sys.argv[1], 6
@@ -24,7 +26,9 @@ class Member(threading.Thread):
         self.start()
 
     def assign(self, _, partitions):
-        problems.extend(f"two members have {own.partition}" for own in partitions if owners.setdefault(own.partition, self) != self)
+        problems.extend(
+            f"two members have {own.partition}" for own in partitions if owners.setdefault(own.partition, self) != self
+        )
 
     def revoke(self, _, partitions):
         for own in partitions:
@@ -65,7 +69,12 @@ client, producer, produced = admin(), Producer(settings()), 0
 create(client, "work", PARTITIONS)
 members = [Member("classic"), Member("classic")]
 settle("classic")
-for joining, protocol_afterwards in [("consumer", "consumer"), ("consumer", "consumer"), ("classic", "consumer"), ("classic", "classic")]:
+for joining, protocol_afterwards in [
+    ("consumer", "consumer"),
+    ("consumer", "consumer"),
+    ("classic", "consumer"),
+    ("classic", "classic"),
+]:
     members.append(Member(joining))
     settle("consumer")
     members.pop(0).stop()

@@ -5,14 +5,23 @@ The program prints `restart` when the node must be restarted, and then waits for
 import struct
 import time
 
-from helpers.checks import expect, expect_in, say, soon, wait_for_line
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
+
+from helpers.checks import expect, expect_in, say, soon, wait_for_line
 from helpers.kafka_checks import admin, consumer, create, fails, metrics, produce, receive, result, settings
 from helpers.kafka_wire import Connection, abort, batch, creation, errors, find
 
 OFFSETS = "__consumer_offsets"
-DENIAL = {"ResourceType": 2, "ResourceName": "t", "ResourcePatternType": 3, "Principal": "User:*", "Host": "*", "Operation": 4, "PermissionType": 2}
+DENIAL = {
+    "ResourceType": 2,
+    "ResourceName": "t",
+    "ResourcePatternType": 3,
+    "Principal": "User:*",
+    "Host": "*",
+    "Operation": 4,
+    "PermissionType": 2,
+}
 wire, operator = Connection(), admin()
 
 
@@ -20,8 +29,8 @@ def take(data, *forms):
     """Returns the fields at the start of `data`. `s` stands for a string."""
     values = []
     for form in forms:
-        value, = struct.unpack_from(">h" if form == "s" else f">{form}", data)
-        data = data[struct.calcsize(">h" if form == "s" else f">{form}"):]
+        (value,) = struct.unpack_from(">h" if form == "s" else f">{form}", data)
+        data = data[struct.calcsize(">h" if form == "s" else f">{form}") :]
         if form == "s":
             value, data = (None, data) if value < 0 else (data[:value].decode(), data[value:])
         values.append(value)
@@ -32,7 +41,9 @@ def decoded(message):
     """Returns the key of a record, with its offset or its number of members."""
     if take(message.key(), "h") == [1]:
         return *take(message.key(), "h", "s", "s", "i")[1:], message.value() and take(message.value(), "h", "q")[1]
-    return take(message.key(), "h", "s")[1], message.value() and take(message.value(), "h", "s", "i", "s", "s", "q", "i")[-1]
+    return take(message.key(), "h", "s")[1], message.value() and take(
+        message.value(), "h", "s", "i", "s", "s", "q", "i"
+    )[-1]
 
 
 def offsets_reader(start=0):
@@ -52,7 +63,11 @@ def the_topic_of_offsets_shows_each_commit():
     for partition, offset in (0, 1), (1, 2), (0, 4):
         member.commit(offsets=[TopicPartition("t", partition, offset)], asynchronous=False)
         expect([decoded(message) for message in receive(reader, 1)], [('a "group"', "t", partition, offset)])
-    expect_in(metrics(), 'holdfast_kafka_group_lag{group="a \\"group\\"",topic="t"} 4\n', 'holdfast_kafka_topic_end_offsets{topic="t"} 10\n')
+    expect_in(
+        metrics(),
+        'holdfast_kafka_group_lag{group="a \\"group\\"",topic="t"} 4\n',
+        'holdfast_kafka_topic_end_offsets{topic="t"} 10\n',
+    )
     member.close()
     expect([decoded(message) for message in receive(reader, 1)], [('a "group"', 0)])
     result(operator.incremental_alter_configs(group_configs(consumer_heartbeat_interval_ms=700)))
@@ -67,15 +82,21 @@ def the_topic_of_offsets_shows_each_commit():
     expect(errors(wire.call("DeleteGroups", 2, GroupsNames=['a "group"'])), set())
     expect([decoded(message)[-1] for message in receive(reader, 3)], [None] * 3)
     assert "holdfast_kafka_group_lag" not in metrics()
-    for api, fields in [("Produce", {"Acks": 1, "TopicData": [{"Name": OFFSETS, "PartitionData": [{"Records": batch([b"v"])}]}]}),
-                        ("CreateTopics", creation(OFFSETS)), ("DeleteTopics", {"TopicNames": [OFFSETS]})]:
+    for api, fields in [
+        ("Produce", {"Acks": 1, "TopicData": [{"Name": OFFSETS, "PartitionData": [{"Records": batch([b"v"])}]}]}),
+        ("CreateTopics", creation(OFFSETS)),
+        ("DeleteTopics", {"TopicNames": [OFFSETS]}),
+    ]:
         expect(errors(wire.call(api, 5, **fields)), {17}, api)
     expect(find(wire.call("Metadata", 12, Topics=[{"Name": OFFSETS}]), "IsInternal"), [True])
     expect(errors(wire.call("OffsetForLeaderEpoch", 4, Topics=[{"Topic": OFFSETS, "Partitions": [{}]}])), set())
 
 
 def group_configs(**values):
-    entries = [ConfigEntry(name.replace("_", "."), str(value), incremental_operation=AlterConfigOpType.SET) for name, value in values.items()]
+    entries = [
+        ConfigEntry(name.replace("_", "."), str(value), incremental_operation=AlterConfigOpType.SET)
+        for name, value in values.items()
+    ]
     return [ConfigResource("group", "tuned", incremental_configs=entries)]
 
 
@@ -86,9 +107,13 @@ def groups_and_brokers_have_configs():
     for name, codes in ("leader.replication.throttled.rate", set()), ("num.partitions", {42}):
         resource = {"ResourceType": 4, "ResourceName": "1", "Configs": [{"Name": name, "Value": "5"}]}
         expect(errors(wire.call("IncrementalAlterConfigs", 1, Resources=[resource])), codes)
-    described = wire.call("DescribeConfigs", 4, Resources=[{"ResourceType": 4, "ResourceName": "1"}])["Results"][0]["Configs"]
+    described = wire.call("DescribeConfigs", 4, Resources=[{"ResourceType": 4, "ResourceName": "1"}])["Results"][0][
+        "Configs"
+    ]
     values = {config["Name"]: config["Value"] for config in described}
-    expect([values[name] for name in ("leader.replication.throttled.rate", "transaction.max.timeout.ms")], ["5", "3600000"])
+    expect(
+        [values[name] for name in ("leader.replication.throttled.rate", "transaction.max.timeout.ms")], ["5", "3600000"]
+    )
     expect(find(wire.call("ListConfigResources", 1, ResourceTypes=[32]), "ResourceName"), ["tuned"])
 
 
@@ -100,17 +125,32 @@ def an_operator_finds_and_aborts_a_transaction():
     for partition in 0, 0, 0, 1:
         producer.produce("open", b"v", partition=partition)
     producer.flush(20)
-    [active] = find(wire.call("DescribeProducers", 0, Topics=[{"Name": "open", "PartitionIndexes": [0]}]), "ActiveProducers")[0]
+    [active] = find(
+        wire.call("DescribeProducers", 0, Topics=[{"Name": "open", "PartitionIndexes": [0]}]), "ActiveProducers"
+    )[0]
     expect((active["LastSequence"], active["CurrentTxnStartOffset"]), (2, 0))
 
     def listed(**filters):
-        return [(one["TransactionalId"], one["TransactionState"]) for one in wire.call("ListTransactions", 2, **filters)["TransactionStates"]]
+        return [
+            (one["TransactionalId"], one["TransactionState"])
+            for one in wire.call("ListTransactions", 2, **filters)["TransactionStates"]
+        ]
 
-    expect(listed(StateFilters=["Ongoing"], ProducerIdFilters=[active["ProducerId"]], TransactionalIdPattern="s.*"), [("slow", "Ongoing")])
-    for filters in {"StateFilters": ["Empty"]}, {"ProducerIdFilters": [1]}, {"DurationFilter": 600_000}, {"TransactionalIdPattern": "s"}:
+    expect(
+        listed(StateFilters=["Ongoing"], ProducerIdFilters=[active["ProducerId"]], TransactionalIdPattern="s.*"),
+        [("slow", "Ongoing")],
+    )
+    for filters in (
+        {"StateFilters": ["Empty"]},
+        {"ProducerIdFilters": [1]},
+        {"DurationFilter": 600_000},
+        {"TransactionalIdPattern": "s"},
+    ):
         expect(listed(**filters), [], filters)
     [described] = wire.call("DescribeTransactions", 0, TransactionalIds=["slow"])["TransactionStates"]
-    expect((described["TransactionTimeoutMs"], described["Topics"]), (3_600_000, [{"Topic": "open", "Partitions": [0, 1]}]))
+    expect(
+        (described["TransactionTimeoutMs"], described["Topics"]), (3_600_000, [{"Topic": "open", "Partitions": [0, 1]}])
+    )
     expect(errors(wire.call("DescribeTransactions", 0, TransactionalIds=["none"])), {105})
     expect(errors(wire.call("WriteTxnMarkers", 1, **abort("open", {**active, "ProducerEpoch": 9}))), {47})
     expect(errors(wire.call("WriteTxnMarkers", 1, **abort("open", active, [0, 1]))), set())
@@ -125,9 +165,15 @@ def append(partition, value):
 
 def fetch(session, epoch, offsets, **fields):
     """Returns the session's id or the error, and whether each partition of the response has records."""
-    partitions = [{"Partition": index, "FetchOffset": offset, "PartitionMaxBytes": 10_000} for index, offset in offsets.items()]
-    response = wire.call("Fetch", 12, SessionId=session, SessionEpoch=epoch, Topics=[{"Topic": "s", "Partitions": partitions}], **fields)
-    return response["ErrorCode"] or response["SessionId"], dict(zip(find(response, "PartitionIndex"), map(bool, find(response, "Records"))))
+    partitions = [
+        {"Partition": index, "FetchOffset": offset, "PartitionMaxBytes": 10_000} for index, offset in offsets.items()
+    ]
+    response = wire.call(
+        "Fetch", 12, SessionId=session, SessionEpoch=epoch, Topics=[{"Topic": "s", "Partitions": partitions}], **fields
+    )
+    return response["ErrorCode"] or response["SessionId"], dict(
+        zip(find(response, "PartitionIndex"), map(bool, find(response, "Records")))
+    )
 
 
 def a_session_names_only_changes_and_each_partition_gets_its_turn():

@@ -2,8 +2,9 @@
 
 import time
 
-from helpers.checks import expect, say, time_limit_s
 from confluent_kafka import TopicPartition
+
+from helpers.checks import expect, say, time_limit_s
 from helpers.kafka_checks import admin, consumer, create, produce, receive
 from helpers.kafka_wire import Connection, errors, find
 
@@ -13,7 +14,13 @@ create(admin(), "t")
 
 def alter(name, key, value, entity_type="client-id"):
     operation = {"Key": key, "Value": value or 0, "Remove": value is None}
-    return errors(wire.call("AlterClientQuotas", 1, Entries=[{"Entity": [{"EntityType": entity_type, "EntityName": name}], "Ops": [operation]}]))
+    return errors(
+        wire.call(
+            "AlterClientQuotas",
+            1,
+            Entries=[{"Entity": [{"EntityType": entity_type, "EntityName": name}], "Ops": [operation]}],
+        )
+    )
 
 
 def seconds(client_id):
@@ -32,9 +39,20 @@ expect([alter("slow", "producer_byte_rate", 250_000), alter("slow", "consumer_by
 times, is_told = seconds("slow")
 assert all(1.8 < one < time_limit_s(15) for one in times) and is_told, (times, is_told)
 expect(seconds("other")[1], False)
-expect([alter("slow", "request_percentage", 5), alter("slow", "producer_byte_rate", -1), alter(None, "producer_byte_rate", 5, "ip")], [{42}] * 3)
+expect(
+    [
+        alter("slow", "request_percentage", 5),
+        alter("slow", "producer_byte_rate", -1),
+        alter(None, "producer_byte_rate", 5, "ip"),
+    ],
+    [{42}] * 3,
+)
 expect([alter("slow", "producer_byte_rate", None), alter(None, "consumer_byte_rate", 1e9, "user")], [set()] * 2)
 expect(seconds("slow")[1], False)
-for components, values in [([], [1e9, 250_000]), ([{"EntityType": "user", "MatchType": 1}], [1e9]), ([{"EntityType": "client-id", "Match": "other"}], [])]:
+for components, values in [
+    ([], [1e9, 250_000]),
+    ([{"EntityType": "user", "MatchType": 1}], [1e9]),
+    ([{"EntityType": "client-id", "Match": "other"}], []),
+]:
     expect(find(wire.call("DescribeClientQuotas", 1, Components=components), "Value"), values)
 say("done")

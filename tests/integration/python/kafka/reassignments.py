@@ -6,13 +6,16 @@ The program prints `kill` when the third node must be killed, and then waits for
 import sys
 import threading
 
-from helpers.checks import expect, say, soon, wait_for_line
 from confluent_kafka import Producer, TopicPartition
+
+from helpers.checks import expect, say, soon, wait_for_line
 from helpers.kafka_checks import admin, consumer, create, produce, receive, settings
 from helpers.kafka_wire import Connection, errors, find
 
 wire = Connection()
-brokers = {broker["NodeId"]: (broker["Host"], broker["Port"]) for broker in wire.call("Metadata", 12, Topics=[])["Brokers"]}
+brokers = {
+    broker["NodeId"]: (broker["Host"], broker["Port"]) for broker in wire.call("Metadata", 12, Topics=[])["Brokers"]
+}
 
 
 def partition(topic="t"):
@@ -20,7 +23,11 @@ def partition(topic="t"):
 
 
 def reassign(replicas, **fields):
-    return errors(wire.call("AlterPartitionReassignments", 1, Topics=[{"Name": "t", "Partitions": [{"Replicas": replicas}]}], **fields))
+    return errors(
+        wire.call(
+            "AlterPartitionReassignments", 1, Topics=[{"Name": "t", "Partitions": [{"Replicas": replicas}]}], **fields
+        )
+    )
 
 
 def moves():
@@ -28,11 +35,15 @@ def moves():
 
 
 def elect(topic="t", kind=0):
-    return errors(wire.call("ElectLeaders", 2, ElectionType=kind, TopicPartitions=[{"Topic": topic, "Partitions": [0]}]))
+    return errors(
+        wire.call("ElectLeaders", 2, ElectionType=kind, TopicPartitions=[{"Topic": topic, "Partitions": [0]}])
+    )
 
 
 def await_replicas(replicas):
-    soon(f"the replicas are {replicas}", lambda: not moves() and sorted(partition()["IsrNodes"]) == sorted(replicas), 60)
+    soon(
+        f"the replicas are {replicas}", lambda: not moves() and sorted(partition()["IsrNodes"]) == sorted(replicas), 60
+    )
     soon("the preferred leader leads", lambda: elect() <= {84}, 60)
     expect((partition()["ReplicaNodes"], partition()["LeaderId"]), (replicas, replicas[0]))
 
@@ -46,18 +57,33 @@ def fetch(broker, zone, offset=0):
 def write():
     producer = Producer(settings(enable_idempotence=True, retry_backoff_ms=20))
     while not is_over.wait(0.01):
-        producer.produce("t", b"%d" % len(sent), on_delivery=lambda error, _: failures.append(error) if error else is_acknowledged.set())
+        producer.produce(
+            "t",
+            b"%d" % len(sent),
+            on_delivery=lambda error, _: failures.append(error) if error else is_acknowledged.set(),
+        )
         sent.append(len(sent))
         producer.poll(0)
     expect((producer.flush(60), failures), (0, []))
 
 
 for name, replicas in ("t", [1]), ("lonely", [3]), ("pair", [1, 3]):
-    [created] = wire.call("CreateTopics", 7, Topics=[{"Name": name, "NumPartitions": -1, "ReplicationFactor": -1,
-                                                      "Assignments": [{"BrokerIds": replicas}]}])["Topics"]
+    [created] = wire.call(
+        "CreateTopics",
+        7,
+        Topics=[{"Name": name, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": [{"BrokerIds": replicas}]}],
+    )["Topics"]
     expect((created["ErrorCode"], "two replicas" in (created["ErrorMessage"] or "")), (0, name == "pair"))
-expect([reassign([9]), reassign([2, 2]), reassign([]), reassign(None), reassign([1, 2], AllowReplicationFactorChange=False)],
-       [{39}, {39}, {39}, {85}, {38}])
+expect(
+    [
+        reassign([9]),
+        reassign([2, 2]),
+        reassign([]),
+        reassign(None),
+        reassign([1, 2], AllowReplicationFactorChange=False),
+    ],
+    [{39}, {39}, {39}, {85}, {38}],
+)
 sent, failures, is_acknowledged, is_over = [], [], threading.Event(), threading.Event()
 writer = threading.Thread(target=write, daemon=True)
 writer.start()
@@ -67,7 +93,10 @@ for replicas in [2], [3, 1, 2]:
     expect(reassign(replicas), set())
     await_replicas(replicas)
 
-expect([fetch(3, "b"), fetch(3, "c"), fetch(3, "none"), fetch(3, "b", 10**9)], [(0, 2, False), (0, -1, True), (0, -1, True), (1, -1, False)])
+expect(
+    [fetch(3, "b"), fetch(3, "c"), fetch(3, "none"), fetch(3, "b", 10**9)],
+    [(0, 2, False), (0, -1, True), (0, -1, True), (1, -1, False)],
+)
 soon("the follower knows that it is in sync", lambda: fetch(2, "b") == (0, -1, True))
 expect([fetch(2, "b", 10**9), fetch(2, "a"), fetch(2, "")], [(0, -1, False), (6, -1, False), (6, -1, False)])
 near = consumer("near", client_rack="b")
@@ -80,7 +109,9 @@ outside = admin(bootstrap_servers=sys.argv[1]).list_topics(timeout=20).brokers
 expect({broker.host for broker in outside.values()}, {"127.0.0.2"})
 expect((len(outside), outside[1].port), (3, int(sys.argv[1].rsplit(":", 1)[1])))
 create(admin(bootstrap_servers=sys.argv[1]), "from-outside")
-[quorum] = wire.call("DescribeQuorum", 2, Topics=[{"TopicName": "__cluster_metadata", "Partitions": [{}]}])["Topics"][0]["Partitions"]
+[quorum] = wire.call("DescribeQuorum", 2, Topics=[{"TopicName": "__cluster_metadata", "Partitions": [{}]}])["Topics"][
+    0
+]["Partitions"]
 expect(find(quorum["CurrentVoters"], "ReplicaId"), [1, 2, 3])
 
 expect(reassign([1]), set())

@@ -3,9 +3,10 @@
 import os
 import time
 
-from helpers.checks import expect, say, soon
 from confluent_kafka import TIMESTAMP_LOG_APPEND_TIME, TopicPartition
 from confluent_kafka.admin import ConfigResource, NewPartitions, OffsetSpec
+
+from helpers.checks import expect, say, soon
 from helpers.kafka_checks import admin, alter, consumer, create, fails, produce, receive, result
 
 client = admin()
@@ -25,22 +26,36 @@ def offset_of(topic, spec):
 
 def codecs_and_times():
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"]:
-        records = [{"key": None if n % 2 else b"k", "value": None if n == 3 else b"%d" % n * 50, "timestamp": 1000 + 10 * n,
-                    "headers": [("h", b"%d" % n)]} for n in range(2000)]
+        records = [
+            {
+                "key": None if n % 2 else b"k",
+                "value": None if n == 3 else b"%d" % n * 50,
+                "timestamp": 1000 + 10 * n,
+                "headers": [("h", b"%d" % n)],
+            }
+            for n in range(2000)
+        ]
         records[700]["timestamp"] = 90_000
         create(client, codec, retention_ms=-1)
         produce(codec, records, compression_type=codec, enable_idempotence=True, batch_num_messages=300)
-        got = [{"key": m.key(), "value": m.value(), "timestamp": m.timestamp()[1], "headers": m.headers()}
-               for m in read(codec, 0, 2000)]
+        got = [
+            {"key": m.key(), "value": m.value(), "timestamp": m.timestamp()[1], "headers": m.headers()}
+            for m in read(codec, 0, 2000)
+        ]
         expect(got, records, codec)
         expect(read(codec, 1234, 1)[0].offset(), 1234, "a fetch begins inside a batch")
-        specs = [OffsetSpec.for_timestamp(t) for t in (0, 1005, 9000, 90_001)] + [OffsetSpec.max_timestamp(), OffsetSpec.latest()]
+        specs = [OffsetSpec.for_timestamp(t) for t in (0, 1005, 9000, 90_001)] + [
+            OffsetSpec.max_timestamp(),
+            OffsetSpec.latest(),
+        ]
         expect([offset_of(codec, spec) for spec in specs], [0, 1, 700, -1, 700, 2000], codec)
 
 
 def codecs_of_topics():
     records = [{"value": b"%d" % n * 500} for n in range(100)]
-    for stored, sent in zip(["gzip", "snappy", "lz4", "zstd", "uncompressed"], ["none", "zstd", "gzip", "snappy", "lz4"]):
+    for stored, sent in zip(
+        ["gzip", "snappy", "lz4", "zstd", "uncompressed"], ["none", "zstd", "gzip", "snappy", "lz4"]
+    ):
         create(client, "as-" + stored, compression_type=stored)
         produce("as-" + stored, records, compression_type=sent, enable_idempotence=True)
         expect([{"value": message.value()} for message in read("as-" + stored, 0, 100)], records, stored)
@@ -94,7 +109,9 @@ def retention():
     create(client, "old")
     values = [os.urandom(50_000) for _ in range(200)]
     produce("old", [{"value": value} for value in values], batch_num_messages=2)
-    expect([m.value() for m in read("old", 0, 200, fetch_message_max_bytes=1000)], values, "batches larger than the limit")
+    expect(
+        [m.value() for m in read("old", 0, 200, fetch_message_max_bytes=1000)], values, "batches larger than the limit"
+    )
     expect(result(client.delete_records([TopicPartition("old", 0, 11)])).low_watermark, 11)
     expect(read("old", 3, 1)[0].offset(), 11, "an offset out of range is reset")
     alter(client, "old", {"retention.bytes": "2000000"})

@@ -4,9 +4,10 @@ node 1 has continued alone (argument `alone`)."""
 import sys
 from collections import Counter
 
-from helpers.checks import expect, say, soon
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
+
+from helpers.checks import expect, say, soon
 from helpers.kafka_checks import admin, consumer, create, fails, produce, receive, result
 
 client = admin()
@@ -22,7 +23,10 @@ def assign(name, replicas):
 
 
 def write(topic, value, count, **options):
-    return [message.offset() for message in produce(topic, [{"value": value, "partition": n} for n in range(count)], **options)]
+    return [
+        message.offset()
+        for message in produce(topic, [{"value": value, "partition": n} for n in range(count)], **options)
+    ]
 
 
 def on_three_nodes():
@@ -30,7 +34,10 @@ def on_three_nodes():
     create(client, "default", 3)
     create(client, "pairs", 3, 2)
     for topic, factor in (("safe", 3), ("default", 3), ("pairs", 2)):
-        soon("all replicas are in sync", lambda: all(p.isrs == p.replicas and p.leader == p.replicas[0] for p in partitions(topic)))
+        soon(
+            "all replicas are in sync",
+            lambda: all(p.isrs == p.replicas and p.leader == p.replicas[0] for p in partitions(topic)),
+        )
         expect({len(set(partition.replicas)) for partition in partitions(topic)}, {factor})
     result(client.create_partitions([NewPartitions("safe", 9)]))
     soon("leaders are spread", lambda: Counter(p.leader for p in partitions("safe")) == {1: 3, 2: 3, 3: 3})
@@ -48,7 +55,10 @@ def on_three_nodes():
 
 
 def alone():
-    soon("node 1 leads", lambda: all((p.leader, p.replicas) == (1, [1]) for p in partitions("safe") + partitions("assigned")))
+    soon(
+        "node 1 leads",
+        lambda: all((p.leader, p.replicas) == (1, [1]) for p in partitions("safe") + partitions("assigned")),
+    )
     fails(lambda: write("safe", b"after", 1, retries=0), "NOT_ENOUGH_REPLICAS")
     expect(write("safe", b"after", 9, acks=1), [1] * 9)
     # The second partition had no replica on this node, and begins again.

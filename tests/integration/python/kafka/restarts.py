@@ -8,15 +8,19 @@ import sys
 import threading
 import time
 
+from confluent_kafka import KafkaException, Producer, TopicPartition
+
 from helpers.checks import expect, say, soon
 from helpers.common import report_progress
-from confluent_kafka import KafkaException, Producer, TopicPartition
 from helpers.kafka_checks import admin, consumer, create, receive, settings
 
 PARTITIONS = 6
 client = admin()
 create(client, "numbers", PARTITIONS)
-expect(len({p.leader for p in client.list_topics("numbers", timeout=20).topics["numbers"].partitions.values()}), int(sys.argv[1]))
+expect(
+    len({p.leader for p in client.list_topics("numbers", timeout=20).topics["numbers"].partitions.values()}),
+    int(sys.argv[1]),
+)
 sent, delivered, received, commits = ([0] * PARTITIONS for _ in range(4))
 failures, assignments = [], []
 is_ending = threading.Event()
@@ -71,7 +75,11 @@ def committed():
 
 def wait_for_progress():
     before = list(sent)
-    soon("new records are committed", lambda: failures or all(now > then + 100 for now, then in zip(committed(), before)), 60)
+    soon(
+        "new records are committed",
+        lambda: failures or all(now > then + 100 for now, then in zip(committed(), before)),
+        60,
+    )
     expect(failures, [])
 
 

@@ -2,8 +2,9 @@
 
 The test saves the snapshot after `save`, and starts the fork on the same address after `restore`."""
 
-from helpers.checks import expect, refused, say, soon, wait_for_line
 from confluent_kafka import KafkaError, KafkaException, Producer, TopicPartition
+
+from helpers.checks import expect, refused, say, soon, wait_for_line
 from helpers.kafka_checks import admin, consumer, create, produce, receive, settings
 from helpers.kafka_share_member import ShareMember
 from helpers.kafka_wire import Connection, batch, errors, find

@@ -1,9 +1,11 @@
-"""Tests the rules of share groups on one node. `KafkaShareGroups.java` has the ordinary use, and the death of a node."""
+"""Tests the rules of share groups on one node. `KafkaShareGroups.java` has the ordinary use, and the death of a
+node."""
 
 import time
 
-from helpers.checks import expect, say, soon
 from confluent_kafka import ShareConsumer
+
+from helpers.checks import expect, say, soon
 from helpers.kafka_checks import admin, create, metrics, produce, settings
 from helpers.kafka_share_member import RELEASE, RENEW, ShareMember
 from helpers.kafka_wire import Connection, array, errors, find, join, requests, text, transaction_requests
@@ -51,7 +53,10 @@ def a_failed_delivery_counts_although_nobody_fetches_again():
 def only_the_holder_acknowledges_and_the_lag_leaves_out_finished_records():
     member, other = queue("held", 3), ShareMember("held")
     expect([len(member.fetch()), member.acknowledge(1, RENEW), other.fetch()], [3, 0, {}])
-    expect([other.acknowledge(1), member.acknowledge(1), member.acknowledge(1)], [INVALID_RECORD_STATE, 0, INVALID_RECORD_STATE])
+    expect(
+        [other.acknowledge(1), member.acknowledge(1), member.acknowledge(1)],
+        [INVALID_RECORD_STATE, 0, INVALID_RECORD_STATE],
+    )
     assert has_lag("held", 2)
 
 
@@ -79,22 +84,36 @@ def share_groups_and_consumer_groups_do_not_take_over_each_other():
     expect(member.call(68, 0, consumer_heartbeat), GROUP_NOT_FOUND)
     producer = wire.call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=60_000)
     commit = transaction_requests("shared", "shared", producer)["TxnOffsetCommit"]
-    expect([errors(wire.call(api, 5, **commit)) for api in ("OffsetCommit", "TxnOffsetCommit")], [{GROUP_NOT_FOUND}] * 2)
+    expect(
+        [errors(wire.call(api, 5, **commit)) for api in ("OffsetCommit", "TxnOffsetCommit")], [{GROUP_NOT_FOUND}] * 2
+    )
     expect(member.fetch(), {0: 1})
 
 
 def librdkafka_begins_at_an_age_in_all_partitions():
     create(operator, "aged", 40)
-    produce("aged", [{"value": b"%d" % hours, "partition": index, "timestamp": int(time.time() - 3600 * hours) * 1000}
-                     for hours in (27, 25) for index in range(40)])
+    produce(
+        "aged",
+        [
+            {"value": b"%d" % hours, "partition": index, "timestamp": int(time.time() - 3600 * hours) * 1000}
+            for hours in (27, 25)
+            for index in range(40)
+        ],
+    )
     for age in "", "-PT1H", "P1M", "1h":
         expect(configure("aged", "auto.offset.reset", f"by_duration:{age}"), {INVALID_CONFIG}, age)
     expect(configure("aged", "auto.offset.reset", "by_duration:P1DT2H"), set())
-    assert "by_duration:PT26H" in find(wire.call("DescribeConfigs", 4, Resources=[{"ResourceType": 32, "ResourceName": "aged"}]), "Value")
+    assert "by_duration:PT26H" in find(
+        wire.call("DescribeConfigs", 4, Resources=[{"ResourceType": 32, "ResourceName": "aged"}]), "Value"
+    )
     with ShareConsumer(settings(group_id="aged")) as member:
         member.subscribe(["aged"])
         values = []
-        soon("all records arrive", lambda: values.extend(record.value() for record in member.poll(0.1)) or len(values) >= 40, 60)
+        soon(
+            "all records arrive",
+            lambda: values.extend(record.value() for record in member.poll(0.1)) or len(values) >= 40,
+            60,
+        )
         expect((values, set(member.commit_sync().values())), ([b"25"] * 40, {None}))
     assert has_lag("aged", 0)
 

@@ -34,7 +34,8 @@ def produce(wire, name):
 
 
 def fill(request, refusal):
-    """Repeats a request of `ann` with new names until it is refused. Returns the accepted names with their responses."""
+    """Repeats a request of `ann` with new names until it is refused. Returns the accepted names with their
+    responses."""
     accepted = {}
     while not errors(response := request(ann, name := f"ann-{len(accepted)}")):
         accepted[name] = response

@@ -3,8 +3,9 @@
 import select
 import sys
 
-from helpers.checks import say, soon
 from confluent_kafka import TopicPartition
+
+from helpers.checks import say, soon
 from helpers.kafka_checks import consumer, produce, receive
 from helpers.kafka_wire import Connection, encode
 

@@ -10,9 +10,19 @@ from helpers.checks import expect, say
 from helpers.kafka_checks import admin, consumer, fails, produce, receive
 
 FOLDER = os.environ["HOLDFAST_TLS"]
-TLS = {"security_protocol": "ssl", "ssl_ca_location": f"{FOLDER}/ca.pem", "ssl_endpoint_identification_algorithm": "none"}
+TLS = {
+    "security_protocol": "ssl",
+    "ssl_ca_location": f"{FOLDER}/ca.pem",
+    "ssl_endpoint_identification_algorithm": "none",
+}
 CERTIFIED = {**TLS, "ssl_certificate_location": f"{FOLDER}/worker.pem", "ssl_key_location": f"{FOLDER}/worker.key"}
-SASL = {**TLS, "security_protocol": "sasl_ssl", "sasl_mechanism": "PLAIN", "sasl_username": "admin", "sasl_password": sys.argv[1]}
+SASL = {
+    **TLS,
+    "security_protocol": "sasl_ssl",
+    "sasl_mechanism": "PLAIN",
+    "sasl_username": "admin",
+    "sasl_password": sys.argv[1],
+}
 
 values = [os.urandom(size) for size in (1, 1_000, 900_000)]
 produce("secret", [{"value": value} for value in values], **CERTIFIED)

@@ -16,23 +16,37 @@ JARS, FOLDER, TARGET = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3]
 # The helpers read these variables when they are imported.
 os.environ.update(HOLDFAST_KAFKA=TARGET, HOLDFAST_PROGRAM_LIMIT_S="1700")
 
-from helpers.checks import expect, say
 from confluent_kafka import Producer
+
+from helpers.checks import expect, say
 from helpers.kafka_checks import admin, settings
 from helpers.kafka_peer import Peer
 
 TOOLS = "org.apache.kafka.tools."
 CLASSES = {
-    "topics": TOOLS + "TopicCommand", "configs": "kafka.admin.ConfigCommand", "acls": TOOLS + "AclCommand",
-    "console-producer": TOOLS + "ConsoleProducer", "console-consumer": TOOLS + "consumer.ConsoleConsumer",
-    "consumer-groups": TOOLS + "consumer.group.ConsumerGroupCommand", "groups": TOOLS + "GroupsCommand",
-    "get-offsets": TOOLS + "GetOffsetShell", "log-dirs": TOOLS + "LogDirsCommand", "transactions": TOOLS + "TransactionsCommand",
-    "metadata-quorum": TOOLS + "MetadataQuorumCommand", "leader-election": TOOLS + "LeaderElectionCommand",
-    "reassign-partitions": TOOLS + "reassign.ReassignPartitionsCommand", "delete-records": TOOLS + "DeleteRecordsCommand",
-    "cluster": TOOLS + "ClusterTool", "features": TOOLS + "FeatureCommand", "broker-api-versions": TOOLS + "BrokerApiVersionsCommand",
-    "client-metrics": TOOLS + "ClientMetricsCommand", "share-groups": TOOLS + "consumer.group.ShareGroupCommand",
-    "streams-groups": TOOLS + "streams.StreamsGroupCommand", "consumer-perf-test": TOOLS + "ConsumerPerformance",
-    "producer-perf-test": TOOLS + "ProducerPerformance", "verifiable-producer": TOOLS + "VerifiableProducer",
+    "topics": TOOLS + "TopicCommand",
+    "configs": "kafka.admin.ConfigCommand",
+    "acls": TOOLS + "AclCommand",
+    "console-producer": TOOLS + "ConsoleProducer",
+    "console-consumer": TOOLS + "consumer.ConsoleConsumer",
+    "consumer-groups": TOOLS + "consumer.group.ConsumerGroupCommand",
+    "groups": TOOLS + "GroupsCommand",
+    "get-offsets": TOOLS + "GetOffsetShell",
+    "log-dirs": TOOLS + "LogDirsCommand",
+    "transactions": TOOLS + "TransactionsCommand",
+    "metadata-quorum": TOOLS + "MetadataQuorumCommand",
+    "leader-election": TOOLS + "LeaderElectionCommand",
+    "reassign-partitions": TOOLS + "reassign.ReassignPartitionsCommand",
+    "delete-records": TOOLS + "DeleteRecordsCommand",
+    "cluster": TOOLS + "ClusterTool",
+    "features": TOOLS + "FeatureCommand",
+    "broker-api-versions": TOOLS + "BrokerApiVersionsCommand",
+    "client-metrics": TOOLS + "ClientMetricsCommand",
+    "share-groups": TOOLS + "consumer.group.ShareGroupCommand",
+    "streams-groups": TOOLS + "streams.StreamsGroupCommand",
+    "consumer-perf-test": TOOLS + "ConsumerPerformance",
+    "producer-perf-test": TOOLS + "ProducerPerformance",
+    "verifiable-producer": TOOLS + "VerifiableProducer",
     "console-share-consumer": TOOLS + "consumer.ConsoleShareConsumer",
 }
 FILES = {
@@ -40,7 +54,8 @@ FILES = {
     "topics.json": {"version": 1, "topics": [{"topic": "t"}]},
     "delete.json": {"version": 1, "partitions": [{"topic": "t", "partition": 0, "offset": 1}]},
 }
-# Each command has the pattern of what must be equal in both outputs. `@` stands for the option with the server's address.
+# Each command has the pattern of what must be equal in both outputs. `@` stands for the option with the server's
+# address.
 ALL = r"(?s).+"
 COMMANDS = [
     ("topics @ --create --topic t --partitions 1 --config retention.ms=3600000", ALL),
@@ -54,8 +69,11 @@ COMMANDS = [
     ("consumer-groups @ --list --state", r"\S+"),
     ("consumer-groups @ --describe --group g", r"\S+"),
     ("consumer-groups @ --describe --group g --state", r"Empty"),
-    ("console-consumer @ --topic __consumer_offsets --from-beginning --timeout-ms 5000"
-     " --formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter", r'"group":"g","topic":"t","partition":0|"offset":3'),
+    (
+        "console-consumer @ --topic __consumer_offsets --from-beginning --timeout-ms 5000"
+        " --formatter org.apache.kafka.tools.consumer.OffsetsMessageFormatter",
+        r'"group":"g","topic":"t","partition":0|"offset":3',
+    ),
     ("consumer-groups @ --reset-offsets --group g --topic t --to-earliest --execute", r"t\s+0\s+0"),
     ("consumer-groups @ --delete-offsets --group g --topic t:1", r"Successful"),
     ("groups @ --list", r"g\s+Classic\s+consumer"),
@@ -69,7 +87,10 @@ COMMANDS = [
     ("configs @ --alter --user ann --add-config SCRAM-SHA-512=[password=secret]", ALL),
     ("configs @ --alter --user ann --add-config producer_byte_rate=1000000", ALL),
     ("configs @ --describe --user ann", ALL),
-    ("acls @ --add --allow-principal User:later --allow-host 10.0.0.1 --deny-principal User:* --operation Read --topic other", r"\(principal.*?\)"),
+    (
+        "acls @ --add --allow-principal User:later --allow-host 10.0.0.1 --deny-principal User:* --operation Read --topic other",
+        r"\(principal.*?\)",
+    ),
     ("acls @ --list", r"\(principal.*?\)"),
     ("acls @ --remove --force --topic other", "$"),
     ("log-dirs @ --describe --topic-list t", r'"partition":"t-\d"|"offsetLag":\d+'),
@@ -115,8 +136,14 @@ peer = Peer(JARS, FOLDER)
 def begin(command, address):
     tool, *arguments = shlex.split(command.replace("@", f"--bootstrap-server {address}"))
     options = ["-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"]
-    return subprocess.Popen([*peer.command(CLASSES[tool], *options), *arguments], cwd=FOLDER, text=True,
-                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    return subprocess.Popen(
+        [*peer.command(CLASSES[tool], *options), *arguments],
+        cwd=FOLDER,
+        text=True,
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+    )
 
 
 def open_transaction(address):
@@ -130,14 +157,19 @@ def open_transaction(address):
 
 for name, content in FILES.items():
     (FOLDER / name).write_text(json.dumps(content))
-AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS"}
+AUTHORIZER = {
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": "User:ANONYMOUS",
+}
 with peer.broker(AUTHORIZER):
     admin(bootstrap_servers=peer.address).list_topics(timeout=120)
     producers, different = [open_transaction(address) for address in (peer.address, TARGET)], 0
     for command, pattern in COMMANDS:
         processes = [begin(command, address) for address in (peer.address, TARGET)]
         outputs = [process.communicate("a\nb\nc\n" * ("console-producer" in command), 120) for process in processes]
-        kafka, own = [(process.returncode, set(re.findall(pattern, output))) for process, (output, _) in zip(processes, outputs)]
+        kafka, own = [
+            (process.returncode, set(re.findall(pattern, output))) for process, (output, _) in zip(processes, outputs)
+        ]
         is_equal = kafka == own and kafka[0] == 0 and bool(kafka[1])
         say("same     " if is_equal else "DIFFERENT", "kafka-" + command.replace(" @", ""))
         if not is_equal:

@@ -1,7 +1,8 @@
 """Tests transactions with librdkafka: commits, aborts, fenced producers, timeouts, and offsets in a transaction."""
 
-from helpers.checks import expect, say
 from confluent_kafka import KafkaException, Producer, TopicPartition
+
+from helpers.checks import expect, say
 from helpers.kafka_checks import admin, consumer, create, fails, produce, receive, settings
 
 create(admin(), "t", 2)
@@ -64,7 +65,11 @@ def stored_offset(seconds):
         return "unstable"
 
 
-for offset, end, wanted in ((1, other.commit_transaction, 1), (2, other.abort_transaction, 1), (3, other.commit_transaction, 3)):
+for offset, end, wanted in (
+    (1, other.commit_transaction, 1),
+    (2, other.abort_transaction, 1),
+    (3, other.commit_transaction, 3),
+):
     other.begin_transaction()
     other.send_offsets_to_transaction([TopicPartition("t", 1, offset)], committed.consumer_group_metadata(), 30)
     expect(stored_offset(0.5), "unstable")

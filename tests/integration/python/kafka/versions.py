@@ -3,20 +3,37 @@
 import random
 import struct
 
-from helpers.checks import expect, say
 from kafka.record.default_records import DefaultRecordBatchBuilder
 from kafka.record.util import calc_crc32c
-from helpers.kafka_wire import Connection, abort, api_names, batch, creation, definition, encode, errors, find, join, requests, transaction_requests, versions
+
+from helpers.checks import expect, say
+from helpers.kafka_wire import (
+    Connection,
+    abort,
+    api_names,
+    batch,
+    creation,
+    definition,
+    encode,
+    errors,
+    find,
+    join,
+    requests,
+    transaction_requests,
+    versions,
+)
 
 wire, names = Connection(), api_names()
-listed = {api["ApiKey"]: range(api["MinVersion"], api["MaxVersion"] + 1) for api in wire.call("ApiVersions", 4)["ApiKeys"]}
+listed = {
+    api["ApiKey"]: range(api["MinVersion"], api["MaxVersion"] + 1) for api in wire.call("ApiVersions", 4)["ApiKeys"]
+}
 expect([key for key in listed if key not in names], [68, 69, 76, 77, 78, 79, 90, 91, 92])
 announced = {names[key]: supported for key, supported in listed.items() if key in names}
 expect(announced["Produce"], range(14))
 announced["Produce"] = range(3, 14)
 for api, supported in announced.items():
     request = definition(api + "Request")
-    stable = versions(request["validVersions"])[:-1 if request.get("latestVersionUnstable") else None]
+    stable = versions(request["validVersions"])[: -1 if request.get("latestVersionUnstable") else None]
     expect(supported, stable, api)
 tested = set()
 
@@ -43,16 +60,27 @@ for version in range(19):
     call("CreateTopics", version, **creation("gone"))
     call("DeleteTopics", version, TopicNames=["gone"], Topics=[{"Name": "gone"}])
     responses = {api: call(api, version, **fields) for api, fields in valid.items()}
-    expect([find(responses[api], field) for api, field in [("Produce", "BaseOffset"), ("Fetch", "HighWatermark")]], [[version], [version + 1]])
+    expect(
+        [find(responses[api], field) for api, field in [("Produce", "BaseOffset"), ("Fetch", "HighWatermark")]],
+        [[version], [version + 1]],
+    )
     assert find(responses["Fetch"], "Records")[0][16:].startswith(batch([b"v"])[16:])
     expect(find(responses["OffsetFetch"], "CommittedOffset"), [0])
     expect([find(responses[api], "Principal") for api in ["DescribeAcls", "DeleteAcls"]], [["User:wire"]] * 2)
-    expect([find(responses["DescribeClientQuotas"], "Value"), find(responses["DescribeUserScramCredentials"], "Iterations")], [[5], [4096]])
+    expect(
+        [
+            find(responses["DescribeClientQuotas"], "Value"),
+            find(responses["DescribeUserScramCredentials"], "Iterations"),
+        ],
+        [[5], [4096]],
+    )
 
     member = wire.call("JoinGroup", min(version, 9), **join("m"))["MemberId"]
     joined = call("JoinGroup", version, **join("m", member))
     sender = {"GroupId": "m", "GenerationId": joined["GenerationId"], "MemberId": member}
-    expect(call("SyncGroup", version, Assignments=[{"MemberId": member, "Assignment": b"a"}], **sender)["Assignment"], b"a")
+    expect(
+        call("SyncGroup", version, Assignments=[{"MemberId": member, "Assignment": b"a"}], **sender)["Assignment"], b"a"
+    )
     call("Heartbeat", version, **sender)
     expect(find(call("DescribeGroups", version, Groups=["m"]), "MemberAssignment"), [b"a"])
     call("LeaveGroup", version, Members=[{"MemberId": member}], **sender)
@@ -72,14 +100,16 @@ expect(tested, {(api, version) for api, supported in announced.items() for versi
 
 
 def produce(records, topic="t", acks=-1):
-    response = wire.call("Produce", 9, Acks=acks, TopicData=[{"Name": topic, "PartitionData": [{"Index": 0, "Records": records}]}])
+    response = wire.call(
+        "Produce", 9, Acks=acks, TopicData=[{"Name": topic, "PartitionData": [{"Index": 0, "Records": records}]}]
+    )
     return find(response, "ErrorCode")[0], find(response, "BaseOffset")[0]
 
 
 def changed(position, data, has_checksum=True):
     """Returns a batch with other bytes at a position."""
     records = bytearray(batch([b"value"]))
-    records[position:position + len(data)] = data
+    records[position : position + len(data)] = data
     if has_checksum:
         records[17:21] = struct.pack(">I", calc_crc32c(bytes(records[21:])))
     return bytes(records)
@@ -100,15 +130,26 @@ for what, records, code in [
 ]:
     expect(produce(records), (code, -1), what)
 expect((produce(batch([b"a"]), "unknown"), produce(batch([b"a"]), acks=2)), ((3, -1), (21, -1)))
-call("CreateTopics", 7, Topics=[{**creation("keyed")["Topics"][0], "Configs": [{"Name": "cleanup.policy", "Value": "compact"}]}])
-keyless = wire.call("Produce", 9, Acks=-1, TopicData=[{"Name": "keyed", "PartitionData": [{"Records": batch([b"a", b"b"])}]}])
+call(
+    "CreateTopics",
+    7,
+    Topics=[{**creation("keyed")["Topics"][0], "Configs": [{"Name": "cleanup.policy", "Value": "compact"}]}],
+)
+keyless = wire.call(
+    "Produce", 9, Acks=-1, TopicData=[{"Name": "keyed", "PartitionData": [{"Records": batch([b"a", b"b"])}]}]
+)
 expect((errors(keyless), find(keyless, "BatchIndex")), ({87}, [0, 1]))
 bomb = DefaultRecordBatchBuilder(2, 1, False, -1, -1, -1, 1 << 30)
 bomb.append(0, 1000, b"key", bytes(40 << 20), [])
 bombs = [{"Name": "keyed", "PartitionData": [{"Records": bytes(bomb.build())}] * 100}]
-expect(find(wire.call("Produce", 9, Acks=-1, TopicData=bombs), "ErrorCode"), [0, 0] + [7] * 98, "too much to decompress")
+expect(
+    find(wire.call("Produce", 9, Acks=-1, TopicData=bombs), "ErrorCode"), [0, 0] + [7] * 98, "too much to decompress"
+)
 sequences = [(1, 0), (1, 2), (1, 0), (1, 5), (0, 4), (1, 4)]
-expect([produce(batch([b"a", b"b"], 5, *sequence)) for sequence in sequences], [(0, 19), (0, 21), (0, 19), (45, -1), (47, -1), (0, 23)])
+expect(
+    [produce(batch([b"a", b"b"], 5, *sequence)) for sequence in sequences],
+    [(0, 19), (0, 21), (0, 19), (45, -1), (47, -1), (0, 23)],
+)
 
 # A partition takes the batches of a transaction only while it is open there.
 producer = call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=9000)
@@ -116,9 +157,20 @@ steps = transaction_requests("marked", "tg", producer)
 for sequence, (api, code) in enumerate([("AddPartitionsToTxn", 0), ("EndTxn", 48)]):
     call(api, 3, **steps[api])
     data = [{"Index": 0, "Records": batch([b"a"], producer["ProducerId"], producer["ProducerEpoch"], sequence, True)}]
-    expect(find(wire.call("Produce", 9, TransactionalId="t", Acks=-1, TopicData=[{"Name": "marked", "PartitionData": data}]), "ErrorCode"), [code])
+    expect(
+        find(
+            wire.call(
+                "Produce", 9, TransactionalId="t", Acks=-1, TopicData=[{"Name": "marked", "PartitionData": data}]
+            ),
+            "ErrorCode",
+        ),
+        [code],
+    )
 expect(errors(wire.call("InitProducerId", 5, TransactionalId="t", TransactionTimeoutMs=1 << 30)), {50})
-expect(errors(wire.call("AddPartitionsToTxn", 3, **transaction_requests("unknown", "tg", producer)["AddPartitionsToTxn"])), {3})
+expect(
+    errors(wire.call("AddPartitionsToTxn", 3, **transaction_requests("unknown", "tg", producer)["AddPartitionsToTxn"])),
+    {3},
+)
 
 future = bytearray(encode("ApiVersions", 4))
 future[3] = 99
@@ -130,7 +182,10 @@ for what, request in [
     ("a count that the request cannot hold", encode("Metadata", 1)[:-4] + b"\x7f\xff\xff\xff"),
     ("too many elements", encode("DescribeGroups", 5, Groups=[""] * 300_000)),
     ("empty", b""),
-    ("a failed request without a response", encode("Produce", 9, Acks=0, TopicData=[{"Name": "t", "PartitionData": [{}]}])),
+    (
+        "a failed request without a response",
+        encode("Produce", 9, Acks=0, TopicData=[{"Name": "t", "PartitionData": [{}]}]),
+    ),
 ]:
     expect(Connection().send(request).frame(), None, what)
 for length in [b"\x7f\xff\xff\xff", b"\xff\xff\xff\xff", b"GET "]:
@@ -140,12 +195,14 @@ for length in [b"\x7f\xff\xff\xff", b"\xff\xff\xff\xff", b"GET "]:
 
 # Damaged requests get a response or end their connections. The response to a second request shows the first case.
 chance = random.Random(1)
-samples = [encode(api, version, **fields) for api, fields in valid.items() if api != "Fetch" for version in announced[api]]
+samples = [
+    encode(api, version, **fields) for api, fields in valid.items() if api != "Fetch" for version in announced[api]
+]
 for _ in range(1500):
     request = bytearray(chance.choice(samples))
     for _ in range(chance.randrange(1, 4)):
         request[chance.randrange(len(request))] = chance.choice([0, 1, 127, 128, 255, chance.randrange(256)])
-    damaged = Connection().send(bytes(request[:chance.choice([len(request), chance.randrange(len(request))])]))
+    damaged = Connection().send(bytes(request[: chance.choice([len(request), chance.randrange(len(request))])]))
     damaged.send(encode("ApiVersions", 0)).frame()
 
 # A client that sends many requests and reads late gets all responses, and others do not notice.

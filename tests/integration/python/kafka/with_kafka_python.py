@@ -2,16 +2,19 @@
 
 import os
 
+from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
+
 from helpers.checks import expect
 from helpers.common import say
-from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 
 BROKER = {"bootstrap_servers": os.environ["HOLDFAST_KAFKA"]}
 CODECS = [None, "gzip", "snappy", "lz4"]
 
 for number, codec in enumerate(CODECS):
     producer = KafkaProducer(compression_type=codec, linger_ms=100, **BROKER)
-    sent = [producer.send("python", b"%d" % n * 100, timestamp_ms=1000 + n) for n in range(50 * number, 50 * number + 50)]
+    sent = [
+        producer.send("python", b"%d" % n * 100, timestamp_ms=1000 + n) for n in range(50 * number, 50 * number + 50)
+    ]
     expect([future.get(30).offset for future in sent], list(range(50 * number, 50 * number + 50)))
     producer.close()
 

@@ -5,13 +5,13 @@ The class of each protocol has the same methods. `status` and `list` return a le
 import itertools
 import os
 
-from helpers import hdfs_checks
-from helpers import s3_checks
 from botocore.exceptions import ClientError
-from helpers.checks import expect, refused, say
 from google.api_core.exceptions import NotFound
 from google.cloud import storage
 from hdfs import HdfsError, InsecureClient
+
+from helpers import hdfs_checks, s3_checks
+from helpers.checks import expect, refused, say
 from helpers.s3_checks import data
 
 BUCKET = "matrix"
@@ -93,8 +93,10 @@ class Hdfs:
         return status.length, status.modification_time
 
     def list(self, folder):
-        return {status.path.removeprefix(f"/{BUCKET}/"): (status.length, status.modification_time)
-                for status in self.hdfs.list_status(f"/{BUCKET}/{folder}")}
+        return {
+            status.path.removeprefix(f"/{BUCKET}/"): (status.length, status.modification_time)
+            for status in self.hdfs.list_status(f"/{BUCKET}/{folder}")
+        }
 
     def append(self, key, content):
         hdfs_checks.append(self.hdfs, f"/{BUCKET}/{key}", content)
@@ -122,8 +124,10 @@ class WebHdfs:
         return status["length"], status["modificationTime"]
 
     def list(self, folder):
-        return {f"{folder}/{name}": (status["length"], status["modificationTime"])
-                for name, status in self.hdfs.list(folder, status=True)}
+        return {
+            f"{folder}/{name}": (status["length"], status["modificationTime"])
+            for name, status in self.hdfs.list(folder, status=True)
+        }
 
     def append(self, key, content):
         self.hdfs.write(key, content, append=True)

@@ -9,8 +9,7 @@ import os
 import pathlib
 import sys
 
-from helpers import hdfs_checks
-from helpers import s3_checks
+from helpers import hdfs_checks, s3_checks
 from helpers.checks import expect, say, soon
 
 PASSWORD, AUDIT_LOG = sys.argv[1], pathlib.Path(sys.argv[2])
@@ -41,22 +40,38 @@ def rpc(method, path, arguments):
 
 def s3_removals(headers=None):
     listed = "<Delete><Object><Key>key</Key><VersionId>{version}</VersionId></Object></Delete>"
-    return [way("S3", "DELETE", "/{bucket}/key?versionId={version}", headers=headers), way("S3", "POST", "/{bucket}?delete", listed, headers)]
+    return [
+        way("S3", "DELETE", "/{bucket}/key?versionId={version}", headers=headers),
+        way("S3", "POST", "/{bucket}?delete", listed, headers),
+    ]
 
 
 WRITES = [*xml("PUT", "/{bucket}/key", "new"), way("GCS", "POST", f"/upload{OBJECTS}?name=key", "new")]
 DELETIONS = [*xml("DELETE", "/{bucket}/key"), way("GCS", "DELETE", OBJECTS + "/key")]
 BY_GENERATION = [way("GCS", "DELETE", path + "/key?generation={generation}") for path in [OBJECTS, "/{bucket}"]]
 REMOVALS = s3_removals() + BY_GENERATION
-MOVES = [way("GCS", "POST", OBJECTS + "/key/moveTo/o/new"),
-         way("GCS", "POST", OBJECTS + "/new/compose", {"sourceObjects": [{"name": "key"}], "deleteSourceObjects": True})]
+MOVES = [
+    way("GCS", "POST", OBJECTS + "/key/moveTo/o/new"),
+    way("GCS", "POST", OBJECTS + "/new/compose", {"sourceObjects": [{"name": "key"}], "deleteSourceObjects": True}),
+]
 PATCHES = [way("GCS", method, OBJECTS + "/key", {"metadata": {"wrapped-key": "forged"}}) for method in ["PATCH", "PUT"]]
 SHORTENING = way("S3", "PUT", "/{bucket}/key?retention", "<Retention/>", BYPASS)
-FILE_WRITES = [hdfs("PUT", "/key?op=CREATE&overwrite=true&data=true"), rpc("create", "/key", {3: "writer", 4: 3, 5: True, 6: 3, 7: 1 << 26})]
-FILE_CHANGES = [*FILE_WRITES, hdfs("POST", "/key?op=APPEND&data=true"),
-                hdfs("POST", "/key?op=TRUNCATE&newlength=1"), rpc("truncate", "/key", {2: 0, 3: "writer"}),
-                hdfs("DELETE", "/key?op=DELETE"), rpc("delete", "/key", {2: False})]
-FILE_MOVES = [hdfs("PUT", "/key?op=RENAME&destination=/{bucket}/new"), *(rpc(it, "/key", {2: "/{bucket}/new"}) for it in ["rename", "rename2"])]
+FILE_WRITES = [
+    hdfs("PUT", "/key?op=CREATE&overwrite=true&data=true"),
+    rpc("create", "/key", {3: "writer", 4: 3, 5: True, 6: 3, 7: 1 << 26}),
+]
+FILE_CHANGES = [
+    *FILE_WRITES,
+    hdfs("POST", "/key?op=APPEND&data=true"),
+    hdfs("POST", "/key?op=TRUNCATE&newlength=1"),
+    rpc("truncate", "/key", {2: 0, 3: "writer"}),
+    hdfs("DELETE", "/key?op=DELETE"),
+    rpc("delete", "/key", {2: False}),
+]
+FILE_MOVES = [
+    hdfs("PUT", "/key?op=RENAME&destination=/{bucket}/new"),
+    *(rpc(it, "/key", {2: "/{bucket}/new"}) for it in ["rename", "rename2"]),
+]
 PURGES = [hdfs("DELETE", "?op=DELETE&recursive=true"), rpc("delete", "", {2: True})]
 # Each row has the state of the bucket, the needed permissions, and the ways. With None, even a superuser is refused.
 TABLE = [
@@ -67,10 +82,28 @@ TABLE = [
     ("plain", "write", WRITES + DELETIONS + BY_GENERATION + FILE_CHANGES),
     ("plain", "read write", MOVES + PATCHES + FILE_MOVES),
     ("versioned", "write drop", REMOVALS),
-    ("versioned", "alter", [way("GCS", "PATCH", "/storage/v1/b/{bucket}", {"versioning": {"enabled": False}}),
-                            *xml("PUT", "/{bucket}?versioning", "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>")]),
+    (
+        "versioned",
+        "alter",
+        [
+            way("GCS", "PATCH", "/storage/v1/b/{bucket}", {"versioning": {"enabled": False}}),
+            *xml(
+                "PUT",
+                "/{bucket}?versioning",
+                "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>",
+            ),
+        ],
+    ),
     ("versioned", "alter write", xml("PUT", "/{bucket}?lifecycle", RULE % "<Expiration><Days>1</Days></Expiration>")),
-    ("versioned", "alter write drop", xml("PUT", "/{bucket}?lifecycle", RULE % "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>")),
+    (
+        "versioned",
+        "alter write drop",
+        xml(
+            "PUT",
+            "/{bucket}?lifecycle",
+            RULE % "<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration>",
+        ),
+    ),
     ("versioned", None, FILE_CHANGES + FILE_MOVES + PURGES),
     ("GOVERNANCE", "write drop authorize", s3_removals(BYPASS)),
     ("GOVERNANCE", "alter authorize", [SHORTENING]),
@@ -90,7 +123,9 @@ def call(user, method, arguments):
         try:
             return 200, connection.call(method, arguments)
         except hdfs_checks.RpcError as error:
-            return {"AccessControlException": 403, "UnsupportedOperationException": 400}[error.java_class.split(".")[-1]], error
+            return {"AccessControlException": 403, "UnsupportedOperationException": 400}[
+                error.java_class.split(".")[-1]
+            ], error
 
 
 def send(user, request, names):
@@ -117,18 +152,28 @@ def prepare(state):
     if state not in ["missing", "empty"]:
         lock = {"ObjectLockMode": state, "ObjectLockRetainUntilDate": UNTIL} if state.isupper() else {}
         lock |= {"ObjectLockLegalHoldStatus": "ON"} if state == "held" else {}
-        names["version"] = admin.put_object(Bucket=names["bucket"], Key="key", Body=b"precious", **lock).get("VersionId", "null")
+        names["version"] = admin.put_object(Bucket=names["bucket"], Key="key", Body=b"precious", **lock).get(
+            "VersionId", "null"
+        )
         names["generation"] = json.loads(send("admin", way("GCS", "GET", OBJECTS + "/key"), names)[1])["generation"]
     return names
 
 
 def contents(names):
-    paths = [OBJECTS + "?versions=true", *("/{bucket}" + it for it in ["?versioning", "?lifecycle", "/key?retention", "/key?legal-hold"])]
-    return [status == 200 and body for status, body in (send("admin", way("GCS", "GET", path), names) for path in paths)]
+    paths = [
+        OBJECTS + "?versions=true",
+        *("/{bucket}" + it for it in ["?versioning", "?lifecycle", "/key?retention", "/key?legal-hold"]),
+    ]
+    return [
+        status == 200 and body for status, body in (send("admin", way("GCS", "GET", path), names) for path in paths)
+    ]
 
 
 def is_audited(user, bucket):
-    return any(f'"{user}"' in line and f":{bucket}/" in line and "refused" in line for line in AUDIT_LOG.read_text().splitlines())
+    return any(
+        f'"{user}"' in line and f":{bucket}/" in line and "refused" in line
+        for line in AUDIT_LOG.read_text().splitlines()
+    )
 
 
 refusals = []

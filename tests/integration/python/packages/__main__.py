@@ -1,6 +1,7 @@
 """Installs and starts the packages, for `cargo xtask dist --check`. deploy/README.md describes the checks.
 
-Arguments: the folder with the packages, and the names of checks. The program needs root, and its own mount and process namespaces."""
+Arguments: the folder with the packages, and the names of checks. The program needs root, and its own mount and process
+namespaces."""
 
 import multiprocessing
 import pathlib
@@ -8,8 +9,9 @@ import shutil
 import sys
 import time
 
-from helpers.checks import say
 from packages import binaries, containers, debian, docker, kubernetes
+
+from helpers.checks import say
 from helpers.terminals import scratch_folder
 
 CHECKS = {

@@ -4,9 +4,10 @@ import re
 import subprocess
 import sys
 
-from helpers.checks import expect, expect_in, output_of, say
 from packages.containers import add_devices
 from packages.network import enter_network, use_all_protocols
+
+from helpers.checks import expect, expect_in, output_of, say
 from helpers.terminals import NETWORK, ROOT, code_blocks
 
 
@@ -33,7 +34,17 @@ def check_wheel(dist, folder):
     programs, clients = folder / "environment/bin", folder / "constraints.txt"
     pinned = (ROOT / "tests/integration/python/requirements/tests.txt").read_text()
     clients.write_text("\n".join(re.findall(r"(?m)^[\w-]+==\S+", pinned)))
-    output_of(programs / "pip", "install", "--no-compile", "--constraint", clients, *dist.glob("*.whl"), "pytest", "boto3", "psycopg[binary]")
+    output_of(
+        programs / "pip",
+        "install",
+        "--no-compile",
+        "--constraint",
+        clients,
+        *dist.glob("*.whl"),
+        "pytest",
+        "boto3",
+        "psycopg[binary]",
+    )
     enter_network(folder, NETWORK)
     expect(output_of(programs / "holdfast", "--version"), output_of(dist / "holdfast", "--version"))
     (folder / "test_page.py").write_text(code_blocks("deploy/python/README.md", "python")[0])

@@ -5,9 +5,10 @@ import os
 import shutil
 import subprocess
 
+from packages.network import enter_network, name_hosts, use_all_protocols
+
 from helpers.checks import expect, output_of
 from helpers.machines import Machine
-from packages.network import enter_network, name_hosts, use_all_protocols
 from helpers.terminals import NETWORK, ROOT
 
 
@@ -23,7 +24,9 @@ class Image:
     def __init__(self, dist, folder):
         buildah = ["buildah", "--storage-driver=vfs", "--root", folder / "images", "--runroot", folder / "buildah"]
         output_of(*buildah, "build", "--isolation=chroot", "--tag=holdfast", dist / "image")
-        self.files = output_of(*buildah, "mount", output_of(*buildah, "from", "--pull-never", "holdfast").strip()).strip()
+        self.files = output_of(
+            *buildah, "mount", output_of(*buildah, "from", "--pull-never", "holdfast").strip()
+        ).strip()
         self.config = json.loads(output_of(*buildah, "inspect", "--type=image", "holdfast"))["OCIv1"]["config"]
 
 
@@ -39,8 +42,21 @@ class Container:
 
     def start(self, machine, command, variables):
         user, group = self.config["User"].split(":")
-        self.prefix = machine.command("env", "-i", *self.config["Env"], *map("=".join, variables.items()), shutil.which("unshare"),
-                                      "--root", self.root, "--wd", self.config["WorkingDir"], "--setuid", user, "--setgid", group)
+        self.prefix = machine.command(
+            "env",
+            "-i",
+            *self.config["Env"],
+            *map("=".join, variables.items()),
+            shutil.which("unshare"),
+            "--root",
+            self.root,
+            "--wd",
+            self.config["WorkingDir"],
+            "--setuid",
+            user,
+            "--setgid",
+            group,
+        )
         with (self.root / "server.log").open("ab") as log:
             self.process = subprocess.Popen([*self.prefix, *command], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
@@ -66,7 +82,9 @@ def check_image(dist, folder):
 
 def check_compose(dist, folder):
     os.environ["HOLDFAST_TOKEN"] = output_of(dist / "holdfast", "token", "--new").strip()
-    project = json.loads(output_of("docker-compose", "--file", ROOT / "deploy/container/compose.yaml", "config", "--format=json"))
+    project = json.loads(
+        output_of("docker-compose", "--file", ROOT / "deploy/container/compose.yaml", "config", "--format=json")
+    )
     network = project["networks"]["default"]["ipam"]["config"][0]["subnet"].removesuffix(".0/24")
     addresses = {name: service["networks"]["default"]["ipv4_address"] for name, service in project["services"].items()}
     enter_network(folder, network)

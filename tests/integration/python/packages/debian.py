@@ -6,11 +6,11 @@ import pathlib
 import shutil
 import subprocess
 
-from helpers.checks import expect, expect_in, output_of
-from helpers.checks import soon
-from helpers.machines import PATIENCE_S
 from packages.network import enter_network
 from production_page import HOME, follow_page
+
+from helpers.checks import expect, expect_in, output_of, soon
+from helpers.machines import PATIENCE_S
 from helpers.terminals import NETWORK, Terminal
 
 CGROUPS = [pathlib.Path("/sys/fs/cgroup", name) for name in [".", "unified", "systemd"]]
@@ -26,10 +26,18 @@ class Debian(Terminal):
         # Each systemd needs its own control groups.
         groups = [root / f"holdfast-{os.urandom(4).hex()}" for root in CGROUPS if (root / "cgroup.procs").exists()]
         enter = "".join(f"mkdir {group} && echo $$ > {group}/cgroup.procs && " for group in groups)
-        self.begin("sh", "-c", f"{enter}exec systemd-nspawn --boot --register=no --keep-unit --link-journal=no --directory=. "
-                               f"--machine={self.link} --bind={self.folder.parent}/backups:/mnt/backups")
+        self.begin(
+            "sh",
+            "-c",
+            f"{enter}exec systemd-nspawn --boot --register=no --keep-unit --link-journal=no --directory=. "
+            f"--machine={self.link} --bind={self.folder.parent}/backups:/mnt/backups",
+        )
         try:
-            soon("the system has booted", lambda: self.run("systemctl is-active multi-user.target").returncode == 0, PATIENCE_S)
+            soon(
+                "the system has booted",
+                lambda: self.run("systemctl is-active multi-user.target").returncode == 0,
+                PATIENCE_S,
+            )
             yield self
         finally:
             journal = self.run("journalctl --unit holdfast").stdout
@@ -40,8 +48,14 @@ class Debian(Terminal):
 
     def run(self, line):
         enter = f'exec nsenter --all --target "$(pgrep --parent {self.node.pid} --exact systemd)" sh -c "$0"'
-        return subprocess.run(["sh", "-c", enter, line], env={"PATH": "/usr/sbin:/usr/bin"}, stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, check=False)
+        return subprocess.run(
+            ["sh", "-c", enter, line],
+            env={"PATH": "/usr/sbin:/usr/bin"},
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
 
 
 def check(dist, folder):
@@ -54,7 +68,10 @@ def check(dist, folder):
     enter_network(folder, NETWORK)
     output_of("mkdir", "--mode=777", folder / "backups")
     with contextlib.ExitStack() as stack:
-        machines = [stack.enter_context(Debian(number, folder, dist).booted(system, *dist.glob("*.deb"))) for number in [1, 2, 3]]
+        machines = [
+            stack.enter_context(Debian(number, folder, dist).booted(system, *dist.glob("*.deb")))
+            for number in [1, 2, 3]
+        ]
         follow_page(machines)
         execute, show = machines[0].execute, "systemctl show --value holdfast --property"
         expect(execute(f"stat --format=%U /proc/$({show} MainPID)"), "holdfast")

@@ -5,13 +5,25 @@ import os
 import shutil
 import subprocess
 
-from helpers.checks import expect, output_of, soon
 from packages.network import enter_network
-from probes import PROBES, new_probe, patiently
-from helpers.terminals import NETWORK, ROOT
 
-PORTS = {"cql": 9042, "zookeeper": 2181, "etcd": 2379, "kafka": 9092, "postgresql": 5432, "spanner": 9010, "s3": 9000, "gcs": 4443,
-         "hdfs": 8020, "webhdfs": 9870, "http": 7070}
+from helpers.checks import expect, output_of, soon
+from helpers.terminals import NETWORK, ROOT
+from probes import PROBES, new_probe, patiently
+
+PORTS = {
+    "cql": 9042,
+    "zookeeper": 2181,
+    "etcd": 2379,
+    "kafka": 9092,
+    "postgresql": 5432,
+    "spanner": 9010,
+    "s3": 9000,
+    "gcs": 4443,
+    "hdfs": 8020,
+    "webhdfs": 9870,
+    "http": 7070,
+}
 
 
 @contextlib.contextmanager
@@ -22,9 +34,15 @@ def engine(folder):
     folder.mkdir()
     (folder / "daemon.json").write_text("{}")
     with (folder / "server.log").open("wb") as log:
-        daemon = subprocess.Popen(["dockerd", "--config-file", folder / "daemon.json", "--data-root", folder / "data"], stdout=log, stderr=log)
+        daemon = subprocess.Popen(
+            ["dockerd", "--config-file", folder / "daemon.json", "--data-root", folder / "data"], stdout=log, stderr=log
+        )
     try:
-        soon("Docker is ready", lambda: subprocess.run(["docker", "ps"], capture_output=True, check=False).returncode == 0, 60)
+        soon(
+            "Docker is ready",
+            lambda: subprocess.run(["docker", "ps"], capture_output=True, check=False).returncode == 0,
+            60,
+        )
         yield
     finally:
         daemon.terminate()
@@ -45,7 +63,17 @@ def write_and_read(protocols, key, copies):
 def check_one_container(image):
     ports = [f"--publish=127.0.0.1:{port}:{port}" for port in PORTS.values()]
     for key in [1, 2]:
-        output_of("docker", "run", "--detach", "--name=node", "--init", "--volume=holdfast:/var/lib/holdfast", *ports, image, "--insecure")
+        output_of(
+            "docker",
+            "run",
+            "--detach",
+            "--name=node",
+            "--init",
+            "--volume=holdfast:/var/lib/holdfast",
+            *ports,
+            image,
+            "--insecure",
+        )
         output_of("docker", "exec", "node", "holdfast", "status", "--wait=60")
         write_and_read(PROBES, key, copies=1)
         output_of("docker", "stop", "node")

@@ -20,7 +20,9 @@ def enter_network(folder, network):
 
 
 def name_hosts(folder, addresses):
-    (folder / "hosts").write_text("".join(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **addresses}.items()))
+    (folder / "hosts").write_text(
+        "".join(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **addresses}.items())
+    )
 
 
 def use_all_protocols(hosts, data_dir):

@@ -1,7 +1,7 @@
 """Runs the commands of docs/production.md on three machines, and uses the cluster as the page says.
 
-Argument: the path of the server's binary. The test `network.rs` starts this program, which then imitates apt and systemd.
-`cargo xtask dist --check debian` runs the same commands with the real ones."""
+Argument: the path of the server's binary. The test `network.rs` starts this program, which then imitates apt and
+systemd. `cargo xtask dist --check debian` runs the same commands with the real ones."""
 
 import pathlib
 import re
@@ -10,6 +10,7 @@ import sys
 
 import psycopg
 import requests
+
 from helpers.checks import end_if_hanging, expect, expect_in, output_of, refused, say
 from helpers.machines import connect_machines
 from helpers.terminals import NETWORK, ROOT, Terminal, code_blocks, scratch_folder, steps
@@ -47,7 +48,15 @@ class ImitatedDebian(Terminal):
     def start_service(self):
         unit = dict(re.findall(r"(?m)^(\w+)=(.*)", self.moved((PACKAGE / "holdfast.service").read_text())))
         variables = re.findall(r"(?m)^\w+=.*", pathlib.Path(unit["EnvironmentFile"]).read_text())
-        self.begin("env", "--chdir", unit["WorkingDirectory"], *variables, "sh", "-c", unit["ExecStart"].replace("/usr/bin/", "exec "))
+        self.begin(
+            "env",
+            "--chdir",
+            unit["WorkingDirectory"],
+            *variables,
+            "sh",
+            "-c",
+            unit["ExecStart"].replace("/usr/bin/", "exec "),
+        )
 
 
 def follow_page(machines):
@@ -67,8 +76,13 @@ def follow_page(machines):
     first, *others = code_blocks("docs/production.md", "sh")
     follow(first)
     authority = f"{machines[0].folder}{HOME}/holdfast-data/tls/ca.pem"
-    login = {"dbname": "postgres", "user": "admin", "password": output["holdfast user add admin --superuser"],
-             "sslmode": "verify-full", "sslrootcert": authority}
+    login = {
+        "dbname": "postgres",
+        "user": "admin",
+        "password": output["holdfast user add admin --superuser"],
+        "sslmode": "verify-full",
+        "sslrootcert": authority,
+    }
     with psycopg.connect(host=machines[0].address, **login) as db:
         db.execute("CREATE TABLE orders AS SELECT 17 AS id")
     for block in others:
@@ -77,7 +91,9 @@ def follow_page(machines):
     for machine in machines:
         with psycopg.connect(host=machine.address, **login) as db:
             expect(db.execute("TABLE orders").fetchall(), [(17,)])
-        refused(lambda: psycopg.connect(host=machine.address, **login | {"sslmode": "disable"}), psycopg.OperationalError)
+        refused(
+            lambda: psycopg.connect(host=machine.address, **login | {"sslmode": "disable"}), psycopg.OperationalError
+        )
         with requests.Session() as session:
             session.trust_env, session.verify, url = False, authority, f"https://{machine.address}:7070"
             expect_in(session.get(f"{url}/metrics", headers=bearer).text, "holdfast_backup_enabled 1")

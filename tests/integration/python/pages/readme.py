@@ -1,6 +1,7 @@
 """Runs the commands and programs of the README, and checks that its translation has the same code, links and figures.
 
-Argument: the path of the server's binary, which stands for `cargo run --`. The test `network.rs` starts this program."""
+Argument: the path of the server's binary, which stands for `cargo run --`. The test `network.rs` starts this
+program."""
 
 import json
 import pathlib
@@ -18,7 +19,11 @@ TWO_COMMANDS, CLUSTER = code_blocks(PAGE, "sh")
 
 def untranslated_parts(page):
     text = (ROOT / page).read_text(encoding="utf-8")
-    code = [without_comment(f" {line}") for language in ["sh", "python", "sql", ""] for line in "".join(code_blocks(page, language)).splitlines()]
+    code = [
+        without_comment(f" {line}")
+        for language in ["sh", "python", "sql", ""]
+        for line in "".join(code_blocks(page, language)).splitlines()
+    ]
     links = set(re.findall(r"\]\(([^)#]+)", text)) - {PAGE, TRANSLATION}
     return code, links, re.findall(r"\| ([\d,.]+)(?= \|)", text)
 
@@ -35,9 +40,16 @@ def use_one_node(machine):
 
 
 def start_beside_another_server(machine):
-    machine.execute("holdfast start --data-dir other --listen all=off --listen postgresql=127.0.0.1 --listen node=127.0.0.1")
+    machine.execute(
+        "holdfast start --data-dir other --listen all=off --listen postgresql=127.0.0.1 --listen node=127.0.0.1"
+    )
     other = machine.node
-    for option in ["--listen postgresql=127.0.0.1", "--listen all=127.0.0.1", "--advertise postgresql=10.0.0.9", "--listen node=127.0.0.1"]:
+    for option in [
+        "--listen postgresql=127.0.0.1",
+        "--listen all=127.0.0.1",
+        "--advertise postgresql=10.0.0.9",
+        "--listen node=127.0.0.1",
+    ]:
         expect(machine.run(f"holdfast start {option}").returncode, 73, option)
     banner = machine.execute("holdfast start")
     expect(re.findall(r"(\w+) +off +another program has port (\d+)", banner), [("postgresql", "5432")])

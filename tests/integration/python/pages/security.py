@@ -29,8 +29,12 @@ def main(folder):
     # The example in Python.
     shutil.copy(folder / f"{NETWORK}.1" / "holdfast-data" / "tls" / "ca.pem", folder)
     os.chdir(folder)
-    names = {"ssl": ssl, "Cluster": Cluster, "PlainTextAuthProvider": PlainTextAuthProvider,
-             "PASSWORD": output["holdfast user add shop"]}
+    names = {
+        "ssl": ssl,
+        "Cluster": Cluster,
+        "PlainTextAuthProvider": PlainTextAuthProvider,
+        "PASSWORD": output["holdfast user add shop"],
+    }
     exec(code_blocks(PAGE, "python")[0], names)
     session = names["cluster"].connect()
     keyspace(session, "shop")

@@ -171,7 +171,9 @@ def measure_copy(server, table):
     server.execute(f'DROP TABLE IF EXISTS "{table.name}"')
     server.create(table)
     cpu_ms, _ = server.cpu_ms_of(lambda: server.copy(table, texts))
-    rows = server.execute(f'SELECT count(*), sum(id), sum(customer), max(created), max(email) FROM "{table.name}"').fetchall()
+    rows = server.execute(
+        f'SELECT count(*), sum(id), sum(customer), max(created), max(email) FROM "{table.name}"'
+    ).fetchall()
     server.execute(f'DROP TABLE "{table.name}"')
     return Result(cpu_ms, rows)
 
@@ -183,7 +185,9 @@ def measure_key(server, query):
     def run(first):
         for number in range(first, first + KEY_STATEMENTS_PER_ROUND):
             values = {"id": 1 + number * 7_919 % workloads.ACCOUNTS, "number": number}
-            cursor = server.execute(query.text, values, True) if query.is_prepared else server.execute(query.text % values)
+            cursor = (
+                server.execute(query.text, values, True) if query.is_prepared else server.execute(query.text % values)
+            )
             rows.append(cursor.fetchall() if cursor.description else cursor.rowcount)
 
     rounds = [server.cpu_ms_of(lambda: run(number * KEY_STATEMENTS_PER_ROUND))[0] for number in range(1 + ROUNDS)]
@@ -191,7 +195,8 @@ def measure_key(server, query):
 
 
 def measure_large(server, query):
-    """Runs a statement once. The rows of a query are read through a cursor, and only their number and checksum are kept."""
+    """Runs a statement once. The rows of a query are read through a cursor, and only their number and checksum are
+    kept."""
 
     def work():
         if not query.text.startswith("SELECT"):
@@ -246,9 +251,13 @@ class Section(NamedTuple):
 SECTIONS = {
     "plans": Section("200,000 rows", workloads.PLANS_TABLES, workloads.plans_queries, measure_query, 3),
     "orders": Section("1,000,000 rows", workloads.ORDERS_TABLES, workloads.orders_queries, measure_query, 3),
-    "tpch": Section(f"scale {workloads.TPCH_SCALE}", workloads.TPCH_TABLES, workloads.tpch_queries, measure_query, 10, 2),
+    "tpch": Section(
+        f"scale {workloads.TPCH_SCALE}", workloads.TPCH_TABLES, workloads.tpch_queries, measure_query, 10, 2
+    ),
     "copy": Section("100,000 rows in five transactions", [], lambda: workloads.COPY_TABLES, measure_copy, 2),
-    "keys": Section("one client; the aim is no higher ratio than before", workloads.KEYS_TABLES, keys_queries, measure_key, None),
+    "keys": Section(
+        "one client; the aim is no higher ratio than before", workloads.KEYS_TABLES, keys_queries, measure_key, None
+    ),
     "large": Section("10,000,000 rows", [], large_queries, measure_large, None),
 }
 # The section `large` takes many minutes, and its node gets only this much query memory.
@@ -288,12 +297,16 @@ def run_section(name, section, holdfast, postgresql):
         return 0
     for server in [postgresql, holdfast]:
         server.open(name, section.tables)
-        # Another binary may have loaded Holdfast's data. PostgreSQL keeps its statistics, so that its plans stay the same.
+        # Another binary may have loaded Holdfast's data. PostgreSQL keeps its statistics, so that its plans stay the
+        # same.
         if server is holdfast and not OPTIONS.no_analyze:
             server.execute("ANALYZE")
         server.execute(f"SET statement_timeout = {round(server.timeout_s * 1000)}")
     print(f"\n### {name}: {section.title}\n")
-    print("| statement | Holdfast, CPU ms | PostgreSQL, CPU ms | ratio | aim | rows |\n|---|--:|--:|--:|---|---|", flush=True)
+    print(
+        "| statement | Holdfast, CPU ms | PostgreSQL, CPU ms | ratio | aim | rows |\n|---|--:|--:|--:|---|---|",
+        flush=True,
+    )
     ratios, incomplete, differences = [], 0, []
     for case in cases:
         ours, theirs = (server.attempt(section.measure, case) for server in [holdfast, postgresql])
@@ -304,17 +317,25 @@ def run_section(name, section, holdfast, postgresql):
             differences.append(f"{case.name} fails")
         elif not theirs.is_timeout:
             ratios.append(ours.cpu_ms / theirs.cpu_ms)
-            ratio, aim = "> " * ours.is_timeout + shown_number(ratios[-1]), shown_aim(section.aim, ratios[-1], is_complete)
+            ratio, aim = (
+                "> " * ours.is_timeout + shown_number(ratios[-1]),
+                shown_aim(section.aim, ratios[-1], is_complete),
+            )
         if is_complete:
             pair = next((pair for pair in itertools.zip_longest(ours.rows, theirs.rows) if pair[0] != pair[1]), None)
             rows = "DIFFERENT" if pair else f"{len(ours.rows):,} equal"
             if pair:
                 differences.append(f"{case.name}: Holdfast has {pair[0]} where PostgreSQL has {pair[1]}")
-        print(f"| {case.name} | {shown_result(holdfast, ours)} | {shown_result(postgresql, theirs)} | {ratio} | {aim} | {rows} |", flush=True)
+        print(
+            f"| {case.name} | {shown_result(holdfast, ours)} | {shown_result(postgresql, theirs)} | {ratio} | {aim} | {rows} |",
+            flush=True,
+        )
     if section.mean_aim and ratios:
         mean = statistics.geometric_mean(ratios)
         shown = "> " * bool(incomplete) + shown_number(mean)
-        print(f"| geometric mean of {len(ratios)} | | | {shown} | {shown_aim(section.mean_aim, mean, not incomplete)} | |")
+        print(
+            f"| geometric mean of {len(ratios)} | | | {shown} | {shown_aim(section.mean_aim, mean, not incomplete)} | |"
+        )
     for difference in differences:
         print(f"\n{difference}")
     if OPTIONS.explain and section.measure is measure_query:
@@ -329,14 +350,22 @@ def parse_options():
     add("sections", nargs="*", help=f"some of {', '.join(SECTIONS)}; by default all but large")
     add("--binary", help="start this binary of Holdfast")
     add("--set", action="append", default=[], metavar="NAME=VALUE", help="give a setting to the started node")
-    add("--folder", type=Path, help="keep the data of the started servers here; as root, the user postgres needs access")
+    add(
+        "--folder", type=Path, help="keep the data of the started servers here; as root, the user postgres needs access"
+    )
     add("--holdfast", metavar="DSN", help="use this running node")
     add("--holdfast-pid", type=int, metavar="PID", help="read the CPU time of the running node from this process")
     add("--postgresql", metavar="DSN", help="use this running PostgreSQL of this machine")
     add("--only", metavar="NAMES", help="measure only these statements, such as q5,q9")
     add("--timeout", type=float, default=DEFAULT_TIMEOUT_S, metavar="SECONDS", help="limit each statement of Holdfast")
     add("--explain", action="store_const", const="EXPLAIN", help="print the plans of both servers")
-    add("--explain-analyze", dest="explain", action="store_const", const="EXPLAIN ANALYZE", help="print them with counts")
+    add(
+        "--explain-analyze",
+        dest="explain",
+        action="store_const",
+        const="EXPLAIN ANALYZE",
+        help="print them with counts",
+    )
     add("--no-analyze", action="store_true", help="do not run ANALYZE on Holdfast")
     add("--reload", action="store_true", help="load the tables again")
     options = parser.parse_intermixed_args()
@@ -366,7 +395,9 @@ def main():
         postgresql = Server("PostgreSQL", their_dsn, None, max(OPTIONS.timeout, DEFAULT_TIMEOUT_S))
         for server in [holdfast, postgresql]:
             stack.callback(lambda server=server: server.connection and server.connection.close())
-        return sum(run_section(name, SECTIONS[name], holdfast, postgresql) for name in OPTIONS.sections or DEFAULT_SECTIONS)
+        return sum(
+            run_section(name, SECTIONS[name], holdfast, postgresql) for name in OPTIONS.sections or DEFAULT_SECTIONS
+        )
 
 
 OPTIONS = parse_options()

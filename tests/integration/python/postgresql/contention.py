@@ -1,7 +1,7 @@
 """Many sessions on three nodes compete for locks. Then the nodes of holders of advisory locks fail.
 
-The arguments are the addresses of the nodes, the leader's first. The program prints `kill` when the first node must be killed,
-and `restart` when it must start again, and the last one too. It then waits for `done`."""
+The arguments are the addresses of the nodes, the leader's first. The program prints `kill` when the first node must be
+killed, and `restart` when it must start again, and the last one too. It then waits for `done`."""
 
 import random
 import sys
@@ -44,7 +44,10 @@ def ordered_locks_never_deadlock():
 
 
 def each_job_is_taken_once():
-    taken, take = [], "DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id"
+    taken, take = (
+        [],
+        "DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id",
+    )
 
     def work(session, _):
         with session.transaction():

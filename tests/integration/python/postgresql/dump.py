@@ -1,4 +1,5 @@
-"""Moves a database with `pg_dump`, `psql` and `pg_restore`, by the commands of the page for people who come from PostgreSQL.
+"""Moves a database with `pg_dump`, `psql` and `pg_restore`, by the commands of the page for people who come from
+PostgreSQL.
 
 With the argument `postgresql`, it starts a real PostgreSQL 15 as the source and the destination."""
 
@@ -30,8 +31,14 @@ def create(name):
 
 def shell(script, **variables):
     with tempfile.TemporaryDirectory() as folder:
-        done = subprocess.run(["bash", "-euo", "pipefail", "-c", script], cwd=folder, capture_output=True, text=True,
-                              env={**os.environ, **variables}, stdin=subprocess.DEVNULL)
+        done = subprocess.run(
+            ["bash", "-euo", "pipefail", "-c", script],
+            cwd=folder,
+            capture_output=True,
+            text=True,
+            env={**os.environ, **variables},
+            stdin=subprocess.DEVNULL,
+        )
     expect((done.returncode, done.stderr), (0, ""), script)
 
 
@@ -67,7 +74,11 @@ def check_pg_dumpall_restores_roles_and_databases():
     for statement in ["DROP DATABASE whole", "DROP ROLE ann", "DROP ROLE staff"]:
         db.execute(statement)
     # The dump creates the role of the session too, which is not in the store.
-    shell('grep -v "ROLE postgres" <<< "$DUMP" | psql --no-psqlrc "$URL"', DUMP=dump, URL=url.replace("/whole", "/postgres"))
+    shell(
+        'grep -v "ROLE postgres" <<< "$DUMP" | psql --no-psqlrc "$URL"',
+        DUMP=dump,
+        URL=url.replace("/whole", "/postgres"),
+    )
     with connect(dbname="whole") as whole:
         expect(rows(whole, "SELECT n, has_table_privilege('ann', 't', 'SELECT') FROM t"), [(7, True)])
 
@@ -93,19 +104,25 @@ def check_a_dump_has_one_snapshot_while_clients_write():
 
         def transfer():
             while not is_over.is_set():
-                bank.execute("UPDATE debit SET amount = amount + 1 WHERE id = 1; UPDATE credit SET amount = amount + 1 WHERE id = 12000")
+                bank.execute(
+                    "UPDATE debit SET amount = amount + 1 WHERE id = 1; UPDATE credit SET amount = amount + 1 WHERE id = 12000"
+                )
 
         writer = threading.Thread(target=transfer)
         writer.start()
         try:
             shell('pg_dump --format=directory --jobs=2 --file=bank "$SOURCE"', SOURCE=source)
-            shell('pg_dump "$SOURCE" | psql --no-psqlrc --quiet --set=ON_ERROR_STOP=1 "$COPY"', SOURCE=source, COPY=copy)
+            shell(
+                'pg_dump "$SOURCE" | psql --no-psqlrc --quiet --set=ON_ERROR_STOP=1 "$COPY"', SOURCE=source, COPY=copy
+            )
         finally:
             is_over.set()
             writer.join()
     with connect(dbname="bank_copy") as bank:
         # Each table is larger than one batch of COPY, so its rows have passed through a file.
-        [(count, total), other] = rows(bank, "SELECT count(*), sum(amount) FROM debit UNION ALL SELECT count(*), sum(amount) FROM credit")
+        [(count, total), other] = rows(
+            bank, "SELECT count(*), sum(amount) FROM debit UNION ALL SELECT count(*), sum(amount) FROM credit"
+        )
         expect((count, total > 0, other), (12000, True, (count, total)))
         expect(value(bank, "SELECT note FROM credit WHERE id = 11999"), "x" * 200)
 

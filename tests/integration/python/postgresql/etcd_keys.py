@@ -5,6 +5,7 @@ import threading
 
 import etcd3
 import psycopg
+
 from helpers.checks import expect, soon
 from helpers.postgresql_checks import connect, rejects, rows, run_checks, value
 
@@ -14,7 +15,7 @@ db.execute("CREATE TABLE notes (id int PRIMARY KEY)")
 
 
 def keys(condition):
-    return [key for key, in rows(db, f"SELECT key FROM etcd.kv WHERE {condition}")]
+    return [key for (key,) in rows(db, f"SELECT key FROM etcd.kv WHERE {condition}")]
 
 
 def check_rows_are_keys():
@@ -23,8 +24,10 @@ def check_rows_are_keys():
     etcd.put("/a/1", "uno")
     etcd.put(b"/a/\xff\0", b"\0\xff", lease)
     etcd.put("/a0", "")
-    expected = [(found.key, data, found.lease_id or None, found.create_revision, found.mod_revision, found.version)
-                for data, found in etcd.get_prefix("/a/")]
+    expected = [
+        (found.key, data, found.lease_id or None, found.create_revision, found.mod_revision, found.version)
+        for data, found in etcd.get_prefix("/a/")
+    ]
     expect(rows(db, "SELECT * FROM etcd.kv WHERE key LIKE '/a/%'"), expected)
     expect(keys("key > '/a/1' AND key <= '/a0' ORDER BY key DESC"), [b"/a0", b"/a/\xff\0"])
     expect(keys("key IN ('/a0', '/missing', '')"), [b"/a0"])
@@ -50,14 +53,21 @@ def check_changes_have_one_revision_and_reach_watchers():
     lease = etcd.lease(600)
     with db.transaction():
         db.execute("INSERT INTO etcd.kv VALUES ('/b/json', %s, %s), ('/b/n', 1, NULL)", ['{"a": "\\n"}', lease.id])
-        db.execute("INSERT INTO etcd.kv AS e VALUES ('/b/n', 2) ON CONFLICT (key) DO UPDATE SET value = e.value || excluded.value")
+        db.execute(
+            "INSERT INTO etcd.kv AS e VALUES ('/b/n', 2) ON CONFLICT (key) DO UPDATE SET value = e.value || excluded.value"
+        )
         db.execute("SAVEPOINT s; DELETE FROM etcd.kv WHERE key LIKE '/b/%'; ROLLBACK TO s")
         db.execute("DELETE FROM etcd.kv WHERE key = '/b/old'")
-        expect(rows(db, "SELECT key, version FROM etcd.kv WHERE key LIKE '/b/%'"), [(b"/b/json", None), (b"/b/n", None)])
+        expect(
+            rows(db, "SELECT key, version FROM etcd.kv WHERE key LIKE '/b/%'"), [(b"/b/json", None), (b"/b/n", None)]
+        )
         expect(etcd.get("/b/n")[0], None)
     seen = [next(events) for _ in range(3)]
     cancel()
-    expect([(event.key, event.value) for event in seen], [(b"/b/json", b'{"a": "\\n"}'), (b"/b/n", b"12"), (b"/b/old", b"")])
+    expect(
+        [(event.key, event.value) for event in seen],
+        [(b"/b/json", b'{"a": "\\n"}'), (b"/b/n", b"12"), (b"/b/old", b"")],
+    )
     expect(len({event.mod_revision for event in seen}), 1)
     lease.revoke()
     expect(keys("key LIKE '/b/%'"), [b"/b/n"])
@@ -65,14 +75,16 @@ def check_changes_have_one_revision_and_reach_watchers():
 
 def check_the_commit_needs_its_reads():
     etcd.put("/c/1", "")
-    for number, (read, change, holds) in enumerate([
-        ("key = '/c/1'", lambda: etcd.put("/c/1", "again"), False),
-        ("key = '/c/2'", lambda: etcd.put("/c/2", ""), False),
-        ("key LIKE '/c/%'", lambda: etcd.put("/c/3", ""), False),
-        ("key LIKE '/c/%'", lambda: etcd.delete("/c/1"), False),
-        ("key LIKE '/c/%'", lambda: (etcd.delete("/c/2"), etcd.put("/c/1", "")), False),
-        ("key LIKE '/c/%'", lambda: etcd.put("/c0", ""), True),
-    ]):
+    for number, (read, change, holds) in enumerate(
+        [
+            ("key = '/c/1'", lambda: etcd.put("/c/1", "again"), False),
+            ("key = '/c/2'", lambda: etcd.put("/c/2", ""), False),
+            ("key LIKE '/c/%'", lambda: etcd.put("/c/3", ""), False),
+            ("key LIKE '/c/%'", lambda: etcd.delete("/c/1"), False),
+            ("key LIKE '/c/%'", lambda: (etcd.delete("/c/2"), etcd.put("/c/1", "")), False),
+            ("key LIKE '/c/%'", lambda: etcd.put("/c0", ""), True),
+        ]
+    ):
         db.execute(f"BEGIN; SAVEPOINT s; SELECT FROM etcd.kv WHERE {read}; ROLLBACK TO s")
         db.execute(f"INSERT INTO notes VALUES ({number}); INSERT INTO etcd.kv VALUES ('/done/{number}', '')")
         change()
@@ -122,8 +134,12 @@ def check_a_scan_has_several_pages():
     for first in range(0, 600, 100):
         db.execute(f"INSERT INTO etcd.kv SELECT '/e/' || 1000 + n, n FROM generate_series({first}, {first + 99}) n")
     with db.transaction():
-        db.execute("DELETE FROM etcd.kv WHERE key IN ('/e/1255', '/e/1256'); INSERT INTO etcd.kv VALUES ('/e/1255x', '')")
-        expected = sorted({b"/e/%d" % number for number in range(1000, 1600)} - {b"/e/1255", b"/e/1256"} | {b"/e/1255x"})
+        db.execute(
+            "DELETE FROM etcd.kv WHERE key IN ('/e/1255', '/e/1256'); INSERT INTO etcd.kv VALUES ('/e/1255x', '')"
+        )
+        expected = sorted(
+            {b"/e/%d" % number for number in range(1000, 1600)} - {b"/e/1255", b"/e/1256"} | {b"/e/1255x"}
+        )
         expect(keys("key LIKE '/e/%'"), expected)
         expect(keys("key LIKE '/e/%' ORDER BY key DESC"), expected[::-1])
     expect([found.key for _, found in etcd.get_prefix("/e/")], expected)

@@ -1,7 +1,7 @@
 """Takes one project of `tests/applications/sql-frameworks` from an empty database to its tests or its job.
 
-The arguments are the name of the program, the path of its installation, and an empty folder. The database has the name of
-the program, and is dropped first if it exists."""
+The arguments are the name of the program, the path of its installation, and an empty folder. The database has the name
+of the program, and is dropped first if it exists."""
 
 import contextlib
 import json
@@ -211,7 +211,9 @@ def procrastinate(db):
         output_of(INSTALLED, "-m", "jobs")
         first, *_ = db.notifies(timeout=20, stop_after=1)
         expect(json.loads(first.payload), {"type": "job_inserted", "job_id": 1})
-        soon("the jobs end", lambda: not rows(db, "SELECT FROM procrastinate_jobs WHERE status IN ('todo', 'doing')"), 60)
+        soon(
+            "the jobs end", lambda: not rows(db, "SELECT FROM procrastinate_jobs WHERE status IN ('todo', 'doing')"), 60
+        )
     expect(rows(db, "SELECT number FROM runs ORDER BY number"), [(number,) for number in range(26)])
     expect(job_counts(), [("cancelled", 0, 1), ("failed", 3, 1), ("succeeded", 1, 26), ("succeeded", 2, 1)])
     # Triggers write the events.
@@ -277,7 +279,10 @@ def psql(db):
     with connect(dbname=DATABASE, application_name="holder") as holder:
         holder.execute("BEGIN; LOCK TABLE owners")
         sessions = "pg_stat_activity JOIN pg_locks USING (pid) WHERE relation = 'owners'::regclass"
-        expect_in(run(f"SELECT application_name, state, mode FROM {sessions}"), "holder|idle in transaction|AccessExclusiveLock")
+        expect_in(
+            run(f"SELECT application_name, state, mode FROM {sessions}"),
+            "holder|idle in transaction|AccessExclusiveLock",
+        )
         expect_in(run(f"SELECT pg_terminate_backend(pid) FROM {sessions}"), "\nt\n")
         expect(value(db, "SELECT count(*) FROM owners"), 2)
         fails(lambda: holder.execute("COMMIT"), "57P01")
@@ -291,7 +296,7 @@ def postgres_exporter(db):
         soon("the exporter answers", lambda: download(f"http://{address}/metrics"))
         metrics = download(f"http://{address}/metrics")
     names = ["pg_database_size_bytes", "pg_locks_count", "pg_stat_activity_count", "pg_stat_database_numbackends"]
-    expect_in(metrics, "\npg_up 1\n", *(f'\n{name}{{' for name in names))
+    expect_in(metrics, "\npg_up 1\n", *(f"\n{name}{{" for name in names))
 
 
 os.chdir(FOLDER)

@@ -1,11 +1,12 @@
 """Records transactions at all isolation levels until its input ends, and then checks their history.
 
-The arguments are the addresses of PostgreSQL and etcd on each node. A transaction reads lists, and appends numbers that are unique. So the final
-lists show the order of all writes, and each read shows which of them it has seen (as in Jepsen's checker Elle).
+The arguments are the addresses of PostgreSQL and etcd on each node. A transaction reads lists, and appends numbers that
+are unique. So the final lists show the order of all writes, and each read shows which of them it has seen (as in
+Jepsen's checker Elle).
 
-Each append also adds a record to a topic, which a consumer of Kafka reads meanwhile. The records of a key must be its list.
-Half of the lists are also keys of etcd. The reads of a client of etcd are part of the history.
-A trigger stores each number in a table with several ranges and a deferred foreign key, and sends it as a notification.
+Each append also adds a record to a topic, which a consumer of Kafka reads meanwhile. The records of a key must be its
+list. Half of the lists are also keys of etcd. The reads of a client of etcd are part of the history. A trigger stores
+each number in a table with several ranges and a deferred foreign key, and sends it as a notification.
 """
 
 import contextlib
@@ -19,10 +20,11 @@ from dataclasses import dataclass, field
 
 import etcd3
 import grpc
-from helpers import kafka_checks
 import psycopg
-from helpers.checks import expect, say, soon
 from confluent_kafka import TopicPartition
+
+from helpers import kafka_checks
+from helpers.checks import expect, say, soon
 
 LEVELS = {"committed": "READ COMMITTED", "repeatable": "REPEATABLE READ", "serial": "SERIALIZABLE"}
 KEYS, PARTITIONS = 6, 3
@@ -69,7 +71,9 @@ def attempt(db, table, transaction):
                 db.execute(append, [f"/{table}/{key}", f"{transaction.appends[-1][1]} "])
         else:
             column = random.choice(["id", "indexed"])
-            found = dict(db.execute(f"SELECT id, list FROM {table} WHERE {column} BETWEEN %s AND %s", [key, key + 1]).fetchall())
+            found = dict(
+                db.execute(f"SELECT id, list FROM {table} WHERE {column} BETWEEN %s AND %s", [key, key + 1]).fetchall()
+            )
             for read in range(key, min(key + 2, KEYS)):
                 seen = found.get(read, [])
                 expect([n for n in seen if n in own], [n for k, n in transaction.appends if k == read], "own appends")
@@ -121,7 +125,9 @@ def check_notifications(table, received, final):
 
 
 def read_etcd(etcd, table):
-    found = {int(found.key.rsplit(b"/")[-1]): list(map(int, items.split())) for items, found in etcd.get_prefix(f"/{table}/")}
+    found = {
+        int(found.key.rsplit(b"/")[-1]): list(map(int, items.split())) for items, found in etcd.get_prefix(f"/{table}/")
+    }
     return [(key, found.get(key, [])) for key in ETCD_KEYS]
 
 
@@ -214,11 +220,19 @@ with connect(addresses[0]) as db:
     db.execute("ALTER TABLE audit SPLIT AT VALUES (50)")
     for table in LEVELS:
         kafka_checks.create(admin, table, PARTITIONS)
-        db.execute(f"CREATE TABLE {table} (id int PRIMARY KEY, indexed int, list int[]); CREATE INDEX ON {table} (indexed)")
+        db.execute(
+            f"CREATE TABLE {table} (id int PRIMARY KEY, indexed int, list int[]); CREATE INDEX ON {table} (indexed)"
+        )
         db.execute(f"CREATE TRIGGER record AFTER INSERT OR UPDATE ON {table} FOR EACH ROW EXECUTE FUNCTION record()")
     db.execute(f"ALTER TABLE repeatable SPLIT AT VALUES ({KEYS // 2})")
-threads = [threading.Thread(target=client, args=(a, table, histories[table]), daemon=True) for a in addresses for table in LEVELS]
-threads += [threading.Thread(target=etcd_client, args=(address, observations), daemon=True) for address in etcd_addresses]
+threads = [
+    threading.Thread(target=client, args=(a, table, histories[table]), daemon=True)
+    for a in addresses
+    for table in LEVELS
+]
+threads += [
+    threading.Thread(target=etcd_client, args=(address, observations), daemon=True) for address in etcd_addresses
+]
 threads += [threading.Thread(target=listen, args=(address, received), daemon=True) for address in addresses]
 reader = threading.Thread(target=consume, args=(records,), daemon=True)
 for thread in [*threads, reader]:
@@ -226,7 +240,9 @@ for thread in [*threads, reader]:
 # Each line of the input asks for further commits at every level.
 for line in sys.stdin:
     since = time.monotonic()
-    while not crashes and any(sum(t.outcome == "committed" and t.began > since for t in h[-500:]) < 15 for h in histories.values()):
+    while not crashes and any(
+        sum(t.outcome == "committed" and t.began > since for t in h[-500:]) < 15 for h in histories.values()
+    ):
         time.sleep(0.05)
     expect(crashes, [], "errors of the clients")
     say("committed")
@@ -244,7 +260,11 @@ with connect(addresses[0]) as db:
         assert observations[table], "the clients of etcd have read nothing"
         in_etcd = read_etcd(etcd3.client(*etcd_addresses[0].rsplit(":", 1)), table)
         expect(in_etcd, [(key, final.get(key, [])) for key in ETCD_KEYS], f"keys of {table} in etcd")
-        soon("the last records arrive", lambda: all(items[-1] in records[table].get(key, []) for key, items in final.items()), 60)
+        soon(
+            "the last records arrive",
+            lambda: all(items[-1] in records[table].get(key, []) for key, items in final.items()),
+            60,
+        )
         expect(records[table], final, f"records of {table}")
         say(f"{LEVELS[table]}: {count} of {len(history)} transactions have committed")
 is_checked.set()

@@ -18,6 +18,7 @@ db = connect()
 @contextlib.contextmanager
 def meanwhile(*steps):
     """Repeats each step on a connection of its own, and once more at the end."""
+
     def repeat(step):
         with connect() as own:
             while not stop.wait(0.1):
@@ -71,7 +72,9 @@ expect(rows(db, "SELECT count(*), sum(n), sum(touched) FROM big"), [(ROWS, ROWS,
 
 with meanwhile(read_copied, write_elsewhere), db.cursor().copy("COPY loaded FROM STDIN") as copy:
     for first in range(1, copied // 2 + 1, 500):
-        copy.write("".join(f"{sign * id}\t{id:0{ROW_BYTES - 10}}\n" for id in range(first, first + 500) for sign in (1, -1)))
+        copy.write(
+            "".join(f"{sign * id}\t{id:0{ROW_BYTES - 10}}\n" for id in range(first, first + 500) for sign in (1, -1))
+        )
 expect(value(db, "SELECT count(*) FROM loaded WHERE id = 0 OR right(line, 9)::int = abs(id)"), copied + 1)
 
 # The commit finds the conflict, after the statements have passed. It leaves no lock behind.

@@ -33,11 +33,16 @@ options = parser.parse_args()
 with (
     server_folder("sql-dump") as folder,
     started_postgresql(folder / "postgresql") as theirs,
-    started_holdfast(options.binary, folder / "holdfast", [f"postgresql.query_memory_bytes={128 << 20}"]) as (ours, pid),
+    started_holdfast(options.binary, folder / "holdfast", [f"postgresql.query_memory_bytes={128 << 20}"]) as (
+        ours,
+        pid,
+    ),
     psycopg.connect(theirs, autocommit=True) as db,
 ):
     count = options.megabytes * 1_000_000 // ROW_BYTES
-    db.execute(f"CREATE TABLE large AS SELECT id, repeat(md5(id::text), {ROW_BYTES // 32}) note FROM generate_series(1, {count}) id")
+    db.execute(
+        f"CREATE TABLE large AS SELECT id, repeat(md5(id::text), {ROW_BYTES // 32}) note FROM generate_series(1, {count}) id"
+    )
     wanted = db.execute(SUMMARY).fetchone()
     move("in", theirs, ours, pid)
     db.execute("DROP TABLE large")

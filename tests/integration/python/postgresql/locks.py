@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import psycopg
+
 from helpers.checks import expect
 from helpers.postgresql_checks import Wire, connect, fails, message, rejects, rows, run_checks, value
 
@@ -62,8 +63,10 @@ def check_a_wait_ends_by_a_timeout_or_a_cancellation(one, two):
 def check_a_deadlock_aborts_one_transaction(one, two):
     one.execute("BEGIN; UPDATE accounts SET balance = 1 WHERE id = 1")
     two.execute("BEGIN; UPDATE accounts SET balance = 2 WHERE id = 2")
-    updates = [blocked(one, "UPDATE accounts SET balance = 1 WHERE id = 2"),
-               threads.submit(two.execute, "UPDATE accounts SET balance = 2 WHERE id = 1")]
+    updates = [
+        blocked(one, "UPDATE accounts SET balance = 1 WHERE id = 2"),
+        threads.submit(two.execute, "UPDATE accounts SET balance = 2 WHERE id = 1"),
+    ]
     codes = [update.exception() and update.exception().sqlstate for update in updates]
     assert codes in ([None, "40P01"], ["40P01", None]), codes
     for db in (one, two):

@@ -1,10 +1,11 @@
-"""Stops statements that run on a statement thread. After a restart, the server panics in the first job of such a thread."""
+"""Stops statements that run on a statement thread. After a restart, the server panics in the first job of such a
+thread."""
 
 import select
 import struct
 
-from helpers.checks import expect, say, wait_for_line
 from costly.postgresql import ENDLESS
+from helpers.checks import expect, say, wait_for_line
 from helpers.postgresql_checks import Wire, connect, fails, message, rejects, run_checks, value
 
 LOCK = "BEGIN; SELECT FROM t FOR UPDATE"

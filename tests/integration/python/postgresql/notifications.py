@@ -1,7 +1,7 @@
 """Sends notifications from triggers through three nodes, while the leader of the first range is killed.
 
-The arguments are the addresses of the nodes, the leader's first. The program prints `kill` when the first node must be killed.
-It then waits for `done`."""
+The arguments are the addresses of the nodes, the leader's first. The program prints `kill` when the first node must be
+killed. It then waits for `done`."""
 
 import itertools
 import sys
@@ -10,6 +10,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg
+
 from helpers.checks import expect, say, soon, wait_for_line
 from helpers.postgresql_checks import connect, fails, rows, value
 
@@ -28,7 +29,9 @@ def listener(node, channel):
 def only_commits_notify():
     session, payloads = listener(NODES[2], "own")
     session.execute("BEGIN; NOTIFY own, 'rolled back'; ROLLBACK; NOTIFY other, 'other channel'")
-    session.execute("BEGIN; NOTIFY own, 'b'; SAVEPOINT s; NOTIFY own, 'undone'; ROLLBACK TO s; NOTIFY own, 'a'; NOTIFY own, 'b'")
+    session.execute(
+        "BEGIN; NOTIFY own, 'b'; SAVEPOINT s; NOTIFY own, 'undone'; ROLLBACK TO s; NOTIFY own, 'a'; NOTIFY own, 'b'"
+    )
     session.execute("DO $$ BEGIN NOTIFY own, 'caught'; RAISE 'x'; EXCEPTION WHEN OTHERS THEN NULL; END $$")
     expect(payloads, [])
     session.execute("COMMIT")
@@ -53,7 +56,11 @@ def a_listener_that_takes_nothing_is_disconnected():
     for _ in range(7):
         db.execute("SELECT pg_notify('flood', n || repeat('x', 7900)) FROM generate_series(1, 900) n")
     fails(lambda: soon("the session ends", lambda: not session.execute("SELECT")), "57P01")
-    soon("the idle session ends", lambda: not rows(db, "SELECT 1 FROM pg_stat_activity WHERE pid = %s", [idle.info.backend_pid]), 60)
+    soon(
+        "the idle session ends",
+        lambda: not rows(db, "SELECT 1 FROM pg_stat_activity WHERE pid = %s", [idle.info.backend_pid]),
+        60,
+    )
 
 
 def each_commit_notifies_once_and_in_order():
@@ -96,7 +103,7 @@ def each_commit_notifies_once_and_in_order():
     for writer in writers:
         writer.result()
     wanted = list(range(1, value(db, "SELECT n FROM counter") + 1))
-    expect([n for n, in rows(db, "SELECT n FROM audit ORDER BY n")], wanted)
+    expect([n for (n,) in rows(db, "SELECT n FROM audit ORDER BY n")], wanted)
     for session, payloads in listeners:
         soon("all notifications", lambda: session.execute("") and len(payloads) >= len(wanted))
         expect(list(map(int, payloads)), wanted)

@@ -2,9 +2,10 @@
 
 import json
 
+from confluent_kafka import TopicPartition
+
 from helpers import kafka_checks
 from helpers.checks import expect, say
-from confluent_kafka import TopicPartition
 from helpers.postgresql_checks import connect, rows
 
 # The outbox keeps the order of the commits, so all events precede this record.

@@ -7,9 +7,10 @@ import random
 import time
 
 import asyncpg
+from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, TopicPartition
+
 from helpers import kafka_checks
 from helpers.checks import expect, expect_in
-from confluent_kafka import TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME, TopicPartition
 from helpers.postgresql_checks import HOST, PORT, connect, fails, rejects, rows, run_checks, value
 
 admin, db = kafka_checks.admin(), connect()
@@ -72,13 +73,17 @@ def check_bytea_stays_and_other_types_become_their_text():
     document = json.dumps({"text": 'line\nü"'})
     for given in [document, b"\0\xff", "", None, 12]:
         db.execute("INSERT INTO kafka.types (value) VALUES (%s)", [given])
-    db.execute(r"""INSERT INTO kafka.types (value) VALUES ('a\nb'), (json_build_object('id', 1)), (ARRAY[1, 2]), (true)""")
+    db.execute(
+        r"""INSERT INTO kafka.types (value) VALUES ('a\nb'), (json_build_object('id', 1)), (ARRAY[1, 2]), (true)"""
+    )
     with db.cursor().copy("COPY kafka.types (value) FROM STDIN") as copy:
         copy.write_row([document])
 
     async def with_asyncpg():
         session = await asyncpg.connect(host=HOST, port=int(PORT), user="postgres")
-        await session.executemany("INSERT INTO kafka.types (key, value) VALUES ($1, $2::bytea)", [("k", b"\1"), ("k", b"\2")])
+        await session.executemany(
+            "INSERT INTO kafka.types (key, value) VALUES ($1, $2::bytea)", [("k", b"\1"), ("k", b"\2")]
+        )
         await session.close()
 
     asyncio.run(with_asyncpg())
@@ -115,7 +120,9 @@ def check_a_key_gets_the_partition_that_producers_in_java_choose():
 
 
 def check_the_configs_of_a_topic_apply():
-    kafka_checks.create(admin, "compacted", cleanup_policy="compact", compression_type="gzip", message_timestamp_type="LogAppendTime")
+    kafka_checks.create(
+        admin, "compacted", cleanup_policy="compact", compression_type="gzip", message_timestamp_type="LogAppendTime"
+    )
     rejects(db, "INSERT INTO kafka.compacted (value) VALUES (1)", "23502")
     db.execute("INSERT INTO kafka.compacted (key, value, timestamp) VALUES (1, repeat('x', 1000), '2001-01-01')")
     [record] = records("compacted")
@@ -140,7 +147,11 @@ def check_names():
         kafka_checks.create(admin, name)
     db.execute(f'INSERT INTO kafka."{long}" (value) VALUES (1)')
     expect([values(short), values(long)], [[], [b"1"]])
-    for missing in ["INSERT INTO kafka.missing VALUES (1)", "INSERT INTO kafka.missing SELECT 1 WHERE false", "COPY kafka.missing FROM STDIN"]:
+    for missing in [
+        "INSERT INTO kafka.missing VALUES (1)",
+        "INSERT INTO kafka.missing SELECT 1 WHERE false",
+        "COPY kafka.missing FROM STDIN",
+    ]:
         rejects(db, missing, "42P01")
     with db.transaction(force_rollback=True):
         db.execute(f'CREATE SCHEMA kafka; CREATE TABLE kafka."{long}" (n int); INSERT INTO kafka."{long}" VALUES (5)')
@@ -150,8 +161,15 @@ def check_names():
 
 def check_a_topic_only_takes_new_records():
     kafka_checks.create(admin, "refuses")
-    for statement in ["TABLE {}", "UPDATE {} SET key = 1", "DELETE FROM {}", "COPY {} TO STDOUT", "CREATE VIEW v AS TABLE {}",
-                      "INSERT INTO {} VALUES (1) ON CONFLICT DO NOTHING", "INSERT INTO {} VALUES (1) ON CONFLICT (key) DO UPDATE SET key = 1"]:
+    for statement in [
+        "TABLE {}",
+        "UPDATE {} SET key = 1",
+        "DELETE FROM {}",
+        "COPY {} TO STDOUT",
+        "CREATE VIEW v AS TABLE {}",
+        "INSERT INTO {} VALUES (1) ON CONFLICT DO NOTHING",
+        "INSERT INTO {} VALUES (1) ON CONFLICT (key) DO UPDATE SET key = 1",
+    ]:
         rejects(db, statement.format("kafka.refuses"), "0A000")
     rejects(db, "INSERT INTO kafka.refuses (other) VALUES (1)", "42703")
     with connect(options="-c default_transaction_read_only=on") as reader:

@@ -1,19 +1,23 @@
-"""Adds records for partitions whose only replica is on node 3, while that node is down. The outbox may keep 100,000 bytes."""
+"""Adds records for partitions whose only replica is on node 3, while that node is down. The outbox may keep 100,000
+bytes."""
 
 import itertools
 
-from helpers import kafka_checks
 import psycopg
-from helpers.checks import expect, say, wait_for_line
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import NewTopic
+
+from helpers import kafka_checks
+from helpers.checks import expect, say, wait_for_line
 from helpers.postgresql_checks import connect
 
 ADD = "INSERT INTO kafka.{} (partition, value) VALUES (%s, %s)"
 
 
 def create(name, nodes):
-    kafka_checks.result(admin.create_topics([NewTopic(name, len(nodes), replica_assignment=[[node] for node in nodes])]))
+    kafka_checks.result(
+        admin.create_topics([NewTopic(name, len(nodes), replica_assignment=[[node] for node in nodes])])
+    )
 
 
 def expect_records(topic, partition, values):

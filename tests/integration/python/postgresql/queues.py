@@ -1,4 +1,5 @@
-"""Runs the jobs of Procrastinate or River on three nodes while the leader is killed, and checks that each runs exactly once.
+"""Runs the jobs of Procrastinate or River on three nodes while the leader is killed, and checks that each runs exactly
+once.
 
 The arguments are the name of the queue, the path of its installation, and the addresses of the nodes. Each node has one
 worker. A job appends its number to a file, so a second run shows even if the database forgets the first."""
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import psycopg
+
 from helpers.checks import change_cluster, end_if_hanging, expect, output_of, say, soon
 
 NAME, INSTALLED, *ADDRESSES = sys.argv[1:]
@@ -80,7 +82,9 @@ class Workers:
         for node in range(len(ADDRESSES)):
             if node not in self.processes or self.processes[node].poll() is not None:
                 environment = os.environ | variables(node)
-                self.processes[node] = subprocess.Popen(self.command, env=environment, stdin=subprocess.DEVNULL, stdout=sys.stderr)
+                self.processes[node] = subprocess.Popen(
+                    self.command, env=environment, stdin=subprocess.DEVNULL, stdout=sys.stderr
+                )
 
     def close(self):
         """Waits until each worker has finished its jobs and has ended."""
@@ -103,7 +107,9 @@ def main(queue, runs_file):
         return False
 
     runs_file.touch()
-    os.environ.update(variables(0), RUNS_FILE=str(runs_file), PYTHONPATH=str(PROJECTS / NAME), PROCRASTINATE_LOG_LEVEL="error")
+    os.environ.update(
+        variables(0), RUNS_FILE=str(runs_file), PYTHONPATH=str(PROJECTS / NAME), PROCRASTINATE_LOG_LEVEL="error"
+    )
     execute(f"DROP DATABASE IF EXISTS {DATABASE}", dbname="postgres")
     execute(f"CREATE DATABASE {DATABASE}", dbname="postgres")
     output_of(*queue.migrate)
@@ -114,8 +120,8 @@ def main(queue, runs_file):
         change_cluster("kill the leader")
         assert before < JOBS // 2, "the failure comes too late"
         work_until("the workers take all jobs", is_drained)
-    # A worker that loses its connection during a commit does not learn which job it has taken, or cannot report the end of a job.
-    # Both queues leave such jobs to a timer. The test gives those back that have not run.
+    # A worker that loses its connection during a commit does not learn which job it has taken, or cannot report the end
+    # of a job. Both queues leave such jobs to a timer. The test gives those back that have not run.
     done = runs()
     taken = {job: number for job, number, state in execute(queue.jobs) if state == queue.states[0]}
     released = [job for job, number in taken.items() if number not in done]

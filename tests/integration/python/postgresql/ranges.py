@@ -1,4 +1,5 @@
-"""Splits tables into ranges, and checks that statements give what they give with one range. Ranges must split at 1 MiB."""
+"""Splits tables into ranges, and checks that statements give what they give with one range. Ranges must split at 1
+MiB."""
 
 from helpers.checks import expect, soon
 from helpers.postgresql_checks import connect, rejects, rows, run_checks, value
@@ -71,7 +72,10 @@ def check_a_serializable_transaction_sees_a_conflict_in_a_range_that_it_only_rea
 def check_a_table_splits_by_its_size_while_it_grows():
     db.execute("CREATE TABLE growing (id int PRIMARY KEY, filler text)")
     for first in range(0, 2500, 100):
-        db.execute("INSERT INTO growing SELECT id, repeat('x', 1000) FROM generate_series(%s::int, %s) AS id", [first, first + 99])
+        db.execute(
+            "INSERT INTO growing SELECT id, repeat('x', 1000) FROM generate_series(%s::int, %s) AS id",
+            [first, first + 99],
+        )
     sizes = lambda: [size for _, _, _, size, *_ in rows(db, "SHOW RANGES FROM TABLE growing")]
     soon("no range has more than 1 MiB", lambda: all(size is not None and size <= 1 << 20 for size in sizes()), 120)
     expect(len(sizes()) in range(3, 8), True, f"the sizes {sizes()}")
@@ -79,11 +83,18 @@ def check_a_table_splits_by_its_size_while_it_grows():
 
 
 def check_bad_splits_are_refused():
-    db.execute("CREATE TABLE keyless (n int); CREATE TABLE keyed (id text PRIMARY KEY); CREATE TEMP TABLE own (id int PRIMARY KEY)")
-    for statement, code in [("TABLE missing SPLIT AT VALUES (1)", "42P01"), ("TABLE keyless SPLIT AT VALUES (1)", "42809"),
-                            ("TABLE own SPLIT AT VALUES (1)", "42809"), ("INDEX keyed SPLIT AT VALUES ('a')", "42809"),
-                            ("TABLE keyed SPLIT AT VALUES ('a', 'b')", "42601"), ("TABLE keyed SPLIT AT (1)", "42601"),
-                            ("TABLE public.keyed SPLIT AT VALUES (repeat('a', 20000))", "54000")]:
+    db.execute(
+        "CREATE TABLE keyless (n int); CREATE TABLE keyed (id text PRIMARY KEY); CREATE TEMP TABLE own (id int PRIMARY KEY)"
+    )
+    for statement, code in [
+        ("TABLE missing SPLIT AT VALUES (1)", "42P01"),
+        ("TABLE keyless SPLIT AT VALUES (1)", "42809"),
+        ("TABLE own SPLIT AT VALUES (1)", "42809"),
+        ("INDEX keyed SPLIT AT VALUES ('a')", "42809"),
+        ("TABLE keyed SPLIT AT VALUES ('a', 'b')", "42601"),
+        ("TABLE keyed SPLIT AT (1)", "42601"),
+        ("TABLE public.keyed SPLIT AT VALUES (repeat('a', 20000))", "54000"),
+    ]:
         rejects(db, "ALTER " + statement, code)
     with db.transaction(force_rollback=True):
         rejects(db, "ALTER TABLE keyed SPLIT AT VALUES ('a')", "25001")

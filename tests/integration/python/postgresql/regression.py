@@ -1,7 +1,9 @@
-"""Runs PostgreSQL's regression scripts statement by statement on Holdfast and on PostgreSQL 15, and compares the results.
+"""Runs PostgreSQL's regression scripts statement by statement on Holdfast and on PostgreSQL 15, and compares the
+results.
 
-A statement that fails on Holdfast is undone on PostgreSQL, so both keep the same data. An earlier run on PostgreSQL alone
-shows which later statements fail only because of that. The exit code is 1 if a result differs without a recorded reason."""
+A statement that fails on Holdfast is undone on PostgreSQL, so both keep the same data. An earlier run on PostgreSQL
+alone shows which later statements fail only because of that. The exit code is 1 if a result differs without a recorded
+reason."""
 
 import argparse
 import collections
@@ -100,7 +102,8 @@ def read_result(answer, copied):
 
 
 def is_same(text, ours, theirs):
-    """Compares two results. Plans are not compared, and the order of rows counts only if the statement ends with one."""
+    """Compares two results. Plans are not compared, and the order of rows counts only if the statement ends with
+    one."""
     if ours.code or theirs.code or re.match(r"(?i)explain\b", text):
         return ours.code == theirs.code
     arrange = list if re.search(r"(?is)order\s+by[^)]*$", text) else collections.Counter
@@ -143,7 +146,8 @@ def expected_codes(dsn, scripts):
 
 
 def read_reasons():
-    """Returns the scripts and lines whose results may differ. A heading gives the reason, and the lines below it the places."""
+    """Returns the scripts and lines whose results may differ. A heading gives the reason, and the lines below it the
+    places."""
     places = re.findall(r"(?m)^- ([\w/.-]+): ([\d ]+)$", (RECORDS / "differences.md").read_text())
     return {(name, int(line)) for name, lines in places for line in lines.split()}
 
@@ -177,7 +181,13 @@ def parse_options():
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
     add("scripts", nargs="*", help="run only these scripts, after test_setup; by default those of scripts.txt")
-    add("--source", type=Path, required=True, metavar="FOLDER", help="read the scripts from these sources of PostgreSQL 15.18")
+    add(
+        "--source",
+        type=Path,
+        required=True,
+        metavar="FOLDER",
+        help="read the scripts from these sources of PostgreSQL 15.18",
+    )
     add("--binary", required=True, help="start this binary of Holdfast")
     add("--log", type=Path, required=True, metavar="FILE", help="write each result that is not the same to this file")
     add("--record", action="store_true", help="write the counts to counts.md")
@@ -186,7 +196,9 @@ def parse_options():
 
 def main():
     listed = re.sub(r"#.*", "", (RECORDS / "scripts.txt").read_text()).split()
-    scripts = {name: script_statements(name) for name in (["test_setup", *OPTIONS.scripts] if OPTIONS.scripts else listed)}
+    scripts = {
+        name: script_statements(name) for name in (["test_setup", *OPTIONS.scripts] if OPTIONS.scripts else listed)
+    }
     heading = "| script | " + " | ".join(OUTCOMES) + " |\n|---|" + "--:|" * len(OUTCOMES)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(server_folder("sql-regression"))
@@ -195,7 +207,9 @@ def main():
         our_dsn, _ = stack.enter_context(started_holdfast(OPTIONS.binary, folder / "holdfast"))
         connections = [new_database(our_dsn), new_database(stack.enter_context(started_postgresql(folder / "beside")))]
         print(heading)
-        counts = compare_scripts(scripts, codes, connections, stack.enter_context(OPTIONS.log.open("w", errors="replace")))
+        counts = compare_scripts(
+            scripts, codes, connections, stack.enter_context(OPTIONS.log.open("w", errors="replace"))
+        )
     total = sum(counts.values(), collections.Counter())
     print(table_row("all", total), f"The details are in {OPTIONS.log}.", sep="\n")
     if OPTIONS.record:

@@ -1,8 +1,8 @@
 """Tables, indexes, sequences and committed rows survive a kill, and an open transaction does not. A server that stops
 tells its clients why."""
 
-from helpers.checks import expect, say, wait_for_line
 from costly.postgresql import ENDLESS
+from helpers.checks import expect, say, wait_for_line
 from helpers.postgresql_checks import Wire, connect, message, rejects, rows, value
 
 db = connect()

@@ -6,9 +6,10 @@ import pathlib
 import re
 import sys
 
+from psycopg.pq import DiagnosticField, ExecStatus
+
 from helpers.checks import say
 from helpers.postgresql_checks import connect, rows
-from psycopg.pq import DiagnosticField, ExecStatus
 
 CASE = re.compile(r"^(?![>~\n]|--)((?s:.*?);)\n((?:(?:[>~]|--).*\n)*)", re.M)
 

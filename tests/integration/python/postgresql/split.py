@@ -1,4 +1,5 @@
-"""Splits the keys so that the tables of all later databases are outside the first range. Prints the nodes of their range."""
+"""Splits the keys so that the tables of all later databases are outside the first range. Prints the nodes of their
+range."""
 
 from helpers.checks import expect, say
 from helpers.postgresql_checks import connect, rows

@@ -1,4 +1,5 @@
-"""Reads results that are larger than the node's query memory of 16 MiB. At the end, a cursor keeps a temporary file open."""
+"""Reads results that are larger than the node's query memory of 16 MiB. At the end, a cursor keeps a temporary file
+open."""
 
 import struct
 

@@ -9,6 +9,7 @@ import sys
 import threading
 
 import psycopg
+
 from helpers.checks import expect, refused, say
 from helpers.postgresql_checks import Wire, connect, rejects, startup, value
 
@@ -31,7 +32,9 @@ for cancel in [db.cancel, db.cancel_safe]:
 
 for options in [TLS, {**CERTIFIED, "user": "another"}]:
     refused(lambda: connect(**options), psycopg.OperationalError, "no password supplied")
-refused(lambda: connect(user="admin", password=sys.argv[1], sslmode="disable"), psycopg.OperationalError, "requires TLS")
+refused(
+    lambda: connect(user="admin", password=sys.argv[1], sslmode="disable"), psycopg.OperationalError, "requires TLS"
+)
 
 # Plaintext that follows the request for TLS is not taken for the first encrypted message.
 wire = Wire(struct.pack(">ihh", 8, 1234, 5680))

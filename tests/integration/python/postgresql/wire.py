@@ -55,7 +55,9 @@ def check_extended_queries():
     wire = Wire()
     expect(wire.ask(parse(""), bind(), message("D", b"P", ""), execute(), SYNC), "1 2 n I Z")
     expect(wire.ask(parse("SELECT 1; SELECT 2"), bind(), query("SELECT 1"), execute(), SYNC), "42601 Z")
-    expect(wire.ask(parse("SELECT generate_series(1, $1::int)", "s"), message("D", b"S", "s"), FLUSH, until="T"), "1 t T")
+    expect(
+        wire.ask(parse("SELECT generate_series(1, $1::int)", "s"), message("D", b"S", "s"), FLUSH, until="T"), "1 t T"
+    )
     expect(wire.ask(parse("SELECT 1", "s"), SYNC), "42P05 Z")
     expect(wire.ask(bind("p", "s"), SYNC), "08P01 Z")
     three = bind("p", "s", [b"3"])
@@ -124,10 +126,21 @@ def check_a_client_may_send_and_read_at_any_speed():
 def check_wrong_lengths_and_counts_end_the_connection():
     for first in [b"\0\0\0\x03", b"\x7f\xff\xff\xff", b"GET / HTTP/1.1\r\n\r\n", message("", b"\0\3\0\0user\0x")]:
         expect(Wire(first).ask(), "08P01 closed", first)
-    for wrong in [b"Q\0\0\0\x03", b"Q\x7f\xff\xff\xff", b"Q\xff\xff\xff\xff", message("?"), message("S", b"x"),
-                  message("Q", b"no end"), message("Q", "SELECT 1", b"x"), message("P", "", "SELECT 1", b"\x7f\xff"),
-                  message("B", "", "", NONE, b"\0\1\x7f\xff\xff\xff"), message("B", "", "", b"\0\2", NONE * 4),
-                  message("D", b"X", ""), message("E", ""), message("p", "password")]:
+    for wrong in [
+        b"Q\0\0\0\x03",
+        b"Q\x7f\xff\xff\xff",
+        b"Q\xff\xff\xff\xff",
+        message("?"),
+        message("S", b"x"),
+        message("Q", b"no end"),
+        message("Q", "SELECT 1", b"x"),
+        message("P", "", "SELECT 1", b"\x7f\xff"),
+        message("B", "", "", NONE, b"\0\1\x7f\xff\xff\xff"),
+        message("B", "", "", b"\0\2", NONE * 4),
+        message("D", b"X", ""),
+        message("E", ""),
+        message("p", "password"),
+    ]:
         wire = Wire()
         expect(wire.ask(query("SELECT 1"), wrong, query("SELECT 2")), "T D C Z")
         expect(wire.ask(), "08P01 closed", wrong)
@@ -142,8 +155,16 @@ def check_limits():
 
 
 def check_damaged_messages_do_no_harm():
-    valid = b"".join([parse("SELECT $1::int, $2::text[]"), bind(values=[b"1", b"{a}"]), message("D", b"P", ""),
-                      execute(rows=1), SYNC, query("SELECT 'é' || 1.5")])
+    valid = b"".join(
+        [
+            parse("SELECT $1::int, $2::text[]"),
+            bind(values=[b"1", b"{a}"]),
+            message("D", b"P", ""),
+            execute(rows=1),
+            SYNC,
+            query("SELECT 'é' || 1.5"),
+        ]
+    )
     numbers = random.Random(1)
     for _ in range(300):
         damaged = bytearray(valid)

@@ -8,6 +8,7 @@ from alembic import command
 from alembic.autogenerate import compare_metadata
 from alembic.config import Config
 from alembic.migration import MigrationContext
+
 from helpers.checks import expect, refused, say
 from helpers.postgresql_checks import URL, connect, rows, value
 
@@ -19,7 +20,8 @@ with context.config.attributes["engine"].connect() as connection:
         context.run_migrations()
 """
 
-MIGRATIONS = ["""
+MIGRATIONS = [
+    """
 def upgrade():
     op.create_table("users", sa.Column("id", sa.Integer, primary_key=True), sa.Column("name", sa.String(20)),
                     sa.Column("age", sa.Text))
@@ -27,7 +29,8 @@ def upgrade():
 
 def downgrade():
     op.drop_table("users")
-""", """
+""",
+    """
 def upgrade():
     op.add_column("users", sa.Column("active", sa.Boolean, nullable=False, server_default=sa.true()))
     op.alter_column("users", "name", new_column_name="login", type_=sa.String(50), nullable=False)
@@ -45,18 +48,31 @@ def downgrade():
     op.alter_column("users", "age", type_=sa.Text)
     op.alter_column("users", "login", new_column_name="name", type_=sa.String(20), nullable=True)
     op.drop_column("users", "active")
-""", """
+""",
+    """
 def upgrade():
     op.rename_table("posts", "articles")
     op.create_index("one_age", "users", ["age"], unique=True)
-"""]
+""",
+]
 
 model = sa.MetaData()
-sa.Table("users", model, sa.Column("id", sa.Integer, primary_key=True), sa.Column("login", sa.String(50), nullable=False),
-         sa.Column("age", sa.Integer), sa.Column("active", sa.Boolean, nullable=False),
-         sa.UniqueConstraint("login", name="one_login"), sa.Index("by_age", "age"))
-sa.Table("posts", model, sa.Column("id", sa.Integer, primary_key=True),
-         sa.Column("user_id", sa.Integer, sa.ForeignKey("users.id", name="author")))
+sa.Table(
+    "users",
+    model,
+    sa.Column("id", sa.Integer, primary_key=True),
+    sa.Column("login", sa.String(50), nullable=False),
+    sa.Column("age", sa.Integer),
+    sa.Column("active", sa.Boolean, nullable=False),
+    sa.UniqueConstraint("login", name="one_login"),
+    sa.Index("by_age", "age"),
+)
+sa.Table(
+    "posts",
+    model,
+    sa.Column("id", sa.Integer, primary_key=True),
+    sa.Column("user_id", sa.Integer, sa.ForeignKey("users.id", name="author")),
+)
 
 engine, db = sa.create_engine(URL), connect()
 with tempfile.TemporaryDirectory() as folder:
@@ -65,7 +81,9 @@ with tempfile.TemporaryDirectory() as folder:
     pathlib.Path(folder, "env.py").write_text(ENVIRONMENT)
     for number, text in enumerate(MIGRATIONS):
         revisions = f"revision, down_revision = 'v{number + 1}', {repr(f'v{number}') if number else None}"
-        (versions / f"v{number + 1}.py").write_text(f"import sqlalchemy as sa\nfrom alembic import op\n{revisions}\n{text}")
+        (versions / f"v{number + 1}.py").write_text(
+            f"import sqlalchemy as sa\nfrom alembic import op\n{revisions}\n{text}"
+        )
     config = Config(attributes={"engine": engine})
     config.set_main_option("script_location", folder)
 

@@ -7,6 +7,7 @@ from decimal import Decimal
 from uuid import UUID
 
 import asyncpg
+
 from helpers.checks import expect
 from helpers.postgresql_checks import DATABASE, HOST, PORT, run_checks
 
@@ -23,11 +24,25 @@ async def fails(awaitable, kind):
 
 async def check_types(db):
     values = {
-        "bool": False, "int2": 7, "int4": -7, "int8": 2**62, "float4": 0.25, "float8": float("inf"),
-        "numeric": Decimal("10000.00001"), "text": "é", "varchar": "v", "bytea": b"\0\xff", "date": date(2024, 2, 29),
-        "time": time(1, 2, 3), "timestamp": datetime(2000, 1, 1), "interval": timedelta(days=1, microseconds=2),
-        "timestamptz": datetime(1990, 5, 6, tzinfo=timezone.utc), "uuid": UUID(int=1), "json": '{"a":1}',
-        "jsonb": '{"a": 1}', "text[]": ["a", None],
+        "bool": False,
+        "int2": 7,
+        "int4": -7,
+        "int8": 2**62,
+        "float4": 0.25,
+        "float8": float("inf"),
+        "numeric": Decimal("10000.00001"),
+        "text": "é",
+        "varchar": "v",
+        "bytea": b"\0\xff",
+        "date": date(2024, 2, 29),
+        "time": time(1, 2, 3),
+        "timestamp": datetime(2000, 1, 1),
+        "interval": timedelta(days=1, microseconds=2),
+        "timestamptz": datetime(1990, 5, 6, tzinfo=timezone.utc),
+        "uuid": UUID(int=1),
+        "json": '{"a":1}',
+        "jsonb": '{"a": 1}',
+        "text[]": ["a", None],
     }
     for name, value in values.items():
         expect(tuple(await db.fetchrow(f"SELECT $1::{name}, $2::{name}", value, None)), (value, None), name)
@@ -43,8 +58,10 @@ async def check_the_server_infers_the_types_of_parameters(db):
     await db.executemany("INSERT INTO items VALUES ($1, $2, $3)", [(id, f"n{id}", Decimal(id)) for id in range(100)])
     statement = await db.prepare("SELECT name, price FROM items WHERE id > $1 AND name <> $2 ORDER BY id LIMIT $3")
     expect([kind.name for kind in statement.get_parameters()], ["int8", "text", "int8"])
-    expect([(column.name, column.type.name) for column in statement.get_attributes()],
-           [("name", "varchar"), ("price", "numeric")])
+    expect(
+        [(column.name, column.type.name) for column in statement.get_attributes()],
+        [("name", "varchar"), ("price", "numeric")],
+    )
     expect([tuple(row) for row in await statement.fetch(10, "n11", 1)], [("n12", Decimal("12.00"))])
     expect(await db.execute("UPDATE items SET price = price + $1 WHERE id < 5", 1), "UPDATE 5")
     await fails(db.executemany("INSERT INTO items (id) VALUES ($1)", [(100,), (0,)]), asyncpg.UniqueViolationError)

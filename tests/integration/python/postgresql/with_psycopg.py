@@ -6,10 +6,11 @@ from decimal import Decimal
 from uuid import UUID
 
 import psycopg
-from helpers.checks import expect, refused
-from helpers.postgresql_checks import connect, fails, rejects, rows, run_checks, value
 from psycopg.pq import TransactionStatus
 from psycopg.types.json import Json, Jsonb
+
+from helpers.checks import expect, refused
+from helpers.postgresql_checks import connect, fails, rejects, rows, run_checks, value
 
 VALUES = {
     "boolean": True,
@@ -128,7 +129,7 @@ def copy_in(db, statement, data, piece_bytes=7):
     cursor = db.cursor()
     with cursor.copy(statement) as copy:
         for start in range(0, len(data), piece_bytes):
-            copy.write(data[start:start + piece_bytes])
+            copy.write(data[start : start + piece_bytes])
     return cursor.rowcount
 
 
@@ -153,8 +154,13 @@ def check_copy_in_all_formats(db):
 def check_a_failed_copy_stores_nothing(db):
     db.execute("CREATE TABLE bulk (id int PRIMARY KEY, filler text)")
     good = b"".join(b"%d\t%s\n" % (id, b"x" * 1000) for id in range(3000))
-    for last, code in [(b"x\ty\n", "22P02"), (b"1\n", "22P04"), (b"1\t2\t3\n", "22P04"), (b"1\ty\n", "23505"),
-                       (b"-1\t\xff\n", "22021")]:
+    for last, code in [
+        (b"x\ty\n", "22P02"),
+        (b"1\n", "22P04"),
+        (b"1\t2\t3\n", "22P04"),
+        (b"1\ty\n", "23505"),
+        (b"-1\t\xff\n", "22021"),
+    ]:
         error = fails(lambda: copy_in(db, "COPY bulk FROM STDIN", good + last, 100_000), code)
         assert code == "23505" or "line 3001" in error.diag.context, error.diag.context
 

@@ -5,11 +5,12 @@ from datetime import datetime
 from decimal import Decimal
 
 import sqlalchemy as sa
-from helpers.checks import expect, refused
-from helpers.postgresql_checks import URL, run_checks
 from sqlalchemy import ForeignKey, func, select
 from sqlalchemy.dialects.postgresql import ARRAY, JSONB, insert
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, joinedload, mapped_column, relationship, selectinload
+
+from helpers.checks import expect, refused
+from helpers.postgresql_checks import URL, run_checks
 
 
 class Base(DeclarativeBase):
@@ -45,8 +46,11 @@ def check_objects_are_stored():
     Base.metadata.create_all(engine)
     with Session(engine) as session:
         books = [Book(title="Emma", price=Decimal("9.99"), tags=["novel"]), Book(title="Persuasion", price=5)]
-        authors = [Author(name="Austen", profile={"born": 1775}, books=books), Author(name="Homer"),
-                   Author(name="Woolf", books=[Book(title="Orlando", price=12)])]
+        authors = [
+            Author(name="Austen", profile={"born": 1775}, books=books),
+            Author(name="Homer"),
+            Author(name="Woolf", books=[Book(title="Orlando", price=12)]),
+        ]
         session.add_all(authors)
         session.commit()
         expect([author.id for author in authors], [1, 2, 3])
@@ -61,8 +65,10 @@ def check_queries():
             authors = session.scalars(select(Author).options(load(Author.books)).order_by(Author.name).limit(2))
             expect([[book.title for book in author.books] for author in authors.unique()], [["Emma", "Persuasion"], []])
         totals = select(Author.name, func.count(Book.id), func.sum(Book.price)).outerjoin(Book).group_by(Author.id)
-        expect(session.execute(totals.having(func.count(Book.id) != 1).order_by(Author.name)).all(),
-               [("Austen", 2, Decimal("14.99")), ("Homer", 0, None)])
+        expect(
+            session.execute(totals.having(func.count(Book.id) != 1).order_by(Author.name)).all(),
+            [("Austen", 2, Decimal("14.99")), ("Homer", 0, None)],
+        )
         expect(names(Author.books.any(Book.price > 10)), ["Woolf"])
         expect(names(Author.name.ilike("%O%"), Author.id.in_([1, 2])), ["Homer"])
         expect(names(Author.profile["born"].as_integer() < 1800), ["Austen"])
@@ -74,6 +80,7 @@ def check_queries():
 
 def check_changes_and_constraints():
     with Session(engine) as session:
+
         def add(row):
             with session.begin_nested():
                 session.add(row)
@@ -94,18 +101,31 @@ def check_reflection():
     inspector = sa.inspect(engine)
     expect(sorted(inspector.get_table_names()), ["authors", "books"])
     columns = inspector.get_columns("books")
-    expect([(column["name"], column["type"].compile(engine.dialect), column["nullable"]) for column in columns],
-           [("id", "BIGINT", False), ("author_id", "INTEGER", False), ("title", "TEXT", False),
-            ("price", "NUMERIC(6, 2)", False), ("tags", "TEXT[]", True)])
+    expect(
+        [(column["name"], column["type"].compile(engine.dialect), column["nullable"]) for column in columns],
+        [
+            ("id", "BIGINT", False),
+            ("author_id", "INTEGER", False),
+            ("title", "TEXT", False),
+            ("price", "NUMERIC(6, 2)", False),
+            ("tags", "TEXT[]", True),
+        ],
+    )
     expect(columns[0]["identity"]["start"], 1)
-    expect([column["default"] for column in inspector.get_columns("authors")],
-           ["nextval('authors_id_seq'::regclass)", None, None, "now()", None])
+    expect(
+        [column["default"] for column in inspector.get_columns("authors")],
+        ["nextval('authors_id_seq'::regclass)", None, None, "now()", None],
+    )
     expect(inspector.get_pk_constraint("books")["constrained_columns"], ["id"])
     [key] = inspector.get_foreign_keys("books")
-    expect((key["constrained_columns"], key["referred_table"], key["referred_columns"], key["options"]),
-           (["author_id"], "authors", ["id"], {"ondelete": "CASCADE"}))
-    expect([(index["name"], index["column_names"]) for index in inspector.get_indexes("books")],
-           [("by_title", ["title", "price"])])
+    expect(
+        (key["constrained_columns"], key["referred_table"], key["referred_columns"], key["options"]),
+        (["author_id"], "authors", ["id"], {"ondelete": "CASCADE"}),
+    )
+    expect(
+        [(index["name"], index["column_names"]) for index in inspector.get_indexes("books")],
+        [("by_title", ["title", "price"])],
+    )
     expect([unique["column_names"] for unique in inspector.get_unique_constraints("authors")], [["name"]])
     expect([check["name"] for check in inspector.get_check_constraints("books")], ["not_negative"])
 

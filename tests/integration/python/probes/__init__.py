@@ -1,4 +1,5 @@
-"""Probes: for each protocol, the smallest use of a real client that stores data. The tests of the promises run over all.
+"""Probes: for each protocol, the smallest use of a real client that stores data. The tests of the promises run over
+all.
 
 The module with the name of a protocol has a class `Probe`:
 

@@ -1,8 +1,9 @@
 """Stores items as rows, with Cassandra's Python driver."""
 
 from cassandra import ConsistencyLevel
-from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
 from cassandra.auth import PlainTextAuthProvider
+from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile
+
 from probes import MARKER, TIMEOUT_S, split
 
 
@@ -11,14 +12,19 @@ class Probe:
         # A single node is no majority of three copies.
         level = ConsistencyLevel.QUORUM if len(addresses) > 1 else ConsistencyLevel.ONE
         profiles = {EXEC_PROFILE_DEFAULT: ExecutionProfile(consistency_level=level, request_timeout=TIMEOUT_S)}
-        self.cluster = Cluster([split(address) for address in addresses], execution_profiles=profiles,
-                               auth_provider=login and PlainTextAuthProvider(*login))
+        self.cluster = Cluster(
+            [split(address) for address in addresses],
+            execution_profiles=profiles,
+            auth_provider=login and PlainTextAuthProvider(*login),
+        )
         self.session = self.cluster.connect(wait_for_all_pools=True)
         self.session.default_fetch_size = 100
 
     def create(self):
-        self.session.execute("CREATE KEYSPACE IF NOT EXISTS probe WITH replication = "
-                             "{'class': 'SimpleStrategy', 'replication_factor': 3}")
+        self.session.execute(
+            "CREATE KEYSPACE IF NOT EXISTS probe WITH replication = "
+            "{'class': 'SimpleStrategy', 'replication_factor': 3}"
+        )
         self.session.execute(f"CREATE TABLE IF NOT EXISTS probe.{MARKER} (number bigint PRIMARY KEY, value text)")
 
     def write(self, number, value):

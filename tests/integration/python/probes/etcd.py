@@ -1,15 +1,21 @@
 """Stores items as keys, with the package etcd3."""
 
 import etcd3
+
 from probes import MARKER, split
 
 
 class Probe:
     def __init__(self, addresses, login):
-        # gRPC sends the requests to all addresses in turn, as it does for etcd's own client. That client also waits 5 s.
+        # gRPC sends the requests to all addresses in turn, as it does for etcd's own client. That client also waits 5
+        # s.
         target, last_port = split("ipv4:" + ",".join(addresses))
-        options = [("grpc.lb_policy_name", "round_robin"), ("grpc.max_reconnect_backoff_ms", 1000),
-                   ("grpc.use_local_subchannel_pool", 1), ("grpc.default_authority", "localhost")]
+        options = [
+            ("grpc.lb_policy_name", "round_robin"),
+            ("grpc.max_reconnect_backoff_ms", 1000),
+            ("grpc.use_local_subchannel_pool", 1),
+            ("grpc.default_authority", "localhost"),
+        ]
         user, password = login or (None, None)
         self.client = etcd3.client(target, last_port, timeout=5, user=user, password=password, grpc_options=options)
         # The package also sends its token as credentials of the call, which gRPC allows only with TLS.

@@ -7,6 +7,7 @@ from google.api_core.exceptions import Conflict
 from google.auth.credentials import AnonymousCredentials
 from google.cloud import storage
 from google.oauth2.credentials import Credentials
+
 from probes import MARKER, TIMEOUT_S, BalancedProbe, bucket_name
 
 BUCKET = bucket_name("gcs")

@@ -22,6 +22,7 @@ class Probe:
 
     def call(self, operation):
         """Runs an operation in a thread, because hdfs-native has no time limits. Tries another node after an error."""
+
         def run(hdfs):
             try:
                 outcome.put((operation(hdfs), None))

@@ -1,8 +1,9 @@
 """Stores items as records in three partitions, with librdkafka. The lock is that of a record in a share group."""
 
+from confluent_kafka import KafkaException, Producer, TopicPartition
+
 from helpers import kafka_checks
 from helpers.checks import expect
-from confluent_kafka import KafkaException, Producer, TopicPartition
 from helpers.kafka_share_member import ShareMember
 from helpers.kafka_wire import Connection, errors, requests
 from probes import MARKER, TIMEOUT_S, patiently, split
@@ -11,7 +12,10 @@ PARTITIONS = 3
 # The topic and the share group of the lock. A new leader would end the lock, so the topic has one fixed replica.
 LOCK = f"{MARKER}_lock"
 LOCK_TOPIC = {"Name": LOCK, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": [{"BrokerIds": [2]}]}
-LOCK_CONFIGS = [{"Name": "share.auto.offset.reset", "Value": "earliest"}, {"Name": "share.record.lock.duration.ms", "Value": "3600000"}]
+LOCK_CONFIGS = [
+    {"Name": "share.auto.offset.reset", "Value": "earliest"},
+    {"Name": "share.record.lock.duration.ms", "Value": "3600000"},
+]
 
 
 class Probe:
@@ -19,9 +23,15 @@ class Probe:
         self.topic, self.options = topic, {"bootstrap_servers": ",".join(addresses)}
         self.address, self.login = split(addresses[0]), login
         if login:
-            self.options |= {"security_protocol": "SASL_PLAINTEXT", "sasl_mechanism": "PLAIN",
-                             "sasl_username": login[0], "sasl_password": login[1]}
-        self.producer = Producer(kafka_checks.settings(message_timeout_ms=TIMEOUT_S * 1000, linger_ms=0, **self.options))
+            self.options |= {
+                "security_protocol": "SASL_PLAINTEXT",
+                "sasl_mechanism": "PLAIN",
+                "sasl_username": login[0],
+                "sasl_password": login[1],
+            }
+        self.producer = Producer(
+            kafka_checks.settings(message_timeout_ms=TIMEOUT_S * 1000, linger_ms=0, **self.options)
+        )
 
     def create(self):
         admin = kafka_checks.admin(**self.options)
@@ -30,7 +40,9 @@ class Probe:
 
     def write(self, number, value):
         errors = []
-        self.producer.produce(self.topic, value, str(number), number % PARTITIONS, lambda error, _: errors.append(error))
+        self.producer.produce(
+            self.topic, value, str(number), number % PARTITIONS, lambda error, _: errors.append(error)
+        )
         self.producer.flush()
         if errors != [None]:
             raise KafkaException(*errors)
@@ -41,7 +53,9 @@ class Probe:
             for partition in (TopicPartition(self.topic, number, 0) for number in range(PARTITIONS)):
                 _, end = consumer.get_watermark_offsets(partition, timeout=TIMEOUT_S)
                 consumer.assign([partition])
-                yield from ((int(record.key()), record.value().decode()) for record in kafka_checks.receive(consumer, end))
+                yield from (
+                    (int(record.key()), record.value().decode()) for record in kafka_checks.receive(consumer, end)
+                )
         finally:
             consumer.close()
 
@@ -56,7 +70,10 @@ class Probe:
         wire.call("CreateTopics", 7, Topics=[LOCK_TOPIC])
         group = {"ResourceType": 32, "ResourceName": LOCK, "Configs": LOCK_CONFIGS}
         expect(errors(wire.call("IncrementalAlterConfigs", 1, Resources=[group])), set())
-        brokers = {broker["NodeId"]: (broker["Host"], broker["Port"]) for broker in wire.call("Metadata", 12, Topics=[])["Brokers"]}
+        brokers = {
+            broker["NodeId"]: (broker["Host"], broker["Port"])
+            for broker in wire.call("Metadata", 12, Topics=[])["Brokers"]
+        }
         coordinator = wire.call("FindCoordinator", 3, Key=LOCK)["NodeId"]
         expect(ShareMember(LOCK, self.connect(brokers[coordinator])).join(), 0)
         self.member = ShareMember(LOCK, self.connect(brokers[2]))

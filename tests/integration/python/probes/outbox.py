@@ -2,9 +2,10 @@
 
 Every third item is also a key of etcd."""
 
+from psycopg.sql import SQL
+
 from helpers.checks import expect
 from probes import MARKER, kafka, postgresql
-from psycopg.sql import SQL
 
 LISTENERS = ["postgresql", "kafka"]
 NAME = f"{MARKER}_events"
@@ -24,14 +25,19 @@ class Probe:
         self.database.execute(SQL(both + key).format(number, value))
 
     def rows(self):
-        return {number for number, in self.database.execute(f"TABLE {NAME}")}
+        return {number for (number,) in self.database.execute(f"TABLE {NAME}")}
 
     def read(self):
         earlier_rows, items = self.rows(), list(self.topic.read())
         numbers = {number for number, _ in items}
         expect(len(items), len(numbers), "number of records")
         expect(earlier_rows - numbers, set(), "rows without records")
-        keys = {int(key) for key, in self.database.execute(f"SELECT value FROM etcd.kv WHERE key BETWEEN '/{NAME}/' AND '/{NAME}0'")}
+        keys = {
+            int(key)
+            for (key,) in self.database.execute(
+                f"SELECT value FROM etcd.kv WHERE key BETWEEN '/{NAME}/' AND '/{NAME}0'"
+            )
+        }
         expect({number for number in numbers if number % 3 == 0} - keys, set(), "records without keys")
         expect((numbers | keys) - self.rows(), set(), "records or keys without rows")
         return items

@@ -1,13 +1,14 @@
 """Stores items as rows of SQL, with psycopg. It reads them through a view, sorted by a query that streams.
 
-The first few items are in the first range, and the others in a second one. The view shows an item only if a trigger has added its number
-to a partitioned table. So the tests of the promises also notice the loss of a function, a trigger, a domain or a partition."""
+The first few items are in the first range, and the others in a second one. The view shows an item only if a trigger has
+added its number to a partitioned table. So the tests of the promises also notice the loss of a function, a trigger, a
+domain or a partition."""
 
 import threading
 
 import psycopg
-from probes import MARKER, TIMEOUT_S, split
 
+from probes import MARKER, TIMEOUT_S, split
 
 SCHEMA = f"""
     CREATE DOMAIN {MARKER}_text AS text CHECK (VALUE <> '');
@@ -30,8 +31,15 @@ class Probe:
     def __init__(self, addresses, login):
         hosts, ports = zip(*map(split, addresses))
         user, password = login or ("postgres", None)
-        self.options = {"host": ",".join(hosts), "port": ",".join(map(str, ports)), "dbname": "postgres", "user": user,
-                        "password": password, "autocommit": True, "connect_timeout": TIMEOUT_S}
+        self.options = {
+            "host": ",".join(hosts),
+            "port": ",".join(map(str, ports)),
+            "dbname": "postgres",
+            "user": user,
+            "password": password,
+            "autocommit": True,
+            "connect_timeout": TIMEOUT_S,
+        }
         self.db = psycopg.connect(**self.options)
         # Keeps the writes of another thread out of the transaction of `try_lock`, whose rollback would undo them.
         self.turn = threading.Lock()

@@ -1,7 +1,8 @@
 """Stores items as objects, with boto3."""
 
-from helpers import s3_checks
 from botocore.exceptions import EndpointConnectionError
+
+from helpers import s3_checks
 from probes import MARKER, TIMEOUT_S, BalancedProbe
 
 # The name of a bucket cannot contain an underscore.
@@ -18,7 +19,9 @@ class Probe(BalancedProbe):
         self.call(lambda s3: s3.create_bucket(Bucket=BUCKET))
 
     def write(self, number, value):
-        self.call(lambda s3: s3.put_object(Bucket=BUCKET, Key=f"{MARKER}/{number}", Body=value, Metadata={"note": MARKER}))
+        self.call(
+            lambda s3: s3.put_object(Bucket=BUCKET, Key=f"{MARKER}/{number}", Body=value, Metadata={"note": MARKER})
+        )
 
     def read(self):
         for key in self.call(lambda s3: s3_checks.keys(s3, BUCKET)):

@@ -1,4 +1,5 @@
-"""Stores items as mutations of Spanner, with their commit timestamps. It uses the calls of google-cloud-spanner without its retries."""
+"""Stores items as mutations of Spanner, with their commit timestamps. It uses the calls of google-cloud-spanner without
+its retries."""
 
 import grpc
 from google.api_core.exceptions import ServiceUnavailable
@@ -16,17 +17,26 @@ class Client:
 
     def __init__(self, address, login):
         # Each client has its own connection, which it restores soon after the node has returned.
-        options = {"grpc.use_local_subchannel_pool": 1, "grpc.max_reconnect_backoff_ms": 500, "grpc.initial_reconnect_backoff_ms": 100,
-                   "grpc.max_receive_message_length": -1}
+        options = {
+            "grpc.use_local_subchannel_pool": 1,
+            "grpc.max_reconnect_backoff_ms": 500,
+            "grpc.initial_reconnect_backoff_ms": 100,
+            "grpc.max_receive_message_length": -1,
+        }
         self.channel = grpc.insecure_channel(address, list(options.items()))
-        self.data, self.admin = (kind(transport=kind.get_transport_class("grpc")(channel=self.channel)) for kind in (SpannerClient, DatabaseAdminClient))
+        self.data, self.admin = (
+            kind(transport=kind.get_transport_class("grpc")(channel=self.channel))
+            for kind in (SpannerClient, DatabaseAdminClient)
+        )
         self.metadata, self.session = [("authorization", "Bearer " + ":".join(login))] if login else [], None
 
     def call(self, method, timeout=TIMEOUT_S, **request):
         return method(request=request, metadata=self.metadata, retry=None, timeout=timeout)
 
     def in_session(self, method, **request):
-        self.session = self.session or self.call(self.data.create_session, database=DATABASE, session={"multiplexed": True}).name
+        self.session = (
+            self.session or self.call(self.data.create_session, database=DATABASE, session={"multiplexed": True}).name
+        )
         return self.call(getattr(self.data, method), session=self.session, **request)
 
     def close(self):
@@ -39,14 +49,26 @@ class Probe(BalancedProbe):
 
     def create(self):
         text = f"CREATE TABLE IF NOT EXISTS {TABLE} (number bigint PRIMARY KEY, value text, written_at spanner.commit_timestamp)"
-        self.call(lambda client: client.call(client.admin.update_database_ddl, database=DATABASE, statements=[text]).result())
+        self.call(
+            lambda client: client.call(client.admin.update_database_ddl, database=DATABASE, statements=[text]).result()
+        )
 
     def write(self, number, value):
-        write = {"table": TABLE, "columns": ["number", "value", "written_at"], "values": [[str(number), value, COMMIT_TIMESTAMP]]}
-        self.call(lambda client: client.in_session("commit", single_use_transaction={"read_write": {}}, mutations=[{"insert_or_update": write}]))
+        write = {
+            "table": TABLE,
+            "columns": ["number", "value", "written_at"],
+            "values": [[str(number), value, COMMIT_TIMESTAMP]],
+        }
+        self.call(
+            lambda client: client.in_session(
+                "commit", single_use_transaction={"read_write": {}}, mutations=[{"insert_or_update": write}]
+            )
+        )
 
     def read(self):
         request = {"table": TABLE, "columns": ["number", "value"], "key_set": {"all_": True}, "timeout": 6 * TIMEOUT_S}
         # No item is large enough to be split into chunks.
-        values = self.call(lambda client: [value for part in client.in_session("streaming_read", **request) for value in part.values])
+        values = self.call(
+            lambda client: [value for part in client.in_session("streaming_read", **request) for value in part.values]
+        )
         return zip(map(int, values[::2]), values[1::2])

@@ -4,6 +4,7 @@ import uuid
 
 import hdfs
 import requests
+
 from probes import MARKER, TIMEOUT_S, BalancedProbe, bucket_name
 
 

@@ -1,6 +1,7 @@
 """Stores items as znodes, with kazoo."""
 
 from kazoo.client import KazooClient
+
 from probes import MARKER, TIMEOUT_S
 
 
@@ -8,8 +9,13 @@ class Probe:
     def __init__(self, addresses, login):
         sasl = login and {"mechanism": "DIGEST-MD5", "username": login[0], "password": login[1]}
         # The session is long, so that its lock does not simply expire.
-        self.client = KazooClient(",".join(addresses), timeout=30, randomize_hosts=False, sasl_options=sasl,
-                                  connection_retry={"max_tries": -1, "max_delay": 1})
+        self.client = KazooClient(
+            ",".join(addresses),
+            timeout=30,
+            randomize_hosts=False,
+            sasl_options=sasl,
+            connection_retry={"max_tries": -1, "max_delay": 1},
+        )
         self.client.start(2 * TIMEOUT_S)
 
     def create(self):

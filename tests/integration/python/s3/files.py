@@ -1,9 +1,11 @@
-"""Writes, checks or deletes objects of 300 kB. The arguments are an action, the number of objects, and an optional login."""
+"""Writes, checks or deletes objects of 300 kB. The arguments are an action, the number of objects, and an optional
+login."""
 
 import sys
 
-from helpers import s3_checks
 from botocore.exceptions import BotoCoreError, ClientError
+
+from helpers import s3_checks
 from helpers.checks import expect, say, wait_for_line
 from probes import patiently
 

@@ -1,4 +1,5 @@
-"""Uses the operations of S3 with boto3. With `HOLDFAST_TLS`, it connects with TLS, where boto3 sends checksums in trailers."""
+"""Uses the operations of S3 with boto3. With `HOLDFAST_TLS`, it connects with TLS, where boto3 sends checksums in
+trailers."""
 
 import base64
 import datetime
@@ -9,6 +10,7 @@ import urllib.request
 import zlib
 
 import boto3.s3.transfer
+
 from helpers import s3_checks
 from helpers.checks import expect, say
 from helpers.s3_checks import data, fails, keys, read
@@ -16,8 +18,14 @@ from helpers.s3_checks import data, fails, keys, read
 MIB = 1 << 20
 CA_FILE = os.environ.get("HOLDFAST_TLS") and os.environ["HOLDFAST_TLS"] + "/ca.pem"
 # The checksums of the text 123456789, for the algorithms that boto3 cannot compute by itself.
-CHECK_VALUES = {"CRC32C": "e3069283", "CRC64NVME": "ae8b14860a799888", "MD5": "25f9e794323b453885f5181f1b624d0b",
-                "XXHASH64": "8cb841db40e6ae83", "XXHASH3": "72dcb18b67a17dff", "XXHASH128": "33119477ede5dcd5e9716427681d5860"}
+CHECK_VALUES = {
+    "CRC32C": "e3069283",
+    "CRC64NVME": "ae8b14860a799888",
+    "MD5": "25f9e794323b453885f5181f1b624d0b",
+    "XXHASH64": "8cb841db40e6ae83",
+    "XXHASH3": "72dcb18b67a17dff",
+    "XXHASH128": "33119477ede5dcd5e9716427681d5860",
+}
 s3 = s3_checks.client(ca_file=CA_FILE)
 
 
@@ -29,7 +37,12 @@ def sizes_and_ranges(bucket):
         head = s3.head_object(Bucket=bucket, Key="file")
         expect((head["ContentLength"], head["ContentType"], head["Metadata"]), (size, "a/b", {"colour": "red"}))
         expect(read(s3, bucket, "file"), body)
-    for text, wanted in [("0-0", body[:1]), ("65530-70000", body[65530:70001]), ("-7", body[-7:]), ("3145728-", body[3 * MIB:])]:
+    for text, wanted in [
+        ("0-0", body[:1]),
+        ("65530-70000", body[65530:70001]),
+        ("-7", body[-7:]),
+        ("3145728-", body[3 * MIB :]),
+    ]:
         expect(read(s3, bucket, "file", Range=f"bytes={text}"), wanted, text)
     fails("InvalidRange", s3.get_object, Bucket=bucket, Key="file", Range=f"bytes={len(body)}-")
     fails("BucketNotEmpty", s3.delete_bucket, Bucket=bucket)
@@ -60,9 +73,15 @@ def odd_keys(bucket):
         expect(keys(s3, bucket, PaginationConfig={"PageSize": page_size}), sorted(names, key=str.encode))
     expect([read(s3, bucket, name).decode() for name in names], names)
     page = s3.list_objects(Bucket=bucket, Prefix="a/", Delimiter="/")
-    expect(([it["Key"] for it in page["Contents"]], [it["Prefix"] for it in page["CommonPrefixes"]]), (["a/", "a/b"], ["a//", "a/b/"]))
+    expect(
+        ([it["Key"] for it in page["Contents"]], [it["Prefix"] for it in page["CommonPrefixes"]]),
+        (["a/", "a/b"], ["a//", "a/b/"]),
+    )
     fails("KeyTooLongError", s3.put_object, Bucket=bucket, Key="k" * 1025)
-    expect(len(s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": name} for name in names]})["Deleted"]), len(names))
+    expect(
+        len(s3.delete_objects(Bucket=bucket, Delete={"Objects": [{"Key": name} for name in names]})["Deleted"]),
+        len(names),
+    )
     expect(keys(s3, bucket), [])
 
 
@@ -73,12 +92,20 @@ def multipart_uploads(bucket):
         manager.upload(io.BytesIO(body), bucket, "large").result()
     assert s3.head_object(Bucket=bucket, Key="large")["ETag"].endswith('-3"')
     expect(read(s3, bucket, "large"), body)
-    expect(read(s3, bucket, "large", PartNumber=3), body[10 * MIB:])
+    expect(read(s3, bucket, "large", PartNumber=3), body[10 * MIB :])
     whole = s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/large")["CopyObjectResult"]["ChecksumCRC32"]
     expect(base64.b64decode(whole), zlib.crc32(body).to_bytes(4, "big"))
-    upload = {"Bucket": bucket, "Key": "joined", "UploadId": s3.create_multipart_upload(Bucket=bucket, Key="joined")["UploadId"]}
-    copied = s3.upload_part_copy(**upload, PartNumber=1, CopySource=f"{bucket}/large", CopySourceRange=f"bytes=7-{5 * MIB + 6}")
-    tags = [copied["CopyPartResult"]["ETag"]] + [s3.upload_part(**upload, PartNumber=n, Body=b"end")["ETag"] for n in (2, 3)]
+    upload = {
+        "Bucket": bucket,
+        "Key": "joined",
+        "UploadId": s3.create_multipart_upload(Bucket=bucket, Key="joined")["UploadId"],
+    }
+    copied = s3.upload_part_copy(
+        **upload, PartNumber=1, CopySource=f"{bucket}/large", CopySourceRange=f"bytes=7-{5 * MIB + 6}"
+    )
+    tags = [copied["CopyPartResult"]["ETag"]] + [
+        s3.upload_part(**upload, PartNumber=n, Body=b"end")["ETag"] for n in (2, 3)
+    ]
     parts = lambda *numbers: {"Parts": [{"PartNumber": number, "ETag": tags[number - 1]} for number in numbers]}
     expect([part["Size"] for part in s3.list_parts(**upload)["Parts"]], [5 * MIB, 3, 3])
     expect([it["Key"] for it in s3.list_multipart_uploads(Bucket=bucket)["Uploads"]], ["joined"])
@@ -86,7 +113,7 @@ def multipart_uploads(bucket):
     fails("EntityTooSmall", s3.complete_multipart_upload, **upload, MultipartUpload=parts(2, 3))
     fails("InvalidPartOrder", s3.complete_multipart_upload, **upload, MultipartUpload=parts(3, 1))
     s3.complete_multipart_upload(**upload, MultipartUpload=parts(1, 3))
-    expect(read(s3, bucket, "joined"), body[7:5 * MIB + 7] + b"end")
+    expect(read(s3, bucket, "joined"), body[7 : 5 * MIB + 7] + b"end")
     s3.complete_multipart_upload(**upload, MultipartUpload=parts(1, 3))
     fails("NoSuchUpload", s3.complete_multipart_upload, **upload, MultipartUpload=parts(2, 3))
     fails("NoSuchUpload", s3.list_parts, **upload)
@@ -108,7 +135,9 @@ def copies_and_tags(bucket):
     body = data(3, 200_000)
     s3.put_object(Bucket=bucket, Key="source", Body=body, Metadata={"a": "1"}, Tagging="team=blue")
     s3.copy_object(Bucket=bucket, Key="copy", CopySource=f"{bucket}/source")
-    s3.copy_object(Bucket=bucket, Key="other", CopySource=f"{bucket}/source", MetadataDirective="REPLACE", Metadata={"b": "2"})
+    s3.copy_object(
+        Bucket=bucket, Key="other", CopySource=f"{bucket}/source", MetadataDirective="REPLACE", Metadata={"b": "2"}
+    )
     fails("InvalidRequest", s3.copy_object, Bucket=bucket, Key="source", CopySource=f"{bucket}/source")
     s3.delete_object(Bucket=bucket, Key="source")
     expect([s3.head_object(Bucket=bucket, Key=key)["Metadata"] for key in ["copy", "other"]], [{"a": "1"}, {"b": "2"}])
@@ -157,7 +186,9 @@ def object_lock(bucket):
     s3.put_object_retention(**version, Retention=retention("COMPLIANCE", 3))
     expect(s3.get_object_retention(**version)["Retention"], retention("COMPLIANCE", 3))
 
-    copy = place | {"VersionId": s3.copy_object(**place, CopySource=version, ObjectLockLegalHoldStatus="ON")["VersionId"]}
+    copy = place | {
+        "VersionId": s3.copy_object(**place, CopySource=version, ObjectLockLegalHoldStatus="ON")["VersionId"]
+    }
     expect(s3.get_object_legal_hold(**copy)["LegalHold"], {"Status": "ON"})
     fails("AccessDenied", s3.delete_object, **copy, BypassGovernanceRetention=True)
     s3.put_object_legal_hold(**copy, LegalHold={"Status": "OFF"})
@@ -166,8 +197,17 @@ def object_lock(bucket):
     upload = place | {"UploadId": s3.create_multipart_upload(**place, ObjectLockLegalHoldStatus="ON")["UploadId"]}
     part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"1")["ETag"]}
     s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
-    expect([s3.head_object(**place)[name] for name in ["ObjectLockMode", "ObjectLockLegalHoldStatus"]], ["GOVERNANCE", "ON"])
-    fails("InvalidArgument", s3.put_object, **place, ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=now.replace(year=2020))
+    expect(
+        [s3.head_object(**place)[name] for name in ["ObjectLockMode", "ObjectLockLegalHoldStatus"]],
+        ["GOVERNANCE", "ON"],
+    )
+    fails(
+        "InvalidArgument",
+        s3.put_object,
+        **place,
+        ObjectLockMode="COMPLIANCE",
+        ObjectLockRetainUntilDate=now.replace(year=2020),
+    )
 
 
 def expiry_rules(bucket):
@@ -195,7 +235,10 @@ def browsers(bucket):
     expect(s3_checks.send("GET", f"/{bucket}/page", {"host": "evil.example"}).status, 403, "a foreign name")
     for origin in ["null", "https://app.example"]:
         s3_checks.check_error(s3_checks.send("GET", f"/{bucket}/page", {"origin": origin}), 403, "AccessForbidden")
-    s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [{"AllowedOrigins": ["https://*.example"], "AllowedMethods": ["GET"]}]})
+    s3.put_bucket_cors(
+        Bucket=bucket,
+        CORSConfiguration={"CORSRules": [{"AllowedOrigins": ["https://*.example"], "AllowedMethods": ["GET"]}]},
+    )
     for method, status in [("GET", 200), ("PUT", 403)]:
         asked = {"origin": "https://app.example", "access-control-request-method": method}
         expect(s3_checks.send("OPTIONS", f"/{bucket}/page", asked).status, status, method)
@@ -203,8 +246,18 @@ def browsers(bucket):
     expect((allowed.status, allowed.headers["access-control-allow-origin"]), (200, "https://app.example"))
 
 
-for test in [sizes_and_ranges, checksums, odd_keys, multipart_uploads, conditions, copies_and_tags, versions, object_lock,
-             expiry_rules, missing_protections] + ([] if CA_FILE else [browsers]):
+for test in [
+    sizes_and_ranges,
+    checksums,
+    odd_keys,
+    multipart_uploads,
+    conditions,
+    copies_and_tags,
+    versions,
+    object_lock,
+    expiry_rules,
+    missing_protections,
+] + ([] if CA_FILE else [browsers]):
     name = test.__name__.replace("_", "-")
     s3.create_bucket(Bucket=name)
     test(name)

@@ -8,13 +8,17 @@ import sys
 import threading
 import time
 
-from helpers import s3_checks
 from botocore.exceptions import BotoCoreError, ClientError
+
+from helpers import s3_checks
 from helpers.checks import expect, say, soon
 from probes import patiently
 
 CLIENTS = 16
-nodes = [s3_checks.client(address, connect_timeout=5, read_timeout=5, max_pool_connections=CLIENTS) for address in sys.argv[1:]]
+nodes = [
+    s3_checks.client(address, connect_timeout=5, read_timeout=5, max_pool_connections=CLIENTS)
+    for address in sys.argv[1:]
+]
 # Clients whose write of a key has succeeded, and clients that do not know the outcome of a write.
 winners, doubters = collections.defaultdict(list), collections.defaultdict(set)
 stopping = threading.Event()
@@ -36,7 +40,9 @@ def race(client):
             return
         while not stopping.is_set():
             try:
-                nodes[node % len(nodes)].put_object(Bucket="race", Key=str(key), Body=body(key, client), IfNoneMatch="*")
+                nodes[node % len(nodes)].put_object(
+                    Bucket="race", Key=str(key), Body=body(key, client), IfNoneMatch="*"
+                )
                 winners[key].append(client)
                 break
             except (ClientError, BotoCoreError) as error:
@@ -68,5 +74,7 @@ for key, clients in winners.items():
     assert len(clients) <= 1, f"key {key} has the winners {clients}"
     stored = {patiently(lambda: s3_checks.read(node, "race", str(key))) for node in nodes}
     expect(len(stored), 1, f"the number of values of key {key}")
-    assert stored.pop() in [body(key, client) for client in clients or doubters[key]], f"key {key} has the value of a loser"
+    assert stored.pop() in [body(key, client) for client in clients or doubters[key]], (
+        f"key {key} has the value of a loser"
+    )
 say("done")

@@ -17,8 +17,9 @@ import pyarrow
 import pyarrow.dataset
 import pyarrow.fs
 import s3fs
-from helpers.checks import expect, say
 from pyiceberg.catalog.sql import SqlCatalog
+
+from helpers.checks import expect, say
 
 PROGRAMS, FOLDER, ADDRESS = pathlib.Path(sys.argv[1]), pathlib.Path(sys.argv[2]), sys.argv[-1]
 URL = f"http://{ADDRESS}"
@@ -47,7 +48,9 @@ def use_aws(bucket):
         file.writelines(random.randbytes(1_000_000) for _ in range(1000))
     # Only the servers that `xtask` starts have this certificate.
     authority = FOLDER / "node-1/tls/ca.pem"
-    with_tls = [{"AWS_ENDPOINT_URL": f"https://{sys.argv[3]}", "AWS_CA_BUNDLE": str(authority)}] if authority.exists() else []
+    with_tls = (
+        [{"AWS_ENDPOINT_URL": f"https://{sys.argv[3]}", "AWS_CA_BUNDLE": str(authority)}] if authority.exists() else []
+    )
     for variables in [{}, *with_tls]:
         for source, target in [(sent, f"s3://{bucket}/large"), (f"s3://{bucket}/large", received)]:
             run(sys.executable, "-m", "awscli", "s3", "cp", "--quiet", source, target, **variables)
@@ -64,8 +67,15 @@ def use_rclone(bucket):
     variables |= {"RCLONE_CONFIG_OLD_TYPE": "s3", "RCLONE_CONFIG_NEW_TYPE": "s3"}
     old, new, s3 = f"old:{bucket}", f"new:{bucket}-moved", boto3.client("s3")
     s3.put_object(Bucket=bucket, Key="page", Body=b"text", ContentType="a/b", Metadata={"colour": "red"})
-    for arguments in [["sync", files, first], ["check", "--download", files, first], ["move", first, second],
-                      ["check", files, second], ["sync", "--metadata", old, new], ["check", "--download", old, new], ["purge", old]]:
+    for arguments in [
+        ["sync", files, first],
+        ["check", "--download", files, first],
+        ["move", first, second],
+        ["check", files, second],
+        ["sync", "--metadata", old, new],
+        ["check", "--download", old, new],
+        ["purge", old],
+    ]:
         run(PROGRAMS / "rclone", *arguments, **variables)
     moved = s3.head_object(Bucket=f"{bucket}-moved", Key="page")
     expect((moved["ContentType"], moved["Metadata"]["colour"]), ("a/b", "red"))
@@ -73,9 +83,20 @@ def use_rclone(bucket):
 
 def use_restic(bucket):
     files, restored = create_files(bucket), FOLDER / "restored"
-    for arguments in [["init"], ["backup", files], ["check", "--read-data"], ["restore", f"latest:{files}", "--target", restored],
-                      ["forget", "latest", "--prune"]]:
-        run(PROGRAMS / "restic", "--no-cache", *arguments, RESTIC_PASSWORD="secret", RESTIC_REPOSITORY=f"s3:{URL}/{bucket}")
+    for arguments in [
+        ["init"],
+        ["backup", files],
+        ["check", "--read-data"],
+        ["restore", f"latest:{files}", "--target", restored],
+        ["forget", "latest", "--prune"],
+    ]:
+        run(
+            PROGRAMS / "restic",
+            "--no-cache",
+            *arguments,
+            RESTIC_PASSWORD="secret",
+            RESTIC_REPOSITORY=f"s3:{URL}/{bucket}",
+        )
     run("diff", "--recursive", files, restored)
 
 
@@ -93,7 +114,9 @@ def use_s3fs(bucket):
 
 def use_pyarrow(bucket):
     files, path = pyarrow.fs.S3FileSystem(endpoint_override=URL), f"{bucket}/table"
-    pyarrow.dataset.write_dataset(TABLE, path, filesystem=files, format="parquet", partitioning=["part"], partitioning_flavor="hive")
+    pyarrow.dataset.write_dataset(
+        TABLE, path, filesystem=files, format="parquet", partitioning=["part"], partitioning_flavor="hive"
+    )
     expect(pyarrow.dataset.dataset(path, filesystem=files, partitioning="hive").to_table().num_rows, ROWS)
     files.delete_dir(path)
 
@@ -101,7 +124,9 @@ def use_pyarrow(bucket):
 def use_duckdb(bucket):
     database = duckdb.connect()
     database.load_extension(str(next(pathlib.Path(sys.prefix).rglob("httpfs.duckdb_extension"))))
-    database.sql(f"CREATE SECRET (TYPE s3, ENDPOINT '{ADDRESS}', URL_STYLE 'path', USE_SSL false, KEY_ID 'any', SECRET 'any')")
+    database.sql(
+        f"CREATE SECRET (TYPE s3, ENDPOINT '{ADDRESS}', URL_STYLE 'path', USE_SSL false, KEY_ID 'any', SECRET 'any')"
+    )
     database.from_arrow(TABLE).write_parquet(f"s3://{bucket}/table", partition_by=["part"])
     expect(database.sql(f"SELECT count(DISTINCT id) FROM 's3://{bucket}/table/*/*.parquet'").fetchone(), (ROWS,))
 

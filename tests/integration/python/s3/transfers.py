@@ -1,4 +1,5 @@
-"""Moves large objects, and many objects at once. The argument is the name of a function below, and then its arguments."""
+"""Moves large objects, and many objects at once. The argument is the name of a function below, and then its
+arguments."""
 
 import collections
 import contextlib
@@ -9,6 +10,7 @@ import resource
 import sys
 
 import boto3.s3.transfer
+
 from helpers import s3_checks
 from helpers.checks import expect, say, soon, wait_for_line
 from probes import patiently
@@ -34,8 +36,8 @@ class Pattern(io.RawIOBase):
         number, within = divmod(self.at, MB)
         count = min(len(buffer), self.size - self.at, MB - within)
         start = (within + number) % MB
-        piece = self.base[start:start + count]
-        buffer[:count] = piece + self.base[:count - len(piece)]
+        piece = self.base[start : start + count]
+        buffer[:count] = piece + self.base[: count - len(piece)]
         self.at += count
         return count
 
@@ -76,10 +78,10 @@ def upload_in_halves(megabytes):
     patiently(lambda: s3.create_bucket(Bucket=BUCKET))
     body = pattern(megabytes).read()
     connection = s3_checks.begin("PUT", f"/{BUCKET}/halves", {"content-length": len(body)})
-    connection.send(body[:len(body) // 2])
+    connection.send(body[: len(body) // 2])
     say("half")
     wait_for_line("go on")
-    connection.send(body[len(body) // 2:])
+    connection.send(body[len(body) // 2 :])
     expect(connection.getresponse().status, 200)
 
 

@@ -1,16 +1,17 @@
-"""Searches the largest size, count or depth that the server accepts for many kinds of stored data, and reads it after restarts.
+"""Searches the largest size, count or depth that the server accepts for many kinds of stored data, and reads it after
+restarts.
 
 Each kind is a function that writes the size `n`. It returns a function that reads the size back."""
 
 import functools
 import os
 
-from helpers import kafka_checks
 import requests
-from helpers import s3_checks
-from helpers.checks import expect, say, wait_for_line
 from confluent_kafka import TopicPartition
 from kazoo.security import OPEN_ACL_UNSAFE, make_acl
+
+from helpers import kafka_checks, s3_checks
+from helpers.checks import expect, say, wait_for_line
 from probes import new_probe
 
 KINDS = []
@@ -160,7 +161,9 @@ def object_metadata(n):
 
 @kind(1 << 10)
 def expiry_rules(n):
-    rules = [{"Status": "Enabled", "Filter": {"Prefix": f"{number:1000}"}, "Expiration": {"Days": 1}} for number in range(n)]
+    rules = [
+        {"Status": "Enabled", "Filter": {"Prefix": f"{number:1000}"}, "Expiration": {"Days": 1}} for number in range(n)
+    ]
     s3_checks.client().put_bucket_lifecycle_configuration(Bucket=BUCKET, LifecycleConfiguration={"Rules": rules})
     return lambda: len(s3_checks.client().get_bucket_lifecycle_configuration(Bucket=BUCKET)["Rules"])
 

@@ -18,9 +18,9 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 from kazoo.retry import KazooRetry
 
-from helpers.common import say
 from helpers.checks import soon
-from helpers.machines import Machine, connect_machines, PATIENCE_S, run
+from helpers.common import say
+from helpers.machines import PATIENCE_S, Machine, connect_machines, run
 
 BINARY = sys.argv[1]
 NODES = 3
@@ -34,8 +34,7 @@ class NodeMachine(Machine):
 
     def __init__(self, number, peers, token, folder):
         super().__init__(NETWORK, number)
-        command = [BINARY, "start", "--data-dir", folder / str(number), "--join", peers, "--token", token,
-                   "--insecure"]
+        command = [BINARY, "start", "--data-dir", folder / str(number), "--join", peers, "--token", token, "--insecure"]
         for listener, port in [("cql", 9042), ("zookeeper", 2181), ("etcd", 2379), ("http", 7070), ("node", 7071)]:
             command += ["--listen", f"{listener}={self.address}:{port}"]
         with open(folder / f"{number}.log", "wb") as log:
@@ -84,6 +83,7 @@ def leader(machines):
         except (OSError, AssertionError):
             return None
         return found[0] if len(found) == 1 else None
+
     return soon("one machine leads", look, PATIENCE_S)
 
 

@@ -6,10 +6,11 @@ import subprocess
 import sys
 
 import pytest
-from helpers.checks import soon
 from holdfast import HoldfastError, Node
-from probes import PROBES, new_probe
+
+from helpers.checks import soon
 from helpers.terminals import code_blocks
+from probes import PROBES, new_probe
 
 exec(code_blocks("deploy/python/README.md", "python")[0])
 

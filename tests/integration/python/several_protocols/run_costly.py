@@ -1,12 +1,13 @@
-"""Sends the costliest requests of a protocol. The arguments are the protocol, a user, its password, and `granted` or not."""
+"""Sends the costliest requests of a protocol. The arguments are the protocol, a user, its password, and `granted` or
+not."""
 
 import importlib
 import os
 import sys
 import time
 
-from helpers.checks import say
 from costly import Target
+from helpers.checks import say
 from probes import split
 
 protocol, user, password, grants = sys.argv[1:]

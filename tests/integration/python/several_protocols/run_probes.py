@@ -1,7 +1,7 @@
 """Runs the probes of the protocols in the arguments, for `harness/probes.rs`.
 
-Each line of the input is a JSON array: a method of `ProbeRunner`, and its arguments. The method runs for all protocols at
-the same time, and the program then prints `done`."""
+Each line of the input is a JSON array: a method of `ProbeRunner`, and its arguments. The method runs for all protocols
+at the same time, and the program then prints `done`."""
 
 import contextlib
 import itertools
@@ -32,7 +32,11 @@ def connections_to(ports):
         # Another thread may have closed the file since the folder was listed.
         with contextlib.suppress(FileNotFoundError):
             own.add(os.readlink(link))
-    lines = [line.split() for file in pathlib.Path("/proc/self/net").glob("tcp*") for line in file.read_text().splitlines()[1:]]
+    lines = [
+        line.split()
+        for file in pathlib.Path("/proc/self/net").glob("tcp*")
+        for line in file.read_text().splitlines()[1:]
+    ]
     return own & {f"socket:[{line[9]}]" for line in lines if line[3] == "01" and int(line[2][-4:], 16) in ports}
 
 
@@ -40,7 +44,8 @@ class ProbeRunner:
     """Writes items through one protocol, and remembers which of them were acknowledged."""
 
     def __init__(self, protocol):
-        # This imports the client in the main thread. Imports in several threads can deadlock, because eventlet swaps modules.
+        # This imports the client in the main thread. Imports in several threads can deadlock, because eventlet swaps
+        # modules.
         self.protocol, self.listener = protocol, listeners_of(protocol)[0]
         self.probe, self.writer, self.stopping = None, None, threading.Event()
         self.numbers, self.sizes, self.acknowledged, self.errors = itertools.count(), {}, set(), []
@@ -70,8 +75,10 @@ class ProbeRunner:
 
     def summarize(self, path):
         with open(path, "a", encoding="utf-8") as file:
-            file.write(f"{self.protocol:10} {len(self.acknowledged)} writes acknowledged, {len(self.errors)} failed, "
-                       f"the slowest in {self.slowest_s:.1f} s {' '.join(self.errors[-1:])[:100]}\n")
+            file.write(
+                f"{self.protocol:10} {len(self.acknowledged)} writes acknowledged, {len(self.errors)} failed, "
+                f"the slowest in {self.slowest_s:.1f} s {' '.join(self.errors[-1:])[:100]}\n"
+            )
 
     def begin_write(self, value):
         """Sends one item, and does not wait for the answer."""
@@ -84,6 +91,7 @@ class ProbeRunner:
 
     def start(self, size, pause_s=0.1):
         """Writes items of this size until `stop`."""
+
         def write_on():
             while not self.stopping.wait(pause_s):
                 began = time.monotonic()
@@ -113,11 +121,12 @@ class ProbeRunner:
         self.slowest_s, self.earlier_errors = 0, len(self.errors)
 
     def check_delays(self, limit_s, attacked):
-        """Checks that all writes since `forget_delays` have succeeded in time. The attacked protocol must only recover."""
+        """Checks that all writes since `forget_delays` have succeeded in time. The attacked protocol must only
+        recover."""
         self.advance(PATIENCE_S)
         if self.protocol != attacked:
             limit_s *= getattr(self.probe, "LIMIT_FACTOR", 1)
-            expect(self.errors[self.earlier_errors:], [], f"errors beside {attacked}")
+            expect(self.errors[self.earlier_errors :], [], f"errors beside {attacked}")
             assert self.slowest_s < limit_s, f"a write beside {attacked} took {self.slowest_s:.1f} s"
         elif self.slowest_s > limit_s / 4:
             # Requests of the attack may still run. Their delays must not count for the next attack.
@@ -136,6 +145,7 @@ class ProbeRunner:
 
     def check(self):
         """Reads all items with a new client at each node. Items whose write has failed may be there or not."""
+
         def read(nodes):
             with contextlib.closing(new_probe(self.protocol, nodes, self.login)) as probe:
                 return list(probe.read())
@@ -144,7 +154,11 @@ class ProbeRunner:
             acknowledged = self.acknowledged.copy()
             items = patiently(lambda: read(self.nodes[first:] + self.nodes[:first]))
             expect(sorted(acknowledged - {number for number, _ in items}), [], "acknowledged items that are lost")
-            expect([number for number, value in items if value != value_of(number, self.sizes[number])], [], "changed items")
+            expect(
+                [number for number, value in items if value != value_of(number, self.sizes[number])],
+                [],
+                "changed items",
+            )
 
     def lock(self, limit_s):
         if hasattr(self.probe, "try_lock"):
@@ -169,7 +183,9 @@ def run(runner, method, *arguments):
         getattr(runner, method)(*arguments)
         return True
     except Exception:
-        print(f"{runner.protocol}: {traceback.format_exc()}last errors of writes: {runner.errors[-3:]}", file=sys.stderr)
+        print(
+            f"{runner.protocol}: {traceback.format_exc()}last errors of writes: {runner.errors[-3:]}", file=sys.stderr
+        )
         return False
 
 

@@ -40,7 +40,9 @@ def begin():
 
 
 def execute(transaction, text, seqno=0):
-    return api.execute_sql(request={"session": session, "transaction": {"id": transaction}, "sql": text, "seqno": seqno})
+    return api.execute_sql(
+        request={"session": session, "transaction": {"id": transaction}, "sql": text, "seqno": seqno}
+    )
 
 
 def commit(transaction):
@@ -63,10 +65,18 @@ def administration():
         expect(len(list(instance._client.list_instances(filter_=text))), count, text)
     creation = "(metadata.@type:type.googleapis.com/google.spanner.admin.database.v1.CreateDatabaseMetadata)"
     found = instance.list_database_operations(filter_=f"{creation} AND (name:{copy.name}/operations/)", page_size=1)
-    expect([operation.result().name for operation in found], [copy.name], "what Java's client asks before it repeats a creation")
+    expect(
+        [operation.result().name for operation in found],
+        [copy.name],
+        "what Java's client asks before it repeats a creation",
+    )
     refused(copy.create, exceptions.AlreadyExists)
 
-    batch = ["CREATE TABLE one (id bigint PRIMARY KEY)", "DROP TABLE missing", "CREATE TABLE two (id bigint PRIMARY KEY)"]
+    batch = [
+        "CREATE TABLE one (id bigint PRIMARY KEY)",
+        "DROP TABLE missing",
+        "CREATE TABLE two (id bigint PRIMARY KEY)",
+    ]
     operation = copy.update_ddl(batch, operation_id="batch")
     refused(operation.result, exceptions.NotFound)
     expect(len(operation.metadata.commit_timestamps), 1, "statements that have committed")
@@ -91,11 +101,21 @@ def information_schema():
     def view(name, columns, condition="true"):
         return query(database, f"SELECT {columns} FROM information_schema.{name} WHERE {condition} ORDER BY 1")
 
-    expect(view("database_options", "option_value", "option_name = 'database_dialect' AND schema_name = 'public'"), [["POSTGRESQL"]])
-    expect(view("tables", "table_name, on_delete_action", "parent_table_name = 'counters'"), [["events", "CASCADE"]])
-    expect(view("tables", "DISTINCT table_catalog"), view("information_schema_catalog_name", "'api'", "catalog_name = 'api'"))
     expect(
-        view("columns", "column_name, data_type, spanner_type, character_maximum_length, is_nullable", "table_name = 'events'"),
+        view("database_options", "option_value", "option_name = 'database_dialect' AND schema_name = 'public'"),
+        [["POSTGRESQL"]],
+    )
+    expect(view("tables", "table_name, on_delete_action", "parent_table_name = 'counters'"), [["events", "CASCADE"]])
+    expect(
+        view("tables", "DISTINCT table_catalog"),
+        view("information_schema_catalog_name", "'api'", "catalog_name = 'api'"),
+    )
+    expect(
+        view(
+            "columns",
+            "column_name, data_type, spanner_type, character_maximum_length, is_nullable",
+            "table_name = 'events'",
+        ),
         [
             ["Note", "character varying", "character varying(9)", 9, "YES"],
             ["again", "spanner.commit_timestamp", "spanner.commit_timestamp", None, "YES"],
@@ -107,27 +127,41 @@ def information_schema():
     expect(indexes, [["PRIMARY_KEY", "YES", None], ["newest", "NO", "(again IS NOT NULL)"]])
     columns = view("index_columns", "column_name, ordinal_position, column_ordering", "index_name = 'newest'")
     expect(columns, [["again", 1, "DESC"], ["at", None, None]])
-    options = new_database("options", "ALTER DATABASE options SET spanner.default_sequence_kind TO 'bit_reversed_positive'", "CREATE SEQUENCE s")
+    options = new_database(
+        "options",
+        "ALTER DATABASE options SET spanner.default_sequence_kind TO 'bit_reversed_positive'",
+        "CREATE SEQUENCE s",
+    )
     expect(query(options, "SELECT sequence_kind FROM information_schema.sequences"), [["bit_reversed_positive"]])
-    options.update_ddl([
-        "ALTER DATABASE db SET spanner.optimizer_version = 7",
-        "CREATE TABLE tags (names varchar(5)[])",
-        "CREATE VIEW later SQL SECURITY INVOKER AS SELECT 1 AS one",
-        "CREATE VIEW earlier SQL SECURITY INVOKER AS SELECT 1 AS one",
-        "CREATE OR REPLACE VIEW later SQL SECURITY INVOKER AS SELECT one FROM earlier",
-    ]).result()
+    options.update_ddl(
+        [
+            "ALTER DATABASE db SET spanner.optimizer_version = 7",
+            "CREATE TABLE tags (names varchar(5)[])",
+            "CREATE VIEW later SQL SECURITY INVOKER AS SELECT 1 AS one",
+            "CREATE VIEW earlier SQL SECURITY INVOKER AS SELECT 1 AS one",
+            "CREATE OR REPLACE VIEW later SQL SECURITY INVOKER AS SELECT one FROM earlier",
+        ]
+    ).result()
     options.run_in_transaction(lambda transaction: transaction.execute_update("INSERT INTO tags VALUES (ARRAY['a'])"))
     expect(query(options, "SELECT *, rowid > 0 FROM tags WHERE names @> ARRAY['a']::text[]"), [[["a"], True]])
     options.reload()
-    expect(options.ddl_statements[0], "ALTER DATABASE options SET spanner.default_sequence_kind = 'bit_reversed_positive'")
+    expect(
+        options.ddl_statements[0], "ALTER DATABASE options SET spanner.default_sequence_kind = 'bit_reversed_positive'"
+    )
     new_database("options-copy", *options.ddl_statements)
     with psql("api") as db:
-        expect(db.execute("SELECT udt_name FROM information_schema.columns WHERE column_name = 'Note'").fetchall(), [("varchar",)])
+        expect(
+            db.execute("SELECT udt_name FROM information_schema.columns WHERE column_name = 'Note'").fetchall(),
+            [("varchar",)],
+        )
 
 
 def spanner_functions():
     shard = "shard bigint GENERATED ALWAYS AS (spanner.farm_fingerprint(name)) STORED"
-    own = new_database("functions", f"CREATE TABLE t (id varchar(36) DEFAULT spanner.generate_uuid() PRIMARY KEY, name varchar(9), {shard})")
+    own = new_database(
+        "functions",
+        f"CREATE TABLE t (id varchar(36) DEFAULT spanner.generate_uuid() PRIMARY KEY, name varchar(9), {shard})",
+    )
     with psql("functions") as db:
         db.execute("INSERT INTO t (name) VALUES (''), ('')")
     rows = query(own, "SELECT count(DISTINCT id), min(shard), spanner.bit_reverse(1, true) FROM t")
@@ -176,29 +210,50 @@ def bounds():
 
 
 def commit_timestamps():
-    columns, insert = ["id", "at", "again"], "INSERT INTO events VALUES (1, spanner.pending_commit_timestamp(), spanner.pending_commit_timestamp())"
+    columns, insert = (
+        ["id", "at", "again"],
+        "INSERT INTO events VALUES (1, spanner.pending_commit_timestamp(), spanner.pending_commit_timestamp())",
+    )
     times = [mutate(database, ("insert", "events", columns, [[1, NOW, NOW]])) for _ in range(2)]
     transaction = begin()
     execute(transaction, insert, 1)
     refused(lambda: execute(transaction, "SELECT at FROM events"), exceptions.FailedPrecondition)
-    refused(lambda: execute(transaction, insert.replace("(1,", "(99,") + " RETURNING *", 2), exceptions.FailedPrecondition)
+    refused(
+        lambda: execute(transaction, insert.replace("(1,", "(99,") + " RETURNING *", 2), exceptions.FailedPrecondition
+    )
     times.append(commit(transaction))
     expect(read(database, "events", columns), [[1, time, time] for time in times])
     expect(read(database, "events", ["at"], index="newest"), [[time] for time in reversed(times)])
     expect(read(database, "events", ["again"], KeySet([[1, times[1]]])), [[times[1]]])
     mutate(database, ("delete", "events", KeySet([[1, times[0]]])))
     with psql("api") as db:
-        expect(db.execute("SELECT again FROM events WHERE again > '2000-01-01' ORDER BY again DESC").fetchall(), [(times[2],), (times[1],)])
+        expect(
+            db.execute("SELECT again FROM events WHERE again > '2000-01-01' ORDER BY again DESC").fetchall(),
+            [(times[2],), (times[1],)],
+        )
         db.execute("DELETE FROM counters WHERE id = 1")
     expect(read(database, "events", ["at"], index="newest"), [], "the children of a row that psql has deleted")
 
 
 def nanoseconds():
-    times = [DatetimeWithNanoseconds(1969, 1, 1, nanosecond=nanos, tzinfo=datetime.timezone.utc) for nanos in (0, 1, 256, 999, 1_000)]
+    times = [
+        DatetimeWithNanoseconds(1969, 1, 1, nanosecond=nanos, tzinfo=datetime.timezone.utc)
+        for nanos in (0, 1, 256, 999, 1_000)
+    ]
     mutate(database, ("insert", "times", ["at"], [[time] for time in reversed(times)]))
     nanos = lambda rows: [at.nanosecond for (at,) in rows]
     expect(nanos(read(database, "times", ["at"])), [0, 1, 256, 999, 1_000])
-    expect(nanos(query(database, "SELECT at FROM times WHERE at > $1 ORDER BY at DESC", {"p1": times[1]}, {"p1": param_types.TIMESTAMP})), [1_000, 999, 256])
+    expect(
+        nanos(
+            query(
+                database,
+                "SELECT at FROM times WHERE at > $1 ORDER BY at DESC",
+                {"p1": times[1]},
+                {"p1": param_types.TIMESTAMP},
+            )
+        ),
+        [1_000, 999, 256],
+    )
     expect(nanos(read(database, "times", ["at"], KeySet([[times[0]]]))), [0])
 
 
@@ -207,7 +262,12 @@ def repetitions():
     transaction, add = begin(), "UPDATE counters SET value = value + 1 WHERE id = 2"
     expect([execute(transaction, add, seqno).stats.row_count_exact for seqno in (1, 1, 2)], [1, 1, 1])
     refused(lambda: execute(transaction, add + " AND true", 2), exceptions.InvalidArgument, "seqno")
-    batch = {"session": session, "transaction": {"id": transaction}, "seqno": 3, "statements": [{"sql": text} for text in (add, add.replace("+ 1", "- 9"), add)]}
+    batch = {
+        "session": session,
+        "transaction": {"id": transaction},
+        "seqno": 3,
+        "statements": [{"sql": text} for text in (add, add.replace("+ 1", "- 9"), add)],
+    }
     for _ in range(2):
         response = api.execute_batch_dml(request=batch)
         expect((len(response.result_sets), response.status.code), (1, exceptions.OutOfRange.grpc_status_code.value[0]))
@@ -227,11 +287,27 @@ def bad_input():
     transaction = begin()
     refused(lambda: execute(transaction[:-1] + bytes([transaction[-1] ^ 1]), "SELECT 1"), exceptions.InvalidArgument)
     for token in "resume_token", "partition_token":
-        refused(lambda: list(api.execute_streaming_sql(request={"session": session, "sql": "SELECT 1", token: bytes(32)})), exceptions.InvalidArgument)
-    refused(lambda: mutate(database, ("delete", "counters", KeySet([[id] for id in range(80_001)]))), exceptions.InvalidArgument, "too many mutations")
-    refused(lambda: execute(transaction, "SELECT repeat('x', 11000000)"), exceptions.FailedPrecondition, "ExecuteStreamingSql")
+        refused(
+            lambda: list(api.execute_streaming_sql(request={"session": session, "sql": "SELECT 1", token: bytes(32)})),
+            exceptions.InvalidArgument,
+        )
+    refused(
+        lambda: mutate(database, ("delete", "counters", KeySet([[id] for id in range(80_001)]))),
+        exceptions.InvalidArgument,
+        "too many mutations",
+    )
+    refused(
+        lambda: execute(transaction, "SELECT repeat('x', 11000000)"),
+        exceptions.FailedPrecondition,
+        "ExecuteStreamingSql",
+    )
     # A late call stops, and frees its locks.
-    slow = {"session": session, "transaction": {"id": transaction}, "sql": "UPDATE counters SET value = length(pg_sleep(600)::text) WHERE id = 2", "seqno": 2}
+    slow = {
+        "session": session,
+        "transaction": {"id": transaction},
+        "sql": "UPDATE counters SET value = length(pg_sleep(600)::text) WHERE id = 2",
+        "seqno": 2,
+    }
     execute(transaction, "UPDATE counters SET value = 7 WHERE id = 2", 1)
     refused(lambda: api.execute_sql(request=slow, timeout=0.5, retry=None), exceptions.DeadlineExceeded)
     set_counter(2, 8)
@@ -240,10 +316,22 @@ def bad_input():
 
 def costly_googlesql():
     google, levels = new_database("google", dialect=DatabaseDialect.GOOGLE_STANDARD_SQL), 20_000
-    for nested in "(" * levels, "[" * levels, "NOT " * levels, "a" + ".a" * levels, "1" + "+1" * levels, "CAST(1 AS " + "ARRAY<STRUCT<" * levels:
+    for nested in (
+        "(" * levels,
+        "[" * levels,
+        "NOT " * levels,
+        "a" + ".a" * levels,
+        "1" + "+1" * levels,
+        "CAST(1 AS " + "ARRAY<STRUCT<" * levels,
+    ):
         refused(lambda: query(google, f"SELECT {nested}"), exceptions.InvalidArgument, "nested too deeply")
     long_text = "REPLACE(REPEAT('a', 1000000), 'a', 'aaaa')"
-    for large in "GENERATE_ARRAY(1, 1 << 40)", "REPEAT('xx', 1 << 40)", "FORMAT('%2000000000d', 1)", f"REGEXP_CONTAINS({long_text}, 'a{{900}}b')":
+    for large in (
+        "GENERATE_ARRAY(1, 1 << 40)",
+        "REPEAT('xx', 1 << 40)",
+        "FORMAT('%2000000000d', 1)",
+        f"REGEXP_CONTAINS({long_text}, 'a{{900}}b')",
+    ):
         refused(lambda: query(google, f"SELECT {large}"), exceptions.OutOfRange)
 
 
@@ -280,7 +368,16 @@ def idle_transaction():
 
 with ThreadPoolExecutor(1) as background:
     idle = background.submit(idle_transaction)
-    checks = administration, information_schema, spanner_functions, sessions, bounds, commit_timestamps, nanoseconds, repetitions
+    checks = (
+        administration,
+        information_schema,
+        spanner_functions,
+        sessions,
+        bounds,
+        commit_timestamps,
+        nanoseconds,
+        repetitions,
+    )
     for check in *checks, mutations_of_odd_tables, bad_input, costly_googlesql:
         check()
     idle.result()

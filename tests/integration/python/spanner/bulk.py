@@ -28,15 +28,26 @@ def partitions_have_each_row_once(database):
     batch, small = database.batch_snapshot(), {"partition_size_bytes": 200_000}
     text = "SELECT Id, Team FROM Items WHERE Team = @team OR Id < 5"
     queries = list(batch.generate_query_batches(text, {"team": 3}, {"team": param_types.INT64}, **small))
-    reads = list(batch.generate_read_batches("Items", ["Id"], KeySet([[1]], [KeyRange(start_open=[5000], end_closed=[10])]), **small))
-    by_index = list(batch.generate_read_batches("Items", ["Team", "Id"], ALL, index="ByTeam", partition_size_bytes=10_000, max_partitions=3))
+    reads = list(
+        batch.generate_read_batches(
+            "Items", ["Id"], KeySet([[1]], [KeyRange(start_open=[5000], end_closed=[10])]), **small
+        )
+    )
+    by_index = list(
+        batch.generate_read_batches(
+            "Items", ["Team", "Id"], ALL, index="ByTeam", partition_size_bytes=10_000, max_partitions=3
+        )
+    )
     assert len(queries) > 3 and len(reads) > 3 and len(by_index) == 3, (len(queries), len(reads), len(by_index))
     mutate(database, ("insert", "Items", ["Id", "Team"], [[-1, 3]]))
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
         found = [row for rows in pool.map(run_partition, [batch.to_dict()] * len(queries), queries) for row in rows]
     expect(sorted(found), [[id, id % 7] for id in range(ROWS) if id % 7 == 3 or id < 5])
     expect([id for partition in reads for (id,) in batch.process(partition)], [*range(4999, 9, -1), 1])
-    expect(sorted(row for partition in by_index for row in batch.process(partition)), sorted([id % 7, id] for id in range(ROWS)))
+    expect(
+        sorted(row for partition in by_index for row in batch.process(partition)),
+        sorted([id % 7, id] for id in range(ROWS)),
+    )
     (whole,) = batch.generate_query_batches("SELECT COUNT(*) FROM Items", **small)
     expect(list(batch.process(whole)), [[ROWS]])
     for token in whole["partition"], queries[0]["partition"][:-1] + b"?", b"x":
@@ -45,9 +56,18 @@ def partitions_have_each_row_once(database):
 
 
 def partitioned_dml_changes_each_row_once(database):
-    expect(database.execute_partitioned_dml("UPDATE Items SET Team = Team + 10 WHERE Team < 5 AND Id >= 0"), len([id for id in range(ROWS) if id % 7 < 5]))
-    expect(query(database, "SELECT DISTINCT Team FROM Items WHERE Id >= 0 ORDER BY 1"), [[team] for team in (5, 6, 10, 11, 12, 13, 14)])
-    expect(database.execute_partitioned_dml("DELETE Items WHERE Id >= @id", {"id": 10}, {"id": param_types.INT64}), ROWS - 10)
+    expect(
+        database.execute_partitioned_dml("UPDATE Items SET Team = Team + 10 WHERE Team < 5 AND Id >= 0"),
+        len([id for id in range(ROWS) if id % 7 < 5]),
+    )
+    expect(
+        query(database, "SELECT DISTINCT Team FROM Items WHERE Id >= 0 ORDER BY 1"),
+        [[team] for team in (5, 6, 10, 11, 12, 13, 14)],
+    )
+    expect(
+        database.execute_partitioned_dml("DELETE Items WHERE Id >= @id", {"id": 10}, {"id": param_types.INT64}),
+        ROWS - 10,
+    )
     for text in "INSERT Items (Id) VALUES (77)", "SELECT 1", "DELETE Items WHERE Id IN (SELECT MAX(Id) FROM Items)":
         refused(lambda: database.execute_partitioned_dml(text), InvalidArgument)
 
@@ -56,7 +76,10 @@ def each_group_commits_alone(database):
     with database.mutation_groups() as groups:
         for ids in [100, 101], [102, 1], [103]:
             groups.group().insert("Items", ["Id"], [[id] for id in ids])
-        expect([(list(answer.indexes), answer.status.code) for answer in groups.batch_write()], [([0], 0), ([1], 6), ([2], 0)])
+        expect(
+            [(list(answer.indexes), answer.status.code) for answer in groups.batch_write()],
+            [([0], 0), ([1], 6), ([2], 0)],
+        )
     expect(query(database, "SELECT Id FROM Items WHERE Id > 99 ORDER BY Id"), [[100], [101], [103]])
 
 
@@ -70,16 +93,21 @@ def a_stream_of_googlesql_has_the_watched_columns(database):
     database.update_ddl(["CREATE CHANGE STREAM Notes FOR Items(Note, Seen)"]).result()
     start = mutate(database, ("insert", "Items", ["Id", "Note", "Seen"], [[200, "a", NOW]]))
     mutate(database, ("update", "Items", ["Id", "Team"], [[200, 1]]))
-    mutate(database, ("update", "Items", ["Id", "Note"], [[200, "b"]]), ("update", "Items", ["Id", "Note"], [[200, "c"]]))
+    mutate(
+        database, ("update", "Items", ["Id", "Note"], [[200, "b"]]), ("update", "Items", ["Id", "Note"], [[200, "c"]])
+    )
     end = mutate(database, ("delete", "Items", KeySet([[200]])))
     ((_, _, ((_, _, ((token, parents),)),)),) = stream_of_structs(database, start, end, None)
     changes = [change for changes, _, _ in stream_of_structs(database, start, end, token) for change in changes]
     seen = start.rfc3339()
-    expect([[change[7], *(json.loads(values.serialize() or "{}") for values in change[6][0])] for change in changes], [
-        ["INSERT", {"Id": "200"}, {"Note": "a", "Seen": seen}, {}],
-        ["UPDATE", {"Id": "200"}, {"Note": "c"}, {"Note": "a"}],
-        ["DELETE", {"Id": "200"}, {}, {"Note": "c", "Seen": seen}],
-    ])
+    expect(
+        [[change[7], *(json.loads(values.serialize() or "{}") for values in change[6][0])] for change in changes],
+        [
+            ["INSERT", {"Id": "200"}, {"Note": "a", "Seen": seen}, {}],
+            ["UPDATE", {"Id": "200"}, {"Note": "c"}, {"Note": "a"}],
+            ["DELETE", {"Id": "200"}, {}, {"Note": "c", "Seen": seen}],
+        ],
+    )
     expect((changes[0][0], changes[2][0], parents), (start, end, []))
     later = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=1.5)
     assert any(heartbeats for _, heartbeats, _ in stream_of_structs(database, end, later))
@@ -111,14 +139,32 @@ def a_stream_has_the_changes_of_psql_and_of_expiry():
         refused(lambda: db.execute("DELETE FROM everything"), psycopg.errors.WrongObjectType)
     soon("the expiry", lambda: read(database, "events", ["id"]) == [[3]], 30)
     end = mutate(database, ("insert", "parts", ["id", "part"], [[3, 1]]))
-    changes = [record["data_change_record"] for record in change_records(database, "everything", start, end) if "data_change_record" in record]
-    expect([(change["table_name"], change["mod_type"], [row["keys"]["id"] for row in change["mods"]], change["number_of_records_in_transaction"]) for change in changes], [
-        ("events", "INSERT", ["1", "2"], 2), ("parts", "INSERT", ["2"], 2),
-        ("events", "DELETE", ["1"], 2), ("events", "INSERT", ["3"], 2),
-        ("events", "UPDATE", ["2"], 1),
-        ("events", "DELETE", ["2"], 2), ("parts", "DELETE", ["2"], 2),
-        ("parts", "INSERT", ["3"], 1),
-    ])
+    changes = [
+        record["data_change_record"]
+        for record in change_records(database, "everything", start, end)
+        if "data_change_record" in record
+    ]
+    expect(
+        [
+            (
+                change["table_name"],
+                change["mod_type"],
+                [row["keys"]["id"] for row in change["mods"]],
+                change["number_of_records_in_transaction"],
+            )
+            for change in changes
+        ],
+        [
+            ("events", "INSERT", ["1", "2"], 2),
+            ("parts", "INSERT", ["2"], 2),
+            ("events", "DELETE", ["1"], 2),
+            ("events", "INSERT", ["3"], 2),
+            ("events", "UPDATE", ["2"], 1),
+            ("events", "DELETE", ["2"], 2),
+            ("parts", "DELETE", ["2"], 2),
+            ("parts", "INSERT", ["3"], 1),
+        ],
+    )
     expect((sorted(changes[4]["mods"][0]["new_values"]), changes[4]["mods"][0]["old_values"]), (["at", "serial"], {}))
     database.reload()
     copy = new_database("streams-copy", *database.ddl_statements)
@@ -144,7 +190,12 @@ def a_stream_has_only_committed_states_and_all_written_columns():
         "CREATE TABLE items (id bigint PRIMARY KEY, a bigint, b bigint)",
         "CREATE CHANGE STREAM changes FOR items WITH (exclude_insert = true)",
     )
-    start = mutate(database, ("insert", "items", ["id", "a"], [[1, 1], [2, 2]]), ("update", "items", ["id", "a"], [[1, 5]]), ("delete", "items", KeySet([[2]])))
+    start = mutate(
+        database,
+        ("insert", "items", ["id", "a"], [[1, 1], [2, 2]]),
+        ("update", "items", ["id", "a"], [[1, 5]]),
+        ("delete", "items", KeySet([[2]])),
+    )
 
     def write_beside_a_schema_change(transaction):
         list(transaction.execute_sql("SELECT 1"))
@@ -154,8 +205,15 @@ def a_stream_has_only_committed_states_and_all_written_columns():
     database.update_ddl(["CREATE CHANGE STREAM other FOR items"]).result()
     database.run_in_transaction(write_beside_a_schema_change)
     end = mutate(database, ("insert", "items", ["id"], [[3]]))
-    changes = [record["data_change_record"] for record in change_records(database, "changes", start, end) if "data_change_record" in record]
-    expect([(change["mod_type"], change["mods"]) for change in changes], [("UPDATE", [{"keys": {"id": "1"}, "new_values": {"a": "5"}, "old_values": {"a": "5"}}])])
+    changes = [
+        record["data_change_record"]
+        for record in change_records(database, "changes", start, end)
+        if "data_change_record" in record
+    ]
+    expect(
+        [(change["mod_type"], change["mods"]) for change in changes],
+        [("UPDATE", [{"keys": {"id": "1"}, "new_values": {"a": "5"}, "old_values": {"a": "5"}}])],
+    )
 
 
 def partitions_shrink_until_their_cascades_fit_into_a_commit():
@@ -165,7 +223,9 @@ def partitions_shrink_until_their_cascades_fit_into_a_commit():
         "CREATE TABLE children (id bigint PRIMARY KEY, value text) INTERLEAVE IN PARENT parents ON DELETE CASCADE",
     )
     with psql("cascades") as db:
-        db.execute("INSERT INTO parents SELECT generate_series(1, 100); INSERT INTO children SELECT id, repeat('x', 100000) FROM parents")
+        db.execute(
+            "INSERT INTO parents SELECT generate_series(1, 100); INSERT INTO children SELECT id, repeat('x', 100000) FROM parents"
+        )
     database.update_ddl(["CREATE CHANGE STREAM everything FOR ALL"]).result()
     expect(database.execute_partitioned_dml("DELETE FROM parents"), 100)
 

@@ -1,7 +1,7 @@
 """Compares rows, types and codes with the recorded answers of Google's emulator, in `spanner/emulator.tsv`.
 
-With `--record`, it writes that file, and SPANNER_EMULATOR_HOST must be the emulator. A line may have a third and a fourth field:
-the answer of Holdfast, and the reason for the difference. Recording keeps them."""
+With `--record`, it writes that file, and SPANNER_EMULATOR_HOST must be the emulator. A line may have a third and a
+fourth field: the answer of Holdfast, and the reason for the difference. Recording keeps them."""
 
 import pathlib
 import sys
@@ -11,7 +11,7 @@ from google.api_core.exceptions import GoogleAPICallError
 from google.cloud.spanner_v1 import KeyRange, KeySet, TypeCode, param_types
 
 from helpers.checks import say
-from helpers.spanner_checks import ALL, NOW, mutate, new_database, read
+from helpers.spanner_checks import ALL, NOW, mutate, new_database, read  # noqa: F401 - the cases use NOW
 
 RECORDED = pathlib.Path(__file__).with_name("emulator.tsv")
 database = new_database("cases", project=f"p{uuid.uuid4().hex}")
@@ -44,11 +44,18 @@ def select(text, *values):
 
 
 def get(table, columns, *keys, ranges=(), **options):
-    return read(database, table, columns.split(), KeySet(keys, [KeyRange(**ends) for ends in ranges]) if keys or ranges else ALL, **options)
+    return read(
+        database,
+        table,
+        columns.split(),
+        KeySet(keys, [KeyRange(**ends) for ends in ranges]) if keys or ranges else ALL,
+        **options,
+    )
 
 
 def run(*texts):
     """Runs statements in one transaction, and returns their counts, rows or errors."""
+
     def execute(transaction, text):
         result = transaction.execute_sql(text)
         return list(result) or result.stats and result.stats.row_count_exact
@@ -166,10 +173,14 @@ lines = [line.split("\t") for line in RECORDED.read_text().splitlines()]
 answers = [answer(lambda: eval(case)) for case in CASES]
 if sys.argv[1:] == ["--record"]:
     notes = {case: note for case, _, *note in lines}
-    RECORDED.write_text("".join("\t".join([case, got, *notes.get(case, [])]) + "\n" for case, got in zip(CASES, answers)))
+    RECORDED.write_text(
+        "".join("\t".join([case, got, *notes.get(case, [])]) + "\n" for case, got in zip(CASES, answers))
+    )
 else:
     assert [line[0] for line in lines] == CASES, "the cases have changed; record them again"
     wanted = [line[2] if line[2:] else line[1] for line in lines]
-    wrong = [f"{case}\n  got    {got}\n  wanted {want}" for case, got, want in zip(CASES, answers, wanted) if got != want]
+    wrong = [
+        f"{case}\n  got    {got}\n  wanted {want}" for case, got, want in zip(CASES, answers, wanted) if got != want
+    ]
     assert not wrong, "\n".join(wrong)
 say("done")

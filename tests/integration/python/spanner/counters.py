@@ -1,9 +1,9 @@
 """Lets 64 threads on one session add to the same rows, through one address in front of several nodes.
 
-The arguments are the addresses of Spanner and of PostgreSQL. After each line of the input, the program waits for further commits.
-Each commit also adds a row whose key has its timestamp, in another range. A client of PostgreSQL adds to the counters too.
-At the end of the input, the commits must form one order that agrees with their timestamps, with reads, and with real time.
-A reader of a change stream must get each addition once, in this order."""
+The arguments are the addresses of Spanner and of PostgreSQL. After each line of the input, the program waits for
+further commits. Each commit also adds a row whose key has its timestamp, in another range. A client of PostgreSQL adds
+to the counters too. At the end of the input, the commits must form one order that agrees with their timestamps, with
+reads, and with real time. A reader of a change stream must get each addition once, in this order."""
 
 import itertools
 import sys
@@ -35,7 +35,8 @@ with psql("counters", postgresql) as db:
     db.execute("ALTER TABLE log SPLIT AT VALUES (1)")
 
 stopping, numbers = threading.Event(), itertools.count()
-# Has the counter, its new value, the times of the start and the end, the timestamp, and the name of each acknowledged commit.
+# Has the counter, its new value, the times of the start and the end, the timestamp, and the name of each acknowledged
+# commit.
 commits, unknown = [], set()
 
 
@@ -48,7 +49,9 @@ def add_with_spanner(id, writer):
         if value % 2:
             transaction.update("counters", ["id", "value"], [[id, value + 1]])
         else:
-            transaction.execute_update(f"UPDATE counters SET value = $1 WHERE id = {id}", {"p1": value + 1}, {"p1": param_types.INT64})
+            transaction.execute_update(
+                f"UPDATE counters SET value = $1 WHERE id = {id}", {"p1": value + 1}, {"p1": param_types.INT64}
+            )
         transaction.insert("log", ["id", "at", "value", "writer"], [[id, NOW, value + 1, writer]])
         return value + 1
 
@@ -86,7 +89,13 @@ def keep_reading():
 def keep_following():
     for record in change_records(database, "additions", start):
         for change in record.get("data_change_record", {}).get("mods", []):
-            streamed.append((int(change["keys"]["id"]), int(change["new_values"]["value"]), record["data_change_record"]["commit_timestamp"]))
+            streamed.append(
+                (
+                    int(change["keys"]["id"]),
+                    int(change["new_values"]["value"]),
+                    record["data_change_record"]["commit_timestamp"],
+                )
+            )
 
 
 streamed = []
@@ -96,7 +105,11 @@ with ThreadPoolExecutor(THREADS + 2) as pool:
     try:
         for _ in sys.stdin:
             wanted = len(commits) + 40
-            soon("further commits", lambda: [task.result() for task in tasks if task.done()] or len(commits) >= wanted, 200)
+            soon(
+                "further commits",
+                lambda: [task.result() for task in tasks if task.done()] or len(commits) >= wanted,
+                200,
+            )
             say("advanced")
     finally:
         stopping.set()
@@ -105,8 +118,13 @@ with ThreadPoolExecutor(THREADS + 2) as pool:
 
 log = read(database, "log", ["id", "value", "writer", "at"])
 rows = {writer: (id, value, at) for id, value, writer, at in log + query(database, "SELECT *, NULL FROM sql_log")}
-expect(len(rows), sum(value for (value,) in read(database, "counters", ["value"])), "additions, each with its own writer")
-expect({writer: row for writer, row in rows.items() if writer not in unknown}, {writer: (id, value, at) for id, value, _, _, at, writer in commits})
+expect(
+    len(rows), sum(value for (value,) in read(database, "counters", ["value"])), "additions, each with its own writer"
+)
+expect(
+    {writer: row for writer, row in rows.items() if writer not in unknown},
+    {writer: (id, value, at) for id, value, _, _, at, writer in commits},
+)
 expect([row[:2] for row in log], sorted(row[:2] for row in log), "values in the order of their timestamps")
 expect(len({row[:2] for row in rows.values()}), len(rows), "different values")
 expect(read(database, "log", ["at"], index="newest"), sorted((row[3:] for row in log), reverse=True), "the index")
@@ -116,6 +134,8 @@ for id, last in read(database, "counters", ["id", "value"]):
 times = [DatetimeWithNanoseconds.from_rfc3339(text) for *_, text in streamed]
 expect(times, sorted(times), "timestamps in the change stream")
 for (id, value, _, ended, at, _), (later_id, later_value, began, _, later_at, _) in itertools.permutations(commits, 2):
-    assert ended > began or ((id != later_id or value < later_value) and not (at and later_at and at >= later_at)), "a later commit comes first"
+    assert ended > began or ((id != later_id or value < later_value) and not (at and later_at and at >= later_at)), (
+        "a later commit comes first"
+    )
 print(f"{len(commits)} commits, {len(unknown)} unknown", file=sys.stderr)
 say("done")

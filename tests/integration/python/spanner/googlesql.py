@@ -1,10 +1,11 @@
 """Compares the answers to the scripts `googlesql/NAME.sql` with those of Google's emulator, in `googlesql/NAME.tsv`.
 
-A script runs in a new database. It has one statement in each line, and headings that begin with `-- `. `helpers/spanner_statements.py`
-describes parameters. `SHOW DDL` returns the schema. `spanner/googlesql/differences.tsv` lists the accepted differences: the statement,
-the answer of Holdfast, and the reason.
+A script runs in a new database. It has one statement in each line, and headings that begin with `-- `.
+`helpers/spanner_statements.py` describes parameters. `SHOW DDL` returns the schema. `spanner/googlesql/differences.tsv`
+lists the accepted differences: the statement, the answer of Holdfast, and the reason.
 
-The emulator lacks what `newer.sql` uses. So its answers are recorded from Holdfast, and checked by hand against Google's reference."""
+The emulator lacks what `newer.sql` uses. So its answers are recorded from Holdfast, and checked by hand against
+Google's reference."""
 
 import argparse
 import os

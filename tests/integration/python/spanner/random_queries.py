@@ -15,7 +15,15 @@ from helpers.spanner_statements import Database, is_ordered, report
 
 VALUES = {
     "INT64": ["0", "1", "2", "3", "(-1)", "7"],
-    "FLOAT64": ["0.0", "1.0", "(-1.5)", "2.25", "CAST('nan' AS FLOAT64)", "CAST('inf' AS FLOAT64)", "CAST('-inf' AS FLOAT64)"],
+    "FLOAT64": [
+        "0.0",
+        "1.0",
+        "(-1.5)",
+        "2.25",
+        "CAST('nan' AS FLOAT64)",
+        "CAST('inf' AS FLOAT64)",
+        "CAST('-inf' AS FLOAT64)",
+    ],
     "NUMERIC": ["NUMERIC '0'", "NUMERIC '1'", "NUMERIC '-2.5'", "NUMERIC '0.000000001'"],
     "STRING": ["''", "'a'", "'A'", "'ab'", "'a%'", "'_'", "'é'", "'12'"],
     "BYTES": ["b''", "b'a'", "b'ab'", r"b'\x00'", r"b'\xff'"],
@@ -37,25 +45,89 @@ COLUMNS = dict(zip("ifnsybdta", VALUES))
 LETTERS = {letter.upper(): kind for letter, kind in COLUMNS.items()}
 # A letter after `$` stands for an expression of that column's type. All `$X` of a form have one random scalar type.
 FORMS = {
-    "INT64": ["($I + $I)", "($I - $I)", "($I * $I)", "(- $I)", "($I & $I)", "($I ^ $I)", "SAFE.DIV($I, $I)", "SAFE.MOD($I, $I)", "LENGTH($S)",
-              "ARRAY_LENGTH($A)", "($A)[SAFE_OFFSET($I)]", "SAFE_CAST($F AS INT64)", "SAFE_CAST($S AS INT64)", "CAST($B AS INT64)"],
-    "FLOAT64": ["($F + $F)", "($F - $I)", "($F * $F)", "SAFE_DIVIDE($I, $I)", "($F / 2)", "IEEE_DIVIDE($F, 4)", "CAST($N AS FLOAT64)", "ABS($F)"],
+    "INT64": [
+        "($I + $I)",
+        "($I - $I)",
+        "($I * $I)",
+        "(- $I)",
+        "($I & $I)",
+        "($I ^ $I)",
+        "SAFE.DIV($I, $I)",
+        "SAFE.MOD($I, $I)",
+        "LENGTH($S)",
+        "ARRAY_LENGTH($A)",
+        "($A)[SAFE_OFFSET($I)]",
+        "SAFE_CAST($F AS INT64)",
+        "SAFE_CAST($S AS INT64)",
+        "CAST($B AS INT64)",
+    ],
+    "FLOAT64": [
+        "($F + $F)",
+        "($F - $I)",
+        "($F * $F)",
+        "SAFE_DIVIDE($I, $I)",
+        "($F / 2)",
+        "IEEE_DIVIDE($F, 4)",
+        "CAST($N AS FLOAT64)",
+        "ABS($F)",
+    ],
     "NUMERIC": ["($N + $N)", "($N - $I)", "($N * $N)", "SAFE_DIVIDE($N, $N)", "CAST($I AS NUMERIC)"],
-    "STRING": ["($S || $S)", "UPPER($S)", "SUBSTR($S, $I)", "CAST($I AS STRING)", "CAST($N AS STRING)", "CAST($D AS STRING)"],
+    "STRING": [
+        "($S || $S)",
+        "UPPER($S)",
+        "SUBSTR($S, $I)",
+        "CAST($I AS STRING)",
+        "CAST($N AS STRING)",
+        "CAST($D AS STRING)",
+    ],
     "BYTES": ["($Y || $Y)", "CAST($S AS BYTES)"],
-    "BOOL": ["($X = $X)", "($X != $X)", "($X < $X)", "($X >= $X)", "($I <= $F)", "($N > $I)", "($X BETWEEN $X AND $X)", "($X IN ($X, $X))",
-             "($X NOT IN ($X, $X))", "($X IS NULL)", "($B AND $B)", "($B OR $B)", "(NOT $B)", "($B IS NOT TRUE)", "($S LIKE $S)",
-             "($I IN UNNEST($A))", "($I NOT IN UNNEST($A))", "(($I, $S) = ($I, $S))"],
+    "BOOL": [
+        "($X = $X)",
+        "($X != $X)",
+        "($X < $X)",
+        "($X >= $X)",
+        "($I <= $F)",
+        "($N > $I)",
+        "($X BETWEEN $X AND $X)",
+        "($X IN ($X, $X))",
+        "($X NOT IN ($X, $X))",
+        "($X IS NULL)",
+        "($B AND $B)",
+        "($B OR $B)",
+        "(NOT $B)",
+        "($B IS NOT TRUE)",
+        "($S LIKE $S)",
+        "($I IN UNNEST($A))",
+        "($I NOT IN UNNEST($A))",
+        "(($I, $S) = ($I, $S))",
+    ],
     "DATE": ["SAFE.DATE_ADD($D, INTERVAL 1 MONTH)", "DATE($T, 'UTC')"],
     "TIMESTAMP": ["TIMESTAMP($D, 'UTC')"],
     ARRAY: ["[$I, $I]", "($A || $A)", "ARRAY_REVERSE($A)"],
 }
 # In these forms, `$R` has the type of the result.
-ANY_FORMS = ["IF($B, $R, $R)", "COALESCE($R, $R)", "CASE WHEN $B THEN $R END", "CASE $X WHEN $X THEN $R ELSE $R END", "STRUCT($X AS u, $R AS v).v"]
+ANY_FORMS = [
+    "IF($B, $R, $R)",
+    "COALESCE($R, $R)",
+    "CASE WHEN $B THEN $R END",
+    "CASE $X WHEN $X THEN $R ELSE $R END",
+    "STRUCT($X AS u, $R AS v).v",
+]
 SCALAR_FORMS = ["NULLIF($R, $R)", "GREATEST($R, $R)", "LEAST($R, $R)"]
 # The sum of FLOAT64 values is missing, because it depends on the order of the rows.
-AGGREGATES = {"INT64": ["COUNT(*)", "COUNT($X)", "COUNT(DISTINCT $X)", "COUNTIF($B)", "SUM($I)", "SUM(DISTINCT $I)", "BIT_OR($I)"],
-              "NUMERIC": ["SUM($N)", "AVG($N)"], "BOOL": ["LOGICAL_AND($B)", "LOGICAL_OR($B)"]}
+AGGREGATES = {
+    "INT64": [
+        "COUNT(*)",
+        "COUNT($X)",
+        "COUNT(DISTINCT $X)",
+        "COUNTIF($B)",
+        "SUM($I)",
+        "SUM(DISTINCT $I)",
+        "BIT_OR($I)",
+    ],
+    "NUMERIC": ["SUM($N)", "AVG($N)"],
+    "BOOL": ["LOGICAL_AND($B)", "LOGICAL_OR($B)"],
+}
 TABLES = ["T", "U", "V"]
 choice, aliases = random.choice, (f"r{number}" for number in itertools.count())
 
@@ -82,7 +154,9 @@ def expression(kind, scope, depth):
         return choice(columns) if columns and chance(0.75) else literal(kind)
     if chance(0.12):
         return subquery(kind, scope, depth - 1)
-    return fill(choice(FORMS[kind] if chance(0.7) else ANY_FORMS + SCALAR_FORMS * (kind != ARRAY)), kind, scope, depth - 1)
+    return fill(
+        choice(FORMS[kind] if chance(0.7) else ANY_FORMS + SCALAR_FORMS * (kind != ARRAY)), kind, scope, depth - 1
+    )
 
 
 def aggregate(kind, scope, depth):
@@ -105,7 +179,10 @@ def source(outer, depth):
     """Returns an item of FROM, and its columns. It may unnest an array of the scope `outer`."""
     alias = next(aliases)
     if outer and chance(0.25):
-        return f"UNNEST({expression(ARRAY, outer, 0)}) {alias} WITH OFFSET {alias}n", [(alias, "INT64"), (f"{alias}n", "INT64")]
+        return f"UNNEST({expression(ARRAY, outer, 0)}) {alias} WITH OFFSET {alias}n", [
+            (alias, "INT64"),
+            (f"{alias}n", "INT64"),
+        ]
     if depth > 0 and chance(0.2):
         kinds = ["INT64", *random.choices(SCALARS, k=2)]
         return f"({query(kinds, depth - 1)}) {alias}", [(f"{alias}.c{place}", kind) for place, kind in enumerate(kinds)]
@@ -141,7 +218,9 @@ def query(kinds, depth):
     if ARRAY not in kinds and chance(0.2):
         text += f" {choice(['UNION', 'INTERSECT', 'EXCEPT'])} {choice(['ALL', 'DISTINCT'])} {select(kinds, depth)}"
     if ARRAY not in kinds and chance(0.3):
-        text += " ORDER BY " + ", ".join(f"c{place}{choice(['', ' DESC'])}" for place in random.sample(range(len(kinds)), len(kinds)))
+        text += " ORDER BY " + ", ".join(
+            f"c{place}{choice(['', ' DESC'])}" for place in random.sample(range(len(kinds)), len(kinds))
+        )
         text += f" LIMIT {random.randrange(6)} OFFSET {random.randrange(2)}" * chance(0.5)
     return text
 

@@ -10,7 +10,9 @@ from helpers.checks import expect, say
 from helpers.spanner_checks import ALL, Proxy, connect, mutate, new_database, query, read
 
 SERVER = os.environ["SPANNER_EMULATOR_HOST"]
-database = new_database("streams", "CREATE TABLE items (id bigint PRIMARY KEY, note text, notes text[], numbers float8[])")
+database = new_database(
+    "streams", "CREATE TABLE items (id bigint PRIMARY KEY, note text, notes text[], numbers float8[])"
+)
 
 # Each of these values needs several messages.
 large = [-1, "ü" * 1_200_000, ["", None, "🙂" * 600_000] + ["x" * 999] * 1_500, [1.5, float("inf"), None] * 40_000]
@@ -21,19 +23,28 @@ mutate(database, ("delete", "items", ALL))
 
 
 def chunks_of_every_shape():
-    """Lets a message end inside, before and after each part of nested lists. The shapes are those of Google's cases for clients."""
+    """Lets a message end inside, before and after each part of nested lists. The shapes are those of Google's cases for
+    clients."""
     google, long_text = new_database("chunks", dialect=DatabaseDialect.GOOGLE_STANDARD_SQL), "ü" * 530_000
     shapes = {
         "[{0}, NULL, '', {1}, {2}]": lambda a, b, c: [a, None, "", b, c],
         "[STRUCT({0} AS a, {1} AS b), ({2}, '')]": lambda a, b, c: [[a, b], [c, ""]],
-        "[STRUCT([STRUCT({0} AS a), STRUCT({1})] AS b), STRUCT([STRUCT({2} AS a)])]": lambda a, b, c: [[[[a], [b]]], [[[c]]]],
-        "[STRUCT({0} AS a, 1.5 AS b, [{1}] AS c, 7 AS d), ({2}, NULL, [], 8)]": lambda a, b, c: [[a, 1.5, [b], 7], [c, None, [], 8]],
+        "[STRUCT([STRUCT({0} AS a), STRUCT({1})] AS b), STRUCT([STRUCT({2} AS a)])]": lambda a, b, c: [
+            [[[a], [b]]],
+            [[[c]]],
+        ],
+        "[STRUCT({0} AS a, 1.5 AS b, [{1}] AS c, 7 AS d), ({2}, NULL, [], 8)]": lambda a, b, c: [
+            [a, 1.5, [b], 7],
+            [c, None, [], 8],
+        ],
     }
     for shape, expected in shapes.items():
         for lengths in itertools.product(["@long", "'x'"], repeat=3):
             value = expected(*(long_text if length == "@long" else "x" for length in lengths))
             text = f"SELECT {shape.format(*lengths)}, n FROM UNNEST([1, 2]) n ORDER BY n"
-            assert query(google, text, {"long": long_text}, {"long": param_types.STRING}) == [[value, 1], [value, 2]], text
+            assert query(google, text, {"long": long_text}, {"long": param_types.STRING}) == [[value, 1], [value, 2]], (
+                text
+            )
 
 
 chunks_of_every_shape()
@@ -52,8 +63,15 @@ for limit in 9_007, 50_009:
     mutate(database, ("delete", "items", ALL), ("insert", "items", columns[:2], rows))
     assert proxy.cuts > 100_000 // limit, proxy.cuts
 
-expect(query(cut, "SELECT id, note FROM items WHERE id >= $1 ORDER BY note DESC", {"p1": 0}, {"p1": param_types.INT64}), rows[::-1])
-expect(sorted(query(cut, "SELECT DISTINCT a.id, b.note FROM items a JOIN items b USING (note)")), rows, "a query without an order")
+expect(
+    query(cut, "SELECT id, note FROM items WHERE id >= $1 ORDER BY note DESC", {"p1": 0}, {"p1": param_types.INT64}),
+    rows[::-1],
+)
+expect(
+    sorted(query(cut, "SELECT DISTINCT a.id, b.note FROM items a JOIN items b USING (note)")),
+    rows,
+    "a query without an order",
+)
 
 
 def change(transaction):

@@ -1,4 +1,5 @@
-"""Creates, fills, queries, reflects and drops tables of a GoogleSQL database with SQLAlchemy and `sqlalchemy-spanner`."""
+"""Creates, fills, queries, reflects and drops tables of a GoogleSQL database with SQLAlchemy and
+`sqlalchemy-spanner`."""
 
 import base64
 import datetime
@@ -27,7 +28,10 @@ class Singer(Base):
     rank = sa.Column(sa.Integer, server_default=sa.text("7"))
     loud = sa.Column(sa.String(20), sa.Computed("UPPER(name)", persisted=True))
     albums = orm.relationship("Album", back_populates="singer", order_by="Album.number", passive_deletes="all")
-    __table_args__ = (sa.CheckConstraint("rank > 0", name="positive"), sa.Index("by_name", "name", unique=True, spanner_storing=["rank"]))
+    __table_args__ = (
+        sa.CheckConstraint("rank > 0", name="positive"),
+        sa.Index("by_name", "name", unique=True, spanner_storing=["rank"]),
+    )
 
 
 class Album(Base):
@@ -43,8 +47,15 @@ class Album(Base):
 singers, albums, metadata = Singer.__table__, Album.__table__, Base.metadata
 sa.Index("by_title", albums.c.id, albums.c.title.desc(), spanner_interleave_in="Singers", spanner_null_filtered=True)
 reviews = sa.Table(
-    "reviews", metadata,
-    sa.Column("id", sa.Integer, sa.Sequence("review_ids"), server_default=sa.text("GET_NEXT_SEQUENCE_VALUE(SEQUENCE review_ids)"), primary_key=True),
+    "reviews",
+    metadata,
+    sa.Column(
+        "id",
+        sa.Integer,
+        sa.Sequence("review_ids"),
+        server_default=sa.text("GET_NEXT_SEQUENCE_VALUE(SEQUENCE review_ids)"),
+        primary_key=True,
+    ),
     sa.Column("singer", sa.Integer),
     sa.Column("album", sa.Integer),
     sa.Column("written", sa.DateTime, spanner_allow_commit_timestamp=True),
@@ -53,7 +64,7 @@ reviews = sa.Table(
 # Each column has its type, a value, and the type that reflection returns.
 KINDS = {
     "flag": (sa.Boolean, True, sa.Boolean),
-    "whole": (sa.BigInteger, -2**63, sa.BIGINT),
+    "whole": (sa.BigInteger, -(2**63), sa.BIGINT),
     "wide": (sa.Double, 0.1, sa.Float),
     "narrow": (sa.REAL, 0.5, sa.REAL),
     "exact": (sa.Numeric(38, 9), decimal.Decimal("12345678901234567890.123456789"), sa.NUMERIC),
@@ -65,7 +76,8 @@ KINDS = {
     "words": (sa.ARRAY(sa.String(3)), ["a", None], sa.ARRAY),
 }
 kinds = sa.Table(
-    "kinds", metadata,
+    "kinds",
+    metadata,
     sa.Column("id", sa.Integer, primary_key=True, autoincrement=False),
     *(sa.Column(name, kind) for name, (kind, _, _) in KINDS.items()),
 )
@@ -104,7 +116,11 @@ def check_core():
     change(singers.insert(), [{"id": 1, "name": "Ann"}, {"id": 2, "name": "Bob"}])
     expect(rows(singers.insert().values(id=3, name="Cy", rank=1).returning(singers.c.loud)), [("CY",)])
     change(albums.insert().values([(1, 1, "One", 10), (1, 2, "Two", 20), (2, 1, None, 5)]))
-    [(review,)] = rows(reviews.insert().values(singer=1, album=2, written=sa.text("PENDING_COMMIT_TIMESTAMP()")).returning(reviews.c.id))
+    [(review,)] = rows(
+        reviews.insert()
+        .values(singer=1, album=2, written=sa.text("PENDING_COMMIT_TIMESTAMP()"))
+        .returning(reviews.c.id)
+    )
     expect(rows(sa.select(reviews.c.id).where(reviews.c.written <= sa.func.current_timestamp())), [(review,)])
     refuse(singers.insert().values(id=1, name="Other"), sa.exc.IntegrityError)
     refuse(singers.insert().values(id=9, name="Ann"), sa.exc.IntegrityError)
@@ -125,7 +141,10 @@ def check_core():
     expect(rows(ids.with_hint(singers, "@{FORCE_INDEX=by_name}").where(singers.c.name == "Bob")), [(2,)])
     expect(sorted(rows(sa.union(sa.select(albums.c.id), sa.select(albums.c.number)))), [(1,), (2,)])
     best = sa.select(albums.c.id, sa.func.max(albums.c.sold).label("sold")).group_by(albums.c.id).cte("best")
-    expect(rows(sa.select(sa.cast(best.c.sold, sa.Double), sa.case((best.c.id == 1, "a"), else_="b")).order_by(best.c.id)), [(20.0, "a"), (5.0, "b")])
+    expect(
+        rows(sa.select(sa.cast(best.c.sold, sa.Double), sa.case((best.c.id == 1, "a"), else_="b")).order_by(best.c.id)),
+        [(20.0, "a"), (5.0, "b")],
+    )
 
     expect(change(albums.update().where(albums.c.id == 1).values(sold=albums.c.sold + 1)), 2)
     expect(rows(singers.delete().where(singers.c.id == 2).returning(singers.c.name)), [("Bob",)])
@@ -149,8 +168,13 @@ def check_orm():
         session.commit()
     for load in orm.joinedload, orm.selectinload, orm.subqueryload:
         with orm.Session(engine) as session:
-            found = session.scalars(sa.select(Singer).options(load(Singer.albums)).order_by(Singer.id.desc()).limit(2)).unique()
-            expect([(singer.loud, [album.sold for album in singer.albums]) for singer in found], [("DEE", [None, 3]), ("CY", [])])
+            found = session.scalars(
+                sa.select(Singer).options(load(Singer.albums)).order_by(Singer.id.desc()).limit(2)
+            ).unique()
+            expect(
+                [(singer.loud, [album.sold for album in singer.albums]) for singer in found],
+                [("DEE", [None, 3]), ("CY", [])],
+            )
     with orm.Session(engine) as session:
         session.delete(session.get(Album, (4, 1)).singer)
         session.commit()
@@ -169,11 +193,16 @@ def check_reflection():
     expect(inspector.get_pk_constraint("albums")["constrained_columns"], ["id", "number"])
     expect(inspector.get_unique_constraints("Singers"), [])
     columns = inspector.get_columns("Singers")
-    expect([(column["name"], column["nullable"], column["default"]) for column in columns],
-           [("id", False, None), ("name", False, None), ("rank", True, "7"), ("loud", True, None)])
+    expect(
+        [(column["name"], column["nullable"], column["default"]) for column in columns],
+        [("id", False, None), ("name", False, None), ("rank", True, "7"), ("loud", True, None)],
+    )
     expect((columns[1]["type"].length, columns[3]["computed"]["sqltext"]), (20, "UPPER(name)"))
     [index] = inspector.get_indexes("Singers")
-    expect((index["name"], index["column_names"], index["unique"], index["include_columns"]), ("by_name", ["name"], True, ["rank"]))
+    expect(
+        (index["name"], index["column_names"], index["unique"], index["include_columns"]),
+        ("by_name", ["name"], True, ["rank"]),
+    )
     expect([index["column_sorting"] for index in inspector.get_indexes("albums")], [{"id": "asc", "title": "desc"}])
     [key] = inspector.get_foreign_keys("reviews")
     expect((key["name"], key["constrained_columns"]), ("to_album", ["singer", "album"]))
@@ -181,7 +210,9 @@ def check_reflection():
 
     reflected = sa.MetaData()
     reflected.reflect(engine, views=True)
-    expect([type(column.type) for column in reflected.tables["kinds"].columns][1:], [kind for _, _, kind in KINDS.values()])
+    expect(
+        [type(column.type) for column in reflected.tables["kinds"].columns][1:], [kind for _, _, kind in KINDS.values()]
+    )
     expect(rows(reflected.tables["kinds"].select().order_by("id")), rows(kinds.select().order_by("id")))
     expect(rows(reflected.tables["ranked"].select()), [(1, "Ann")])
     change(sa.text("DROP VIEW ranked"))

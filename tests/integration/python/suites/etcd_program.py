@@ -11,7 +11,6 @@ import os
 import pathlib
 import subprocess
 import sys
-import time
 import urllib.parse
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1]))

@@ -100,7 +100,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
                 return self.answer(*self.forward(body))
             # Holdfast stores the bytes before the offset, so the client's next chunk overlaps them.
             self.headers.replace_header("Content-Range", f"bytes {chunk[1]}-{offset - 1}/*")
-            status, headers, content = self.forward(body[:offset - int(chunk[1])])
+            status, headers, content = self.forward(body[: offset - int(chunk[1])])
             if status != 308:
                 return self.answer(status, headers, content)
         del faults[0]
@@ -115,7 +115,8 @@ class Proxy(http.server.BaseHTTPRequestHandler):
             self.answer_json(int(kind), {"error": {"code": int(kind), "message": "an injected fault"}})
 
     def forward(self, body):
-        """Returns Holdfast's status, headers and content. The header `Host` stays, so Holdfast's links name the proxy."""
+        """Returns Holdfast's status, headers and content. The header `Host` stays, so Holdfast's links name the
+        proxy."""
         del self.headers["Content-Length"]
         connection = http.client.HTTPConnection(os.environ["HOLDFAST_GCS"])
         connection.request(self.command, self.path, body, self.headers)

@@ -22,8 +22,9 @@ import subprocess
 import time
 import urllib.request
 
-from helpers.checks import free_port
 from OpenSSL import crypto
+
+from helpers.checks import free_port
 
 # Settings that kazoo's harness reads: the number of servers, and the version of ZooKeeper. Because CI is set, the tests
 # use this version without asking the server. One test asks the server for its version and compares.
@@ -84,8 +85,14 @@ class Holdfast(common.ManagedZooKeeper):
         for name, value in self.settings():
             command += ["--set", f"{name}={value}"]
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(command, cwd=self.working_path, stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, preexec_fn=end_with_parent)
+            self.process = subprocess.Popen(
+                command,
+                cwd=self.working_path,
+                stdin=subprocess.DEVNULL,
+                stdout=log,
+                stderr=log,
+                preexec_fn=end_with_parent,
+            )
         listeners = self.wait_until_listening(pathlib.Path(data, "listen.json"))
         self.http = listeners["http"]
         self._running = True
@@ -94,10 +101,10 @@ class Holdfast(common.ManagedZooKeeper):
         """Returns the settings that kazoo configures, with their names in Holdfast."""
         for entry in self.configuration_entries:
             if entry.startswith(WORDS):
-                yield "zookeeper.four_letter_words", json.dumps(entry[len(WORDS):].split(","))
+                yield "zookeeper.four_letter_words", json.dumps(entry[len(WORDS) :].split(","))
         for prop in self.java_system_properties:
             if prop.startswith(SUPER_DIGEST):
-                yield "zookeeper.super_digest", prop[len(SUPER_DIGEST):]
+                yield "zookeeper.super_digest", prop[len(SUPER_DIGEST) :]
 
         # One port serves clients with and without TLS. The server asks TLS clients for a certificate, like the secure
         # port that kazoo configures for ZooKeeper.
@@ -185,8 +192,9 @@ class Cluster(common.ZookeeperCluster):
         """Returns whether a server knows that all servers are voters of every group."""
         with urllib.request.urlopen(f"http://{server.http}/groups", timeout=5) as answer:
             groups = json.load(answer)["groups"]
-        return len(groups) == 6 and all(len(group["voters"] or []) == NODES and not group["leaving"]
-                                        for group in groups)
+        return len(groups) == 6 and all(
+            len(group["voters"] or []) == NODES and not group["leaving"] for group in groups
+        )
 
     def perform_ssl_certs_generation(self):
         """Generates kazoo's certificates, and changes the certificates of server and client to X.509 version 3. kazoo

@@ -1,7 +1,7 @@
 """A pytest plugin that runs the functional tests of minio-py. Each runs with and without TLS.
 
-`cargo xtask suite` uses it, and starts the server. The tests themselves are unchanged. Their own `main` would stop at the
-first failure, so the fixture `log_entry` replaces it."""
+`cargo xtask suite` uses it, and starts the server. The tests themselves are unchanged. Their own `main` would stop at
+the first failure, so the fixture `log_entry` replaces it."""
 
 import os
 

@@ -8,8 +8,13 @@ import pytest
 
 pytest_plugins = ["suites.report", "suites.time_limit"]
 
-os.environ.update(MOTO_TEST_ALLOW_AWS_REQUEST="true", AWS_ACCESS_KEY_ID="any", AWS_SECRET_ACCESS_KEY="any",
-                  AWS_DEFAULT_REGION="us-east-1", AWS_MAX_ATTEMPTS="1")
+os.environ.update(
+    MOTO_TEST_ALLOW_AWS_REQUEST="true",
+    AWS_ACCESS_KEY_ID="any",
+    AWS_SECRET_ACCESS_KEY="any",
+    AWS_DEFAULT_REGION="us-east-1",
+    AWS_MAX_ATTEMPTS="1",
+)
 os.environ["AWS_CA_BUNDLE"] = os.environ["REQUESTS_CA_BUNDLE"] = os.path.abspath("node-1/tls/ca.pem")
 
 

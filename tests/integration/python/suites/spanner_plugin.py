@@ -30,7 +30,9 @@ def pytest_sessionstart():
 
 def pytest_collection_modifyitems(items):
     for item in items:
-        item.own_markers = [mark for mark in item.own_markers if not mark.kwargs.get("reason", "").startswith("Emulator does not")]
+        item.own_markers = [
+            mark for mark in item.own_markers if not mark.kwargs.get("reason", "").startswith("Emulator does not")
+        ]
 
 
 @pytest.hookimpl(tryfirst=True)

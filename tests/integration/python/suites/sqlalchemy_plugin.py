@@ -13,7 +13,7 @@ import pytest
 sys.path.insert(0, os.path.abspath("lib"))
 pytest.register_assert_rewrite("sqlalchemy.testing.assertions", "sqlalchemy.testing.plugin.pytestplugin")
 
-import sqlalchemy.dialects.postgresql.provision  # Registers the step that this file replaces.
+import sqlalchemy.dialects.postgresql.provision  # noqa: F401 - registers the preparations of the dialect
 from sqlalchemy.testing import provision
 from sqlalchemy.testing.plugin import plugin_base
 
@@ -28,7 +28,10 @@ def read_config(_):
     plugin_base.file_config.read_dict(
         {
             "db": {"default": f"postgresql+psycopg://{SERVER}/test"},
-            "sqla_testing": {"requirement_cls": "test.requirements:DefaultRequirements", "profile_file": "test/profiles.txt"},
+            "sqla_testing": {
+                "requirement_cls": "test.requirements:DefaultRequirements",
+                "profile_file": "test/profiles.txt",
+            },
         }
     )
 

@@ -3,9 +3,18 @@
 import threading
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import (BadArgumentsError, BadVersionError, NoChildrenForEphemeralsError, NodeExistsError,
-                              NoNodeError, NotEmptyError, RolledBackError, RuntimeInconsistency)
+from kazoo.exceptions import (
+    BadArgumentsError,
+    BadVersionError,
+    NoChildrenForEphemeralsError,
+    NodeExistsError,
+    NoNodeError,
+    NotEmptyError,
+    RolledBackError,
+    RuntimeInconsistency,
+)
 from kazoo.protocol.states import EventType
+
 from helpers.common import address, expect, refused, say, zookeeper
 
 zk, other = zookeeper(), zookeeper()
@@ -19,8 +28,10 @@ expect(sorted(zk.get_children("/zookeeper")), ["config", "quota"])
 # Create, read, change and delete znodes, and check every field of the Stat.
 expect(zk.create("/a", b"one"), "/a")
 data, stat = zk.get("/a")
-expect((data, stat.version, stat.cversion, stat.aversion, stat.ephemeralOwner, stat.dataLength, stat.numChildren),
-       (b"one", 0, 0, 0, 0, 3, 0))
+expect(
+    (data, stat.version, stat.cversion, stat.aversion, stat.ephemeralOwner, stat.dataLength, stat.numChildren),
+    (b"one", 0, 0, 0, 0, 3, 0),
+)
 expect((stat.mzxid, stat.pzxid), (stat.czxid, stat.czxid))
 changed = zk.set("/a", b"two!")
 expect((changed.version, changed.czxid, changed.dataLength, changed.ctime), (1, stat.czxid, 4, stat.ctime))
@@ -54,8 +65,10 @@ zk.delete("/deep", recursive=True)
 
 # Sequence numbers count all creations below the parent, not its current children.
 zk.create("/seq")
-expect([zk.create("/seq/n-", sequence=True) for _ in range(3)],
-       ["/seq/n-0000000000", "/seq/n-0000000001", "/seq/n-0000000002"])
+expect(
+    [zk.create("/seq/n-", sequence=True) for _ in range(3)],
+    ["/seq/n-0000000000", "/seq/n-0000000001", "/seq/n-0000000002"],
+)
 zk.delete("/seq/n-0000000002")
 expect(zk.create("/seq/m-", sequence=True), "/seq/m-0000000003")
 expect(zk.create("/seq/", sequence=True), "/seq/0000000004")

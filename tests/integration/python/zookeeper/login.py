@@ -8,6 +8,7 @@ import os
 from kazoo.exceptions import AuthFailedError, NoAuthError, SessionClosedRequireSaslError
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.security import ACL, Id, Permissions
+
 from helpers.common import expect, refused, say, zookeeper
 
 PASSWORD = os.environ["HOLDFAST_PASSWORD"]

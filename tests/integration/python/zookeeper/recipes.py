@@ -5,6 +5,7 @@ import time
 
 from kazoo.exceptions import LockTimeout
 from kazoo.recipe.partitioner import SetPartitioner
+
 from helpers.checks import soon, time_limit_s
 from helpers.common import expect, say, zookeeper
 
@@ -70,6 +71,7 @@ for visitor in visitors:
     visitor.join(20)
 expect(len(inside), 2)
 
+
 # Counter: two clients add at the same time, and no increment is lost.
 def add(client):
     counter = client.Counter("/counter", default=0)
@@ -120,8 +122,10 @@ for n in range(1, 4):
     soon("every value is seen", lambda n=n: values[-1] == b"%d" % n)
 
 # A set that is partitioned among the clients.
-parts = [SetPartitioner(client, "/parts", tuple(range(10)), identifier=name, time_boundary=0.3)
-         for client, name in ((a, "a"), (b, "b"))]
+parts = [
+    SetPartitioner(client, "/parts", tuple(range(10)), identifier=name, time_boundary=0.3)
+    for client, name in ((a, "a"), (b, "b"))
+]
 deadline = time.time() + time_limit_s(30)
 while not all(part.acquired for part in parts):
     assert time.time() < deadline, [part.state for part in parts]

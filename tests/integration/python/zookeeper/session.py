@@ -16,10 +16,12 @@ import time
 
 from kazoo.exceptions import ConnectionLoss, SessionExpiredError
 from kazoo.protocol.states import KazooState
+
 from helpers.common import say, zookeeper
 
-zk = zookeeper(timeout=float(sys.argv[1]),
-               connection_retry={"max_tries": -1, "delay": 0.1, "backoff": 1, "max_jitter": 0.05})
+zk = zookeeper(
+    timeout=float(sys.argv[1]), connection_retry={"max_tries": -1, "delay": 0.1, "backoff": 1, "max_jitter": 0.05}
+)
 
 
 def state_changed(state):
@@ -53,8 +55,11 @@ for line in sys.stdin:
     elif verb == "get":
         say("data", retried(lambda: zk.get(words[0]))[0].decode())
     elif verb == "put":
-        retried(lambda: zk.set(words[0], words[1].encode()) if zk.exists(words[0])
-                else zk.create(words[0], words[1].encode()))
+        retried(
+            lambda: (
+                zk.set(words[0], words[1].encode()) if zk.exists(words[0]) else zk.create(words[0], words[1].encode())
+            )
+        )
         say("put")
     elif verb == "watch":
         retried(lambda: zk.exists(words[0], watch=lambda event: say("event", event.type)))

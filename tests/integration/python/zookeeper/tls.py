@@ -15,6 +15,7 @@ from kazoo.exceptions import InvalidACLError, NoAuthError
 from kazoo.handlers.threading import KazooTimeoutError
 from kazoo.protocol.serialization import int_struct, read_string
 from kazoo.security import ACL, Id, Permissions
+
 from helpers.common import address, expect, refused, say, wait_for_line, zookeeper
 
 
@@ -47,7 +48,7 @@ class WhoAmI(namedtuple("WhoAmI", "unused")):
 
     @classmethod
     def deserialize(cls, data, offset):
-        count, = int_struct.unpack_from(data, offset)
+        (count,) = int_struct.unpack_from(data, offset)
         offset += int_struct.size
         ids = []
         for _ in range(count):

@@ -24,6 +24,8 @@ class Migration(migrations.Migration):
         migrations.CreateModel("Author", [("id", ID), ("name", models.CharField(max_length=100, unique=True))]),
         migrations.AddField("Book", "author", models.ForeignKey("library.author", models.CASCADE, null=True)),
         migrations.RunPython(create_authors, copy_names, atomic=True),
-        migrations.AlterField("Book", "author", models.ForeignKey("library.author", models.CASCADE, related_name="books")),
+        migrations.AlterField(
+            "Book", "author", models.ForeignKey("library.author", models.CASCADE, related_name="books")
+        ),
         migrations.RemoveField("Book", "writer"),
     ]

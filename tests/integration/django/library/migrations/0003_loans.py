@@ -18,8 +18,12 @@ class Migration(migrations.Migration):
         migrations.AddField("Book", "copies", models.PositiveIntegerField(default=1)),
         migrations.AddField("Book", "details", models.JSONField(default=dict, blank=True)),
         migrations.AddIndex("Book", models.Index(F("published").desc(), "title", name="newest_books")),
-        migrations.AddConstraint("Book", models.UniqueConstraint(Lower("title"), "author", name="one_title_per_author")),
-        migrations.AddConstraint("Book", models.CheckConstraint(condition=Q(price__gte=0), name="price_is_not_negative")),
+        migrations.AddConstraint(
+            "Book", models.UniqueConstraint(Lower("title"), "author", name="one_title_per_author")
+        ),
+        migrations.AddConstraint(
+            "Book", models.CheckConstraint(condition=Q(price__gte=0), name="price_is_not_negative")
+        ),
         migrations.CreateModel(
             "Loan",
             [

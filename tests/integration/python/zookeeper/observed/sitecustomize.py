@@ -1,4 +1,5 @@
-"""Makes a program report to `zookeeper/lock_counter.py` while it holds a kazoo Lock. The program itself stays unchanged.
+"""Makes a program report to `zookeeper/lock_counter.py` while it holds a kazoo Lock. The program itself stays
+unchanged.
 
 Python imports a module with this name before the program, if the module is on PYTHONPATH."""
 
