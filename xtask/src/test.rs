@@ -26,7 +26,7 @@ use self::{
     job::{Job, Kind},
     report::Report,
     size::{LONG_PARTS, Size},
-    source_checks::{ALL_CODE, SHIPPED_CODE, clippy, fmt},
+    source_checks::{ALL_CODE, SHIPPED_CODE, clippy, deny, doc, fmt, ruff},
 };
 use crate::{console, tidy};
 
@@ -47,6 +47,9 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
             long::run(root, &[part], filters, is_recording, &mut report);
         }
         ["fmt"] => report.step("fmt", || fmt(root)),
+        ["ruff"] => report.step("ruff", || ruff(root)),
+        ["doc"] => report.step("doc", || doc(root)),
+        ["deny"] => report.step("deny", || deny(root)),
         ["tidy"] => report.step("tidy", || tidy::run(root)),
         ["console"] => report.step("console", || console::check(root)),
         ["clippy"] => report.step("clippy", || clippy(root, ALL_CODE)),
@@ -73,6 +76,7 @@ fn run_quick(root: &Path, is_recording: bool, report: &mut Report) -> Option<()>
 fn run_more(root: &Path, is_recording: bool, report: &mut Report) -> Option<()> {
     let built = Built::after(root, report, Tools::All, |report| {
         report.step("console", || console::check(root));
+        report.step("ruff", || ruff(root));
         report.step("clippy", || clippy(root, SHIPPED_CODE));
     })?;
     runner::run_size(root, Size::More, built.jobs_of(Size::More), is_recording, report);

@@ -1,9 +1,9 @@
-//! Runs rustfmt and clippy.
+//! Runs the tools that check the sources: rustfmt, clippy, rustdoc, cargo-deny and ruff.
 
-use std::path::Path;
+use std::{path::Path, process::Command};
 
 use super::count::TestCount;
-use crate::{in_ci, run};
+use crate::{in_ci, python, run};
 
 /// Selects the server for clippy.
 pub(crate) const SHIPPED_CODE: &[&str] = &["--package", "server"];
@@ -23,4 +23,34 @@ pub(crate) fn clippy(root: &Path, selection: &[&str]) -> TestCount {
     let mut cargo = run::cargo(root);
     cargo.arg("clippy").args(selection).args(["--", "-D", "warnings"]);
     TestCount::one(run::succeeds(&mut cargo))
+}
+
+/// Builds the documentation, also that of private items, and fails for each warning.
+pub(crate) fn doc(root: &Path) -> TestCount {
+    let mut cargo = run::cargo(root);
+    cargo.args(["doc", "--workspace", "--no-deps", "--document-private-items", "--keep-going"]);
+    TestCount::one(run::succeeds(cargo.env("RUSTDOCFLAGS", "-D warnings")))
+}
+
+/// Checks the dependencies against `deny.toml`. Skips the advisories if their database cannot be fetched.
+pub(crate) fn deny(root: &Path) -> TestCount {
+    if run::can_run("cargo-deny", "--version").is_err() {
+        eprintln!("xtask: the dependencies are not checked; `cargo install cargo-deny` installs the tool");
+        return TestCount::SKIPPED;
+    }
+    let deny = |args: &str| run::succeeds(run::cargo(root).arg("deny").args(args.split(' ')));
+    let check = |names| TestCount::one(deny(&format!("check --deny warnings {names}")));
+    let mut count = check("bans licenses sources");
+    count += if deny("fetch db") { check("advisories") } else { TestCount::SKIPPED };
+    count
+}
+
+/// Checks the Python programs and their formatting against `ruff.toml`.
+pub(crate) fn ruff(root: &Path) -> TestCount {
+    let check = || {
+        let ruff = python::environment_with(root, "requirements/ruff.txt", "ruff")?.with_file_name("ruff");
+        run::require(Command::new(&ruff).current_dir(root).arg("check"))?;
+        run::require(Command::new(&ruff).current_dir(root).args(["format", "--check"]))
+    };
+    TestCount::of(check())
 }
