@@ -116,6 +116,7 @@ impl<'a> Leader<'a> {
 
     /// Returns the index at which a replica has all commits whose timestamps were issued before this call.
     pub(crate) async fn read_index(&self, epoch: u64) -> Result<u64, Error> {
+        debug_assert!(epoch > 0, "a leader takes over before it answers readers");
         let later = self.marks.lock().next;
         loop {
             let removed = pin!(self.mark_removed.notified());

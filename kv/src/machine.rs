@@ -274,6 +274,7 @@ impl KvMachine {
     /// Records that an attempt cannot commit. A late commit finds this record, or is too old once the record is collected.
     fn abort(&self, attempt: AttemptId, timestamp: u64) -> Verdict {
         let mut update = Update::default();
+        debug_assert!(timestamp > self.replica.newest(), "an abort replaces no record of the history");
         update.set_history(HistoryRecord::parts(timestamp, attempt, AttemptEvent::Aborted, &[]));
         self.replica.publish(update);
         Verdict::Aborted

@@ -68,6 +68,7 @@ impl RangeMap {
     }
 
     pub(crate) fn add(&mut self, range: Range) {
+        debug_assert!(self.start_of(range.id).is_none(), "one split creates each range");
         self.0.insert(self.0.partition_point(|other| other.start < range.start), range);
     }
 

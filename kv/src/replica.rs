@@ -98,6 +98,7 @@ impl Update {
     }
 
     pub(crate) fn set_queue(&mut self, queue: &[u8], bounds: Option<QueueBounds>) {
+        debug_assert!(bounds.is_none_or(|it| it.first <= it.last), "an empty queue has no record");
         self.records.push((queue_key(queue).into(), bounds.as_ref().map(QueueBounds::encode)));
         self.queues.push((Bytes::copy_from_slice(queue), bounds));
     }
@@ -477,6 +478,11 @@ impl Replica {
     pub(crate) fn publish(&self, update: Update) {
         let mut state = self.write();
         if update.horizon > self.horizon() {
+            assert!(update.horizon <= self.newest(), "garbage collection keeps the newest snapshot");
+            debug_assert!(
+                state.resident.prepared.values().all(|part| part.after >= update.horizon),
+                "garbage collection passes no prepared part"
+            );
             self.horizon.store(update.horizon, SeqCst);
             state.window.advance(update.horizon);
         }
@@ -488,18 +494,37 @@ impl Replica {
             *bounds = update.bounds;
         }
         if let Some(range) = update.new_range {
+            debug_assert_eq!(self.id, RangeId::FIRST, "only the first range has the map");
             Arc::make_mut(map).add(range);
             self.has_splits.store(true, SeqCst);
         }
         set_all(queues, update.queues);
+        debug_assert!(
+            update.decisions.iter().all(|(attempt, new)| decisions
+                .get(attempt)
+                .zip(new.as_ref())
+                .is_none_or(|(old, new)| old.is_pending && old.timestamp == new.timestamp)),
+            "a decision never changes, unless it is pending"
+        );
         set_all(decisions, update.decisions);
         if update.prepared.is_some() {
             self.prepared_changed.notify_one();
         }
         set_all(prepared, update.prepared);
         self.has_prepared.store(!prepared.is_empty(), SeqCst);
+        debug_assert!(
+            update
+                .authority
+                .is_none_or(|new| new.epoch >= state.authority.epoch && new.bound >= state.authority.bound),
+            "the epoch and the bound of timestamps never fall"
+        );
         state.authority = update.authority.unwrap_or(state.authority);
         if let Some(last) = update.history.last() {
+            debug_assert!(last.timestamp > self.horizon(), "nothing commits before the horizon");
+            debug_assert!(
+                update.history.iter().all(|it| it.timestamp == last.timestamp),
+                "an entry has one timestamp"
+            );
             self.newest.fetch_max(last.timestamp, SeqCst);
         }
         update.history.into_iter().for_each(|record| state.window.push(record));

@@ -118,6 +118,8 @@ impl PartitionLog {
     fn store(&mut self, time_ms: u64, header: &RecordBatchHeader, batch: &[u8]) -> i64 {
         let first_offset = self.state.offsets.end;
         let end_offset = RecordBatchHeader { base_offset: first_offset, ..*header }.end_offset();
+        debug_assert!(first_offset <= self.stored_end, "a replica has all batches of its state");
+        debug_assert!(self.state.stable_end() <= first_offset, "the stable offset is within the log");
         self.state.offsets.end = end_offset;
         if first_offset == self.stored_end {
             // The checksum of a batch does not cover its offset.
@@ -133,6 +135,7 @@ impl PartitionLog {
     }
 
     fn push(&mut self, run: Run) {
+        assert_eq!(run.first_offset, self.stored_end, "the runs of a partition have no gaps");
         self.bytes += run.bytes as u64;
         self.unflushed_bytes += run.unflushed_bytes();
         self.stored_end = run.end_offset;
@@ -145,6 +148,10 @@ impl PartitionLog {
         offsets.start = offset.clamp(offsets.start, offsets.end);
         self.state.transactions.trim(offsets.start);
         self.drop_runs_before(self.state.offsets.start);
+        debug_assert!(
+            !self.runs.is_empty() || (self.bytes, self.unflushed_bytes) == (0, 0),
+            "the sizes count only runs"
+        );
         self.state.offsets.start
     }
 
@@ -232,6 +239,12 @@ impl PartitionLog {
         if first == end {
             return;
         }
+        assert_eq!(
+            self.runs[end - 1].end_offset,
+            stored.end_offset,
+            "a file has all offsets of the runs that it replaces"
+        );
+        debug_assert!(stored.file().is_some(), "runs move only into files");
         for run in self.runs.drain(first..end) {
             self.bytes -= run.bytes as u64;
             self.unflushed_bytes -= run.unflushed_bytes();

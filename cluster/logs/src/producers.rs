@@ -84,6 +84,10 @@ impl Producers {
         if header.producer_id < 0 {
             return;
         }
+        debug_assert!(
+            self.check(header, false).is_none(),
+            "a batch is stored once, in the order of its producer"
+        );
         if !self.by_id.contains_key(&header.producer_id) {
             self.forget_idle(time_ms);
         }
@@ -100,6 +104,7 @@ impl Producers {
         let next_sequence = next_sequence(header);
         producer.batches.push(StoredBatch { first_sequence, next_sequence, offset });
         (producer.epoch, producer.appended_ms) = (header.producer_epoch, time_ms);
+        debug_assert_eq!(self.by_id.len(), self.by_time.len(), "each producer can expire");
     }
 
     /// Lists the producers, without their transactions.

@@ -72,6 +72,7 @@ impl Transactions {
         if header.attributes & RecordBatchHeader::TRANSACTIONAL != 0
             && let Some(open) = self.latest.get_mut(&header.producer_id)
         {
+            debug_assert!(open.is_open, "a batch joins only a transaction that its coordinator has opened");
             self.open_offsets.insert(*open.first_offset.get_or_insert(offset));
         }
     }
@@ -88,6 +89,14 @@ impl Transactions {
         if let Some(end) = &step.end
             && let Some(first_offset) = first_offset.take()
         {
+            debug_assert!(
+                self.open_offsets.contains(&first_offset),
+                "an open transaction holds the stable offset back"
+            );
+            debug_assert!(
+                self.aborted.last().is_none_or(|last| last.marker_offset < next),
+                "markers have rising offsets"
+            );
             let aborted = Aborted {
                 producer_id,
                 first_offset,

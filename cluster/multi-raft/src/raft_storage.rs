@@ -51,6 +51,8 @@ impl RaftStorage {
             self.bytes -= weight(&replaced);
         }
         for entry in entries {
+            debug_assert_eq!(entry.index, self.last() + 1, "entries have consecutive indexes");
+            debug_assert!(entry.term >= self.last_term(), "the terms in a log never fall");
             self.bytes += weight(&entry);
             self.entries.push_back(entry);
         }
@@ -74,6 +76,15 @@ impl RaftStorage {
         while let Some(entry) = self.entries.pop_front_if(|entry| entry.index <= index) {
             self.bytes -= weight(&entry);
         }
+        debug_assert!(
+            self.entries.front().is_none_or(|next| next.index == index + 1),
+            "the log continues its snapshot"
+        );
+        debug_assert_eq!(
+            self.entries.is_empty(),
+            self.bytes == 0,
+            "the size counts exactly the entries in memory"
+        );
         self.snapshot_index = index;
         self.snapshot_term = term;
     }

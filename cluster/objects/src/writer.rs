@@ -81,6 +81,7 @@ impl Writer {
     ) -> ObjectResult<T> {
         let size = self.size;
         let Some(unsent) = self.unsent.take() else {
+            assert_eq!(self.inline.len() as u64, size, "inline content has all bytes of its upload");
             let layout = Layout::Inline(Bytes::from(self.inline));
             let commit = move |it: &mut IndexTransaction| {
                 find_stored(it)?.map_or_else(|| target(it, layout.clone(), size), Ok)
@@ -89,6 +90,11 @@ impl Writer {
         };
         self.writes.send(unsent, true).await?;
         self.writes.await_sent().await?;
+        assert_eq!(
+            self.writes.written().iter().map(|it| it.size).sum::<u64>(),
+            size,
+            "the chunks have all bytes of their upload"
+        );
         for _ in 0..MAX_CATCH_UPS {
             let (chunks, target, find_stored) = (self.writes.written(), target.clone(), find_stored.clone());
             let (origin, removed) = (self.name.to_string(), self.context.removed_nodes());

@@ -99,6 +99,14 @@ impl Attempt {
             let entry = entry.encode();
             Proposal { frees_memory: frees_memory(entry.len()), ..entry.into() }
         };
+        debug_assert!(
+            others.iter().all(|(_, part)| part.attempt == own.attempt),
+            "one decision ends all parts"
+        );
+        debug_assert!(
+            decider == RangeId::FIRST || own.enqueued.is_empty(),
+            "all queues are in the first range"
+        );
         let participants = others.iter().map(|(range, _)| *range).collect();
         Attempt {
             id: own.attempt,

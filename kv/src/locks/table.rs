@@ -225,6 +225,11 @@ impl LockTable {
         if mode == LockMode::Presence || self.holds(key, id, mode) {
             return;
         }
+        debug_assert_eq!(
+            self.holders_against(key, id, mode).next(),
+            None,
+            "no two sessions hold conflicting locks"
+        );
         self.holders.insert((key, id), previous.unwrap_or_default().with(mode));
         self.grants += 1;
         let owner = self.owners.entry(id).or_default();
@@ -240,6 +245,7 @@ impl LockTable {
         wait.overtakes = earlier.is_some_and(|earlier| earlier.overtakes);
         if is_new {
             self.cancel_wait(id);
+            debug_assert!(self.wait_of(id).is_none(), "a transaction waits for one lock at a time");
             self.queues.entry(key).or_default().push_back((id, mode));
         }
         self.owners.entry(id).or_default().wait = Some(wait);
@@ -358,6 +364,16 @@ impl LockTable {
                 owner.renewed_at = now;
             }
         }
+        debug_assert_eq!(
+            self.owners.values().map(|owner| owner.grants.len()).sum::<usize>(),
+            self.grants,
+            "each lock has an owner, and so can expire"
+        );
+        debug_assert_eq!(
+            self.queues.values().map(VecDeque::len).sum::<usize>(),
+            self.owners.values().filter(|owner| owner.wait.is_some()).count(),
+            "the queues have exactly the waiting transactions"
+        );
         self.release_where(|owner| owner.renewed_at + LOCK_LIFETIME <= now);
     }
 

@@ -41,6 +41,10 @@ pub(crate) fn plan_commit(
         if let Some(current) = replica.get(&record_key, ReadTier::Disk)?
             && Version::decode(current.clone())?.value.is_some()
         {
+            debug_assert!(
+                Version::decode(current.clone())?.timestamp <= timestamp,
+                "the versions of a key have rising timestamps"
+            );
             update.added_bytes -= Version::size(key, &current);
             update.put(replaced_key(key, timestamp), current);
             has_replaced = true;

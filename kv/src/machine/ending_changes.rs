@@ -67,6 +67,10 @@ pub(crate) fn plan_resolve(
     timestamp: u64,
 ) -> Result<Update, KvError> {
     let mut update = Update::default();
+    debug_assert!(
+        decision.is_pending && decision.timestamp < timestamp,
+        "a decision is resolved once, after it was made"
+    );
     if let Some(prepared) = replica.prepared_part(attempt).filter(|_| has_committed) {
         plan_enqueue(replica, &prepared.part()?.enqueued, decision.timestamp, &mut update);
     }

@@ -195,6 +195,10 @@ impl LogMetrics {
 impl Segment {
     /// Updates the LSN range of a stream for a new record.
     pub(crate) fn add_record(&mut self, stream: StreamId, lsn: Lsn) {
+        debug_assert!(
+            self.streams.get(&stream).is_none_or(|(_, last)| *last < lsn),
+            "the LSNs of a stream rise"
+        );
         self.streams.entry(stream).or_insert((lsn, lsn)).1 = lsn;
     }
 
@@ -241,6 +245,7 @@ impl Log {
                 format::take_record(&mut reader).expect("the batch contains the records that were added");
             segment.add_record(stream, Lsn(first.0 + index));
         }
+        debug_assert!(reader.rest().is_empty(), "each record of a batch has an LSN");
         self.next = Lsn(first.0 + u64::from(records));
         self.stats.batches += 1;
         self.log_metrics.batch_records.record(f64::from(records));
@@ -366,6 +371,7 @@ impl Log {
     /// Writes one batch at the end of the active segment. The segment is preallocated, so only a copy-on-write file
     /// system can report a full disk here. The next attempt then overwrites the incomplete batch.
     fn put(&mut self, kind: BatchKind, body: &[u8], records: u32) -> Result<(), LogError> {
+        assert!(self.failed.is_none(), "nothing is written after a failed write or sync");
         let header = BatchHeader {
             kind,
             log_id: self.log_id,
@@ -442,6 +448,12 @@ impl Log {
     /// start.
     pub(crate) fn remove_segments(&mut self, obsolete: &BTreeSet<u64>) {
         for id in obsolete {
+            assert!(*id != self.active.id, "the active segment stays");
+            assert!(
+                self.segments[id].is_obsolete(&self.trims),
+                "a segment stays until all its records are trimmed"
+            );
+            debug_assert!(!self.dirty, "the list of removed segments is durable before their removal");
             match self.disk.remove(&segment_name(*id)) {
                 Ok(()) | Err(DiskError::NotFound { .. }) => {}
                 Err(error) => tracing::warn!(
@@ -494,6 +506,8 @@ impl Log {
         drop(file);
         let file = self.disk.open(&segment_name(id)).map_err(|error| self.fatal(&error))?;
         let end = (SEGMENT_HEADER + BATCH_HEADER + control.encode().len()) as u64;
+        debug_assert!(!self.dirty, "a segment is durable before the next one gets records");
+        debug_assert!(self.segments.keys().all(|known| *known < id), "the ids of segments rise");
         self.active = ActiveSegment::new(id, file, bytes, end);
         self.chain = checksum;
         self.control = control;

@@ -94,6 +94,10 @@ impl LogWorker {
             let Some(callback) = queue.wanted_pauses.pop_front() else { return false };
             queue.is_paused = true;
             drop(queue);
+            debug_assert!(
+                !self.log.dirty || self.log.failed.is_some(),
+                "a restore point gets only durable bytes"
+            );
             callback(LogPause::new(self.shared.clone(), &self.log));
         }
     }
@@ -127,6 +131,7 @@ impl LogWorker {
             }
             done += count;
         }
+        debug_assert!(self.body.is_empty(), "each record belongs to an append");
         Ok(StepResult::Done(done))
     }
 
@@ -155,7 +160,10 @@ impl LogWorker {
     fn finish(&mut self, count: usize, bytes: usize, first: Lsn) -> Result<(), LogError> {
         #[cfg(test)]
         if core_types::is_injected!(self.log.settings.injected_bug, crate::settings::InjectedBug::EarlyAck) {
+            // This gets past the assertion, so that the test must find the loss.
+            self.log.dirty = false;
             self.answer(count, bytes, first);
+            self.log.dirty = true;
             return self.log.sync();
         }
         self.log.sync()?;
@@ -164,6 +172,7 @@ impl LogWorker {
     }
 
     fn answer(&mut self, count: usize, bytes: usize, first: Lsn) {
+        assert!(!self.log.dirty, "no append is acknowledged before its sync");
         let cost = bytes as u64 + count as u64 * Log::BATCH_OVERHEAD;
         // Updates the available space first, so that a callback that appends again is not rejected.
         self.publish(cost);
@@ -175,6 +184,7 @@ impl LogWorker {
                 lsn.0 += u64::from(append.records);
             }
         });
+        debug_assert_eq!(lsn, self.log.next_lsn(), "each append of a batch is answered with its own LSN");
         self.body.drain(..bytes);
     }
 

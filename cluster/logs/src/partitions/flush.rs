@@ -106,6 +106,7 @@ impl Files {
 
     /// Called when the WAL has accepted `count` records, from the LSN `first` on.
     pub(super) fn on_appended(&mut self, first: Lsn, count: usize) {
+        debug_assert!(first > self.last_lsn.max(self.covered), "no file covers a new record");
         self.first_lsn.get_or_insert(first);
         self.last_lsn = Lsn(first.0 + count as u64 - 1);
     }
@@ -236,6 +237,7 @@ impl Partitions {
             (files.covered, files.retry_at) = (covered, None);
             return self.begin_commit(replaced);
         }
+        debug_assert!(matches!(files.step, Step::Idle), "one batch file is written at a time");
         files.last_number += 1;
         files.step = Step::Writing { covered, replaced };
         let context = self.context.clone();
@@ -289,6 +291,10 @@ impl Partitions {
     }
 
     fn begin_commit(&mut self, removed: BTreeSet<u64>) {
+        debug_assert!(
+            removed.is_empty() || !self.replicas.values().any(|partition| partition.uses(&removed)),
+            "a batch file stays while a partition uses it"
+        );
         // Until the new manifest is durable, the old one needs the removed files.
         self.context.publish_files(&self.files.sizes);
         self.files.sizes.retain(|number, _| !removed.contains(number));
@@ -314,6 +320,11 @@ impl Partitions {
         let disk = self.context.env.disk.clone();
         self.files.step = Step::Idle;
         self.context.publish_files(&self.files.sizes);
+        assert!(self.files.covered < self.files.last_lsn, "the WAL keeps the manifest");
+        assert!(
+            removed.iter().all(|number| !self.files.sizes.contains_key(number)),
+            "a batch file stays while the manifest names it"
+        );
         self.wal.trim(PARTITIONS, self.files.covered);
         self.context.host.wake_maintenance();
         let mut waiting = mem::take(&mut self.files.waiting);

@@ -82,6 +82,7 @@ impl RaftReplica {
             *location.expect("the location of an entry is known until a truncated state covers it")
         };
         let batch = AppliedBatch { lsn: location(first).lsn, last: location(last) };
+        debug_assert_eq!(batch.last.term, term, "the WAL has the entry that was applied");
         self.dedup_table.take_changed(&mut self.replica_values);
         if let Err(error) = state.write(batch.lsn, last, changes, &mut self.replica_values) {
             self.failed = Some(error);
@@ -110,6 +111,8 @@ impl RaftReplica {
     }
 
     fn apply_one(&mut self, entry: &Entry, changes: &mut StateChanges) -> Result<(), Error> {
+        assert_eq!(entry.index, self.applied + 1, "each entry is applied once, in the order of the log");
+        debug_assert!(entry.index <= self.core.raft.raft_log.committed, "only committed entries are applied");
         self.applied = entry.index;
         match entry.entry_type {
             // The first entry of each leader is empty, and so is a skipped entry.

@@ -18,6 +18,7 @@ impl RaftReplica {
         }
         let mut moved = false;
         while let Some(batch) = self.batches.pop_front_if(|batch| batch.lsn <= flushed) {
+            debug_assert!(batch.last.index > self.truncated_state.0, "batches reach SSTs in order");
             self.truncated_state = (batch.last.index, batch.last.term);
             moved = true;
         }
@@ -47,6 +48,7 @@ impl RaftReplica {
         if std::mem::replace(&mut self.is_writing_truncated_state, true) {
             return;
         }
+        assert!(self.truncated_state.0 <= self.applied, "the WAL keeps each entry that is not applied");
         let record = RaftRecord::TruncatedState(self.truncated_state_at(self.truncated_state));
         self.written_truncated_state = self.truncated_state.0;
         let completes = Some(DurableEffect::TruncatedState);

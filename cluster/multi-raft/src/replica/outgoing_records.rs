@@ -111,6 +111,10 @@ impl RaftReplica {
         let count = entries.len() as u64;
         let first_replaced =
             entries.first().map(|entry| entry.index).filter(|index| *index <= self.core.store().last());
+        assert!(
+            first_replaced.is_none_or(|index| index > self.applied),
+            "an applied entry is never replaced"
+        );
         self.core.mut_store().append(entries);
         let postponed = ready
             .hs()
@@ -160,6 +164,12 @@ impl RaftReplica {
         first_replaced: Option<u64>,
     ) -> Option<OutgoingRecord> {
         let before = std::mem::replace(&mut self.core.mut_store().hard_state, hard_state.clone());
+        assert!(hard_state.term >= before.term, "the term never falls");
+        assert!(
+            hard_state.term > before.term || [raft::INVALID_ID, hard_state.vote].contains(&before.vote),
+            "a replica votes once in a term"
+        );
+        debug_assert!(hard_state.commit <= self.core.store().last(), "the log has all committed entries");
         // A new commit index alone is usually not written, because a later leader determines the commit index again.
         // The commit index is written only if one of the newly committed entries changes the members. After a restart,
         // the replica needs the right members for elections: if its log also contains the next change, the replica must
@@ -229,6 +239,7 @@ impl RaftReplica {
 
     /// Adds a message to the messages that can be sent now, or merges it with the previous message to the same replica.
     pub(super) fn queue_message(&mut self, mut message: Message) {
+        debug_assert!(message.to != self.node.0, "a replica sends nothing to itself");
         self.stamp(&mut message);
         let to = NodeId(message.to);
         let before = self.messages.iter_mut().rev().find(|(other, _)| *other == to);
@@ -289,6 +300,7 @@ impl RaftReplica {
 
     /// Called when all `Ready`s up to this `number` are durable.
     fn durable(&mut self, number: u64) {
+        debug_assert!(number <= self.last_ready, "only a `Ready` that was taken becomes durable");
         self.core.on_persist_ready(number);
         self.on_install_durable(number);
         self.vote_in.take_if(|vote_in| *vote_in <= number);

@@ -190,6 +190,7 @@ impl RaftReplica {
 
     /// Called when the entries up to `index` are applied. Answers the callers that waited for these entries.
     pub(super) fn complete_reads(&mut self, index: u64) {
+        debug_assert!(index <= self.applied, "a read waits until its index is applied");
         for notification in self.reads.applied(index) {
             self.continue_notification(notification);
         }

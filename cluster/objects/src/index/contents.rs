@@ -21,6 +21,10 @@ const RELEASE_BATCH: usize = 200;
 
 /// Stores a content with one use, and returns its id.
 pub(crate) fn create(transaction: &mut IndexTransaction, layout: Layout) -> IndexResult<u128> {
+    debug_assert!(
+        !matches!(&layout, Layout::Inline(bytes) if bytes.len() as u64 > api::INLINE_OBJECT_BYTES),
+        "only small content is inline"
+    );
     let id = transaction.new_id();
     transaction.put(records::content(id), &Content { uses: 1, layout })?;
     Ok(id)
@@ -170,6 +174,10 @@ pub(crate) fn release_due(
 fn end_use(transaction: &mut IndexTransaction, id: u128, removed: &RemovedNodes) -> IndexResult<Vec<u128>> {
     let key = records::content(id);
     let Some(mut content) = transaction.get::<Content>(&key)? else { return Ok(Vec::new()) };
+    debug_assert!(
+        content.uses > 0 || matches!(content.layout, Layout::Parts | Layout::Extents { .. }),
+        "only a list of parts outlasts its last use"
+    );
     content.uses = content.uses.saturating_sub(1);
     match &content.layout {
         _ if content.uses > 0 => return transaction.put(key, &content).map(|()| Vec::new()),

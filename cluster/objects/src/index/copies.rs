@@ -121,7 +121,12 @@ pub(crate) fn add(
         return Err(Error::busy("the cluster has stopped waiting for this upload").into());
     }
     transaction.put(records::chunk(*id), &ChunkRecord { size: *size, origin: origin.to_owned() })?;
-    let owners: Vec<NodeId> = placement(transaction, id.volume)?.nodes().collect();
+    let placement = placement(transaction, id.volume)?;
+    assert!(
+        placement.has_majority(|node| holders.contains(&node)),
+        "the index names a chunk only after a majority has synced it"
+    );
+    let owners: Vec<NodeId> = placement.nodes().collect();
     let fetches = owners.iter().filter(|node| !holders.contains(node)).map(|node| (Task::Fetch, node));
     let removals = holders.iter().filter(|node| !owners.contains(node)).map(|node| (Task::Remove, node));
     let mut tasks = fetches.chain(removals).filter(|(_, node)| !removed.contains(node));

@@ -59,6 +59,7 @@ impl Extents {
         transaction: &mut IndexTransaction,
         Prefix { content, size }: Prefix,
     ) -> IndexResult<()> {
+        assert!(content != self.id, "no content contains itself");
         // Concatenations of copies double a size without storing anything.
         let total = self.size.checked_add(size).filter(|total| *total < 1 << 60);
         self.size = total.ok_or_else(|| Error::invalid("a file must be smaller than 1 EiB"))?;
@@ -137,6 +138,8 @@ impl Extents {
 
     fn store(self, transaction: &mut IndexTransaction) -> IndexResult<Prefix> {
         let Extents { id, uses, size, small_bytes, .. } = self;
+        debug_assert!(uses > 0, "a released content never grows");
+        debug_assert!(small_bytes <= size, "the small parts are within their content");
         transaction
             .put(records::content(id), &Content { uses, layout: Layout::Extents { size, small_bytes } })?;
         Ok(Prefix { content: id, size })

@@ -108,6 +108,7 @@ impl ChunkWrites {
         }
         let chunk = self.chunks.last_mut().expect("a chunk was begun");
         let first = chunk.next_block.unwrap_or_default();
+        debug_assert!(first < CHUNK_BLOCKS, "a full chunk gets no further blocks");
         let blocks =
             blocks.finish(chunk.written.id, first, is_last || first + TRANSFER_BLOCKS >= CHUNK_BLOCKS);
         let bytes: u64 = blocks.data().map(|data| data.len() as u64).sum();
@@ -120,6 +121,8 @@ impl ChunkWrites {
 
     /// Sends a request to the holders of the last chunk.
     fn start(&mut self, request: Request) {
+        debug_assert!(self.in_flight.is_none(), "the blocks of an upload are written in order");
+        debug_assert!(self.fate == Fate::Uncommitted, "a chunk that the index may name never changes");
         let Chunk { written, volume, .. } = self.chunks.last().expect("a chunk was begun");
         let asked = ask_all(
             self.context.clone(),
@@ -143,6 +146,10 @@ impl ChunkWrites {
     }
 
     pub(super) fn written(&self) -> Vec<WrittenChunk> {
+        assert!(
+            self.in_flight.is_none() && self.chunks.iter().all(|chunk| chunk.next_block.is_none()),
+            "only finished chunks are committed"
+        );
         self.chunks.iter().map(|chunk| chunk.written.clone()).collect()
     }
 

@@ -507,10 +507,28 @@ impl MaintenanceState {
         runs: Vec<SortedRun>,
         flushed: Option<FlushedMemtables>,
     ) -> Result<(), TreeError> {
+        assert!(runs.is_sorted_by(|a, b| a.level == 0 || a.level < b.level), "only level 0 has several runs");
+        assert!(
+            runs.iter().all(|run| run.files.is_sorted_by(|a, b| a
+                .meta
+                .to
+                .as_ref()
+                .is_some_and(|to| *to <= b.meta.from))),
+            "the SSTs of a run do not overlap"
+        );
+        debug_assert!(
+            runs.iter().flat_map(|run| &run.files).all(|file| file.meta.id < self.manifest.next_file),
+            "no id of an SST is used again"
+        );
+        debug_assert!(!self.manifest.dropped.contains(&id), "a dropped tree gets no SSTs");
         let mut manifest = self.manifest.clone();
         let record = manifest.trees.entry(id).or_default();
         record.runs = runs.iter().map(record_of).collect();
         if let Some(flushed) = &flushed {
+            debug_assert!(
+                flushed.count == 0 || record.flushed_lsn <= flushed.up_to,
+                "memtables are flushed in order"
+            );
             record.flushed_lsn = flushed.up_to;
             manifest.sequence = manifest.sequence.max(flushed.sequence);
         }
@@ -535,6 +553,15 @@ impl MaintenanceState {
         self.obsolete = held;
         let free: Vec<Arc<SstReader>> = free;
         for file in free {
+            debug_assert!(
+                self.manifest
+                    .trees
+                    .values()
+                    .flat_map(|tree| &tree.runs)
+                    .flat_map(|run| &run.files)
+                    .all(|it| it.id != file.meta.id),
+                "an SST stays while the manifest names it"
+            );
             file.evict();
             match inner.disk.remove(&file_name(file.meta.id)) {
                 Ok(()) | Err(DiskError::NotFound { .. }) => {}
@@ -584,6 +611,11 @@ pub(crate) fn replaced(
     let mut at = 0;
     if let ReplacedInputs::Files(files) = replaced_inputs {
         let gone: BTreeSet<u64> = files.iter().map(|file| file.meta.id).collect();
+        debug_assert_eq!(
+            runs.iter().flat_map(|run| &run.files).filter(|file| gone.contains(&file.meta.id)).count(),
+            gone.len(),
+            "no other job has replaced the inputs of a job"
+        );
         let touched = |run: &SortedRun| run.files.iter().any(|file| gone.contains(&file.meta.id));
         at = runs.iter().position(touched).unwrap_or(0);
         for run in &mut runs {

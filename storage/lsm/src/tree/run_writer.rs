@@ -101,6 +101,7 @@ impl RunWriter {
 
     /// Drops the writer without deleting its SSTs, because the manifest now names them.
     pub(crate) fn keep_files(mut self) {
+        debug_assert!(self.builder.is_none(), "the manifest names only finished SSTs");
         self.done.clear();
     }
 }

@@ -145,6 +145,7 @@ impl SstBuilder {
             self.first_key = Some(Bytes::copy_from_slice(key));
         }
         if self.entries == 0 || self.last_key != key {
+            assert!(*self.last_key <= *key, "the keys of an SST ascend");
             self.key_hashes.push(filter::hash(key));
             if let Some(prefix) = self.filtered_prefix(key) {
                 let hash = filter::hash(prefix);
@@ -170,6 +171,12 @@ impl SstBuilder {
             return Some(&key[..key.len().min(prefix.len() + 1)]);
         }
         Some(prefix)
+    }
+
+    /// Lets a test add a key out of order.
+    #[cfg(test)]
+    pub(crate) fn forget_last_key(&mut self) {
+        self.last_key.clear();
     }
 
     fn malformed(&self, error: DecodeError) -> TreeError {

@@ -132,6 +132,7 @@ impl TreeState {
         runs: Vec<SortedRun>,
         settings: &TreeSettings,
     ) -> Vec<Arc<Memtable>> {
+        assert!(flushed <= self.frozen().len(), "only frozen memtables are flushed");
         self.level0_runs = runs.partition_point(|run| run.level == 0);
         self.pending_bytes = pending_bytes(&runs, settings);
         self.may_be_droppable = may_be_droppable(&runs);

@@ -173,6 +173,7 @@ fn verify_reports_entries_that_are_not_in_order() {
         for bytes in [1, 100] {
             let mut builder = SstBuilder::create(&disk, &settings, &merge_operator, TreeId(1), 7).unwrap();
             for key in keys {
+                builder.forget_last_key();
                 builder.add(key.repeat(bytes).as_bytes(), 5, &cell).unwrap();
             }
             let file = SstReader::new(builder.finish(&RangeTombstones::default()).unwrap(), &files);
