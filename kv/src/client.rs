@@ -1,4 +1,17 @@
 //! Creates the state machine of a node, and the clients that begin transactions.
+//!
+//! A [`KvStore`] exists before the node has read its data, because the node needs its state machine for that. A
+//! [`KvClient`] also needs the running Raft group. SQL and the index of objects each have a store, for example:
+//!
+//! ```text
+//! let store = KvStore::new(clock, entropy, settings);
+//! let machine = store.state_machine();         the node restores and runs it
+//! let client = store.client(group);            begins transactions
+//! client.run_background(is_stopped).await;     on every node
+//! ```
+//!
+//! Read this module first, then [`background`] with its [`gauges`]. Each other submodule serves one feature:
+//! [`commit_times`] Spanner, [`change_feed`] `LISTEN`, [`queues`] the outbox, and [`range_admin`] `SPLIT AT`.
 
 pub(crate) mod background;
 pub(crate) mod change_feed;

@@ -1,4 +1,14 @@
 //! Coordinates the commit of a transaction, and makes new attempts until the outcome is known.
+//!
+//! The coordinator is the transaction's own node, and stores nothing. An *attempt* usually has one entry for each of its
+//! ranges. One of these entries is the decision. A new attempt begins only when the last one can no longer commit.
+//!
+//! For example, a transfer changes the ranges 1 and 2. Range 2 prepares, range 1 commits, and the client gets its
+//! answer. If the answer of range 1 is lost, the coordinator proposes an `Outcome` entry there. That entry finds the
+//! commit, or records that this attempt is aborted.
+//!
+//! Read this module first, then [`attempt`]. [`footprint`] compares the transaction with the commits of others.
+//! [`large_writes`] sends the writes that do not fit into one entry.
 
 pub(crate) mod attempt;
 pub(crate) mod footprint;

@@ -7,23 +7,21 @@
 //! (`docs/adr/0054-rules-of-two-phase-commit.md`). A large commit is prepared in parts
 //! (`docs/adr/0056-large-transactions.md`), and a group outside the ranges may decide one (`docs/adr/0057-etcd-decides.md`).
 //!
-//! | modules | task |
+//! Each folder begins with its idea and an example. Read them in this order; the first six suffice for one range.
+//!
+//! | folder | task |
 //! |---|---|
-//! | `records`, `entry`, `lock_notes`, `calls`, `queries` | formats of the stored state, of log entries, of notifications, of calls and of remote reads |
-//! | `replica`, `unwritten`, `window`, `resident`, `versions` | read a local replica while entries are applied |
-//! | `ranges`, `prepared`, `intents`, `intent_state`, `snapshot` | find the range of a key, and read all ranges with their prepared writes |
-//! | `fetcher`, `range_scan`, `query_answers` | read the ranges whose replicas lag, or are on other nodes |
-//! | `range_admin`, `splitter`, `split`, `split_changes`, `watch` | ask for a split, choose one, run it, and apply its entries |
-//! | `machine`, `commit_changes`, `ending_changes`, `garbage`, `snapshot_pins` | apply entries, and remove the versions that nobody needs |
-//! | `lock_modes`, `lock_table`, `node_locks`, `held_locks` | the modes of locks, and the locks of the leader, of a node and of a transaction |
-//! | `transaction`, `changes`, `sorted_keys`, `checks`, `footprint` | a transaction, with its changes and checks |
-//! | `commit`, `attempt`, `large_writes` | coordinate a commit until its outcome is known |
-//! | `leader`, `timestamps`, `leader_tasks`, `endings`, `task_set` | what the leaders of several ranges do: stamp entries, answer readers, finish decisions |
-//! | `commit_times`, `timestamp_fields` | reads at a given time, and the timestamps of commits: for the client, and in keys and values |
-//! | `lock_report` | lists of locks, for monitoring |
-//! | `private_keys` | keys that only one session sees |
-//! | `queue_changes`, `queues` | values that commits append, and that the leader reads and removes |
-//! | `client`, `local_node`, `group_link`, `background` | the node's shared state, requests to the groups, and periodic work |
+//! | `formats` | the stored records, the log entries, and the calls between nodes |
+//! | `replica` | the state of a range on this node, with its versions |
+//! | `machine` | applies entries, and removes the versions that nobody needs |
+//! | `uncommitted` | the changes and checks of a running transaction |
+//! | `locks` | the leader's table of locks |
+//! | `transaction` | what a caller uses |
+//! | `reads` | snapshots over all ranges, which `ranges.rs` divides the keys into |
+//! | `commit` | the coordinator of two-phase commit |
+//! | `leader` | timestamps, and the end of prepared parts |
+//! | `split` | chooses and runs splits |
+//! | `client` | assembles all this. `local_node.rs` has the shared state, and `group_link.rs` reaches the Raft groups |
 //!
 //! # Tests of other crates
 //!

@@ -2,6 +2,14 @@
 //!
 //! The history names the attempt of each commit. So the search for conflicts also recognises an entry that
 //! was applied before, and an attempt that can no longer commit.
+//!
+//! For example, a commit writes `a`, and was checked up to the timestamp 10. If the history after 10 names `a`, each
+//! replica answers `Conflict`. If it names this attempt, the entry is a repetition, and gets its first verdict.
+//! Otherwise the commit gets a timestamp, and becomes one [`Update`].
+//!
+//! Read [`KvMachine::execute`] first. The submodules only plan updates, which this module publishes:
+//! [`commit_changes`], then [`ending_changes`] for two-phase commit, [`queue_changes`], [`split_changes`] and
+//! [`garbage`].
 
 mod commit_changes;
 mod ending_changes;

@@ -3,6 +3,13 @@
 //! A reader looks at the unwritten records first, and then at the store, without a lock. The store may be
 //! newer by then, which does no harm because versions have timestamps. Only garbage collection removes what a
 //! reader needs, so a reader compares its snapshot with the horizon *after* it has read.
+//!
+//! For example, a reader at 15 finds that the current version of its key is from 20. It then takes the first version
+//! that was replaced after 15. If the horizon has passed 15 by then, the read fails as too old.
+//!
+//! Read [`Update`] and [`Replica::publish`] first, then [`versions`]. [`unwritten`], [`window`] and [`resident`] are
+//! the parts in memory. [`prepared`] belongs to two-phase commit, [`intents`] and [`intent_state`] to large commits,
+//! and [`watch`] to splits.
 
 pub(crate) mod intent_state;
 mod intents;

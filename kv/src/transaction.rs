@@ -1,4 +1,17 @@
 //! Implements transactions: reads of a snapshot, buffered changes, checks, savepoints and locks.
+//!
+//! A transaction reads its own changes over its snapshot. The caller adds the checks and locks that its isolation level
+//! needs. For example, this changes `a` only if nobody else has changed `a` or `b` since the snapshot:
+//!
+//! ```text
+//! let mut transaction = client.begin().await?;
+//! let value = transaction.get(b"b", ReadTier::Disk)?;
+//! transaction.check_key(b"b");
+//! transaction.put(b"a".into(), value.unwrap_or_default().into())?;
+//! transaction.commit().await?;
+//! ```
+//!
+//! Read [`KvTransaction`] first. [`held_locks`] asks the leader for locks, and [`lock_fence`] handles their loss.
 
 pub(crate) mod held_locks;
 mod lock_fence;

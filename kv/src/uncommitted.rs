@@ -1,4 +1,13 @@
-//! Groups the modules for uncommitted.
+//! Keeps what a transaction has done until its commit, in the memory of its own node.
+//!
+//! Nobody else sees this state, so a rollback needs no log entry. *Changes* are the writes. *Checks* name the keys that
+//! others must not have changed. The caller chooses its isolation level by the checks that it adds.
+//!
+//! For example, a serializable withdrawal sums the accounts from `a` to `c`, and lowers `a`. It has one change, and a
+//! check of that whole interval. If another transaction lowers `b` first, the commit fails.
+//!
+//! Read [`changes`] first, then [`checks`]. The others are special cases: [`read_set`] has reads that are validated
+//! once, [`sorted_keys`] the keys of a new index, and [`private_keys`] those of temporary tables.
 
 pub(crate) mod changes;
 pub(crate) mod checks;

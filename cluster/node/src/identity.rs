@@ -14,6 +14,10 @@
 //! The first node of a cluster chooses its identity at random. A joining node gets its id from the cluster. Its join
 //! request contains its host UUID, which is stored in `JOINING` before the first request. So if the node crashes before
 //! it gets an answer, it repeats the request with the same host UUID, and gets the same id.
+//!
+//! Read this module first. Each submodule has one more file of this form: [`incarnations`] counts the starts,
+//! [`cluster_secret`] has the secret behind the certificates, and [`saved_peers`] the addresses with which a new node
+//! finds the others.
 
 pub(crate) mod cluster_secret;
 pub(crate) mod incarnations;

@@ -30,19 +30,17 @@
 //!
 //! The modules:
 //!
-//! - `event_loop` owns all Raft replicas and Paxos rounds. `event_loop_runner` decides which thread runs it.
-//!   Its submodules create and move the replicas of ranges, which `replica_ids` names.
+//! - `event_loop` owns all Raft replicas and Paxos rounds. Its submodules decide which thread runs it, and
+//!   create and move the replicas of ranges, which `replica_ids` names.
 //! - `state_machines` and `catalog_handle` implement traits of [`api`]. `state_shares` limits the memory of each state
 //!   machine.
 //! - `raft_transport` exchanges the messages of Raft groups with other nodes. `protocol_service` passes their other
 //!   requests to a client protocol.
-//! - `assembly` creates the parts of a node from its disk. `identity`, `incarnations`, `replay` and `bootstrap` contain
-//!   the steps of the start.
+//! - `assembly` creates the parts of a node from its disk. `identity`, `recovery` and `bootstrap` contain the steps of the start.
 //! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
-//! - `cluster_controller`, `admin_commands` and `membership_change` change the cluster. `peer_authorizer` decides which
-//!   nodes may join it, and `node_removal` which can leave it. `quorum_loss` recovers from the loss of a majority.
-//! - `census` asks all nodes what they have. `health` judges the answers, and `removal_check` guards removals with them.
-//! - `restore_points` captures the files of all nodes at one moment. `restoration` makes a new cluster of such files.
+//! - `membership` adds and removes nodes.
+//! - `census` asks all nodes what they have, and `health` judges the answers.
+//! - `restore_points` captures the files of all nodes at one moment.
 
 mod assembly;
 mod bootstrap;
