@@ -169,7 +169,7 @@ pub struct Options {
     /// `cql-three`, `etcd`, `zookeeper` and `zookeeper-three`, in percent.
     pub share: u64,
     /// Name under which the results are stored in `bench/results/`. The results are then also written to
-    /// `bench/README.md`.
+    /// `bench/results/README.md`.
     pub record: Option<String>,
     /// True if the binaries are built first.
     pub build: bool,
@@ -195,7 +195,7 @@ usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none
   --share N         percent of the processors for servers and client together, in the suites cql, cql-features,
                     cql-three, etcd, zookeeper and zookeeper-three (90; bench/src/cpu_share.rs explains why)
   --pin             pin servers to core 0 and the client to core 1
-  --record NAME     store the results in bench/results/DATE-NAME and in bench/README.md
+  --record NAME     store the results in bench/results/DATE-NAME and in bench/results/README.md
   --no-build        use the existing binaries, as target/release/bench-run does without cargo";
 
 impl Options {

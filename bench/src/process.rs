@@ -58,7 +58,7 @@ pub fn threads_us(pid: u32) -> BenchResult<BTreeMap<String, u64>> {
 fn parse_name(stat: &str) -> Option<&str> {
     let name = stat.get(stat.find('(')? + 1..stat.rfind(')')?)?;
     let pool = name.trim_end_matches(|c: char| c.is_ascii_digit() || "-#:/ ".contains(c));
-    Some(if pool.is_empty() { name } else { pool })
+    Some(if pool.is_empty() || name == "s3" { name } else { pool })
 }
 
 /// Parses fields 14 and 15 of a `stat` line. The second field, the name, may contain spaces and parentheses, so the
@@ -146,6 +146,7 @@ mod tests {
         let stat = "7 (a ) b-12) S 1 2 3 4 5 6 7 8 9 10 150 50 0 0 20 0 9 0 1";
         assert_eq!(parse_cpu(stat), Some(Cpu { user_us: 1_500_000, system_us: 500_000 }));
         assert_eq!(parse_name(stat), Some("a ) b"));
+        assert_eq!(parse_name("7 (s3) S"), Some("s3"));
         assert_eq!(parse_cpu("7 (a) S 1"), None);
     }
 

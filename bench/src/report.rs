@@ -219,7 +219,7 @@ fn caption(circumstances: &Value) -> String {
 }
 
 /// Prints `table` and stores it with the raw results under `target/`. With the option `--record`, the results go to
-/// `bench/results/` instead, and the table is also written to `bench/README.md`.
+/// `bench/results/` instead, and the table is also written to `bench/results/README.md`.
 pub fn keep(
     suite: Suite,
     options: &Options,
@@ -240,7 +240,7 @@ pub fn keep(
     fs::write(folder.join(format!("{}.json", suite.name())), serde_json::to_string_pretty(&whole)? + "\n")?;
     fs::write(folder.join(format!("{}.md", suite.name())), &text)?;
     if options.record.is_some() {
-        let readme = paths::root().join("bench/README.md");
+        let readme = paths::root().join("bench/results/README.md");
         let page = replace_section(&fs::read_to_string(&readme)?, suite.name(), &text)?;
         fs::write(readme, page)?;
     }

@@ -107,9 +107,18 @@ fn run_wal(options: &Options) -> BenchResult<()> {
     if !output.status.success() {
         return Err(format!("bench-wal failed: {}", String::from_utf8_lossy(&output.stderr)).into());
     }
-    let text = String::from_utf8(output.stdout)?;
-    let table = format!("```text\n{}\n```\n", text.trim_end());
-    report::keep(Suite::Wal, options, &circumstances, json!({ "output": text }), &table)
+    let result: serde_json::Value = serde_json::from_slice(&output.stdout)?;
+    let mut table =
+        "| writers | appends per second | appends per batch | share of the possible rate | target |\n"
+            .to_owned();
+    table += "|---|--:|--:|--:|--:|\n";
+    for row in result["appends"].as_array().into_iter().flatten() {
+        let [rate, batch, ratio, target] = ["appends_per_second", "appends_per_batch", "ratio", "bar"]
+            .map(|name| row[name].as_f64().unwrap_or_default());
+        let name = row["name"].as_str().unwrap_or_default();
+        table += &format!("| {name} | {rate:.0} | {batch:.1} | {ratio:.2} | {target} |\n");
+    }
+    report::keep(Suite::Wal, options, &circumstances, result, &table)
 }
 
 async fn run_rows(options: &Options) -> BenchResult<()> {
