@@ -6,7 +6,7 @@
 
 mod gcs_go;
 mod hbase;
-mod hdfs;
+pub(crate) mod hdfs;
 pub(crate) mod kafka;
 mod kubernetes;
 mod patroni;

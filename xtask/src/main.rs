@@ -10,6 +10,7 @@ mod fuzz;
 mod go;
 mod java;
 mod node;
+mod originals;
 mod promises;
 mod python;
 mod run;
@@ -42,6 +43,7 @@ const USAGE: &str = "usage: cargo xtask test [--more | --long [PART [FILTERS]] |
        cargo xtask diff cql [--record FOLDER] [FILES]
        cargo xtask diff etcd [--operations N] [--seed N] [--record]
        cargo xtask diff postgresql [--seeds N] [--seed N] [--binary FILE] [--record]
+       cargo xtask diff kafka|hdfs|spanner [--record]
        cargo xtask suite NAME [--source FOLDER] [--record]
        cargo xtask application kubernetes|patroni [--nodes 3 | --etcd HOST:PORT]
        cargo xtask application zipkin [--nodes 3 | --cql HOST:PORT]
@@ -73,7 +75,8 @@ console formats the sources of the web console and builds console/dist; needs No
 install installs a tool of the tests, such as python, java or minio, and prints its path; without NAME, lists them
 bench   measures the release build next to its peers; see bench/README.md
 diff    sends the same requests to Holdfast and to its peer and compares the answers: random requests to Apache
-        ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), or CQL scripts to Apache Cassandra
+        ZooKeeper, etcd or PostgreSQL (--record keeps the answers for the tests), CQL scripts to Apache Cassandra, or the
+        golden transcripts to Kafka, HDFS or the emulator of Spanner
 suite   runs the public tests of a client of Cassandra, etcd, Kafka, PostgreSQL, S3, GCS or HDFS, those of etcd for
         logins, or those of Vitess for locks, from their Git repository or from a checkout in FOLDER; --record writes the
         list of the tests that do not pass; without NAME, lists the suites
@@ -118,6 +121,11 @@ fn main() -> ExitCode {
             let has_server = args.contains(&"--binary") || run::succeeds(&mut server);
             let succeeds = has_server && run::succeeds(&mut cargo);
             if succeeds { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        }
+        ["diff", protocol @ ("kafka" | "hdfs" | "spanner"), rest @ ..]
+            if matches!(rest, [] | ["--record"]) =>
+        {
+            exit_code(originals::compare(&root(), protocol, !rest.is_empty()))
         }
         ["suite", rest @ ..] => suite::run(&root(), rest),
         ["application", rest @ ..] => application::run(&root(), rest),

@@ -23,6 +23,8 @@ mod resource;
 mod routing;
 mod service;
 mod session;
+#[cfg(test)]
+mod tests;
 mod xml;
 
 pub use protocol::protocol;

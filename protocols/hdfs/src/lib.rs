@@ -28,6 +28,8 @@ mod pieces;
 mod protocol;
 mod server;
 pub mod simulator_access;
+#[cfg(test)]
+mod tests;
 mod transfers;
 mod web;
 

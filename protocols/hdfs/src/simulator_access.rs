@@ -195,16 +195,20 @@ async fn begin(stream: &mut Stream, code: u8, operation: impl Message) -> io::Re
         .map_or(Ok(()), |message| Err(io::Error::other(message)))
 }
 
-async fn receive(stream: &mut Stream, length: usize) -> io::Result<Bytes> {
+pub(crate) async fn receive(stream: &mut Stream, length: usize) -> io::Result<Bytes> {
     let mut bytes = vec![0; length];
     stream.read_exact(&mut bytes).await?;
     Ok(bytes.into())
 }
 
 async fn receive_delimited<M: Message + Default>(stream: &mut Stream) -> io::Result<M> {
+    Ok(M::decode(receive_with_length(stream).await?)?)
+}
+
+pub(crate) async fn receive_with_length(stream: &mut Stream) -> io::Result<Bytes> {
     let mut length = vec![stream.read_u8().await?];
     while length.last() >= Some(&0x80) {
         length.push(stream.read_u8().await?);
     }
-    Ok(M::decode(receive(stream, prost::decode_length_delimiter(&length[..])?).await?)?)
+    receive(stream, prost::decode_length_delimiter(&length[..])?).await
 }

@@ -45,6 +45,8 @@ mod settings;
 mod shares;
 pub mod simulator_access;
 mod target;
+#[cfg(test)]
+mod tests;
 mod time_slice;
 mod topic_metrics;
 mod topic_settings;

@@ -36,6 +36,8 @@ mod response;
 mod routing;
 mod service;
 mod signature;
+#[cfg(test)]
+mod tests;
 mod text;
 mod xml;
 

@@ -34,6 +34,8 @@ mod service;
 mod session_pool;
 mod sessions;
 mod sql_sessions;
+#[cfg(test)]
+mod tests;
 mod tokens;
 mod transactions;
 mod values;

@@ -1,5 +1,6 @@
 // Runs a real HDFS on loopback, for comparisons with Holdfast. The arguments are the number of DataNodes and a
-// directory for the data. The program prints the URI of the file system, and runs until its standard input closes.
+// directory for the data. The program prints the URI of the file system and the address of WebHDFS.
+// It runs until its standard input closes.
 
 import java.io.*;
 import java.util.Collections;
@@ -10,7 +11,7 @@ public class HdfsPeer {
     public static void main(String[] arguments) {
         System.setProperty("org.slf4j.simpleLogger.defaultLogLevel", "warn");
         var output = System.out;
-        System.setOut(System.err); // Hadoop prints too, and the URI must be the only line.
+        System.setOut(System.err); // Hadoop prints too, and the addresses must be the only lines.
         try {
             var settings = new HdfsConfiguration();
             settings.set("dfs.permissions.enabled", "false"); // Holdfast does not enforce modes either.
@@ -24,6 +25,7 @@ public class HdfsPeer {
                 .dataNodeConfOverlays(Collections.nCopies(nodes, dataNode).toArray(Configuration[]::new)).build();
             cluster.waitActive();
             output.println("hdfs://127.0.0.1:" + cluster.getNameNodePort());
+            output.println("127.0.0.1:" + cluster.getNameNode().getHttpAddress().getPort());
             System.in.transferTo(OutputStream.nullOutputStream());
             cluster.shutdown();
         } catch (Throwable failure) {

@@ -46,6 +46,7 @@ const EXEMPT: [(&str, &str); 7] = [
     ("bench", "a client program that measures with the machine's clock, and starts peers"),
     ("tests/comparisons", "a client program that sends the same requests to Holdfast and to peers"),
     ("tests/integration", "starts servers and clients, and kills them"),
+    ("tests/transcripts", "reads the transcripts from the source tree"),
     ("fuzz", "a tool that writes samples to files, and watches its own CPU time"),
     ("xtask", "automation"),
 ];

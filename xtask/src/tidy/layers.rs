@@ -19,6 +19,10 @@ const COMPARISONS: (&str, &str) = ("tests/comparisons", "bench");
 /// The only crate in the folder `protocols` that protocols may use.
 const PROTOCOL_COMMON: &str = "protocols/common";
 
+/// The protocols that work only together with another one.
+const PARTNERS: [(&str, &str); 2] =
+    [("protocols/gcs", "protocols/s3"), ("protocols/spanner", "protocols/postgresql")];
+
 /// Names that public types of several crates may have.
 const COMMON_TYPE_NAMES: [&str; 4] = ["Config", "Error", "Options", "Settings"];
 
@@ -85,6 +89,13 @@ pub(super) fn dependencies(sources: &Sources) -> Vec<String> {
 
 /// Returns whether the crate in the folder `user` may depend on the crate in the folder `used`.
 fn may_use(user: &str, used: &str, for_tests: bool) -> bool {
+    // The tests of a protocol replay transcripts, together with the protocols that `server` would give it.
+    if for_tests
+        && user.starts_with("protocols/")
+        && (used == "tests/transcripts" || PARTNERS.contains(&(user, used)))
+    {
+        return true;
+    }
     let layer = |folder: &str| {
         let top = folder.split('/').next().unwrap_or_default();
         LAYERS.iter().position(|name| *name == top)

@@ -35,6 +35,7 @@ fn command_passes(name: &str, mut command: Command) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn librdkafka_manages_topics_and_finds_its_records() {
     passes("kafka/records.py", &["kafka.retention_check_ms=200"]);
 }
@@ -179,7 +180,7 @@ fn share_groups_handle_poison_records_resets_and_other_kinds_of_groups() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long clients"]
 fn transactions_commit_abort_fence_and_time_out() {
     passes("kafka/transactions.py", &[]);
 }

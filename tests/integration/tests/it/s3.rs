@@ -43,6 +43,7 @@ fn damage(file: &PathBuf) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
 fn boto3_uses_the_operations() {
     need_python!();
     assert_eq!(Program::run(&Server::start("s3-objects"), "s3/objects.py", &[]), ["done"]);
