@@ -1,5 +1,5 @@
 //! The server with one more client protocol, `notes`. It shows that a new protocol needs only its own folder and an
-//! entry in the list of protocols. CONTRIBUTING.md uses it as the example. The tests are in
+//! entry in the list of protocols. `docs/adding-a-protocol.md` uses it as the example. The tests are in
 //! `tests/integration/tests/it/example_protocol.rs`.
 //!
 //! A note is a text with a name, which expires unless it is written again:

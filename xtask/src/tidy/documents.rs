@@ -147,16 +147,14 @@ pub(super) fn named_files(sources: &Sources) -> Vec<String> {
     let exists = |name: &str| {
         let is_named =
             |path: &str| path.strip_suffix(name).is_some_and(|rest| rest.is_empty() || rest.ends_with('/'));
-        sources.rust().any(|file| is_named(&file.path))
+        sources.files.iter().any(|file| is_named(&file.path))
     };
     let mut broken = Vec::new();
     for file in sources.files.iter().filter(|file| file.path.ends_with(".md")) {
         for (at, line) in file.text.lines().enumerate() {
-            let names = line
-                .split('`')
-                .skip(1)
-                .step_by(2)
-                .filter(|name| name.ends_with(".rs") && !name.contains([' ', '*']));
+            let names = line.split('`').skip(1).step_by(2).filter(|name| {
+                (name.ends_with(".rs") || name.ends_with(".py")) && !name.contains([' ', '*'])
+            });
             let unknown = names.filter(|name| !exists(name));
             broken.extend(unknown.map(|name| format!("{}:{}: `{name}` does not exist", file.path, at + 1)));
         }

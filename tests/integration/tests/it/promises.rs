@@ -48,10 +48,7 @@ fn every_protocol_has_a_probe() {
     for protocol in protocols {
         for folder in ["probes", "costly"] {
             let path = format!("tests/integration/python/{folder}/{protocol}.py");
-            assert!(
-                root().join(&path).exists(),
-                "{path} is missing: see \"Adding a protocol\" in CONTRIBUTING.md"
-            );
+            assert!(root().join(&path).exists(), "{path} is missing: see docs/adding-a-protocol.md");
         }
     }
 }
