@@ -99,6 +99,13 @@ pub fn completion<T: Send + 'static>() -> (Completion<T>, CompletionFuture<T>) {
     )
 }
 
+/// Calls `request` with a new [`Completion`] at once, and returns the future that receives its answer.
+pub fn future_of<T: Send + 'static>(request: impl FnOnce(Completion<T>)) -> CompletionFuture<T> {
+    let (completion, future) = completion();
+    request(completion);
+    future
+}
+
 /// Returns a [`Completion`] that calls `next` with the answer, on the thread that delivers it. `next` must not block.
 pub fn on_completion<T, F>(next: F) -> Completion<T>
 where

@@ -23,7 +23,7 @@ pub use value_index::ValueIndex;
 use crate::{
     Action, BatchRequest, CasOutcome, CasRequest, Completion, Consistency, CounterRequest, Increment, Page,
     PartitionRows, Permit, Principal, ReadRequest, Resource, Row, Selection, Slice, Store, WriteRequest,
-    completion,
+    future_of,
 };
 
 use model::Model;
@@ -204,8 +204,7 @@ impl Program {
             let request =
                 CounterRequest { table, key: key.clone(), increments, consistency: Consistency::One };
             let permit = permit(subject, Action::Write, table);
-            let (done, answer) = completion();
-            subject.store().tables.add_to_counters(permit, request, done);
+            let answer = future_of(|done| subject.store().tables.add_to_counters(permit, request, done));
             answers.push(answer);
         }
         subject.run_until_idle();
@@ -405,8 +404,7 @@ fn ask<T: Send + 'static>(
     store: &mut dyn TestedStore,
     request: impl FnOnce(&Store, Completion<T>),
 ) -> Result<T, core_types::Error> {
-    let (done, answer) = completion();
-    request(store.store(), done);
+    let answer = future_of(|done| request(store.store(), done));
     store.run_until_idle();
     answer.block()
 }

@@ -43,7 +43,7 @@ pub use catalog::{
     NodeDescriptor, NodeState, PeerHandler, Placement, ReplicationFactors, Restoration, Schema, SchemaChange,
     SchemaEvent, Table, TableAlteration, UserType, VersionRange,
 };
-pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, on_completion};
+pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, future_of, on_completion};
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
 pub use core_types::{ReadTier, ScanDirection};
 pub use deciding_group::{DecidingGroup, DecidingKeys, KeyVersion, KeyWrite, KeysCondition};
@@ -108,9 +108,7 @@ impl Store {
     pub async fn catalog_barrier(&self) -> Result<(), Error> {
         let catalog = Resource::StateMachine(CATALOG_GROUP);
         let permit = self.authorizer.authorize(&Principal::Node, Action::Read, catalog)?;
-        let (completion, reached) = completion();
-        self.state_machines.barrier(permit, CATALOG_GROUP, completion);
-        reached.await
+        future_of(|completion| self.state_machines.barrier(permit, CATALOG_GROUP, completion)).await
     }
 
     /// Returns the objects.

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use api::{CompletionFuture, DecidingGroup, Principal, Proposal, completion, on_completion};
+use api::{CompletionFuture, DecidingGroup, Principal, Proposal, completion, future_of, on_completion};
 use bytes::Bytes;
 use core_types::Error;
 use futures_util::future::join_all;
@@ -99,9 +99,7 @@ impl GroupLink {
 
     /// Returns when the local replica of `range` has every entry that was acknowledged before the call. Tries once.
     pub(crate) async fn barrier(&self, range: RangeId) -> Result<(), Error> {
-        let (completion, reached) = completion();
-        self.group_of(range).barrier(&Principal::Node, completion);
-        reached.await
+        future_of(|completion| self.group_of(range).barrier(&Principal::Node, completion)).await
     }
 
     /// Sends a call to the leader of `range` once.
@@ -116,9 +114,7 @@ impl GroupLink {
 
     /// Sends a call once. It is sent even if the caller does not wait for the answer.
     fn send(&self, range: RangeId, call: &Call) -> CompletionFuture<Bytes> {
-        let (completion, answered) = completion();
-        self.group_of(range).call_leader(call.encode(), completion);
-        answered
+        future_of(|completion| self.group_of(range).call_leader(call.encode(), completion))
     }
 
     /// Lets [`LocalNode::latest`], and the readable snapshots of the first range, cover every commit that was acknowledged before.
@@ -219,8 +215,7 @@ impl GroupLink {
                 &self.call(range, Call::Propose { entry, frees_memory }).await?.content,
             ));
         }
-        let (completion, applied) = completion();
-        self.group_of(range).propose(&Principal::Node, proposal, completion);
+        let applied = future_of(|done| self.group_of(range).propose(&Principal::Node, proposal, done));
         Ok(Verdict::decode(&applied.await?))
     }
 
@@ -325,9 +320,7 @@ impl GroupLink {
         if self.node.locks.has_unreleased() {
             self.renew_locks();
         }
-        let (completion, answered) = completion();
-        self.group.notify_leader(note, completion);
-        answered.await
+        future_of(|completion| self.group.notify_leader(note, completion)).await
     }
 
     /// Renews the locks of this node's transactions, and repeats the releases that have failed.

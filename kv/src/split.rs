@@ -18,7 +18,7 @@ pub(crate) mod splitter;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use api::{Proposal, ReadTier, ScanDirection, completion};
+use api::{Proposal, ReadTier, ScanDirection, future_of};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, is_injected};
 use replicated_state::read_blocking;
@@ -113,11 +113,7 @@ impl RangeCopy<'_> {
             {
                 continue;
             }
-            let create = || {
-                let (completion, created) = completion();
-                link.group.create_range(number, completion);
-                created
-            };
+            let create = || future_of(|completion| link.group.create_range(number, completion));
             with_patience(&link.node.clock, create).await?;
             // A range is in use without being in the map if the first range has lost commits.
             loop {

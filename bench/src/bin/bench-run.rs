@@ -27,7 +27,6 @@ use bench::{
     znodes,
     zookeeper_load::ZooKeeper,
 };
-use serde_json::json;
 
 fn main() -> ExitCode {
     let options = match Options::parse(std::env::args().skip(1)) {

@@ -83,24 +83,18 @@ impl AdminRequests<'_> {
     }
 
     fn change(&self, group: GroupId, members: Members) -> CompletionFuture<()> {
-        let (completion, future) = api::completion();
-        self.0.post(Event::ChangeMembers { group, members, completion });
-        future
+        api::future_of(|completion| self.0.post(Event::ChangeMembers { group, members, completion }))
     }
 
     fn transfer(&self, group: GroupId, to: core_types::NodeId) -> CompletionFuture<()> {
-        let (completion, future) = api::completion();
-        self.0.post(Event::TransferLeadership { group, to, completion });
-        future
+        api::future_of(|completion| self.0.post(Event::TransferLeadership { group, to, completion }))
     }
 }
 
 impl NodeContext {
     /// Returns the status of the Raft groups and of the other nodes.
     pub(crate) fn status(&self) -> CompletionFuture<NodeStatus> {
-        let (completion, future) = api::completion();
-        self.post(Event::GetStatus { completion });
-        future
+        api::future_of(|completion| self.post(Event::GetStatus { completion }))
     }
 }
 

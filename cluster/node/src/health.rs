@@ -50,9 +50,7 @@ impl Node {
     /// # Errors
     /// If the node has stopped.
     pub async fn health(&self) -> Result<Health, Error> {
-        let (completion, census) = api::completion();
-        census::take(&self.node_core.catalog.reporter, completion);
-        let census = census.await?;
+        let census = api::future_of(|done| census::take(&self.node_core.catalog.reporter, done)).await?;
         Ok(Health { nodes: usage(&census, &*self.store().logs), ..judge(&census) })
     }
 }

@@ -272,9 +272,7 @@ impl Node {
     /// differences.
     pub fn check_table(&self, permit: Permit, table: TableId, first: Token) -> CompletionFuture<TableCheck> {
         if let Err(cause) = permit.check(Action::Read, Resource::Table(table)) {
-            let (completion, answer) = api::completion();
-            completion.complete(Err(cause));
-            return answer;
+            return api::future_of(|completion| completion.complete(Err(cause)));
         }
         self.node_core.repairer.begin_check(table, first)
     }
@@ -517,8 +515,7 @@ pub fn restore_catalog(env: &Env, settings: Settings, file: &[u8]) -> Result<(),
         )));
     }
     let mut node = ManualNode::start(env, settings, Vec::new(), AdvertisedAddresses::new())?;
-    let (completion, applied) = api::completion();
-    node.node_core.catalog.propose_command(&command, completion);
+    let applied = api::future_of(|completion| node.node_core.catalog.propose_command(&command, completion));
     node.run_until_idle()?;
     applied.block()?;
     node.stop()

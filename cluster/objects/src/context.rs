@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Cluster, NodeState, completion};
+use api::{Cluster, NodeState, future_of};
 use catalog::{CatalogCommand, CommandProposer, PublishedCatalog, replica_placement};
 use core_types::Error;
 use futures_util::future::BoxFuture;
@@ -81,8 +81,7 @@ impl Context {
     }
 
     pub(crate) async fn propose(&self, command: CatalogCommand) -> Result<(), Error> {
-        let (completion, applied) = completion();
-        self.host.catalog.propose_command(&command, completion);
+        let applied = future_of(|completion| self.host.catalog.propose_command(&command, completion));
         // Every failure becomes `Busy`, because a client can safely retry even if the command was applied.
         applied.await.map(drop).map_err(|cause| Error::busy(cause.message))
     }
@@ -91,9 +90,7 @@ impl Context {
     /// because the catalog is read after the index.
     pub(crate) async fn copy_placements(&self) -> Result<(), Error> {
         let before = self.index.run_task(Freshness::Current, |it| copies::placements(it)).await?;
-        let (completion, reached) = completion();
-        self.host.catalog.await_committed(completion);
-        reached.await?;
+        future_of(|completion| self.host.catalog.await_committed(completion)).await?;
         let after = self.cluster().volumes.clone();
         self.index.run_task(Freshness::Local, move |it| copies::set_placements(it, &before, &after)).await
     }

@@ -110,9 +110,7 @@ impl RangeRemover {
         }
         let step = RingStep::Removed(self.context.published.local);
         let command = CatalogCommand::StepRing { keyspace: keyspace.id, version: ring_version, step };
-        let (completion, reported) = api::completion();
-        self.catalog.propose_command(&command, completion);
-        reported.await.map(drop)
+        api::future_of(|completion| self.catalog.propose_command(&command, completion)).await.map(drop)
     }
 
     /// Begins to remove all rows of a keyspace that this node does not own. Returns the tables from which rows are
@@ -127,9 +125,7 @@ impl RangeRemover {
         applied.await?;
         // With an older ring, this node would answer reads from the ranges whose rows it has removed. If it keeps its
         // rows, it could copy them to the new owners again, although these have deleted them since.
-        let (completion, stored) = api::completion();
-        await_durable_schema(context, move |outcome| completion.complete(outcome));
-        stored.await?;
+        api::future_of(|done| await_durable_schema(context, move |outcome| done.complete(outcome))).await?;
         if is_leaving(context) {
             return Ok(Vec::new());
         }

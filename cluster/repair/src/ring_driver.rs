@@ -96,9 +96,8 @@ impl RingDriver {
         let now = self.context.clock.time_since_boot();
         for (keyspace, version, step) in self.next_steps() {
             if self.pause_ends.get(&keyspace).is_some_and(|(known, end)| *known == version && *end <= now) {
-                let (completion, taken) = api::completion();
                 let command = CatalogCommand::StepRing { keyspace, version, step };
-                self.catalog.propose_command(&command, completion);
+                let taken = api::future_of(|completion| self.catalog.propose_command(&command, completion));
                 if let Err(cause) = taken.await {
                     tracing::info!("the nodes that store a keyspace could not be changed: {cause}");
                 }
@@ -115,8 +114,7 @@ impl RingDriver {
             return;
         }
         let asked_at = self.context.clock.time_since_boot();
-        let (completion, agreed) = api::completion();
-        answer_after_agreement(&self.context, schema, completion);
+        let agreed = api::future_of(|completion| answer_after_agreement(&self.context, schema, completion));
         if agreed.await.is_ok() {
             // The question has waited in the same queues as requests do, and a request may need several round trips.
             let now = self.context.clock.time_since_boot();

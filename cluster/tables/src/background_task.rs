@@ -109,8 +109,7 @@ impl Wake for TaskWaker {
 
 /// Waits for this time. Never returns if the node is stopping.
 pub async fn sleep(context: &TablesContext, duration: Duration) {
-    let (completion, passed) = api::completion();
-    context.rpc.after(duration, Box::new(move || completion.complete(Ok(()))));
+    let passed = api::future_of(|done| context.rpc.after(duration, Box::new(move || done.complete(Ok(())))));
     if passed.await.is_err() {
         // Lets the caller's loop end with the task, instead of running on without pauses.
         std::future::pending::<()>().await;

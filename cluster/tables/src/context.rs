@@ -244,9 +244,7 @@ impl TablesContext {
 
     /// Returns whether this node leads the catalog's Raft group.
     pub async fn leads_catalog(&self) -> bool {
-        let (completion, answer) = api::completion();
-        self.post(TablesEvent::LeadsCatalog(completion));
-        answer.await.unwrap_or(false)
+        api::future_of(|completion| self.post(TablesEvent::LeadsCatalog(completion))).await.unwrap_or(false)
     }
 
     /// Returns the timestamp for a write: see [`Timestamps::next`].

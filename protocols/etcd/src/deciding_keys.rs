@@ -2,7 +2,7 @@
 
 use api::{
     DecidingGroup, DecidingKeys, KeyInterval, KeyVersion, KeyWrite, KeysCondition, Permission, Principal,
-    Proposal, ReadError, ReadTier, ResourceName, completion,
+    Proposal, ReadError, ReadTier, ResourceName, future_of,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -25,8 +25,7 @@ impl DecidingGroup for EtcdService {
         let entry = Entry::from(Command::Decide(decide)).encode_to_vec().into();
         // The transaction holds locks until it is decided, so a full disk must not stop the entry.
         let proposal = Proposal { entry, frees_memory: true, leader_only: false };
-        let (completion, result) = completion();
-        self.group.propose(&Principal::Node, proposal, completion);
+        let result = future_of(|completion| self.group.propose(&Principal::Node, proposal, completion));
         let outcome = Outcome::decode(self.proposals.count(result).await?)?;
         Ok(outcome.response.map_err(store_error)?[..] == [1])
     }
@@ -35,9 +34,7 @@ impl DecidingGroup for EtcdService {
 #[async_trait]
 impl DecidingKeys for EtcdService {
     async fn barrier(&self) -> Result<(), Error> {
-        let (completion, reached) = completion();
-        self.group.barrier(&Principal::Node, completion);
-        reached.await
+        future_of(|completion| self.group.barrier(&Principal::Node, completion)).await
     }
 
     fn revision(&self) -> i64 {

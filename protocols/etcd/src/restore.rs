@@ -7,7 +7,7 @@ mod snapshot_file;
 #[cfg(test)]
 mod tests;
 
-use api::{Action, KeyInterval, Permission, Principal, ResourceName, StateChanges, Store, completion};
+use api::{Action, KeyInterval, Permission, Principal, ResourceName, StateChanges, Store, future_of};
 use bytes::Bytes;
 use core_types::{Decoder, Error, GroupId};
 use prost::Message;
@@ -36,8 +36,7 @@ pub async fn restore(
     store.authorizer.check(principal, Permission::Write, &all_keys())?;
     let permit = store.authorizer.authorize_state(principal, Action::Write, group, all_keys)?;
     let entry = Bytes::from(Entry::from(Command::Restore(step)).encode_to_vec());
-    let (completion, result) = completion();
-    store.state_machines.propose(permit, group, entry.into(), completion);
+    let result = future_of(|done| store.state_machines.propose(permit, group, entry.into(), done));
     let response = Outcome::decode(result.await?)?.response;
     let next_step = response.map_err(|error| Error::invalid(error.message))?;
     Ok(Decoder::new(&next_step).u64("number of a step")?)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::{
     Action, Cluster, KeyInterval, Permission, Permit, Principal, Proposal, Resource, ResourceName, Store,
-    completion,
+    future_of,
 };
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, MemoryShares, NodeId};
@@ -153,9 +153,8 @@ impl EtcdService {
         if !leader_only && entry.len() > self.settings.max_request_bytes {
             return Err(errors::REQUEST_TOO_LARGE);
         }
-        let (completion, result) = completion();
         let proposal = Proposal { entry, frees_memory, leader_only };
-        self.group.propose(principal, proposal, completion);
+        let result = future_of(|completion| self.group.propose(principal, proposal, completion));
         let result = self.proposals.count(result).await.map_err(|error| refusal(principal, error))?;
         let outcome = Outcome::decode(result)?;
         Ok((outcome.revision, outcome.response?))
@@ -163,8 +162,7 @@ impl EtcdService {
 
     /// Returns once the local state includes every change that was acknowledged before this call.
     pub(crate) async fn barrier(&self, caller: &Caller) -> Result<(), EtcdError> {
-        let (completion, reached) = completion();
-        self.group.barrier(&caller.principal, completion);
+        let reached = future_of(|completion| self.group.barrier(&caller.principal, completion));
         reached.await.map_err(|error| refusal(&caller.principal, error))
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api::{Action, Principal, ReplicaSet, Resource, completion};
+use api::{Action, Principal, ReplicaSet, Resource, future_of};
 
 use crate::{dynamic_configs::DELIVERY_LIMIT, groups::StoredWindow, service::Service, topic_settings};
 
@@ -35,13 +35,11 @@ pub(crate) async fn run_retention(service: &Service) {
                     continue;
                 };
                 if let Some(retention) = retention.filter(|_| !only_compacts) {
-                    let (completion, trimmed) = completion();
-                    logs.trim(permit, partition.group, retention, completion);
+                    let trimmed = future_of(|done| logs.trim(permit, partition.group, retention, done));
                     requests.push(trimmed);
                 }
                 if let Some(policy) = policy {
-                    let (completion, decided) = completion();
-                    logs.compact(permit, partition.group, policy, completion);
+                    let decided = future_of(|done| logs.compact(permit, partition.group, policy, done));
                     requests.push(decided);
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Permission, ResourceName, completion};
+use api::{Permission, ResourceName, future_of};
 use core_types::{Error, ErrorKind};
 use protocol_common::{DataBrowser, DataCell, DataFuture, DataPage, DataRequest, NameList};
 use replicated_state::read_blocking;
@@ -22,9 +22,7 @@ const COLUMNS: [(&str, &str); 6] = [
 impl DataBrowser for Service {
     fn list(self: Arc<Self>, request: DataRequest) -> DataFuture<DataPage> {
         Box::pin(async move {
-            let (completion, reached) = completion();
-            self.barrier(&request.principal, completion);
-            reached.await?;
+            future_of(|completion| self.barrier(&request.principal, completion)).await?;
             let store = self.server.lock().replica.tree.store().clone();
             read_blocking(&store, move |_| read_page(&self, &request)).await?
         })

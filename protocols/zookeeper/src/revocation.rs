@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::{Login, Principal, completion};
+use api::{Login, Principal, future_of};
 use protocol_common::wait_for_revoked;
 use tokio::sync::broadcast::error::RecvError;
 
@@ -62,9 +62,7 @@ pub(crate) async fn close_sessions_of_revoked_users(service: Arc<Service>) {
     };
     let close = |session| {
         let entry = Transaction::plain(service.server.wall_ms(), session, TransactionKind::CloseSession);
-        let (completion, closed) = completion();
-        service.propose(Principal::Node, &entry, completion, None);
-        closed
+        future_of(|completion| service.propose(Principal::Node, &entry, completion, None))
     };
     loop {
         let sessions = wait_for_revoked(&service.store, owners).await;

@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use api::{Action, Delivery, Principal, ReadTier, Resource, Store, completion};
+use api::{Action, Delivery, Principal, ReadTier, Resource, Store, future_of};
 use bytes::Bytes;
 use core_types::{GroupId, MemoryPool, is_injected};
 use kv::{KvError, QueuePosition, Queues};
@@ -95,8 +95,7 @@ pub(crate) async fn deliver(
     }
     let permit =
         store.authorizer.authorize(&Principal::Node, Action::Write, Resource::StateMachine(group))?;
-    let (completion, taken) = completion();
-    store.logs.deliver(permit, group, delivery, completion);
+    let taken = future_of(|completion| store.logs.deliver(permit, group, delivery, completion));
     let taken = match taken.await {
         Err(_) if is_injected!(injected_bug, InjectedOutboxBug::AssumeDelivered) => last,
         taken => taken?,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{KeyInterval, Permission, Principal, Proposal, ResourceName, completion, on_completion};
+use api::{KeyInterval, Permission, Principal, Proposal, ResourceName, completion, future_of, on_completion};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind};
 use http::{HeaderMap, Method, StatusCode};
@@ -77,9 +77,7 @@ impl NoteService {
         match head.method {
             Method::GET => {
                 check(Permission::Read)?;
-                let (completion, is_current) = completion();
-                self.group.barrier(&principal, completion);
-                is_current.await?;
+                future_of(|completion| self.group.barrier(&principal, completion)).await?;
                 self.notes.get(name).ok_or_else(|| Error::not_found("there is no such note"))
             }
             Method::POST => {

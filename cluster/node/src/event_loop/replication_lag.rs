@@ -14,10 +14,8 @@ impl Node {
     /// If the node has stopped.
     pub async fn replication_lag(&self) -> Result<BTreeMap<NodeId, u64>, Error> {
         let context = &self.node_core.context;
-        let (completion, status) = api::completion();
-        context.post(Event::GetStatus { completion });
-        let (completion, partitions) = api::completion();
-        context.post(Event::Logs(LogsEvent::list_leaders(completion)));
+        let status = api::future_of(|completion| context.post(Event::GetStatus { completion }));
+        let partitions = api::future_of(|done| context.post(Event::Logs(LogsEvent::list_leaders(done))));
         let status = status.await?;
         let partitions = partitions.await?;
         let mut lag = BTreeMap::new();

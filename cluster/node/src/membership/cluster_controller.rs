@@ -74,8 +74,7 @@ impl Node {
             command = runtime::time::timeout(STEP_LIMIT, removal).await.flatten();
         }
         if let Some(command) = command {
-            let (completion, applied) = api::completion();
-            self.node_core.catalog.propose_command(&command, completion);
+            let applied = api::future_of(|done| self.node_core.catalog.propose_command(&command, done));
             log_error(
                 runtime::time::timeout(STEP_LIMIT, applied).await,
                 "the catalog has rejected a command",

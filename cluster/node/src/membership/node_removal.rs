@@ -8,7 +8,7 @@
 //! A removed node can never return with its data. So a live node is removed only if no keyspace needs its rows, and if
 //! the leaders of all Raft groups agree that it has no replica ([`confirmed_status`]).
 
-use api::{Cluster, NodeState, Schema, completion};
+use api::{Cluster, NodeState, Schema, future_of};
 use catalog::CatalogCommand;
 use core_types::{Error, NodeId};
 
@@ -84,9 +84,7 @@ pub(crate) async fn next_removal(context: &NodeContext, node_status: &NodeStatus
 /// that were added in the meantime.
 pub(crate) async fn confirmed_status(context: &NodeContext) -> Result<NodeStatus, Error> {
     for replica in context.status().await?.groups {
-        let (completion, reached) = completion();
-        context.post(Event::Barrier { group: replica.group, completion });
-        reached.await?;
+        future_of(|completion| context.post(Event::Barrier { group: replica.group, completion })).await?;
     }
     context.status().await
 }

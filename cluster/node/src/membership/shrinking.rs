@@ -1,6 +1,6 @@
 //! Lets a program that runs all nodes of a cluster move their data to one node.
 
-use api::completion;
+use api::future_of;
 use catalog::{CatalogCommand, CommandProposer};
 use core_types::{Error, NodeId};
 use logs::LogsEvent;
@@ -15,10 +15,8 @@ impl Node {
     /// # Errors
     /// `Invalid` if this node is not an active member. Other errors are temporary.
     pub async fn shrink_cluster(&self, running: Vec<NodeId>) -> Result<(), Error> {
-        let (completion, applied) = completion();
         let command = CatalogCommand::ShrinkCluster { remaining: self.identity().node, running };
-        self.node_core.catalog.propose_command(&command, completion);
-        applied.await.map(drop)
+        future_of(|completion| self.node_core.catalog.propose_command(&command, completion)).await.map(drop)
     }
 
     /// Returns whether this node stores the record of an unfinished logged batch, however old. May wait for the disk.
@@ -37,9 +35,8 @@ impl Node {
     /// # Errors
     /// If the node has stopped.
     pub async fn flush(&self) -> Result<bool, Error> {
-        let (completion, has_partitions) = completion();
-        self.shared().post(Event::Logs(LogsEvent::flush(completion)));
-        let has_partitions = has_partitions.await?;
+        let has_partitions =
+            future_of(|done| self.shared().post(Event::Logs(LogsEvent::flush(done)))).await?;
         let tables = &self.shared().tables;
         let lsm = tables.store.lsm();
         lsm.request_flush(self.node_core.log.stats().next_lsn);

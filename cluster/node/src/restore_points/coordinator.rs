@@ -55,10 +55,8 @@ impl PointCoordinator {
 
     /// Sets the cluster's schedule of backups, or removes it.
     pub fn set_schedule(&self, schedule: Option<BackupSchedule>) -> CompletionFuture<u64> {
-        let (completion, applied) = api::completion();
         let command = CatalogCommand::SetBackup { cluster: self.local.identity.cluster, schedule };
-        self.catalog.propose_command(&command, completion);
-        applied
+        api::future_of(|completion| self.catalog.propose_command(&command, completion))
     }
 
     /// Asks the members of the cluster how their uploads are doing. The result lacks the nodes that do not answer.

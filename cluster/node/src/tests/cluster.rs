@@ -54,6 +54,7 @@ use std::{
 use api::{
     Action, CompletionFuture, Resource, SchemaChange, StateMachine, completion,
     conformance::{RecordingStateMachine, SeededRng, TALLY_GROUP, decode_tally},
+    future_of,
 };
 use bytes::Bytes;
 use core_types::{ColumnId, Error, ErrorKind, GroupId, NodeId, TableId};
@@ -353,9 +354,7 @@ impl Cluster {
     fn barrier(&mut self, id: u64) -> CompletionFuture<()> {
         let store = self.node(id).store();
         let permit = permit(store, Action::Read, Resource::StateMachine(TALLY_GROUP));
-        let (done, answer) = completion();
-        store.state_machines.barrier(permit, TALLY_GROUP, done);
-        answer
+        future_of(|done| store.state_machines.barrier(permit, TALLY_GROUP, done))
     }
 
     /// Proposes `number` on a node. Returns all numbers in the state machine after the proposal was applied.

@@ -1,6 +1,8 @@
 //! Tests that counters are exact: with concurrent requests, after a restart, after a power cut, and after a deletion.
 
-use api::{Action, Consistency, CounterRequest, Increment, Resource, Store, WriteRequest, completion};
+use api::{
+    Action, Consistency, CounterRequest, Increment, Resource, Store, WriteRequest, completion, future_of,
+};
 use bytes::Bytes;
 use core_types::{ColumnId, Mutation, PartitionChange, TableId};
 use runtime::Disk;
@@ -25,9 +27,7 @@ fn add_to_rows(store: &Store, table: TableId, rows: u8, delta: i64) -> api::Comp
         consistency: Consistency::One,
     };
     let permit = power_cut::permit(store, Action::Write, Resource::Table(table));
-    let (done, answer) = completion();
-    store.tables.add_to_counters(permit, request, done);
-    answer
+    future_of(|done| store.tables.add_to_counters(permit, request, done))
 }
 
 fn sum(store: &Store, table: TableId) -> i64 {

@@ -28,6 +28,7 @@ use std::{
 use api::{
     Action, Consistency, ReadRequest, Resource, Selection, Store, WriteRequest, completion,
     conformance::{TALLY_GROUP, decode_tally},
+    future_of,
 };
 use bytes::Bytes;
 use core_types::{Cell, ColumnId, Mutation, PartitionChange, TableId};
@@ -108,9 +109,7 @@ fn prefix(store: &Store, table: TableId, lane: u64, from: u64) -> u64 {
 fn propose(store: &Store, number: u64) -> api::CompletionFuture<Bytes> {
     let entry = Bytes::copy_from_slice(&number.to_le_bytes());
     let permit = power_cut::permit(store, Action::Write, Resource::StateMachine(TALLY_GROUP));
-    let (done, answer) = completion();
-    store.state_machines.propose(permit, TALLY_GROUP, entry.into(), done);
-    answer
+    future_of(|done| store.state_machines.propose(permit, TALLY_GROUP, entry.into(), done))
 }
 
 /// Returns the number of entries in the state machine. Checks that these are the first proposed entries, without gaps.
@@ -207,8 +206,7 @@ fn child() {
             number += 1;
             propose(store, number).block().unwrap();
             print_line(&format!("ack {MACHINE} {number}"));
-            let (done, answer) = completion();
-            power_cut::count(store, table, done);
+            let answer = future_of(|done| power_cut::count(store, table, done));
             let count = power_cut::count_of(&answer.block().unwrap().page) + 1;
             print_line(&format!("ack {COUNTER} {count}"));
         }

@@ -17,6 +17,7 @@ use api::{
     Consistency, NewTable, Page, Permit, Principal, ReadRequest, Resource, SchemaChange, Selection, Slice,
     Store, WriteRequest, completion,
     conformance::{SeededRng, TALLY_GROUP, decode_tally},
+    future_of,
 };
 use bytes::Bytes;
 use core_types::{Cell, ColumnId, Error, ErrorKind, Mutation, PartitionChange, TableId};
@@ -399,8 +400,7 @@ pub(super) fn check(disk: Disk, table: TableId, ops: u64, history: &History) -> 
         assert!(recorded.contains(&number), "entry {number} was acknowledged but is lost");
     }
 
-    let (done, answer) = completion();
-    count(node.store(), table, done);
+    let answer = future_of(|done| count(node.store(), table, done));
     node.run_until_idle()?;
     let before = count_of(&answer.block()?.page);
     let least = until(&acknowledged.counts, ops).max().unwrap_or(0);

@@ -4,7 +4,7 @@
 
 use api::{
     Action, BatchRequest, Consistency, NewTable, Resource, SchemaChange, Store, WriteRequest, completion,
-    conformance::TALLY_GROUP,
+    conformance::TALLY_GROUP, future_of,
 };
 use bytes::Bytes;
 use core_types::ErrorKind;
@@ -16,10 +16,8 @@ use super::{power_cut, real_time_env, simulated_env, stories, tally, tiny};
 use crate::{AdvertisedAddresses, ManualNode, Node, Settings, recovery::replay::ReplayResult};
 
 fn change(store: &Store, change: SchemaChange) -> api::CompletionFuture<std::sync::Arc<api::Schema>> {
-    let (done, answer) = completion();
     let permit = power_cut::permit(store, Action::Alter, Resource::Cluster);
-    store.catalog.change_schema(permit, change, &store.catalog.schema(), done);
-    answer
+    future_of(|done| store.catalog.change_schema(permit, change, &store.catalog.schema(), done))
 }
 
 fn drop_table(store: &Store) -> api::CompletionFuture<std::sync::Arc<api::Schema>> {
@@ -60,9 +58,8 @@ fn a_batch_that_is_too_long_is_rejected() {
     let table = power_cut::define(&mut node);
     let permit = power_cut::permit(node.store(), Action::Write, Resource::Table(table));
     let mutations = (0..4).map(|key| row(table, key, 1_000)).collect();
-    let (done, answer) = completion();
     let batch = BatchRequest { mutations, consistency: Consistency::One, is_atomic: true };
-    node.store().tables.write_batch(vec![permit], batch, done);
+    let answer = future_of(|done| node.store().tables.write_batch(vec![permit], batch, done));
     node.run_until_idle().unwrap();
     assert_eq!(answer.block().unwrap_err().kind, ErrorKind::Invalid);
     for key in 0..4u64 {
@@ -165,10 +162,8 @@ fn a_commit_that_the_log_rejected_is_finished_by_the_next_round() {
         ManualNode::start(&simulated_env(Disk::in_memory(), 1), tiny(), tally(), AdvertisedAddresses::new())
             .unwrap();
     let table = power_cut::define(&mut node);
-    let (done, first) = completion();
-    power_cut::count_with(node.store(), table, 600, done);
-    let (done, second) = completion();
-    power_cut::count_with(node.store(), table, 600, done);
+    let first = future_of(|done| power_cut::count_with(node.store(), table, 600, done));
+    let second = future_of(|done| power_cut::count_with(node.store(), table, 600, done));
     // The bound of the ballot clock, the promise and the acceptance are separate records. Each is synced before the
     // next one is written.
     for _ in 0..3 {
@@ -185,8 +180,7 @@ fn a_commit_that_the_log_rejected_is_finished_by_the_next_round() {
     if let Err(error) = &second {
         assert_eq!(error.kind, ErrorKind::Busy, "{error}");
     }
-    let (done, third) = completion();
-    power_cut::count_with(node.store(), table, 600, done);
+    let third = future_of(|done| power_cut::count_with(node.store(), table, 600, done));
     node.run_until_idle().unwrap();
     let rounds_before = 1 + u64::from(second.is_ok());
     assert_eq!(
@@ -203,8 +197,7 @@ fn a_round_fails_if_its_table_is_dropped() {
         ManualNode::start(&simulated_env(Disk::in_memory(), 1), tiny(), tally(), AdvertisedAddresses::new())
             .unwrap();
     let table = power_cut::define(&mut node);
-    let (done, answer) = completion();
-    power_cut::count_with(node.store(), table, 600, done);
+    let answer = future_of(|done| power_cut::count_with(node.store(), table, 600, done));
     node.step_event_loop();
     node.step_log().unwrap();
     node.step_event_loop();

@@ -3,6 +3,7 @@
 use api::{
     AccessChange, Action, CompletionFuture, NewPartitions, Resource, SchemaChange, TopicChange, completion,
     conformance::{RecordingStateMachine, TALLY_GROUP},
+    future_of,
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, FIRST_NODE, Growth};
@@ -94,10 +95,8 @@ fn partitions_count_from_their_proposal_on_and_leave_room_for_tables() {
         let partitions = NewPartitions { replicas: vec![vec![FIRST_NODE]; count], is_assigned: false };
         let (name, settings) = (id.to_string(), [].into());
         let change = TopicChange::Create { name, id, settings, replication_factor: None, partitions };
-        let (done, answer) = completion();
         let permit = power_cut::permit(node.store(), Action::Alter, Resource::Cluster);
-        node.store().logs.change_topics(permit, change, done);
-        answer
+        future_of(|done| node.store().logs.change_topics(permit, change, done))
     };
     let answers = [(1, 50), (2, 30), (3, 30), (4, 17)].map(|(id, count)| create(&node, id, count));
     node.run_until_idle().unwrap();

@@ -1,6 +1,6 @@
 //! Tests single situations on one node.
 
-use api::{Action, CompletionFuture, Principal, Resource, completion, conformance::TALLY_GROUP};
+use api::{Action, CompletionFuture, Principal, Resource, completion, conformance::TALLY_GROUP, future_of};
 use bytes::Bytes;
 use core_types::ErrorKind;
 use runtime::Disk;
@@ -14,10 +14,8 @@ pub(super) fn offer(node: &ManualNode, number: u64) -> CompletionFuture<Bytes> {
         .authorizer
         .authorize(&Principal::Node, Action::Write, Resource::StateMachine(TALLY_GROUP))
         .unwrap();
-    let (done, answer) = completion();
     let entry = Bytes::copy_from_slice(&number.to_le_bytes());
-    node.store().state_machines.propose(permit, TALLY_GROUP, entry.into(), done);
-    answer
+    future_of(|done| node.store().state_machines.propose(permit, TALLY_GROUP, entry.into(), done))
 }
 
 pub(super) fn propose(node: &mut ManualNode, number: u64) -> Result<Vec<u64>, core_types::Error> {
@@ -93,8 +91,7 @@ fn an_idle_state_machine_keeps_no_old_log() {
     node.run_until_idle().unwrap();
     counted.block().unwrap();
     for number in 0..3_000 {
-        let (done, answer) = completion();
-        power_cut::write(node.store(), table, number % 50, done);
+        let answer = future_of(|done| power_cut::write(node.store(), table, number % 50, done));
         node.run_until_idle().unwrap();
         answer.block().unwrap();
         let stats = node.node_core.log.stats();
@@ -117,8 +114,7 @@ fn a_dropped_table_frees_its_disk_space() {
             .unwrap();
     let table = power_cut::define(&mut node);
     for number in 0..2_000 {
-        let (done, answer) = completion();
-        power_cut::write(node.store(), table, number, done);
+        let answer = future_of(|done| power_cut::write(node.store(), table, number, done));
         node.run_until_idle().unwrap();
         answer.block().unwrap();
     }
@@ -233,8 +229,7 @@ fn no_conditional_write_is_lost_after_the_clock_was_set_back() {
     let table = power_cut::define(&mut node);
     for incarnation in 0..3 {
         for step in 0..3 {
-            let (done, answer) = completion();
-            power_cut::count_with(node.store(), table, 0, done);
+            let answer = future_of(|done| power_cut::count_with(node.store(), table, 0, done));
             node.run_until_idle().unwrap();
             assert_eq!(power_cut::count_of(&answer.block().unwrap().page), incarnation * 3 + step);
         }
@@ -252,8 +247,7 @@ fn tables_dropped_on_a_full_disk_are_removed_once_there_is_space() {
     let mut node =
         ManualNode::start(&simulated_env(disk, 1), tiny(), tally(), AdvertisedAddresses::new()).unwrap();
     let table = power_cut::define(&mut node);
-    let (done, counted) = completion();
-    power_cut::count_with(node.store(), table, 0, done);
+    let counted = future_of(|done| power_cut::count_with(node.store(), table, 0, done));
     node.run_until_idle().unwrap();
     counted.block().unwrap();
     let (done, dropped) = completion();

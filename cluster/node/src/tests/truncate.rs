@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use api::{Action, Resource, SchemaChange, Store, completion};
+use api::{Action, Resource, SchemaChange, Store, future_of};
 use core_types::{ErrorKind, TableId};
 use runtime::Disk;
 
@@ -10,11 +10,9 @@ use super::{power_cut, real_time_env, simulated_env, stories, tally, tiny};
 use crate::{AdvertisedAddresses, ManualNode, Node};
 
 fn truncate(store: &Store) -> api::CompletionFuture<std::sync::Arc<api::Schema>> {
-    let (done, answer) = completion();
     let change = SchemaChange::TruncateTable { keyspace: "s".into(), name: "t".into() };
     let permit = power_cut::permit(store, Action::Alter, Resource::Cluster);
-    store.catalog.change_schema(permit, change, &store.catalog.schema(), done);
-    answer
+    future_of(|done| store.catalog.change_schema(permit, change, &store.catalog.schema(), done))
 }
 
 fn id_of(node: &ManualNode) -> TableId {
@@ -37,20 +35,17 @@ fn writes_in_progress_are_discarded_when_their_table_is_truncated() {
     let mut node = start(&disk, 1);
     let old = power_cut::define(&mut node);
     for number in 0..20 {
-        let (done, answer) = completion();
-        power_cut::write(node.store(), old, number, done);
+        let answer = future_of(|done| power_cut::write(node.store(), old, number, done));
         node.run_until_idle().unwrap();
         answer.block().unwrap();
     }
-    let (done, counted) = completion();
-    power_cut::count(node.store(), old, done);
+    let counted = future_of(|done| power_cut::count(node.store(), old, done));
     node.run_until_idle().unwrap();
     assert_eq!(power_cut::count_of(&counted.block().unwrap().page), 0);
 
     // This write is accepted before the table is truncated, and is durable only afterwards.
     let truncated = truncate(node.store());
-    let (done, late) = completion();
-    power_cut::write(node.store(), old, 20, done);
+    let late = future_of(|done| power_cut::write(node.store(), old, 20, done));
     node.run_until_idle().unwrap();
     truncated.block().unwrap();
     late.block().unwrap();
@@ -59,19 +54,15 @@ fn writes_in_progress_are_discarded_when_their_table_is_truncated() {
     assert!((0..=20).all(|number| is_empty(&node, new, number)));
 
     // Requests with the old table id are rejected.
-    let (done, rejected) = completion();
-    power_cut::write(node.store(), old, 21, done);
+    let rejected = future_of(|done| power_cut::write(node.store(), old, 21, done));
     assert_eq!(rejected.block().unwrap_err().kind, ErrorKind::NotFound);
-    let (done, rejected) = completion();
-    power_cut::count(node.store(), old, done);
+    let rejected = future_of(|done| power_cut::count(node.store(), old, done));
     node.run_until_idle().unwrap();
     assert_eq!(rejected.block().unwrap_err().kind, ErrorKind::NotFound);
 
     // The Paxos state of the partition was removed too.
-    let (done, counted) = completion();
-    power_cut::count(node.store(), new, done);
-    let (done, written) = completion();
-    power_cut::write(node.store(), new, 30, done);
+    let counted = future_of(|done| power_cut::count(node.store(), new, done));
+    let written = future_of(|done| power_cut::write(node.store(), new, 30, done));
     node.run_until_idle().unwrap();
     assert_eq!(power_cut::count_of(&counted.block().unwrap().page), 0);
     written.block().unwrap();
@@ -81,8 +72,7 @@ fn writes_in_progress_are_discarded_when_their_table_is_truncated() {
     let mut node = start(&disk, 2);
     assert_eq!(id_of(&node), new);
     assert!((0..=20).all(|number| is_empty(&node, new, number)) && !is_empty(&node, new, 30));
-    let (done, counted) = completion();
-    power_cut::count(node.store(), new, done);
+    let counted = future_of(|done| power_cut::count(node.store(), new, done));
     node.run_until_idle().unwrap();
     assert_eq!(power_cut::count_of(&counted.block().unwrap().page), 1);
     let again = truncate(node.store());

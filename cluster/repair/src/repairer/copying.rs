@@ -169,9 +169,8 @@ impl Repairer {
             for ranges in copied.chunks(ranges_per_command) {
                 let (id, version) = (keyspace.id, keyspace.ring.version);
                 let step = RingStep::Copied(ranges.to_vec());
-                let (completion, recorded) = api::completion();
                 let command = CatalogCommand::StepRing { keyspace: id, version, step };
-                self.catalog.propose_command(&command, completion);
+                let recorded = api::future_of(|done| self.catalog.propose_command(&command, done));
                 if let Err(cause) = recorded.await {
                     tracing::info!("the catalog has not recorded which ranges are copied: {cause}");
                     break;

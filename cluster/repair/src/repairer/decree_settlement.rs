@@ -43,8 +43,7 @@ pub(super) async fn settle_next(
         let mut answers: Vec<CompletionFuture<()>> = Vec::new();
         for PartitionRows { key, .. } in partitions {
             for level in levels(&info, key, region, &removed) {
-                let (completion, answer) = api::completion();
-                settle(context, (table, key.clone()), level, completion);
+                let answer = api::future_of(|done| settle(context, (table, key.clone()), level, done));
                 answers.push(answer);
             }
         }

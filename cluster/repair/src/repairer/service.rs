@@ -322,9 +322,8 @@ mod tests {
             SessionResult { last: MAX_TOKEN, started_micros: 1, absent: Vec::new(), purge_floor: Hlc(70) };
         let content = RequestContent::Result(result);
         let request = RepairRequest { table: TABLE, schema_epoch: 0, ring_version, content };
-        let (completion, answer) = api::completion();
         let repairer = Repairer::for_test(&node);
-        repairer.answer(request, Duration::ZERO, completion);
+        let answer = api::future_of(|completion| repairer.answer(request, Duration::ZERO, completion));
         assert_eq!(answer.block(), Ok(Bytes::new()));
         node.run_for(2 * context.settings.row_age_max);
         context.purge_floors.lowest(TABLE, RING_VERSION)
@@ -346,9 +345,8 @@ mod tests {
         let ring_version = info.ring.version;
         let request =
             RepairRequest { table: TABLE, schema_epoch: 0, ring_version, content: RequestContent::Begin };
-        let (completion, answer) = api::completion();
         let repairer = Repairer::for_test(&node);
-        repairer.answer(request, Duration::ZERO, completion);
+        let answer = api::future_of(|completion| repairer.answer(request, Duration::ZERO, completion));
         node.run_for(Duration::ZERO);
         assert!(answer.block().is_ok());
         let expected = BTreeMap::from(tables.map(|table| (table, ring_version)));

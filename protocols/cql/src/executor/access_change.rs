@@ -64,8 +64,7 @@ async fn execute(
         ) => Some(name.clone()),
         _ => None,
     };
-    let (done, answer) = api::completion();
-    executor.store.catalog.change_schema(permit, change, &schema, done);
+    let answer = api::future_of(|done| executor.store.catalog.change_schema(permit, change, &schema, done));
     let Err(error) = answer.await else { return Ok(ResultBody::Void.into()) };
     match (error.kind, changed_role) {
         (ErrorKind::AlreadyExists | ErrorKind::NotFound, _) if if_exists => Ok(ResultBody::Void.into()),

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use api::{Action, Principal, Resource, SchemaChange, Store, completion};
+use api::{Action, Principal, Resource, SchemaChange, Store, completion, future_of};
 use core_types::{Error, ErrorKind, TableId};
 use protocol_common::Shutdown;
 use tokio::sync::broadcast::error::RecvError;
@@ -89,9 +89,8 @@ async fn build(store: &Store, index: &UnbuiltIndex) -> Result<(), Error> {
         node: store.catalog.cluster().local,
     };
     loop {
-        let (done, changed) = completion();
         let (permit, schema) = (permit(Action::Alter, Resource::Cluster)?, store.catalog.schema());
-        store.catalog.change_schema(permit, change.clone(), &schema, done);
+        let changed = future_of(|done| store.catalog.change_schema(permit, change.clone(), &schema, done));
         match changed.await {
             // The index must not be built again only because the catalog has no leader at the moment.
             Err(error) if may_succeed_later(&error) => runtime::time::sleep(RETRY_PAUSE).await,

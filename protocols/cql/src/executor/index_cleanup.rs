@@ -19,7 +19,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use api::{Consistency, ReadRequest, Row, Selection, completion};
+use api::{Consistency, ReadRequest, Row, Selection, future_of};
 use bytes::Bytes;
 use core_types::{Cell, Element, Error, ErrorKind, Mutation, PartitionChange, TableId};
 use runtime::sync::MutexGuard;
@@ -166,9 +166,7 @@ async fn remove(
         }
     }
     let mutation = Mutation { table: index.id, key: entries_key(), changes };
-    let (done, waiter) = completion();
-    write_together(executor, vec![mutation], Consistency::One, false, &caller, done);
-    waiter.await
+    future_of(|done| write_together(executor, vec![mutation], Consistency::One, false, &caller, done)).await
 }
 
 #[cfg(test)]

@@ -45,7 +45,7 @@ mod write_size;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use api::{Action, Completion, Consistency, Page, ReadRequest, Schema, Store, completion};
+use api::{Action, Completion, Consistency, Page, ReadRequest, Schema, Store, future_of};
 use core_types::{Error, ErrorKind, TableId};
 use protocol_common::Authenticator;
 use runtime::{
@@ -437,9 +437,7 @@ impl Executor {
     ) -> Result<Page, Error> {
         let permit = self.permit(caller, Action::Read, read.table)?;
         let event = trace_events::read(caller.trace.as_ref(), metadata, &read);
-        let (done, waiter) = completion();
-        self.store.tables.read(permit, read, trace_events::on_answer(event, done));
-        waiter.await
+        future_of(|done| self.store.tables.read(permit, read, trace_events::on_answer(event, done))).await
     }
 
     /// Returns how many replicas must confirm a request at this consistency level. Returns 1 for system tables, and for

@@ -77,8 +77,7 @@ async fn change_schema(
         if changed.is_some() { StoreOperation::SchemaChange } else { StoreOperation::Truncate };
     let failed = |cause| failed(cause, store_operation, Consistency::All);
     let permit = executor.store.authorizer.authorize_change(principal, &change).map_err(failed)?;
-    let (done, answer) = api::completion();
-    executor.store.catalog.change_schema(permit, change, schema, done);
+    let answer = api::future_of(|done| executor.store.catalog.change_schema(permit, change, schema, done));
     match (answer.await, changed) {
         (Ok(_), None) => Ok(ResultBody::Void.into()),
         (Ok(_), Some(changed)) => Ok(StatementResult {

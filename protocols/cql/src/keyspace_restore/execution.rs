@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::{
     Action, BatchRequest, CompletionFuture, Consistency, Keyspace, Principal, Resource, SYSTEM_KEYSPACES,
-    Schema, SchemaChange, Store, completion,
+    Schema, SchemaChange, Store, future_of,
 };
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, Mutation, TableId};
@@ -178,8 +178,7 @@ impl Restoration<'_> {
             let permit =
                 self.store.authorizer.authorize(self.principal, Action::Write, Resource::Table(table))?;
             let batch = BatchRequest { mutations: mutations.clone(), consistency: level, is_atomic: false };
-            let (done, written) = completion();
-            self.store.tables.write_batch(vec![permit], batch, done);
+            let written = future_of(|done| self.store.tables.write_batch(vec![permit], batch, done));
             Ok(written)
         };
         let mut outcome = Ok(());
@@ -245,8 +244,7 @@ impl Restoration<'_> {
     /// Makes a change that was planned on `schema`, and returns the new schema.
     async fn change(&self, change: SchemaChange, schema: &Schema) -> Result<Arc<Schema>, Error> {
         let permit = self.store.authorizer.authorize_change(self.principal, &change)?;
-        let (done, changed) = completion();
-        self.store.catalog.change_schema(permit, change, schema, done);
+        let changed = future_of(|done| self.store.catalog.change_schema(permit, change, schema, done));
         changed.await.map_err(|error| match error.kind {
             // Another change came first, perhaps an earlier attempt at this step. The next attempt sees that change.
             ErrorKind::Conflict | ErrorKind::AlreadyExists | ErrorKind::NotFound => {

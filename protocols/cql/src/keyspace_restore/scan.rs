@@ -4,7 +4,7 @@
 
 use api::{
     Action, ChangeStage, Consistency, Keyspace, Principal, ReadRequest, ReplicationFactors, Resource, Ring,
-    RingRange, Selection, Store, Table, completion,
+    RingRange, Selection, Store, Table, future_of,
 };
 use core_types::{Error, NodeId, PagePosition, TableId, Token};
 
@@ -74,9 +74,7 @@ impl RowPartScan {
         };
         let permit =
             store.authorizer.authorize(&Principal::Node, Action::Read, Resource::Table(self.table))?;
-        let (done, page) = completion();
-        store.tables.read(permit, read, done);
-        let page = page.await?;
+        let page = future_of(|done| store.tables.read(permit, read, done)).await?;
         let parts = self.encoder.add_page(&page)?;
         self.rows += page.partitions.iter().map(|partition| partition.rows.len() as u64).sum::<u64>();
         self.after = page.resume_from;

@@ -4,7 +4,7 @@
 //! table has one row for each range of tokens of which this node is the first replica. Unlike in Cassandra, the
 //! estimates are always up to date, and include data that is only in memory.
 
-use api::{Action, Cluster, Principal, Resource, Ring, SizeRequest, Store, Table, TableSize, completion};
+use api::{Action, Cluster, Principal, Resource, Ring, SizeRequest, Store, Table, TableSize, future_of};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, MAX_TOKEN, MIN_TOKEN, Token};
 
@@ -108,8 +108,7 @@ async fn table_size(store: &Store, table: &Table, ranges: &[TokenRange]) -> Resu
         range.start.saturating_add(1)..=last
     };
     let request = SizeRequest { table: table.id, ranges: ranges.iter().map(tokens).collect() };
-    let (done, waiter) = completion();
-    store.tables.estimate_size(permit, request, done);
+    let waiter = future_of(|done| store.tables.estimate_size(permit, request, done));
     match waiter.await {
         Ok(size) => Ok(Some(size)),
         Err(cause) if cause.kind == ErrorKind::NotFound => Ok(None),

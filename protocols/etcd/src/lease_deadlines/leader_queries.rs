@@ -10,7 +10,7 @@
 
 use std::{mem, sync::Arc};
 
-use api::completion;
+use api::future_of;
 use core_types::{DecodeError, Decoder, Encoder, Error};
 use replicated_state::GroupClient;
 use runtime::sync::MutexGuard;
@@ -109,8 +109,7 @@ async fn send_queries(deadlines: Arc<LeaseDeadlines>, group: GroupClient) {
         }
         let mut notification = Encoder::new();
         queries.iter().for_each(|(query, _)| query.encode(&mut notification));
-        let (completion, answers) = completion();
-        group.notify_leader(notification.into_vec().into(), completion);
+        let answers = future_of(|completion| group.notify_leader(notification.into_vec().into(), completion));
         let answers = answers.await.map_err(EtcdError::from);
         let mut answers = answers.as_deref().map(Decoder::new);
         for (_, sender) in queries {

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use api::{AnnouncedNode, Cluster, MembershipChange, NodeDescriptor, NodeState, Permit, completion};
+use api::{AnnouncedNode, Cluster, MembershipChange, NodeDescriptor, NodeState, Permit, future_of};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, NodeId};
 use protocol_common::{BoxFuture, grpc::Code};
@@ -130,8 +130,7 @@ async fn change(
     permit: Permit,
     change: MembershipChange,
 ) -> Result<Arc<Cluster>, EtcdError> {
-    let (completion, changed) = completion();
-    service.store.catalog.change_membership(permit, change, completion);
+    let changed = future_of(|completion| service.store.catalog.change_membership(permit, change, completion));
     changed.await.map_err(change_error)
 }
 

@@ -10,7 +10,9 @@ use std::{
     time::Duration,
 };
 
-use api::{CompletionFuture, Principal, Proposal, Restoration, Store, Topics, completion, on_completion};
+use api::{
+    CompletionFuture, Principal, Proposal, Restoration, Store, Topics, completion, future_of, on_completion,
+};
 use bytes::Bytes;
 use core_types::{Error, NodeId};
 use replicated_state::{GroupClient, jump_ahead};
@@ -151,9 +153,7 @@ impl GroupCoordinator {
 
     /// Returns when this node has applied all acknowledged changes.
     pub(crate) async fn barrier(&self) -> Result<(), Error> {
-        let (completion, reached) = completion();
-        self.raft_group.barrier(&Principal::Node, completion);
-        reached.await
+        future_of(|completion| self.raft_group.barrier(&Principal::Node, completion)).await
     }
 
     /// Returns once this node knows no member and no transactional producer of the old cluster, if the cluster was

@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use api::{Action, BatchSelection, CompletionFuture, PartitionBounds, Topic, completion};
+use api::{Action, BatchSelection, CompletionFuture, PartitionBounds, Topic, future_of};
 use bytes::Bytes;
 use core_types::MemoryReservation;
 use record_batch::{RecordBatchHeader, records};
@@ -126,8 +126,7 @@ impl Searched<'_> {
     /// Begins to make sure that no other node has become the leader.
     pub(super) fn barrier(self) -> Barrier {
         let (permit, group) = self.call.partition(self.topic, self.index, Action::Read)?;
-        let (completion, reached) = completion();
-        self.call.service.store.logs.barrier(permit, group, completion);
+        let reached = future_of(|completion| self.call.service.store.logs.barrier(permit, group, completion));
         Ok(reached)
     }
 

@@ -18,9 +18,7 @@ impl Cluster {
     }
 
     pub(super) fn begin_skip(&mut self, id: u64, entry: EntryId) -> CompletionFuture<()> {
-        let (done, skipped) = completion();
-        EntrySkipper(self.node(id).shared().clone()).skip(entry.group, entry.index, done);
-        skipped
+        future_of(|done| EntrySkipper(self.node(id).shared().clone()).skip(entry.group, entry.index, done))
     }
 
     /// Restarts all nodes after a power cut.

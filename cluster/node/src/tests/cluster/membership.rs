@@ -12,16 +12,14 @@ impl Cluster {
     /// Requests a change from the node `id`. Returns the cluster as this node knows it afterwards.
     fn change_membership(&mut self, id: u64, change: MembershipChange) -> Arc<api::Cluster> {
         let store = self.node(id).store().clone();
-        let (done, changed) = completion();
         let permit = permit(&store, Action::Alter, Resource::Cluster);
-        store.catalog.change_membership(permit, change, done);
+        let changed = future_of(|done| store.catalog.change_membership(permit, change, done));
         self.run_ticks(10);
         changed.result_now().unwrap()
     }
 
     fn change_catalog(&mut self, command: &CatalogCommand) {
-        let (done, applied) = completion();
-        self.node(1).node_core.catalog.propose_command(command, done);
+        let applied = future_of(|done| self.node(1).node_core.catalog.propose_command(command, done));
         self.run_ticks(5);
         applied.result_now().unwrap();
     }

@@ -151,10 +151,9 @@ fn a_proposal_for_the_leader_only_is_rejected_elsewhere() {
     let mut propose = |id: u64| {
         let store = cluster.node(id).store();
         let permit = permit(store, Action::Write, Resource::StateMachine(TALLY_GROUP));
-        let (done, answer) = completion();
         let entry = Bytes::copy_from_slice(&7u64.to_le_bytes());
         let proposal = api::Proposal { leader_only: true, ..entry.into() };
-        store.state_machines.propose(permit, TALLY_GROUP, proposal, done);
+        let answer = future_of(|done| store.state_machines.propose(permit, TALLY_GROUP, proposal, done));
         cluster.run_ticks(5);
         answer.result_now().map(drop).map_err(|error| error.kind)
     };

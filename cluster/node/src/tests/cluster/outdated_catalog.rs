@@ -9,10 +9,8 @@ impl Cluster {
     /// Begins the barrier that precedes the planning of a schema statement.
     fn catalog_barrier(&mut self, id: u64) -> CompletionFuture<()> {
         let store = self.node(id).store();
-        let (done, answer) = completion();
         let permit = permit(store, Action::Read, Resource::StateMachine(CATALOG_GROUP));
-        store.state_machines.barrier(permit, CATALOG_GROUP, done);
-        answer
+        future_of(|done| store.state_machines.barrier(permit, CATALOG_GROUP, done))
     }
 
     fn schema(&mut self, id: u64) -> Arc<Schema> {

@@ -19,8 +19,7 @@ pub(super) fn key(number: u64) -> Bytes {
 
 /// Writes a number through the node `id`, at the level ONE.
 pub(super) fn write_number(cluster: &mut Cluster, id: u64, table: TableId, number: u64) {
-    let (done, answer) = completion();
-    power_cut::write(cluster.node(id).store(), table, number, done);
+    let answer = future_of(|done| power_cut::write(cluster.node(id).store(), table, number, done));
     cluster.run_until_idle();
     answer.result_now().unwrap();
 }

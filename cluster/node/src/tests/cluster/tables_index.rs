@@ -48,8 +48,7 @@ fn all_owners_of_a_row_have_its_entry_however_the_row_has_reached_them() {
         assert_eq!(holders(&mut cluster, index, number, &key(number)), owners);
     }
     for number in 1..=4 {
-        let (done, counted) = completion();
-        power_cut::count(cluster.node(number).store(), table, done);
+        let counted = future_of(|done| power_cut::count(cluster.node(number).store(), table, done));
         cluster.run_ticks(40);
         assert!(counted.result_now().unwrap().applied);
         let owners = cluster.owners(COUNTER);

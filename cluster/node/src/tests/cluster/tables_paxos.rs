@@ -29,9 +29,7 @@ impl Counter {
 
     /// Begins to increase the counter. The node `id` is the proposer.
     fn begin(&mut self, id: u64) -> CompletionFuture<CasOutcome> {
-        let (done, answer) = completion();
-        power_cut::count(self.cluster.node(id).store(), self.table, done);
-        answer
+        future_of(|done| power_cut::count(self.cluster.node(id).store(), self.table, done))
     }
 
     /// Increases the counter, and returns its value before.

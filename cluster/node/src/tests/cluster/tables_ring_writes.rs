@@ -84,9 +84,8 @@ fn write_batch(
     let store = cluster.node(id).store();
     let permits = tables.map(|table| permit(store, Action::Write, Resource::Table(table)));
     let mutations = tables.map(|table| row(table, number)).into();
-    let (done, answer) = completion();
     let batch = BatchRequest { mutations, consistency, is_atomic: true };
-    store.tables.write_batch(permits.into(), batch, done);
+    let answer = future_of(|done| store.tables.write_batch(permits.into(), batch, done));
     cluster.run_until_idle();
     outcome(answer)
 }

@@ -28,9 +28,7 @@ pub(super) fn begin_write(
 ) -> CompletionFuture<()> {
     let store = cluster.node(id).store();
     let permit = permit(store, Action::Write, Resource::Table(mutation.table));
-    let (done, answer) = completion();
-    store.tables.write(permit, WriteRequest { mutation, consistency }, done);
-    answer
+    future_of(|done| store.tables.write(permit, WriteRequest { mutation, consistency }, done))
 }
 
 pub(super) fn outcome(answer: CompletionFuture<()>) -> Result<(), ErrorKind> {
@@ -214,10 +212,8 @@ pub(super) fn begin_addition(
     let increments = vec![Increment { clustering: Bytes::new(), column: ColumnId(2), delta: 1 }];
     let counters = CounterRequest { table, key: key(0), increments, consistency };
     let store = cluster.node(id).store();
-    let (done, answer) = completion();
     let permit = permit(store, Action::Write, Resource::Table(table));
-    store.tables.add_to_counters(permit, counters, done);
-    answer
+    future_of(|done| store.tables.add_to_counters(permit, counters, done))
 }
 
 /// Returns the value of the counter as the node `id` stores it.

@@ -14,7 +14,7 @@
 
 use std::{fmt::Write, sync::Arc, time::Duration};
 
-use api::{Completion, Consistency, Keyspace, Store, completion};
+use api::{Completion, Consistency, Keyspace, Store, future_of};
 use bytes::Bytes;
 use core_types::to_hex;
 use protocol_common::Authenticator;
@@ -226,9 +226,8 @@ impl StatementRunner {
         prepared: &Arc<PreparedStatement>,
         request: StatementRequest,
     ) -> Result<StatementResult, CqlError> {
-        let (done, waiter) = completion();
         let _entered = self.runtime.enter();
-        self.executor.execute(prepared, request, done);
+        let waiter = future_of(|done| self.executor.execute(prepared, request, done));
         self.runtime.block_on(waiter).unwrap()
     }
 }
