@@ -64,7 +64,7 @@ pub fn write(schema: &Schema, cluster: &Cluster) -> Vec<u8> {
         out.bytes(&value);
     }
     let mut bytes = out.into_vec();
-    bytes.extend_from_slice(&checksum(&bytes).to_le_bytes());
+    bytes.extend_from_slice(&crc_fast::crc32_iscsi(&bytes).to_le_bytes());
     bytes
 }
 
@@ -98,7 +98,7 @@ pub fn read(file: &[u8]) -> Result<Vec<(Bytes, Bytes)>, Error> {
             "the backup has version {version}, but this build only reads version {VERSION}"
         )));
     }
-    if checksum(body) != u32::from_le_bytes(*check) {
+    if crc_fast::crc32_iscsi(body) != u32::from_le_bytes(*check) {
         return Err(Error::corrupt("the backup is damaged: it fails its checksum"));
     }
     let count = reader.count("backup")?;
@@ -109,11 +109,6 @@ pub fn read(file: &[u8]) -> Result<Vec<(Bytes, Bytes)>, Error> {
     }
     reader.end("backup")?;
     Ok(records)
-}
-
-fn checksum(bytes: &[u8]) -> u32 {
-    // CRC-32C is 32 bits wide; the crate returns every width as a u64.
-    crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, bytes) as u32
 }
 
 #[cfg(test)]

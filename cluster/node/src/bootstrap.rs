@@ -74,23 +74,6 @@ impl BootstrapConfig {
     }
 }
 
-/// Implements the operations that are the same for [`Node`] and [`ManualNode`].
-struct AdminRequests<'a>(&'a Arc<NodeContext>);
-
-impl AdminRequests<'_> {
-    fn receiver(&self) -> Arc<dyn MessageHandler> {
-        Arc::new(IncomingFrames { context: self.0.clone() })
-    }
-
-    fn change(&self, group: GroupId, members: Members) -> CompletionFuture<()> {
-        api::future_of(|completion| self.0.post(Event::ChangeMembers { group, members, completion }))
-    }
-
-    fn transfer(&self, group: GroupId, to: core_types::NodeId) -> CompletionFuture<()> {
-        api::future_of(|completion| self.0.post(Event::TransferLeadership { group, to, completion }))
-    }
-}
-
 impl NodeContext {
     /// Returns the status of the Raft groups and of the other nodes.
     pub(crate) fn status(&self) -> CompletionFuture<NodeStatus> {
@@ -101,7 +84,7 @@ impl NodeContext {
 impl Node {
     /// Returns the handler that the transport calls for messages from other nodes.
     pub fn message_handler(&self) -> Arc<dyn MessageHandler> {
-        AdminRequests(self.shared()).receiver()
+        Arc::new(IncomingFrames { context: self.shared().clone() })
     }
 
     /// Returns the status of the Raft groups and of the other nodes.
@@ -113,13 +96,13 @@ impl Node {
     /// when this replica has applied the change. Fails as busy if another change is in progress, or if the group has no
     /// leader.
     pub fn change_members(&self, group: GroupId, members: Members) -> CompletionFuture<()> {
-        AdminRequests(self.shared()).change(group, members)
+        api::future_of(|completion| self.shared().post(Event::ChangeMembers { group, members, completion }))
     }
 
     /// Transfers the leadership of a Raft group to the voter `to`. The leader can transfer the leadership to any voter.
     /// A follower can only request the leadership for itself. Completes when this replica knows `to` as the leader.
     pub fn transfer_leadership(&self, group: GroupId, to: core_types::NodeId) -> CompletionFuture<()> {
-        AdminRequests(self.shared()).transfer(group, to)
+        api::future_of(|completion| self.shared().post(Event::TransferLeadership { group, to, completion }))
     }
 }
 
@@ -127,7 +110,7 @@ impl ManualNode {
     /// Returns the handler that the transport calls for messages from other nodes. [`ManualNode::step_event_loop`]
     /// processes the messages.
     pub fn message_handler(&self) -> Arc<dyn MessageHandler> {
-        AdminRequests(self.shared()).receiver()
+        Arc::new(IncomingFrames { context: self.shared().clone() })
     }
 
     /// Advances the time of this node by 50 ms.
@@ -143,12 +126,12 @@ impl ManualNode {
 
     /// Like [`Node::change_members`].
     pub fn change_members(&self, group: GroupId, members: Members) -> CompletionFuture<()> {
-        AdminRequests(self.shared()).change(group, members)
+        api::future_of(|completion| self.shared().post(Event::ChangeMembers { group, members, completion }))
     }
 
     /// Like [`Node::transfer_leadership`].
     pub fn transfer_leadership(&self, group: GroupId, to: core_types::NodeId) -> CompletionFuture<()> {
-        AdminRequests(self.shared()).transfer(group, to)
+        api::future_of(|completion| self.shared().post(Event::TransferLeadership { group, to, completion }))
     }
 }
 

@@ -208,7 +208,7 @@ pub(crate) fn unusable(error: DiskError) -> Error {
 /// Appends a line with the checksum of `body`.
 pub(crate) fn with_checksum(body: String) -> String {
     // CRC-32C is 32 bits wide; the crate returns every width as a u64.
-    let checksum = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, body.as_bytes()) as u32;
+    let checksum = crc_fast::crc32_iscsi(body.as_bytes());
     format!("{body}checksum {checksum:08x}\n")
 }
 

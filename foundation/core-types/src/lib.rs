@@ -7,6 +7,7 @@
 
 mod bug_injection;
 mod cell;
+mod checksum;
 mod codec;
 mod error;
 mod hex;
@@ -24,6 +25,7 @@ mod scan_direction;
 mod token;
 
 pub use cell::{Cell, CellView, Element, MIN_TIMESTAMP};
+pub use checksum::checksum;
 pub use codec::{DecodeError, Decoder, Encoder, put_varint};
 pub use error::{Error, ErrorKind, ReplicaFailures};
 pub use hex::{from_hex, hex_digits, to_hex};

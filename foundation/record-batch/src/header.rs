@@ -114,8 +114,7 @@ impl RecordBatchHeader {
 
     /// Calculates the checksum of a batch, which must have a whole header.
     pub fn checksum_of(batch: &[u8]) -> u32 {
-        crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, &batch[RecordBatchHeader::CHECKED_FROM..])
-            as u32
+        crc_fast::crc32_iscsi(&batch[RecordBatchHeader::CHECKED_FROM..])
     }
 
     /// Returns the offset after that of the last record.

@@ -8,7 +8,6 @@
 
 use bytes::Bytes;
 use core_types::Error;
-use crc_fast::{CrcAlgorithm, Digest};
 use runtime::{BufferPool, PooledBuffer};
 
 use crate::id::ChunkId;
@@ -77,10 +76,7 @@ impl Blocks {
 }
 
 fn checksum(chunk: ChunkId, number: u32, is_last: bool, data: &[u8]) -> [u8; CHECKSUM_BYTES] {
-    let mut digest = Digest::new(CrcAlgorithm::Crc64Nvme);
-    digest.update(data);
-    digest.update(&[&chunk.to_bytes()[..], &number.to_be_bytes(), &[is_last.into()]].concat());
-    digest.finalize().to_le_bytes()
+    core_types::checksum(&[data, &chunk.to_bytes(), &number.to_be_bytes(), &[is_last.into()]]).to_le_bytes()
 }
 
 /// Collects the data of up to [`TRANSFER_BLOCKS`] blocks, and leaves room for their checksums.

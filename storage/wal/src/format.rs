@@ -46,8 +46,7 @@
 
 use std::collections::BTreeSet;
 
-use core_types::{DecodeError, Decoder, Lsn, StreamId, put_varint};
-use crc_fast::{CrcAlgorithm, Digest};
+use core_types::{DecodeError, Decoder, Lsn, StreamId, checksum, put_varint};
 
 /// Format version that this code writes, and the only one that it reads.
 pub(crate) const VERSION: u32 = 1;
@@ -299,14 +298,6 @@ pub(crate) fn take_record<'a>(body: &mut Decoder<'a>) -> Result<(StreamId, &'a [
 
 fn varint_len(value: u64) -> usize {
     (64 - (value | 1).leading_zeros() as usize).div_ceil(7)
-}
-
-fn checksum(parts: &[&[u8]]) -> u64 {
-    let mut digest = Digest::new(CrcAlgorithm::Crc64Nvme);
-    for part in parts {
-        digest.update(part);
-    }
-    digest.finalize()
 }
 
 fn put_u64(bytes: &mut [u8], at: usize, value: u64) {

@@ -80,12 +80,8 @@ impl ChunkRequest {
 }
 
 fn chain(before: u64, snapshot: u64, number: u64, last: bool, records: &[u8]) -> u64 {
-    let mut digest = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc64Nvme);
-    for part in [before, snapshot, number, u64::from(last)] {
-        digest.update(&part.to_le_bytes());
-    }
-    digest.update(records);
-    digest.finalize()
+    let head = [before, snapshot, number, u64::from(last)].map(u64::to_le_bytes);
+    core_types::checksum(&[head.as_flattened(), records])
 }
 
 impl SnapshotChunk {

@@ -1,8 +1,6 @@
 //! Executes the statements that change roles and permissions, such as CREATE ROLE and GRANT.
 
-use std::sync::Arc;
-
-use api::{AccessChange, Completion, Consistency, Principal, SchemaChange};
+use api::{AccessChange, Consistency, Principal, SchemaChange};
 use core_types::ErrorKind;
 
 use super::{Executor, PreparedStatement, failed};
@@ -14,20 +12,7 @@ use crate::{
 
 /// Executes a [`StatementPlan::ChangeAccess`](planner::StatementPlan::ChangeAccess). `principal` needs the permission
 /// for the change.
-pub(super) fn start(
-    executor: &Arc<Executor>,
-    prepared: Arc<PreparedStatement>,
-    principal: Principal,
-    completion: Completion<StatementOutcome>,
-) {
-    let executor = executor.clone();
-    runtime::task::spawn_for_client(async move {
-        let outcome = execute(&executor, &prepared, &principal).await;
-        completion.complete(Ok(outcome));
-    });
-}
-
-async fn execute(
+pub(super) async fn execute(
     executor: &Executor,
     prepared: &PreparedStatement,
     principal: &Principal,

@@ -314,11 +314,21 @@ impl Executor {
                 let RetryContext { prepared, request, .. } = retry_context;
                 let event = trace_events::schema_change(request.caller.trace.as_ref());
                 let completion = trace_events::on_answer(event, completion);
-                schema_change::start(self, prepared, request.caller.principal, completion);
+                let executor = self.clone();
+                runtime::task::spawn_for_client(async move {
+                    let outcome =
+                        schema_change::execute(&executor, &prepared, &request.caller.principal).await;
+                    completion.complete(Ok(outcome));
+                });
             }
             StatementPlan::ChangeAccess => {
                 let RetryContext { prepared, request, .. } = retry_context;
-                access_change::start(self, prepared, request.caller.principal, completion);
+                let executor = self.clone();
+                runtime::task::spawn_for_client(async move {
+                    let outcome =
+                        access_change::execute(&executor, &prepared, &request.caller.principal).await;
+                    completion.complete(Ok(outcome));
+                });
             }
             StatementPlan::ListAccess(plan) => {
                 let principal = &retry_context.request.caller.principal;

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use api::{Completion, Consistency, Principal, Schema, SchemaChange, Table, TableAlteration};
+use api::{Consistency, Principal, Schema, SchemaChange, Table, TableAlteration};
 use core_types::{ErrorKind, MIN_TIMESTAMP};
 
 use super::{Executor, PreparedStatement, failed};
@@ -23,20 +23,7 @@ const MAX_PLANS: usize = 100;
 
 /// Executes a [`StatementPlan::ChangeSchema`](planner::StatementPlan::ChangeSchema). `principal` needs the permission
 /// for the change.
-pub(super) fn start(
-    executor: &Arc<Executor>,
-    prepared: Arc<PreparedStatement>,
-    principal: Principal,
-    completion: Completion<StatementOutcome>,
-) {
-    let executor = executor.clone();
-    runtime::task::spawn_for_client(async move {
-        let outcome = execute(&executor, &prepared, &principal).await;
-        completion.complete(Ok(outcome));
-    });
-}
-
-async fn execute(
+pub(super) async fn execute(
     executor: &Executor,
     prepared: &PreparedStatement,
     principal: &Principal,

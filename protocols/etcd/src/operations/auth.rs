@@ -14,7 +14,7 @@ mod tests;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use api::{AccessChange, AccessRules, KeyInterval, Permission, Permissions, Principal, ResourceName, Role};
+use api::{AccessChange, AccessRules, KeyInterval, Permission, Permissions, ResourceName, Role};
 use bytes::Bytes;
 use credentials::{MAX_PASSWORD_BYTES, PASSWORD_KINDS};
 use prost::Message;
@@ -162,7 +162,7 @@ pub(crate) fn user_delete(service: Arc<EtcdService>, caller: Caller, request: By
 pub(crate) fn user_get(service: Arc<EtcdService>, caller: Caller, request: Bytes) -> Response {
     Box::pin(async move {
         let AuthUserGetRequest { name } = decode(request)?;
-        if own_name(&caller) != Some(&name) {
+        if caller.principal.user_name() != Some(name.as_str()) {
             service.check_admin(&caller)?;
         }
         let schema = service.store.catalog.schema();
@@ -258,7 +258,7 @@ pub(crate) fn role_get(service: Arc<EtcdService>, caller: Caller, request: Bytes
     Box::pin(async move {
         let AuthRoleGetRequest { role } = decode(request)?;
         let schema = service.store.catalog.schema();
-        let own_roles = own_name(&caller).map(|name| schema.access.with_memberships(name));
+        let own_roles = caller.principal.user_name().map(|name| schema.access.with_memberships(name));
         if !own_roles.unwrap_or_default().iter().any(|own| own.name == role) {
             service.check_admin(&caller)?;
         }
@@ -383,12 +383,4 @@ fn find_user<'a>(access: &'a AccessRules, name: &str) -> Result<&'a Role, EtcdEr
 fn find_role<'a>(access: &'a AccessRules, name: &str) -> Result<&'a Role, EtcdError> {
     let role = access.roles.get(name).filter(|role| !role.can_login);
     role.map(|role| &**role).ok_or(errors::ROLE_NOT_FOUND)
-}
-
-/// Returns the name under which a client has logged in.
-fn own_name(caller: &Caller) -> Option<&String> {
-    match &caller.principal {
-        Principal::User(login) => Some(&login.name),
-        Principal::Anonymous | Principal::Node => None,
-    }
 }

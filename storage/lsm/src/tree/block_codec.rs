@@ -4,10 +4,11 @@
 use std::{cell::RefCell, fmt};
 
 use bytes::Bytes;
+use core_types::checksum;
 use lz4_flex::block::{CompressTable, compress_into_with_table, get_maximum_output_size};
 use zstd::{bulk, zstd_safe::compress_bound};
 
-use super::format::{MAX_PAYLOAD, TRAILER, checksum, tail};
+use super::format::{MAX_PAYLOAD, TRAILER, tail};
 
 /// Compression of blocks. A block that would not become smaller is stored uncompressed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -67,8 +67,7 @@
 //! The checksum of a block includes its location. So the checksum also fails if the disk returns one block in place of
 //! another.
 
-use core_types::DecodeError;
-use crc_fast::{CrcAlgorithm, Digest};
+use core_types::{DecodeError, checksum};
 
 use super::TreeId;
 
@@ -233,14 +232,6 @@ impl Footer {
             && [footer.key_filter, footer.prefix_filter].iter().all(paged);
         if sound { Ok(footer) } else { Err(FooterError::Corrupt) }
     }
-}
-
-pub(crate) fn checksum(parts: &[&[u8]]) -> u64 {
-    let mut digest = Digest::new(CrcAlgorithm::Crc64Nvme);
-    for part in parts {
-        digest.update(part);
-    }
-    digest.finalize()
 }
 
 /// Returns the file name of an SST, with its directory.

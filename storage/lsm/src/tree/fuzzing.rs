@@ -5,6 +5,7 @@
 //! correct checksum.
 
 use bytes::Bytes;
+use core_types::checksum;
 use runtime::fuzz_inputs::FuzzTarget;
 
 use super::{
@@ -12,7 +13,7 @@ use super::{
     block::{Block, BlockBuilder, BlockCursor},
     block_codec::{BlockEncoder, Compression, decode_block, fix_checksum},
     filter,
-    format::{BlockHandle, BlockTreeRoot, FOOTER, FilterHandle, Footer, checksum},
+    format::{BlockHandle, BlockTreeRoot, FOOTER, FilterHandle, Footer},
     last_write_wins::{LastWriteWins, decode_cell, encode_cell},
     manifest::Manifest,
     merge_operator::MergeOperator,

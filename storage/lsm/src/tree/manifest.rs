@@ -26,12 +26,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder};
+use core_types::{DecodeError, Decoder, Encoder, checksum};
 use runtime::{Disk, DiskError};
 
 use super::{
     Corruption, TreeError, TreeId,
-    format::{FOLDER, VERSION, checksum},
+    format::{FOLDER, VERSION},
     sst_reader::{DroppableStats, SstMeta},
 };
 

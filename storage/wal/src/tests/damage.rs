@@ -230,7 +230,7 @@ fn another_format_version_is_rejected_with_its_number() {
     let mut bytes = disk.read(&file, 1 << 20).unwrap();
     // Every version has the same first 16 bytes, except for the version number and its checksum. The rest may differ.
     bytes[8..12].copy_from_slice(&2u32.to_le_bytes());
-    let check = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc64Nvme, &bytes[..12]) as u32;
+    let check = core_types::checksum(&[&bytes[..12]]) as u32;
     bytes[12..16].copy_from_slice(&check.to_le_bytes());
     bytes[16..64].fill(0xee);
     disk.replace_atomically(&file, &bytes).unwrap();

@@ -1,6 +1,7 @@
 //! Tests the operations on users and roles as an administrator uses them.
 #![allow(clippy::unwrap_used)]
 
+use api::Principal;
 use http::HeaderMap;
 use protocol_common::grpc::{Call, Status};
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use core_types::{Error, ErrorKind};
+use core_types::Error;
 use runtime::Clock;
 
 use crate::exit::{ExitError, ExitReason};
@@ -25,7 +25,7 @@ pub(super) async fn wait_until<T>(
     loop {
         let reason = match runtime::time::timeout(CHECK_LIMIT, check()).await {
             Some(Ok(value)) => return Ok(value),
-            Some(Err(cause)) if is_temporary(&cause) => cause.message,
+            Some(Err(cause)) if cause.kind.is_transient() => cause.message,
             Some(Err(cause)) => return Err(cause.into()),
             None => "the restored nodes do not answer yet".into(),
         };
@@ -43,10 +43,6 @@ pub(super) async fn wait_until<T>(
         }
         runtime::time::sleep(CHECK_INTERVAL).await;
     }
-}
-
-fn is_temporary(cause: &Error) -> bool {
-    matches!(cause.kind, ErrorKind::Busy | ErrorKind::Uncertain { .. } | ErrorKind::Unavailable { .. })
 }
 
 #[cfg(test)]
