@@ -1,7 +1,7 @@
 //! Creates the state machine of a node, and the clients that begin transactions.
 //!
 //! A [`KvStore`] exists before the node has read its data, because the node needs its state machine for that. A
-//! [`KvClient`] also needs the running Raft group. SQL and the index of objects each have a store, for example:
+//! [`KvClient`] also needs the running Raft group. SQL and the index of objects each create a store like this:
 //!
 //! ```text
 //! let store = KvStore::new(clock, entropy, settings);
@@ -10,8 +10,9 @@
 //! client.run_background(is_stopped).await;     on every node
 //! ```
 //!
-//! Read this module first, then [`background`] with its [`gauges`]. Each other submodule serves one feature:
-//! [`commit_times`] Spanner, [`change_feed`] `LISTEN`, [`queues`] the outbox, and [`range_admin`] `SPLIT AT`.
+//! Read this module first, then [`background`] with its [`gauges`]. The other submodules serve single features:
+//! [`commit_times`] is for commit timestamps and reads at a chosen time, and [`change_feed`] for `LISTEN`.
+//! [`queues`] is for the outbox, and [`range_admin`] for `SPLIT AT` and `SHOW RANGES`.
 
 pub(crate) mod background;
 pub(crate) mod change_feed;

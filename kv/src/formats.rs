@@ -11,8 +11,8 @@
 //! history at 20               a has changed    for the checks of other commits
 //! ```
 //!
-//! Read [`records`] first, then [`entry`] with [`entry_parts`]. [`calls`] and [`queries`] matter only with several
-//! ranges, and [`timestamp_fields`] only for Spanner. `tests/formats.rs` fixes the bytes of entries and records.
+//! Read [`records`] first, then [`entry`] with [`entry_parts`]. [`calls`] and [`queries`] matter mostly with several
+//! ranges, and [`timestamp_fields`] only for Spanner. `tests/formats.rs` checks the bytes of entries and records.
 
 pub(crate) mod calls;
 pub(crate) mod entry;

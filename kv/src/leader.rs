@@ -3,10 +3,10 @@
 //! A leader first *takes over*: an entry begins its epoch, and from then on the stamps of earlier epochs have no effect. So
 //! this leader knows of all commits that can still happen, without relying on what Raft has told it about its role.
 //!
-//! Until the first split, entries usually bring their own times, and need no stamp.
-//!
 //! For example, a commit has got the timestamp 20, but is not applied yet, when a reader at 25 arrives. The leader has
 //! marked the commit before it asked for the timestamp. So it answers the reader only after that entry is applied.
+//!
+//! Until the first split, entries usually bring their own times, and need no stamp.
 //!
 //! Read [`Leader::stamp`] and [`Leader::read_index`] first, then [`timestamps`]. [`endings`] is the second phase of
 //! two-phase commit. [`tasks`] runs all this for each replica, in a [`task_set`].

@@ -7,7 +7,7 @@
 //! (`docs/adr/0054-rules-of-two-phase-commit.md`). A large commit is prepared in parts
 //! (`docs/adr/0056-large-transactions.md`), and a group outside the ranges may decide one (`docs/adr/0057-etcd-decides.md`).
 //!
-//! Each folder begins with its idea and an example. Read them in this order; the first six suffice for one range.
+//! Each folder begins with its idea and an example. Read them in this order. The first six explain the design for one range.
 //!
 //! | folder | task |
 //! |---|---|
@@ -17,8 +17,8 @@
 //! | `uncommitted` | the changes and checks of a running transaction |
 //! | `locks` | the leader's table of locks |
 //! | `transaction` | what a caller uses |
-//! | `reads` | snapshots over all ranges, which `ranges.rs` divides the keys into |
-//! | `commit` | the coordinator of two-phase commit |
+//! | `reads` | snapshots over all ranges. `ranges.rs` finds the range of a key |
+//! | `commit` | the coordinator of each commit, with two phases for several ranges |
 //! | `leader` | timestamps, and the end of prepared parts |
 //! | `split` | chooses and runs splits |
 //! | `client` | assembles all this. `local_node.rs` has the shared state, and `group_link.rs` reaches the Raft groups |

@@ -9,7 +9,7 @@
 //! From step 3 on, the split is a transaction like any other. If this node fails, it is ended as an orphan.
 //!
 //! For example, a range with the keys from `a` to `z` is split at `m`, with the timestamp 20. Later snapshots read `p`
-//! from the new range. Earlier ones still read it from the old range, which keeps it until the horizon has passed 20.
+//! from the new range. Earlier snapshots read `p` from the old range, which keeps it until the horizon has passed 20.
 //!
 //! Read [`splitter`] first, which compares sizes with [`range_bytes`](crate::SplitSettings::range_bytes), then this
 //! module. [`crate::machine::split_changes`] applies the entries.

@@ -8,7 +8,7 @@ const PLAN_TICKS: u64 = 200;
 /// A published part of the catalog. Each change replaces it.
 type CatalogPart = Arc<dyn Any + Send + Sync>;
 
-/// Remembers the parts of the catalog from which the last plan was made, and its tick.
+/// Remembers the parts of the catalog from which the last plan was made, and the tick of that plan.
 #[derive(Default)]
 pub struct MoveTimer(Vec<CatalogPart>, u64);
 

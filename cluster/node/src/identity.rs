@@ -15,9 +15,9 @@
 //! request contains its host UUID, which is stored in `JOINING` before the first request. So if the node crashes before
 //! it gets an answer, it repeats the request with the same host UUID, and gets the same id.
 //!
-//! Read this module first. Each submodule has one more file of this form: [`incarnations`] counts the starts,
-//! [`cluster_secret`] has the secret behind the certificates, and [`saved_peers`] the addresses with which a new node
-//! finds the others.
+//! Read this module first. Each submodule keeps another text file with a checksum: [`incarnations`] counts the starts,
+//! [`cluster_secret`] has the secret of the certificate authority, and [`saved_peers`] the addresses with which a
+//! new node finds the others.
 
 pub(crate) mod cluster_secret;
 pub(crate) mod incarnations;

@@ -1,13 +1,13 @@
 //! Continues from what a disk contains: after a crash, after the loss of a majority, or from a backup.
 //!
 //! Every start replays the WAL over the SSTs. The rarer cases leave a small file in the data directory, which tells
-//! each later start what to do differently. So a crash during a recovery does no harm.
+//! each later start what to do differently. So a crash during such a start does no harm.
 //!
 //! For example, two of three nodes are lost. The operator's command writes the file `RECOVERY` on the third one. At its
 //! next start, this node continues its Raft groups as their only member.
 //!
-//! Read [`replay`] first, then [`quorum_loss`], and [`restoration`], which builds on it. [`failed_entries`] keeps one
-//! entry from ending each start. [`verify`] checks all files without changing them.
+//! Read [`replay`] first, then [`quorum_loss`], and [`restoration`], which builds on it. [`failed_entries`] prevents a
+//! failing Raft entry from crashing the node at every start. [`verify`] checks all files without changing them.
 
 pub(crate) mod failed_entries;
 pub(crate) mod quorum_loss;

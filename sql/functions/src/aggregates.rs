@@ -3,8 +3,8 @@
 //! The engine keeps one [`Accumulator`] for each group, adds the rows to it, and asks for the result. A window may ask
 //! after each row. For example, `avg` keeps a sum and a count, and divides only when it is asked.
 //!
-//! Read this module first, then [`statistics`] for sums, and [`regression`] for two variables. [`ordered_sets`] gets
-//! sorted values.
+//! Read this module first, then [`statistics`] for sums, and [`regression`] for two variables. [`ordered_sets`] has
+//! the aggregates that need sorted values.
 
 pub(crate) mod ordered_sets;
 pub(crate) mod regression;

@@ -1,8 +1,7 @@
 //! Operators and functions that use regular expressions, and SIMILAR TO.
 //!
-//! A search takes up to three steps, of which a test needs only the first. An automaton says whether
-//! there is a match. A program finds its extent, by running all paths at once. A last step divides the match among the
-//! groups.
+//! A search takes up to three steps. An automaton says whether there is a match. A program finds where the match begins
+//! and ends, by running all paths at once. A last step divides the match among the groups.
 //!
 //! For example, `'abc' ~ 'a|ab'` needs only the automaton. `substring('abc' FROM 'a|ab')` also runs the program, and
 //! returns `ab`, because PostgreSQL prefers the longest match.

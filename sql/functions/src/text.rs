@@ -1,4 +1,4 @@
-//! Measures, changes, matches and orders texts, with the same results on all nodes.
+//! Measures, changes, matches and orders texts, with the same results on all nodes of one version.
 //!
 //! Texts are UTF-8, and positions count characters from 1. No function uses the locale of the machine, because an index
 //! may store its result. For example, `substr('größe', 3, 2)` is `öß`, and `upper('ö')` is `Ö` everywhere.

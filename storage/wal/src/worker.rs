@@ -160,7 +160,7 @@ impl LogWorker {
     fn finish(&mut self, count: usize, bytes: usize, first: Lsn) -> Result<(), LogError> {
         #[cfg(test)]
         if core_types::is_injected!(self.log.settings.injected_bug, crate::settings::InjectedBug::EarlyAck) {
-            // This gets past the assertion, so that the test must find the loss.
+            // Hides the bug from the assertion, so that the test itself must find the lost records.
             self.log.dirty = false;
             self.answer(count, bytes, first);
             self.log.dirty = true;

@@ -65,7 +65,7 @@ impl Term {
         self.text().strip_prefix("0x").and_then(core_types::from_hex).unwrap_or_else(|| self.text().into())
     }
 
-    /// Returns a number, a truth value or an address. Panics if the word is none.
+    /// Returns a number, a truth value or an address. Panics if the word cannot be parsed.
     pub fn parsed<T: FromStr>(&self) -> T {
         self.text().parse().unwrap_or_else(|_| panic!("{self} has the wrong type"))
     }

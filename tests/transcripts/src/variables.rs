@@ -2,7 +2,7 @@
 
 use crate::Term;
 
-/// Length from which on the value of a variable is recognized in any field. A shorter one could be there by chance.
+/// Minimum length at which the value of a variable is recognized in any field. A shorter value could be there by chance.
 const UNIQUE_BYTES: usize = 10;
 
 struct Variable {

@@ -1,4 +1,4 @@
-//! Executes the changes of the cluster's nodes that client protocols request: see [`MembershipChange`].
+//! Lets etcd's clients add and remove members: see [`MembershipChange`].
 
 use std::sync::Arc;
 
