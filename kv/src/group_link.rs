@@ -340,15 +340,24 @@ impl GroupLink {
         }
     }
 
-    /// Undoes the requests for locks of `transaction` from the number `first` on. Does not wait for the
-    /// leader.
-    pub(crate) fn release_locks(&self, transaction: TransactionId, first: u64) {
-        if !self.node.locks.release_here(transaction, first) {
-            let locks = self.node.locks.clone();
-            let completion =
-                on_completion(move |answer| locks.on_release_answer(transaction, answer.is_ok()));
-            self.group.notify_leader(LockNote::Release { transaction, first }.encode(), completion);
+    /// Executes a [`LockNote::Release`]. If another node leads, returns the future of its answer, which may be dropped.
+    pub(crate) fn release_locks(
+        &self,
+        transaction: TransactionId,
+        first: u64,
+        next: Option<u64>,
+    ) -> Option<CompletionFuture<Bytes>> {
+        if self.node.locks.release_here(transaction, first) {
+            return None;
         }
+        let locks = self.node.locks.clone();
+        let (answered, future) = completion();
+        let completion = on_completion(move |answer| {
+            locks.on_release_answer(transaction, next.is_none(), answer.is_ok());
+            answered.complete(answer);
+        });
+        self.group.notify_leader(LockNote::Release { transaction, first, next }.encode(), completion);
+        Some(future)
     }
 }
 

@@ -357,7 +357,7 @@ impl KvTransaction {
         self.locks.count()
     }
 
-    /// Returns whether this node leads. [`KvTransaction::lock`] then takes a free lock without waiting.
+    /// Returns whether this node leads. [`KvTransaction::lock`] then usually takes a free lock without waiting.
     pub fn has_local_locks(&self) -> bool {
         self.fetcher.link.node.locks.is_leader()
     }
@@ -398,7 +398,8 @@ impl KvTransaction {
     /// Declares that the locks of rows protect more than these rows. The commit then fails with a conflict if such a lock may
     /// have been lost, unless it writes all locked rows. This needs the setting [`lock_fence`](crate::Settings::lock_fence).
     ///
-    /// The caller must also [check](KvTransaction::check_key) these rows, because a writer that has lost its lock may commit first.
+    /// The caller must ask for the locks afterwards, even if it holds them.
+    /// It must also [check](KvTransaction::check_key) these rows, because a writer that has lost its lock may commit first.
     pub fn rely_on_locks(&self) {
         self.locks.rely_on();
     }
@@ -409,8 +410,9 @@ impl KvTransaction {
             && let Some((fence, granted_at)) =
                 self.locks.fence(|key| self.footprint.changes.get(key).is_some())
         {
-            let [from, to] = fences.pass(fence, granted_at, self.snapshot).await?;
-            self.check_range(&from, &to);
+            let [from, to] = fences.pass(fence, granted_at, self.validated_at).await?;
+            // The read of the fence covers the time up to `validated_at`, whose history may be gone.
+            Arc::make_mut(&mut self.footprint).checks.add_range(&from, &to);
         }
         Ok(())
     }
@@ -511,9 +513,7 @@ impl KvTransaction {
     pub fn commit(mut self) -> BoxFuture<'static, Result<(), KvError>> {
         Box::pin(async move {
             if self.has_changes() || self.footprint.request.is_some() {
-                if !self.fetcher.link.node.locks.is_standalone() {
-                    Box::pin(self.check_lock_fence()).await?;
-                }
+                self.check_lock_fence().await?;
                 let link = &self.fetcher.link;
                 let footprint = &self.footprint;
                 let has_released = Committer::new(link, self.id, footprint, self.validated_at).commit().await;

@@ -74,16 +74,11 @@ impl NodeLocks {
         self.state().role.is_leader()
     }
 
-    /// Returns whether this is the only node, whose transactions cannot lose their locks.
-    pub(crate) fn is_standalone(&self) -> bool {
-        self.state().role == RaftRole::Standalone
-    }
-
     /// Called when the role of the replica changes. A new leader starts without locks.
     pub(crate) fn set_role(&self, role: RaftRole) {
         let mut state = self.state();
         if mem::replace(&mut state.role, role).is_leader() != role.is_leader() {
-            state.table.clear(role != RaftRole::Standalone);
+            state.table.clear();
         }
     }
 
@@ -117,7 +112,10 @@ impl NodeLocks {
             LockNote::Acquire(request) => {
                 return table.acquire(&request, now, Requester::Node(sender)).encode(newest);
             }
-            LockNote::Release { transaction, first } => table.release(transaction, first),
+            // A release that a later request has overtaken would also undo that request.
+            LockNote::Release { transaction, next: Some(next), .. }
+                if table.has_request(transaction, next) => {}
+            LockNote::Release { transaction, first, .. } => table.release(transaction, first),
             LockNote::Renew { running, ended } => {
                 ended.into_iter().for_each(|transaction| table.release(transaction, 0));
                 table.renew(&running, now);
@@ -145,11 +143,11 @@ impl NodeLocks {
     }
 
     /// Called when another node has answered a release, or has failed to.
-    pub(crate) fn on_release_answer(&self, transaction: TransactionId, is_confirmed: bool) {
+    pub(crate) fn on_release_answer(&self, transaction: TransactionId, has_ended: bool, is_confirmed: bool) {
         let mut state = self.state();
         if is_confirmed {
             state.wake_watchers(transaction);
-        } else if !state.running.contains(&transaction) && state.unreleased.len() < MAX_UNRELEASED {
+        } else if has_ended && state.unreleased.len() < MAX_UNRELEASED {
             state.unreleased.push(transaction);
         }
     }

@@ -24,6 +24,8 @@ pub(crate) enum LockNote<'a> {
     Release {
         transaction: TransactionId,
         first: u64,
+        /// The number of the transaction's next request. `None` if the transaction has ended.
+        next: Option<u64>,
     },
     /// Keeps the locks of `running`, and releases those of `ended`.
     Renew {
@@ -50,10 +52,11 @@ impl<'a> LockNote<'a> {
                     out.u8(*mode as u8);
                 });
             }
-            LockNote::Release { transaction, first } => {
+            LockNote::Release { transaction, first, next } => {
                 out.u8(2);
                 out.u128(*transaction);
                 out.varint(*first);
+                next.iter().for_each(|next| out.u64(*next));
             }
             LockNote::Renew { running, ended } => {
                 out.u8(3);
@@ -81,7 +84,11 @@ impl<'a> LockNote<'a> {
                     Ok((key, *LockMode::ALL.get(usize::from(code)).ok_or(DecodeError(WHAT))?))
                 })?,
             }),
-            2 => LockNote::Release { transaction: reader.u128(WHAT)?, first: reader.varint(WHAT)? },
+            2 => LockNote::Release {
+                transaction: reader.u128(WHAT)?,
+                first: reader.varint(WHAT)?,
+                next: reader.u64(WHAT).ok(),
+            },
             3 => LockNote::Renew {
                 running: reader.list(WHAT, |reader| reader.u128(WHAT))?,
                 ended: reader.list(WHAT, |reader| reader.u128(WHAT))?,
@@ -100,7 +107,7 @@ pub(crate) enum LockAnswer {
     /// The transaction has all locks, except those at the ascending positions `refused` of the request.
     Granted {
         refused: Vec<u64>,
-        /// See `lock_fence.rs`. `None` if the leader has never lost a lock, or has version 0.1.0.
+        /// See `lock_fence.rs`. `None` if the leader has version 0.1.0.
         generation: Option<u64>,
     },
     /// The transaction is queued. It should ask again when `behind` has ended.

@@ -72,6 +72,8 @@ struct Wait {
 struct Owner {
     grants: Vec<Grant>,
     wait: Option<Wait>,
+    /// The highest number of its requests.
+    last_request: u64,
     renewed_at: Duration,
     /// The node that has sent the last lock request. `None` if the transaction runs on the leader itself.
     node: Option<NodeId>,
@@ -85,28 +87,18 @@ pub(crate) struct LockTable {
     queues: BTreeMap<KeyHash, VecDeque<(TransactionId, LockMode)>>,
     owners: BTreeMap<TransactionId, Owner>,
     grants: usize,
-    /// See `lock_fence.rs`.
-    generation: Option<u64>,
-    /// Counts from a random number, so that no other table has the same generation.
-    next_generation: u64,
+    /// See `lock_fence.rs`. Counts from a random number, so that no other table has the same generation.
+    generation: u64,
 }
 
 impl LockTable {
-    pub(crate) fn new(next_generation: u64) -> LockTable {
-        LockTable { next_generation, ..LockTable::default() }
+    pub(crate) fn new(generation: u64) -> LockTable {
+        LockTable { generation, ..LockTable::default() }
     }
 
-    /// Forgets all locks. `may_be_held` is `true` if transactions of other nodes may believe that they have some.
-    pub(crate) fn clear(&mut self, may_be_held: bool) {
-        *self = LockTable::new(self.next_generation);
-        if may_be_held {
-            self.begin_generation();
-        }
-    }
-
-    fn begin_generation(&mut self) {
-        self.generation = Some(self.next_generation);
-        self.next_generation = self.next_generation.wrapping_add(1);
+    /// Forgets all locks.
+    pub(crate) fn clear(&mut self) {
+        *self = LockTable::new(self.generation.wrapping_add(1));
     }
 
     /// Takes the locks of `request` up to the first one for which it must wait.
@@ -124,6 +116,7 @@ impl LockTable {
         };
         let owner = self.owners.entry(id).or_default();
         (owner.renewed_at, owner.node) = (now, node);
+        owner.last_request = owner.last_request.max(number);
         let mut refused = Vec::new();
         for (position, &(key, mode)) in (0..).zip(&request.locks) {
             let key = core_types::token_of(key);
@@ -149,7 +142,7 @@ impl LockTable {
             }
         }
         self.cancel_wait(id);
-        LockAnswer::Granted { refused, generation: self.generation }
+        LockAnswer::Granted { refused, generation: Some(self.generation) }
     }
 
     fn holds(&self, key: KeyHash, id: TransactionId, mode: LockMode) -> bool {
@@ -323,6 +316,11 @@ impl LockTable {
         Some(wait)
     }
 
+    /// Returns whether the request `number` of `id`, or a later one, has arrived.
+    pub(crate) fn has_request(&self, id: TransactionId, number: u64) -> bool {
+        self.owners.get(&id).is_some_and(|owner| owner.last_request >= number)
+    }
+
     /// Undoes the requests of `id` from the number `first` on, and passes their locks to waiting transactions.
     pub(crate) fn release(&mut self, id: TransactionId, first: u64) {
         let Some(owner) = self.owners.get(&id) else { return };
@@ -386,7 +384,7 @@ impl LockTable {
         let ended = self.owners.iter().filter(|(_, owner)| has_ended(owner));
         let ended: Vec<TransactionId> = ended.map(|(id, _)| *id).collect();
         if ended.iter().any(|id| !self.owners[id].grants.is_empty()) {
-            self.begin_generation();
+            self.generation = self.generation.wrapping_add(1);
         }
         ended.into_iter().for_each(|id| self.release(id, 0));
     }

@@ -77,6 +77,7 @@ pub(super) struct Group {
     /// Number of the next barriers and notifications that fail.
     pub(super) refusals: usize,
     pub(super) notifications: usize,
+    pub(super) last_notification: Vec<u8>,
     pub(super) max_entry_bytes: usize,
     late: Vec<Proposal>,
     clock: Clock,
@@ -155,6 +156,7 @@ impl Group {
 
     pub(super) fn notify(&mut self, sender: usize, note: &[u8]) -> Bytes {
         self.notifications += 1;
+        self.last_notification = note.to_vec();
         self.nodes[self.leader].machine.on_notification(NodeId(sender as u64), note)
     }
 
@@ -239,6 +241,7 @@ impl TestCluster {
             faults: VecDeque::new(),
             refusals: 0,
             notifications: 0,
+            last_notification: Vec::new(),
             max_entry_bytes: (16 << 20) - 96,
             late: Vec::new(),
             clock: clock.clone(),

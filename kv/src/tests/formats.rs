@@ -247,7 +247,7 @@ fn damaged_entries_and_notifications_do_no_harm() {
     let locks = vec![(&b"a"[..], LockMode::Share), (b"b", LockMode::Update), (b"a", LockMode::Update)];
     let notes = [
         LockNote::Acquire(LockRequest { transaction: 7, number: 1, waits: true, locks }),
-        LockNote::Release { transaction: 7, first: 0 },
+        LockNote::Release { transaction: 7, first: 0, next: None },
         LockNote::Renew { running: vec![7], ended: vec![8] },
         LockNote::Pin { timestamp: 9 },
     ];

@@ -2,7 +2,7 @@
 
 use std::{pin::pin, task::Poll, time::Duration};
 
-use api::ReadTier;
+use api::{RaftRole, ReadTier};
 use runtime::Entropy;
 
 use super::cluster::{Fault, NODES, TestCluster, contents, poll, set};
@@ -280,6 +280,97 @@ async fn a_transaction_cannot_commit_after_it_has_lost_a_lock_on_which_it_relies
         assert_eq!(commit(writer).await, Err(KvError::Conflict));
         assert_eq!(commit(next_writer).await, Ok(()));
     }
+}
+
+/// Returns a transaction that relies on the lock of `a`, and has written `key`.
+async fn relying_on_a(cluster: &TestCluster, node: usize, mode: LockMode, key: &str) -> KvTransaction {
+    let mut transaction = cluster.begin(node).await;
+    transaction.rely_on_locks();
+    lock(&mut transaction, "a", mode).await.unwrap();
+    set(&mut transaction, key, "1");
+    transaction
+}
+
+#[tokio::test]
+async fn a_lost_lock_stays_lost_when_the_group_shrinks_to_one_member() {
+    for node in [0, 1] {
+        let cluster = cluster_with_fence();
+        let first = relying_on_a(&cluster, node, Update, "first").await;
+        cluster.group().elect(1);
+        for role in [RaftRole::Follower, RaftRole::Standalone] {
+            cluster.group().nodes[1].machine.on_role_change(role);
+        }
+        assert_eq!(relying_on_a(&cluster, 1, Update, "second").await.commit().await, Ok(()));
+        assert_eq!(first.commit().await, Err(KvError::Conflict));
+    }
+}
+
+#[tokio::test]
+async fn a_grant_of_a_replaced_leader_is_lost_although_it_has_heard_of_later_timestamps() {
+    let cluster = cluster_with_fence();
+    holder(&cluster, 0, "a", Update).await;
+    let mut late = cluster.begin(0).await;
+    // Node 0 does not notice this election.
+    cluster.group().leader = 1;
+    cluster.group().elect(1);
+    relying_on_a(&cluster, 1, Update, "first").await.commit().await.unwrap();
+    cluster.client(0).link.node.hear_of(cluster.client(1).latest());
+    late.rely_on_locks();
+    lock(&mut late, "a", Update).await.unwrap();
+    set(&mut late, "second", "1");
+    cluster.group().catch_up(0);
+    assert_eq!(late.commit().await, Err(KvError::Conflict));
+}
+
+#[tokio::test]
+async fn a_writer_with_a_lost_lock_cannot_commit_while_another_relies_on_key_share() {
+    let cluster = cluster_with_fence();
+    let writer = relying_on_a(&cluster, 2, Update, "a").await;
+    cluster.group().elect(1);
+    // The check of a foreign key has taken the lock before.
+    let mut locker = holder(&cluster, 0, "a", KeyShare).await;
+    locker.rely_on_locks();
+    lock(&mut locker, "a", KeyShare).await.unwrap();
+    set(&mut locker, "entry of a", "1");
+    assert_eq!(writer.commit().await, Err(KvError::Conflict));
+    assert_eq!(locker.commit().await, Ok(()));
+}
+
+#[tokio::test]
+async fn the_locks_of_a_dump_need_no_entry() {
+    let cluster = cluster_with_fence();
+    let mut transaction = holder(&cluster, 0, "table", LockMode::AccessShare).await;
+    assert!(cluster.group().log.is_empty());
+    transaction.rely_on_locks();
+    lock(&mut transaction, "a", Update).await.unwrap();
+    set(&mut transaction, "entry of a", "1");
+    assert_eq!(transaction.commit().await, Ok(()));
+}
+
+#[tokio::test]
+async fn the_fence_needs_no_history_before_the_last_validation() {
+    let cluster = cluster_with_fence();
+    let mut transaction = relying_on_a(&cluster, 0, Update, "a").await;
+    cluster.write(&[("b", "1")]).await;
+    cluster.collect_after(540).await;
+    cluster.write(&[("b", "2")]).await;
+    transaction.validate().await.unwrap();
+    cluster.collect_after(180).await;
+    assert_eq!(transaction.get(b"b", ReadTier::Disk), Err(KvError::SnapshotTooOld));
+    assert_eq!(transaction.commit().await, Ok(()));
+}
+
+#[tokio::test]
+async fn a_late_release_leaves_the_locks_of_later_requests() {
+    let cluster = TestCluster::new();
+    let mut transaction = cluster.begin(1).await;
+    let savepoint = transaction.savepoint();
+    lock(&mut transaction, "a", Update).await.unwrap();
+    transaction.release_locks(savepoint);
+    let release = cluster.group().last_notification.clone();
+    lock(&mut transaction, "b", Update).await.unwrap();
+    cluster.group().notify(1, &release);
+    assert!(is_free(&cluster, "a", Update).await && !is_free(&cluster, "b", Update).await);
 }
 
 #[tokio::test]

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, mem, ops::Bound, sync::Arc, time::Duration};
 
-use api::ReadTier;
+use api::{CompletionFuture, ReadTier};
+use bytes::Bytes;
 use runtime::{request_waits::IntendedWait, sync::Mutex, time};
 use tokio::sync::Notify;
 
@@ -46,8 +47,10 @@ struct State {
     awaited: Vec<ReportedLock>,
     requests: u64,
     bytes: usize,
-    /// The leader's timestamp at the first grant in the journal.
-    granted_at: u64,
+    /// The leader's answer to the last release. The next request waits for it, because notifications can overtake each other.
+    release: Option<CompletionFuture<Bytes>>,
+    /// The timestamp of the local replica before the first grant in the journal that needs the fence.
+    granted_at: Option<u64>,
     /// See [`crate::KvTransaction::rely_on_locks`].
     is_relied_on: bool,
 }
@@ -127,8 +130,8 @@ impl HeldLocks {
         let is_needed =
             |(key, held): (&Arc<[u8]>, &Conflicts)| held.covers(LockMode::KeyShare) && !is_written(key);
         let is_locker = state.is_relied_on && state.held.iter().any(is_needed);
-        (!state.held.is_empty())
-            .then_some((if is_locker { Fence::Lockers } else { Fence::Writers }, state.granted_at))
+        let granted_at = state.granted_at.filter(|_| !state.held.is_empty())?;
+        Some((if is_locker { Fence::Lockers } else { Fence::Writers }, granted_at))
     }
 
     /// Leaves the release to the entry of the commit. If that does not release the locks, they expire.
@@ -144,6 +147,7 @@ impl HeldLocks {
         waits: bool,
         timeout: Option<Duration>,
     ) -> Result<Vec<Vec<u8>>, KvError> {
+        let has_key_share = locks.iter().any(|(_, mode)| *mode == LockMode::KeyShare);
         locks.retain(|(key, mode)| !self.holds(key, *mode));
         let mut rest = &locks[..];
         let mut refused_keys = Vec::new();
@@ -156,11 +160,13 @@ impl HeldLocks {
             };
             let locks: Vec<_> = rest.iter().take_while(fits).copied().collect();
             rest = &rest[locks.len()..];
-            let number = {
-                let mut state = self.state.lock();
-                state.requests += 1;
-                state.requests - 1
-            };
+            let release = self.state.lock().release.take();
+            if let Some(release) = release {
+                // After a failure, the transaction only keeps more locks than it needs.
+                let _ = release.await;
+            }
+            let number = self.state.lock().requests;
+            self.state.lock().requests += 1;
             if number == 0 {
                 self.link.node.lock_report.add(self.transaction, self.state.clone());
             }
@@ -173,6 +179,11 @@ impl HeldLocks {
             if !rest.is_empty() {
                 runtime::task::yield_now().await;
             }
+        }
+        // The check of such a row allows updates, so it cannot find the commit of a writer that has lost its lock.
+        let stops_writers = has_key_share && self.state.lock().is_relied_on;
+        if let Some(fences) = LockFences::of(&self.link).filter(|_| stops_writers) {
+            Box::pin(fences.stop_writers()).await?;
         }
         Ok(refused_keys)
     }
@@ -190,9 +201,10 @@ impl HeldLocks {
             };
         }
         let has_released = state.journal.len() < steps;
+        let next = state.requests;
         drop(guard);
         if has_released {
-            self.link.release_locks(self.transaction, first);
+            self.state.lock().release = self.link.release_locks(self.transaction, first, Some(next));
         }
     }
 }
@@ -203,7 +215,7 @@ impl Drop for HeldLocks {
             self.link.node.locks.forget(self.transaction);
             self.link.node.lock_report.remove(self.transaction);
             if self.needs_release {
-                self.link.release_locks(self.transaction, 0);
+                self.link.release_locks(self.transaction, 0, None);
             }
         }
     }
@@ -219,7 +231,8 @@ struct UnfinishedRequest<'a> {
 impl Drop for UnfinishedRequest<'_> {
     fn drop(&mut self) {
         self.state.lock().awaited.clear();
-        self.link.release_locks(self.request.transaction, self.request.number);
+        let LockRequest { transaction, number, .. } = *self.request;
+        self.state.lock().release = self.link.release_locks(transaction, number, Some(number + 1));
     }
 }
 
@@ -302,24 +315,23 @@ async fn ask_fenced(
     state: &Mutex<State>,
     wakeup: &Arc<Notify>,
 ) -> Result<(LockAnswer, Option<u64>), KvError> {
+    // A dump takes only such locks. It must work even if the log accepts no entry.
+    let needs_fence = request.locks.iter().any(|(_, mode)| *mode != LockMode::AccessShare);
     loop {
         let fenced = link.node.locks.fenced();
-        let asked_at = link.node.latest();
+        // Unlike `latest`, this cannot pass the fence of a leader that this node does not know yet.
+        let asked_at = link.node.replica.newest();
         let (answer, leader_timestamp) = ask(link, request, wakeup).await?;
-        match (&answer, LockFences::of(link)) {
-            (LockAnswer::Granted { generation: Some(generation), .. }, Some(fences))
-                if fenced != Some(*generation) =>
-            {
-                Box::pin(fences.enter(*generation)).await?;
+        if let (LockAnswer::Granted { generation, .. }, Some(fences)) = (&answer, LockFences::of(link)) {
+            if let Some(generation) = generation.filter(|_| needs_fence && *generation != fenced) {
+                Box::pin(fences.enter(generation)).await?;
+                continue;
             }
-            _ => {
-                let mut state = state.lock();
-                if state.journal.is_empty() {
-                    state.granted_at = leader_timestamp.unwrap_or(asked_at);
-                }
-                return Ok((answer, leader_timestamp));
-            }
+            let mut state = state.lock();
+            let earlier = state.granted_at.filter(|_| !state.journal.is_empty());
+            state.granted_at = earlier.or(needs_fence.then_some(asked_at));
         }
+        return Ok((answer, leader_timestamp));
     }
 }
 

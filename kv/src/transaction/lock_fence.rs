@@ -54,14 +54,15 @@ impl LockFences<'_> {
         self.link.learn_latest().await?;
         let latest = self.link.node.latest();
         if self.read(Fence::Lockers, latest).await?.is_some_and(|loss| loss.generation == generation)
-            || self.raise(Fence::Lockers, Loss { generation, until: latest }, latest).await?
+            || (self.raise(Fence::Lockers, Loss { generation, until: latest }, latest).await?
+                && self.link.node.replica.newest() > latest)
         {
             self.link.node.locks.set_fenced(generation);
         }
         Ok(())
     }
 
-    /// Prepares the commit of a holder. Returns the range of keys that it must check from its `snapshot` on.
+    /// Prepares the commit of a holder. Returns the range of keys that it must check from the timestamp `snapshot` on.
     ///
     /// # Errors
     /// `Conflict` if the fence has passed `granted_at` already.
@@ -82,7 +83,8 @@ impl LockFences<'_> {
         Ok([self.marker(fence, granted_at), prefix_limit(&self.key(fence))])
     }
 
-    async fn stop_writers(&self) -> Result<(), KvError> {
+    /// Raises the fence of writers to that of lockers.
+    pub(crate) async fn stop_writers(&self) -> Result<(), KvError> {
         loop {
             let latest = self.link.node.latest();
             let Some(loss) = self.read(Fence::Lockers, latest).await? else { return Ok(()) };

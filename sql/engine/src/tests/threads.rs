@@ -96,10 +96,14 @@ async fn a_session_that_ends_in_its_commit_keeps_its_locks_until_the_outcome_is_
     let mut holder = engine.session().await;
     let mut next = engine.session().await;
     run(&mut holder, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
-    run(&mut holder, "BEGIN; SELECT FROM t FOR UPDATE; INSERT INTO t VALUES (2)").await;
+    // This raises the fences of locks, so that the entry which is held below is the commit itself.
+    run(&mut holder, "BEGIN; SELECT FROM t FOR UPDATE; INSERT INTO t VALUES (2); COMMIT").await;
+    run(&mut holder, "BEGIN; SELECT FROM t FOR UPDATE; INSERT INTO t VALUES (3)").await;
+    run(&mut holder, "SELECT pg_advisory_xact_lock(1)").await;
     engine.group.hold();
     assert_eq!(timeout(PAUSE, async move { ask(&mut holder, "COMMIT").await }).await, None);
     assert_eq!(ask(&mut next, "SELECT FROM t FOR UPDATE NOWAIT").await, "55P03");
+    assert_eq!(ask(&mut next, "SELECT pg_try_advisory_xact_lock(1)").await, "f");
     engine.group.release();
-    assert_eq!(ask(&mut next, "SELECT count(*) FROM (SELECT FROM t FOR UPDATE) locked").await, "2");
+    assert_eq!(ask(&mut next, "SELECT count(*) FROM (SELECT FROM t FOR UPDATE) locked").await, "3");
 }

@@ -23,8 +23,12 @@ fn ticket_of(key: &[u8]) -> u32 {
 
 /// Takes the lock, and writes the next ticket. The caller commits.
 pub(super) async fn draw(transaction: &mut KvTransaction, writes_row: bool) -> Result<(), KvError> {
-    transaction.lock(&[(LOCKED_ROW.to_vec(), LockMode::Update)], true).await?;
     transaction.rely_on_locks();
+    // A release that arrives late must not undo the next request.
+    let savepoint = transaction.savepoint();
+    transaction.lock(&[(TICKETS.to_vec(), LockMode::Share)], true).await?;
+    transaction.release_locks(savepoint);
+    transaction.lock(&[(LOCKED_ROW.to_vec(), LockMode::Update)], true).await?;
     // The next statement of a session begins in this way.
     transaction.barrier().await?;
     transaction.refresh().await?;
