@@ -179,3 +179,12 @@ impl Call {
         resource::describe(&self.request.origin, name, version)
     }
 }
+
+/// Returns the response to a failed request, in the form of the XML API or of the JSON API.
+pub(crate) fn failure_response(failure: Failure, is_xml: bool) -> HttpResponse {
+    if is_xml && failure.status != StatusCode::NOT_MODIFIED {
+        Reply(failure.status, failure.xml()).into_response().with_header("content-type", "application/xml")
+    } else {
+        Reply::of_failure(failure).into_response()
+    }
+}

@@ -38,6 +38,7 @@ impl Failure {
             404 => "NoSuchKey",
             409 => "BucketNotEmpty",
             412 => "PreconditionFailed",
+            416 => "InvalidRange",
             429 => "SlowDown",
             503 => "ServiceUnavailable",
             _ => "InternalError",

@@ -13,7 +13,7 @@ use protocol_common::{
 use crate::{
     NAME,
     body::Body,
-    call::{Call, Reply},
+    call::{Call, failure_response},
     failure::{Failure, Outcome, not_implemented, unavailable},
     ops, refusals,
     request::{Request, is_json_api},
@@ -92,14 +92,6 @@ impl HttpService for GcsService {
                 .with_header_if("www-authenticate", is_refused.then_some("Bearer realm=\"holdfast\""))
                 .with_header_if("connection", (is_http1 && !has_ended).then_some("close"))
         })
-    }
-}
-
-fn failure_response(failure: Failure, is_xml: bool) -> HttpResponse {
-    if is_xml && failure.status != StatusCode::NOT_MODIFIED {
-        Reply(failure.status, failure.xml()).into_response().with_header("content-type", "application/xml")
-    } else {
-        Reply::of_failure(failure).into_response()
     }
 }
 

@@ -1,6 +1,7 @@
 //! Replays the transcripts in `tests/golden`. Only a build with debug assertions can simulate their sockets.
 
 #![cfg(debug_assertions)]
+#![allow(clippy::unwrap_used)]
 
 mod client;
 mod codec;

@@ -7,7 +7,7 @@ use http::{Method, StatusCode};
 use protocol_common::{HttpResponse, ResponseBody, ResponseHead, download_body, http_text, transfer_memory};
 
 use crate::{
-    call::{Call, Reply},
+    call::{Call, failure_response},
     conditions,
     failure::{Failure, Outcome},
     gzip::Gunzip,
@@ -38,8 +38,7 @@ pub(super) async fn download(call: &mut Call, name: &ObjectName) -> Outcome<Http
                 "requestedRangeNotSatisfiable",
                 "Request range not satisfiable",
             );
-            return Ok(Reply::of_failure(failure)
-                .into_response()
+            return Ok(failure_response(failure, call.request.parameter("alt").is_none())
                 .with_header("content-range", format_args!("bytes */{size}")));
         }
         Some(range) => {
