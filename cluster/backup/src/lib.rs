@@ -12,7 +12,7 @@
 //!
 //! - [`BackupService`] runs on each node. It makes points (`scheduler`), uploads them (`uploads`, `uploader`), and
 //!   removes old ones (`retention`, `cleanup`).
-//! - [`PointHistory`], [`verify`] and [`RestorePoint`] read a [`Target`] without a node.
+//! - [`PointHistory`], [`verify()`] and [`RestorePoint`] read a [`Target`] without a node.
 //! - [`snapshot`] keeps points of a single node in its own data directory.
 
 #![warn(missing_docs)]

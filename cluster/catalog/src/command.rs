@@ -1,6 +1,6 @@
 //! Defines the commands that change the catalog, and their results.
 //!
-//! A command is a [record](crate::record) in the log. A result is `0 | id varint`, or `1 | error`.
+//! A command is a [record] in the log. A result is `0 | id varint`, or `1 | error`.
 
 use std::net::IpAddr;
 

@@ -34,7 +34,7 @@ const STEPS: [SkipStep; 4] = [SkipStep::Check, SkipStep::Halt, SkipStep::Halt, S
 /// Time within which all nodes must finish a step.
 const STEP_LIMIT: Duration = Duration::from_secs(5);
 
-/// Asks a node to execute a step. Nodes exchange it as a [record](catalog::record).
+/// Asks a node to execute a step. Nodes exchange it as a [record].
 #[derive(Clone, Copy, Serialize, Deserialize)]
 struct StepRequest {
     step: SkipStep,

@@ -1,4 +1,4 @@
-//! Judges the health of the cluster from a [census](crate::census).
+//! Judges the health of the cluster from a [census].
 //!
 //! The cluster is healthy if every node has reported, all data has all its replicas, and no data has to move. An operator
 //! may then take away any one node, except for those in [`Health::warnings`]. Whatever no node has confirmed is a problem.

@@ -156,7 +156,7 @@ impl MaintenanceWorker {
     /// order of writes decides which value is valid.
     ///
     /// If several nodes store the rows, an owner that has missed a deletion could bring the deleted data back. So the
-    /// deletion must also have died before the table's purge floor ([`crate::purge_floors`]). Its timestamp does not
+    /// deletion must also have died before the table's purge floor (`purge_floors.rs`). Its timestamp does not
     /// matter there. The entries of an index need no floor, because queries check them.
     pub(crate) fn horizon(&self, tree: TreeId) -> Option<GcHorizon> {
         let table = TableStore::table_of(tree)?;

@@ -1,4 +1,4 @@
-//! Encodes and decodes the answers of services that reply to other nodes with a [record](catalog::record).
+//! Encodes and decodes the answers of services that reply to other nodes with a [record].
 
 use api::{Completion, on_completion};
 use bytes::Bytes;

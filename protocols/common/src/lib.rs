@@ -2,7 +2,7 @@
 //!
 //! A protocol describes itself to the server in a [`ProtocolSpec`].
 //!
-//! A protocol calls [`serve`] with a listener and a function that creates a [`ConnectionHandler`]. This crate accepts
+//! A protocol calls [`serve()`] with a listener and a function that creates a [`ConnectionHandler`]. This crate accepts
 //! the connections and runs one task for each connection. The task passes the received bytes to the handler, which
 //! never touches a socket. Any thread may push responses into the connection's [`Outbox`]. All responses that wait in
 //! an outbox are sent with one write. A protocol that answers in an async function gets its handler from

@@ -40,7 +40,7 @@ pub trait RequestSplitter: Send + 'static {
     fn on_revoked(&mut self, _outbox: &Arc<Outbox>) {}
 }
 
-/// Starts `answer` as the request task of a new connection, and returns the handler for [`crate::serve`].
+/// Starts `answer` as the request task of a new connection, and returns the handler for [`crate::serve()`].
 pub fn spawn_request_task<S: RequestSplitter, F: Future<Output = ()> + Send>(
     context: &ConnectionContext,
     splitter: S,

@@ -9,7 +9,7 @@
 //!   and reports each result in order.
 //! - [`LogPause`] keeps the files unchanged for a moment, for a restore point.
 //! - `format` and `control` describe the bytes on disk. `recovery` decides what is kept after a crash.
-//! - [`verify`] reads the whole log and reports every fault.
+//! - [`verify()`] reads the whole log and reports every fault.
 //!
 //! `src/tests/usage.rs` is a short example.
 

@@ -29,7 +29,9 @@ pub(crate) fn clippy(root: &Path, selection: &[&str]) -> TestCount {
 pub(crate) fn doc(root: &Path) -> TestCount {
     let mut cargo = run::cargo(root);
     cargo.args(["doc", "--workspace", "--no-deps", "--document-private-items", "--keep-going"]);
-    TestCount::one(run::succeeds(cargo.env("RUSTDOCFLAGS", "-D warnings")))
+    // These pages include the private items, so links to them work.
+    cargo.env("RUSTDOCFLAGS", "-D warnings -A rustdoc::private-intra-doc-links");
+    TestCount::one(run::succeeds(&mut cargo))
 }
 
 /// Checks the dependencies against `deny.toml`. Skips the advisories if their database cannot be fetched.

@@ -1,7 +1,7 @@
 //! Passes each request that takes a node away through [the guard](catalog::removal_guard): `forget`, `decommission`, the
 //! replacement of a node, and etcd's removal of a member.
 //!
-//! The catalog does not know the actual voters of the Raft groups, nor which nodes are down. A [census](crate::census)
+//! The catalog does not know the actual voters of the Raft groups, nor which nodes are down. A [census]
 //! provides both.
 
 use std::sync::Arc;

@@ -5,7 +5,7 @@
 //! record until one of them returns.
 //!
 //! **Old records.** Later deletions may hide the rows of a batch. They must be kept as long as the batch is unfinished
-//! ([`batch_log_ages`](super::batch_log_ages)). But a node that was away may still have the record of a batch that
+//! (`batch_log_ages.rs`). But a node that was away may still have the record of a batch that
 //! others have finished long ago. So it first asks them whether they have the record too.
 
 use std::{

@@ -1,6 +1,6 @@
 //! Executes the operations on elections.
 //!
-//! An election is a [queue](super::lock::queue) of candidates, and the first of them is the leader. The value of the
+//! An election is a [queue] of candidates, and the first of them is the leader. The value of the
 //! leader's key is what it proclaims.
 
 #[cfg(test)]

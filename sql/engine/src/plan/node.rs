@@ -21,7 +21,7 @@ pub(crate) struct Rows {
 
 /// A step of a plan.
 ///
-/// The binder writes scans of whole tables and joins as loops. The optimizer chooses access paths, adds [`Hash`] steps
+/// The binder writes scans of whole tables and joins as loops. The optimizer chooses access paths, adds [`struct@Hash`] steps
 /// and sets the estimates. The lists called `kept` are filled last, with the slots that later steps read.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Node {
@@ -162,7 +162,7 @@ pub(crate) struct Expand {
 pub(crate) struct Join {
     pub(crate) kind: JoinKind,
     pub(crate) left: Node,
-    /// The optimizer makes this a [`Hash`] for each full join.
+    /// The optimizer makes this a [`struct@Hash`] for each full join.
     pub(crate) right: Node,
     pub(crate) conditions: Vec<Scalar>,
     /// The slots of the left side and of the right side that become NULL beside a row without a match.
