@@ -189,6 +189,14 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_segment_that_lists_itself_as_removed_is_a_fault() {
+        let mut control = ControlState::default();
+        control.drop_segment(1, 0);
+        let body = control.encode();
+        assert!(!recovery(&[&[BatchKind::Control as u8, 0, 0, body.len() as u8], &body[..]].concat()));
+    }
+
     /// A fuzzer found this input: [`verify`] reported no fault, but the log did not open.
     #[test]
     fn a_batch_with_fewer_records_than_its_header_says_is_a_fault() {

@@ -316,6 +316,9 @@ impl SegmentScan {
                 0,
                 "the segment is missing, but the previous one continues in it",
             )),
+            Some((id, _)) if self.control.dropped(id).is_some() => {
+                Err(damaged(&segment_name(id), 0, "the last segment is listed as removed"))
+            }
             _ => Ok(()),
         }
     }

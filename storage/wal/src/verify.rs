@@ -281,6 +281,9 @@ impl SegmentVerifier<'_> {
             let why = "the segment is missing, but the previous one continues in it";
             self.plain_fault(&segment_name(expected), 0, why);
         }
+        if let Some(&last) = ids.last().filter(|id| self.control.dropped(**id).is_some()) {
+            self.plain_fault(&segment_name(last), 0, "the last segment is listed as removed");
+        }
     }
 
     /// Reports the segments from `from` up to, but not including, `to`, unless they were removed on purpose.
