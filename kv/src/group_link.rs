@@ -340,7 +340,8 @@ impl GroupLink {
         }
     }
 
-    /// Executes a [`LockNote::Release`]. If another node leads, returns the future of its answer, which may be dropped.
+    /// Releases locks as [`LockNote::Release`] describes. If another node leads, returns the future of its answer.
+    /// The caller need not await it.
     pub(crate) fn release_locks(
         &self,
         transaction: TransactionId,

@@ -6,7 +6,7 @@
 //! For example, a commit has got the timestamp 20, but is not applied yet, when a reader at 25 arrives. The leader has
 //! marked the commit before it asked for the timestamp. So it answers the reader only after that entry is applied.
 //!
-//! Until the first split, entries usually bring their own times, and need no stamp.
+//! Until the first split, a commit usually takes its timestamp from the wall time in its entry, without a stamp.
 //!
 //! Read [`Leader::stamp`] and [`Leader::read_index`] first, then [`timestamps`]. [`endings`] is the second phase of
 //! two-phase commit. [`tasks`] runs all this for each replica, in a [`task_set`].
