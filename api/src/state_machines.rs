@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use core_types::{Encoder, Error, GroupId, NodeId, ReadTier, ScanDirection};
+use core_types::{Deletions, Encoder, Error, GroupId, NodeId, ReadTier, ScanDirection};
 
 use crate::{Completion, Permit};
 
@@ -139,6 +139,17 @@ pub trait StateStore: Send + Sync {
         to: Option<&[u8]>,
         tier: ReadTier,
     ) -> Result<StateIterator, ReadError>;
+
+    /// Works like [`StateStore::scan_in`], but may leave out `deletions`. Repeated scans then need not pass them all.
+    fn scan_skipping(
+        &self,
+        _deletions: Deletions,
+        direction: ScanDirection,
+        (from, to): (&[u8], Option<&[u8]>),
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
+        self.scan_in(direction, from, to, tier)
+    }
 
     /// Returns a snapshot: a store that shows the state as it is now, whatever is written later. Reads of the snapshot
     /// fail once this replica has received a newer state from another replica.

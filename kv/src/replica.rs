@@ -32,7 +32,7 @@ use std::{
 
 use api::{EmptyStateStore, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
-use core_types::{Error, ScanDirection, is_injected};
+use core_types::{Deletions, Error, ScanDirection, is_injected};
 use runtime::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::Notify;
 
@@ -40,7 +40,8 @@ use crate::{
     error::KvError,
     formats::records::{
         AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, HistoryRecord, INTENT_STATES,
-        PROGRESS_KEY, Progress, QueueBounds, QueuePosition, RangeId, Version, history_key, queue_key,
+        PROGRESS_KEY, Progress, QueueBounds, QueuePosition, RangeId, Version, current_key, history_key,
+        queue_key, shortened,
     },
     ranges::{Range, RangeMap},
     replica::{
@@ -417,6 +418,29 @@ impl Replica {
         to: &[u8],
         tier: ReadTier,
     ) -> Result<StateIterator, ReadError> {
+        self.scan_skipping(Deletions::NONE, direction, (from, to), tier)
+    }
+
+    /// Returns the records of the current versions of the keys with `from <= key < to`. It may leave out the deletions
+    /// up to the timestamp `until`.
+    pub(crate) fn current_versions(
+        &self,
+        until: u64,
+        direction: ScanDirection,
+        (from, to): (&[u8], &[u8]),
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
+        let [from, to] = [from, to].map(|bound| current_key(shortened(bound)));
+        self.scan_skipping(Deletions { until, decode: Version::deleted_at }, direction, (&from, &to), tier)
+    }
+
+    fn scan_skipping(
+        &self,
+        deletions: Deletions,
+        direction: ScanDirection,
+        (from, to): (&[u8], &[u8]),
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
         if from >= to {
             return Ok(Box::new(std::iter::empty()));
         }
@@ -424,7 +448,7 @@ impl Replica {
         let unwritten = state.unwritten.range(direction, from, to);
         let store = state.store.clone();
         drop(state);
-        let stored = store.scan_in(direction, from, Some(to), tier)?;
+        let stored = store.scan_skipping(deletions, direction, (from, Some(to)), tier)?;
         Ok(match unwritten {
             Some(unwritten) => unwritten.over(stored),
             None => stored,

@@ -17,11 +17,11 @@ use std::sync::{
 
 use api::{BlockingTask, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::{Buf, Bytes};
-use core_types::{Decoder, Error, GroupId, Lsn, ScanDirection, is_injected};
+use core_types::{Decoder, Deletions, Error, GroupId, Lsn, ScanDirection, is_injected};
 use lsm::{
     TableStore,
     tree::{
-        self, LsmStore, Snapshot, StagedTree, TreeError, TreeId, WriteBatch, decode_overwrite,
+        LiveScan, LsmStore, Snapshot, StagedTree, TreeError, TreeId, WriteBatch, decode_overwrite,
         encode_overwrite,
     },
 };
@@ -195,7 +195,6 @@ fn others_of(lsm: &LsmStore, group: GroupId, excluded: u64) -> impl Iterator<Ite
 impl StateStore for LsmStateStore {
     fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, ReadError> {
         let key = StateChanges::prefixed(key);
-        let tier = lsm_read_tier(tier);
         let value = match &self.snapshot {
             Some(snapshot) => snapshot.get_with_tier(self.tree, &key, tier),
             None => self.lsm.get_with_tier(self.tree, &key, tier),
@@ -214,9 +213,18 @@ impl StateStore for LsmStateStore {
         to: Option<&[u8]>,
         tier: ReadTier,
     ) -> Result<StateIterator, ReadError> {
+        self.scan_skipping(Deletions::NONE, direction, (from, to), tier)
+    }
+
+    fn scan_skipping(
+        &self,
+        deletions: Deletions,
+        direction: ScanDirection,
+        (from, to): (&[u8], Option<&[u8]>),
+        tier: ReadTier,
+    ) -> Result<StateIterator, ReadError> {
         let to = Some(to.map_or(Bytes::from_static(BEHIND_STATE), StateChanges::prefixed));
         let from = StateChanges::prefixed(from);
-        let tier = lsm_read_tier(tier);
         let is_backward = direction == ScanDirection::Backward;
         let scan = match &self.snapshot {
             Some(snapshot) => snapshot.scan_with_tier(self.tree, from, to, is_backward, tier),
@@ -225,16 +233,7 @@ impl StateStore for LsmStateStore {
         let scan = scan.map_err(|error| read_error(&self.damaged, error))?;
         // From here on, the scan stays valid even if the tree is dropped.
         self.check()?;
-        let damaged = self.damaged.clone();
-        Ok(Box::new(scan.filter_map(move |found| {
-            let live = |(mut key, value): (Bytes, Bytes)| {
-                let value = decode_overwrite(value).map_err(|error| ReadError::Failed(error.into()))?;
-                // Unlike a slice, this needs no counter of references.
-                key.advance(1);
-                Ok(value.map(|value| (key, value)))
-            };
-            found.map_err(|error| read_error(&damaged, error)).and_then(live).transpose()
-        })))
+        Ok(Box::new(StateScan { scan: self.lsm.live_scan(scan, deletions), damaged: self.damaged.clone() }))
     }
 
     fn snapshot(&self) -> Arc<dyn StateStore> {
@@ -247,10 +246,29 @@ impl StateStore for LsmStateStore {
     }
 }
 
-fn lsm_read_tier(tier: ReadTier) -> tree::ReadTier {
-    match tier {
-        ReadTier::Memory => tree::ReadTier::Memory,
-        ReadTier::Disk => tree::ReadTier::Disk,
+/// Iterator over the keys of a state machine.
+struct StateScan {
+    scan: LiveScan,
+    damaged: Arc<AtomicBool>,
+}
+
+impl Iterator for StateScan {
+    type Item = Result<(Bytes, Bytes), ReadError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let without_prefix = |(mut key, value): (Bytes, Bytes)| {
+            key.advance(1);
+            (key, value)
+        };
+        Some(self.scan.next()?.map(without_prefix).map_err(|error| read_error(&self.damaged, error)))
+    }
+}
+
+impl Drop for StateScan {
+    fn drop(&mut self) {
+        if let count @ 1.. = self.scan.visited_dead_keys() {
+            metrics::counter!("holdfast_dead_keys_visited_total").increment(count);
+        }
     }
 }
 

@@ -68,6 +68,7 @@ fn real_time_env(disk: Disk, seed: u64) -> Env {
 /// them. Rows do not move to other nodes.
 pub(crate) fn tiny() -> Settings {
     let tree = TreeSettings {
+        empty_interval_keys: 2,
         block_bytes: 128,
         memtable_bytes: 1_000,
         all_memtables_bytes: 1 << 20,

@@ -262,6 +262,14 @@ impl Version {
         record.get(Version::HEADER_BYTES - 1).is_some_and(|flag| *flag != 0)
     }
 
+    /// Returns the timestamp of `record`, if it is a deletion.
+    pub(crate) fn deleted_at(record: &[u8]) -> Option<u64> {
+        record
+            .split_first_chunk()
+            .filter(|(_, rest)| *rest == [0])
+            .map(|(timestamp, _)| u64::from_le_bytes(*timestamp))
+    }
+
     pub(crate) fn decode(mut record: Bytes) -> Result<Version, DecodeError> {
         let mut reader = Decoder::new(&record);
         let timestamp = reader.u64("version")?;

@@ -11,7 +11,7 @@ use crate::{
     formats::{
         entry::Entry,
         queries::{MAX_PAGE_BYTES, Page, Query, bound_after},
-        records::{KeyChange, current_key, shortened},
+        records::KeyChange,
     },
     reads::snapshot::Snapshot,
     replica::Replica,
@@ -73,12 +73,7 @@ fn scan_page(
     // A scan from memory limits the keys that it skips by itself.
     if snapshot.tier == ReadTier::Disk {
         let mut examined = 0;
-        for found in replica.scan_in(
-            direction,
-            &current_key(shortened(from)),
-            &current_key(shortened(to)),
-            ReadTier::Disk,
-        )? {
+        for found in replica.current_versions(snapshot.timestamp, direction, (from, to), ReadTier::Disk)? {
             let (key, version) = found?;
             examined += key.len() + version.len();
             if examined >= EXAMINED_FACTOR * bytes {

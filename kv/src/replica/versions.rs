@@ -8,7 +8,7 @@ use core_types::ScanDirection;
 
 use crate::{
     error::KvError,
-    formats::records::{MAX_KEY_BYTES, Version, current_key, replaced_key, shortened},
+    formats::records::{MAX_KEY_BYTES, Version, current_key, replaced_key},
     replica::Replica,
 };
 
@@ -41,9 +41,7 @@ impl Versions {
         from: &[u8],
         to: &[u8],
     ) -> Result<VersionScan, KvError> {
-        let from = current_key(shortened(from));
-        let to = current_key(shortened(to));
-        let current = self.replica.scan_in(direction, &from, &to, self.tier)?;
+        let current = self.replica.current_versions(self.timestamp, direction, (from, to), self.tier)?;
         self.replica.confirm(self.timestamp)?;
         Ok(VersionScan { versions: self, current, skipped: 0 })
     }

@@ -7,6 +7,7 @@
 //! writes       a write batch goes into memtables            write_batch, apply, memtable, memtable_key, version_chain,
 //!                                                           arena
 //! reads        lookups and scans merge all sources          read, iterator, tombstone_scan
+//! dead keys    scans jump over them                         live_scan, empty_intervals
 //! merging      how several values of a key become one       merge_operator, overwrite, range_tombstones
 //! maintenance  flushes and compactions, in small steps      maintenance, compaction_picker, tombstone_compaction,
 //!                                                           job_planner, background_job, memtable_reclaim
@@ -34,6 +35,7 @@ mod cache;
 mod checkpoint;
 mod compaction_picker;
 mod cursor;
+mod empty_intervals;
 mod error;
 mod file_cache;
 mod filter;
@@ -45,6 +47,7 @@ mod iterator;
 mod job_planner;
 mod key_removal;
 mod last_write_wins;
+mod live_scan;
 mod lsm_store;
 mod maintenance;
 mod manifest;
@@ -83,6 +86,7 @@ pub use error::{Corruption, TreeError};
 pub use format::FOLDER;
 pub use ingest::{FinishedFile, IngestedFile};
 pub use last_write_wins::{LastWriteWins, decode_cell, encode_cell};
+pub use live_scan::LiveScan;
 pub use lsm_store::{LsmStore, MergeOperators, Snapshot};
 pub use merge_operator::{Lifetime, MergeOperator};
 pub use overwrite::{Overwrite, decode_overwrite, encode_overwrite};

@@ -484,6 +484,7 @@ impl Scenario {
         settings.log.max_record_bytes = 2 << 10;
         settings.log.queue_bytes = 4 << 10;
         settings.tree = TreeSettings {
+            empty_interval_keys: 2,
             block_bytes: 128,
             memtable_bytes: 900,
             all_memtables_bytes: 1 << 20,

@@ -148,6 +148,7 @@ impl Inner {
                     let value = std::mem::take(value);
                     let cache_key = RowCacheKey { tree: *id, hash: filter::hash(&key), key: &key };
                     self.write_row(&cache_key, sequence, tree, deletes, &value);
+                    self.cut_interval(tree, (&key, &value), sequence);
                     let put = tree.active().put(tree.merge_operator().as_ref(), write_context, key, value);
                     put.map_err(TreeError::InvalidValue)?
                 }
@@ -170,6 +171,21 @@ impl Inner {
             self.snapshots.publish(sequence);
         }
         Ok(self.debt.add(grown))
+    }
+
+    /// Takes a key that gets a value out of the tree's empty intervals.
+    fn cut_interval(&self, tree: &TreeState, (key, value): (&[u8], &[u8]), sequence: u64) {
+        let rule = tree.merge_operator();
+        if rule.newest_replaces_all() && !rule.lifetime(value).is_ok_and(|lifetime| lifetime.is_tombstone) {
+            let mut intervals = tree.super_version.empty_intervals.lock();
+            #[cfg(test)]
+            if self.settings.injected_bug == Some(super::settings::InjectedBug::PutSparesCandidate)
+                && intervals.has_candidate(key)
+            {
+                return intervals.cut(&[], sequence);
+            }
+            intervals.cut(key, sequence);
+        }
     }
 
     /// Merges a write into the cached row of the same key, or removes this row from the cache.

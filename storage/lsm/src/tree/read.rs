@@ -138,6 +138,8 @@ impl ReadView {
             run_tombstones: Vec::new(),
             tier,
             view: self,
+            bounds: (from.clone(), to.clone()),
+            is_backward: backward,
             #[cfg(test)]
             files_read: 0,
             failed: false,
@@ -230,14 +232,16 @@ impl RunTombstones {
 /// Iterator over the keys of a tree in order, each with its value. The scan shows the tree at one point in time, and
 /// ends after the first error.
 pub struct Scan {
-    view: ReadView,
+    pub(super) view: ReadView,
+    bounds: (Bytes, Option<Bytes>),
+    pub(super) is_backward: bool,
     sources: MergingIterator,
     run_tombstones: Vec<RunTombstones>,
     tier: ReadTier,
     /// Number of SSTs that the scan reads. Key ranges and filters have excluded the others.
     #[cfg(test)]
     pub(crate) files_read: usize,
-    failed: bool,
+    pub(super) failed: bool,
 }
 
 impl Scan {
@@ -254,6 +258,14 @@ impl Scan {
         let step = self.step();
         self.failed = step.is_err();
         step
+    }
+
+    /// Leaves out the keys up to `bound`, which replaces the bound at which the scan has begun.
+    pub(super) fn continue_from(&mut self, bound: Bytes) -> Result<(), TreeError> {
+        let (from, to) = self.bounds.clone();
+        let (from, to) = if self.is_backward { (from, Some(bound)) } else { (bound, to) };
+        *self = self.view.clone().scan(from, to, self.is_backward, self.tier)?;
+        Ok(())
     }
 
     fn step(&mut self) -> Result<Option<ScanEntry>, TreeError> {

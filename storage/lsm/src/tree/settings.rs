@@ -33,6 +33,8 @@ pub struct TreeSettings {
     /// Maximum number of SSTs that are kept open. Default 512, range 1 to 1,000,000. Other SSTs have to be opened
     /// before they are read.
     pub max_open_files: usize,
+    /// Number of dead keys in a row from which later scans jump over them. Default 64, above 0. Simulations use fewer.
+    pub empty_interval_keys: u64,
     /// Bug that a test has injected.
     #[cfg(test)]
     pub(crate) injected_bug: Option<InjectedBug>,
@@ -51,6 +53,7 @@ impl Default for TreeSettings {
             level_size_multiplier: 10,
             cache_bytes: 256 << 20,
             max_open_files: 512,
+            empty_interval_keys: 64,
             #[cfg(test)]
             injected_bug: None,
         }
@@ -93,6 +96,12 @@ pub(crate) enum InjectedBug {
     RowsNotWritten,
     /// A flush writes keys that were removed.
     RemovedKeysFlushed,
+    /// A put does not cut a candidate for an empty interval.
+    PutSparesCandidate,
+    /// A scan jumps over an interval that is newer than its sequence number.
+    OldSnapshotJumps,
+    /// A scan jumps over deletions that it does not see, or that it must return.
+    OldTimestampJumps,
 }
 
 fn sound_level(compression: Compression) -> bool {

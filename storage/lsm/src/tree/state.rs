@@ -9,9 +9,12 @@ use std::{
     },
 };
 
+use runtime::sync::Mutex;
+
 use super::{
     TreeId,
     compaction_picker::{SortedRun, pending_bytes},
+    empty_intervals::EmptyIntervals,
     file_cache::FileCache,
     key_removal::KeyRemoval,
     memtable::Memtable,
@@ -49,13 +52,15 @@ pub(crate) struct TreeState {
 }
 
 /// Memtables and SSTs of a tree at one point in time, shared by all readers.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct SuperVersion {
     pub(crate) merge_operator: Arc<dyn MergeOperator>,
     pub(crate) files: Arc<FileCache>,
     /// Lowest sequence number of valid cached rows. Each range deletion and each ingest raises this number, because it
     /// may change rows that are cached.
     pub(crate) row_cache_valid_from: Arc<AtomicU64>,
+    /// Shared by all versions of the tree.
+    pub(crate) empty_intervals: Arc<Mutex<EmptyIntervals>>,
     /// Oldest first: frozen memtables that wait for their flush, then the active one.
     pub(crate) memtables: Vec<Arc<Memtable>>,
     /// Sorted runs, newest first.
@@ -75,6 +80,7 @@ impl TreeState {
             merge_operator: rule,
             files: files.clone(),
             row_cache_valid_from: Arc::default(),
+            empty_intervals: Arc::default(),
             memtables: vec![Arc::default()],
             runs: Arc::default(),
         };
@@ -155,18 +161,8 @@ impl TreeState {
     }
 
     fn replace(&mut self, memtables: Vec<Arc<Memtable>>, runs: Arc<Vec<SortedRun>>) {
-        let SuperVersion { merge_operator, files, row_cache_valid_from: last_range_delete, .. } =
-            self.super_version.as_ref();
-        let merge_operator = merge_operator.clone();
-        let files = files.clone();
-        let last_range_delete = last_range_delete.clone();
-        self.super_version = Arc::new(SuperVersion {
-            merge_operator,
-            files,
-            row_cache_valid_from: last_range_delete,
-            memtables,
-            runs,
-        });
+        self.super_version =
+            Arc::new(SuperVersion { memtables, runs, ..SuperVersion::clone(&self.super_version) });
     }
 }
 

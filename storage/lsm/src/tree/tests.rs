@@ -7,6 +7,7 @@
 mod bulk;
 mod cached_rows;
 mod damage;
+mod dead_keys;
 mod faults;
 mod golden;
 mod injected_bugs;

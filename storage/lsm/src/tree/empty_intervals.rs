@@ -1,0 +1,195 @@
+//! [`EmptyIntervals`] remembers where scans of a tree have found only dead keys, so that later scans can jump (ADR 75).
+//!
+//! A scan sees one sequence number, and cannot know what was put since. So its finding first becomes a *candidate*.
+//! Each put cuts all intervals at its key, before it is visible. A scan that sees all puts from before the candidate
+//! can therefore confirm what is left of it.
+
+use std::{
+    collections::BTreeMap,
+    ops::Bound::{Excluded, Included, Unbounded},
+};
+
+use bytes::Bytes;
+
+use super::sst_builder::successor;
+
+/// Memory of one tree's intervals beyond which the half is dropped that scans have used least recently, in bytes.
+const MAX_BYTES: usize = if cfg!(test) { 16 << 10 } else { 256 << 10 };
+/// Approximate memory of an interval without its keys, in bytes.
+const INTERVAL_BYTES: usize = 192;
+
+/// Says which changes a scan sees.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadPoint {
+    pub(crate) sequence: u64,
+    /// See [`Deletions::until`](core_types::Deletions::until).
+    pub(crate) timestamp: u64,
+}
+
+#[derive(Clone, Debug)]
+struct Interval {
+    to: Bytes,
+    /// No key of the interval was put after this sequence number.
+    sequence: u64,
+    /// The lowest `sequence` among the intervals from which this one was merged.
+    first_sequence: u64,
+    /// All keys are dead for scans from this timestamp and from `sequence` on. `None` for a candidate.
+    dead_since: Option<u64>,
+    /// The value of [`EmptyIntervals::uses`] at its last use.
+    last_use: u64,
+}
+
+impl Interval {
+    fn is_empty_at(&self, point: ReadPoint) -> bool {
+        self.sequence <= point.sequence && self.dead_since.is_some_and(|since| since <= point.timestamp)
+    }
+
+    /// Returns the union with the `next` interval, unless scans that are slightly older than `sequence` would lose too much.
+    ///
+    /// The newest part must be at least half as old as the oldest. So a queue leaves a logarithmic number of intervals.
+    fn merged(&self, next: &Interval, sequence: u64) -> Option<Interval> {
+        let newest = self.sequence.max(next.sequence);
+        let oldest = self.first_sequence.min(next.first_sequence);
+        let dead_since = Some(self.dead_since?.max(next.dead_since?));
+        (sequence.checked_sub(newest)? >= newest - oldest).then(|| Interval {
+            sequence: newest,
+            first_sequence: oldest,
+            dead_since,
+            ..next.clone()
+        })
+    }
+}
+
+/// Disjoint intervals of one tree. They exist only in memory, and never change the result of a scan.
+#[derive(Debug, Default)]
+pub(crate) struct EmptyIntervals {
+    by_start: BTreeMap<Bytes, Interval>,
+    bytes: usize,
+    /// Sequence number of the last put, which may not be visible yet.
+    last_put: u64,
+    uses: u64,
+}
+
+impl EmptyIntervals {
+    /// Takes `key` out of its interval, because the batch with this sequence number puts it.
+    pub(crate) fn cut(&mut self, key: &[u8], sequence: u64) {
+        self.last_put = sequence;
+        if self.containing(key).is_some() {
+            self.split_at(key);
+            self.split_at(&successor(key));
+            self.remove(key);
+            self.evict();
+        }
+    }
+
+    /// Returns the bound to which a scan may jump from `key`, and the timestamp of the newest deletion on the way.
+    pub(crate) fn jump(&mut self, key: &[u8], is_backward: bool, point: ReadPoint) -> Option<(Bytes, u64)> {
+        let (start, first) = self.containing(key).filter(|(_, interval)| interval.is_empty_at(point))?;
+        let (start, end) = (start.clone(), first.to.clone());
+        self.uses += 1;
+        let (mut bound, mut rest) = match is_backward {
+            true => (&end, self.by_start.range_mut::<Bytes, _>(..=&start)),
+            false => (&start, self.by_start.range_mut::<Bytes, _>(&start..)),
+        };
+        let mut newest = 0;
+        while let Some((from, interval)) = if is_backward { rest.next_back() } else { rest.next() } {
+            let (near, far) = if is_backward { (&interval.to, from) } else { (from, &interval.to) };
+            if near != bound || !interval.is_empty_at(point) {
+                break;
+            }
+            interval.last_use = self.uses;
+            (bound, newest) = (far, newest.max(interval.dead_since?));
+        }
+        Some((bound.clone(), newest))
+    }
+
+    /// Records that all keys with `from <= key < to` are dead at `point`.
+    pub(crate) fn report(&mut self, from: &[u8], to: &[u8], point: ReadPoint) {
+        self.uses += 1;
+        self.add_candidates(from, to);
+        let is_improved =
+            |interval: &Interval| interval.sequence <= point.sequence && !interval.is_empty_at(point);
+        for bound in [from, to] {
+            if self.containing(bound).is_some_and(|(_, interval)| is_improved(interval)) {
+                self.split_at(bound);
+            }
+        }
+        let mut previous = None::<(Bytes, Interval)>;
+        for (mut start, mut interval) in self.overlapping(from, to) {
+            self.remove(&start);
+            interval.last_use = self.uses;
+            if is_improved(&interval) {
+                (interval.sequence, interval.first_sequence) = (point.sequence, point.sequence);
+                interval.dead_since = Some(point.timestamp);
+            }
+            if let Some((earlier_start, earlier)) = previous
+                && let Some(merged) = earlier.merged(&interval, point.sequence)
+            {
+                self.remove(&earlier_start);
+                (start, interval) = (earlier_start, merged);
+            }
+            self.insert(start.clone(), interval.clone());
+            previous = Some((start, interval));
+        }
+        self.evict();
+    }
+
+    /// Fills the gaps between the intervals with `from <= key < to`.
+    fn add_candidates(&mut self, from: &[u8], to: &[u8]) {
+        let known = self.overlapping(from, to).into_iter().map(|(start, interval)| (start, interval.to));
+        let (mut start, sequence) = (Bytes::copy_from_slice(from), self.last_put);
+        for (to, next) in known.chain([(Bytes::copy_from_slice(to), Bytes::new())]) {
+            if start < to {
+                self.insert(
+                    start,
+                    Interval { to, sequence, first_sequence: sequence, dead_since: None, last_use: 0 },
+                );
+            }
+            start = next;
+        }
+    }
+
+    fn containing(&self, key: &[u8]) -> Option<(&Bytes, &Interval)> {
+        let before = self.by_start.range::<[u8], _>((Unbounded, Included(key))).next_back();
+        before.filter(|(_, interval)| key < interval.to)
+    }
+
+    fn overlapping(&self, from: &[u8], to: &[u8]) -> Vec<(Bytes, Interval)> {
+        let later = self.by_start.range::<[u8], _>((Excluded(from), Excluded(to)));
+        let all = self.containing(from).into_iter().chain(later);
+        all.map(|(start, interval)| (start.clone(), interval.clone())).collect()
+    }
+
+    fn split_at(&mut self, key: &[u8]) {
+        if let Some((start, whole)) = self.containing(key).filter(|(start, _)| **start != key) {
+            let (start, whole, key) = (start.clone(), whole.clone(), Bytes::copy_from_slice(key));
+            self.remove(&start);
+            self.insert(start, Interval { to: key.clone(), ..whole });
+            self.insert(key, whole);
+        }
+    }
+
+    fn insert(&mut self, start: Bytes, interval: Interval) {
+        self.bytes += INTERVAL_BYTES + start.len() + interval.to.len();
+        self.by_start.insert(start, interval);
+    }
+
+    fn remove(&mut self, start: &[u8]) {
+        self.bytes -= self.by_start.remove(start).map_or(0, |it| INTERVAL_BYTES + start.len() + it.to.len());
+    }
+
+    fn evict(&mut self) {
+        while self.bytes > MAX_BYTES {
+            let mut all =
+                Vec::from_iter(self.by_start.iter().map(|(start, it)| (it.last_use, start.clone())));
+            all.sort_unstable();
+            all[..all.len().div_ceil(2)].iter().for_each(|(_, start)| self.remove(start));
+        }
+    }
+
+    /// Returns whether a candidate has `key`.
+    #[cfg(test)]
+    pub(crate) fn has_candidate(&self, key: &[u8]) -> bool {
+        self.containing(key).is_some_and(|(_, interval)| interval.dead_since.is_none())
+    }
+}

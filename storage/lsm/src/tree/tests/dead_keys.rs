@@ -1,0 +1,153 @@
+//! Scans jump over dead keys, and find the same values as scans that do not.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use core_types::{Deletions, Lsn};
+use runtime::{Disk, Entropy};
+
+use crate::tree::{
+    LiveScan, LsmStore, Overwrite, Scan, TreeId, TreeSettings, WorkStatus, WriteBatch, decode_overwrite,
+    encode_overwrite, settings::InjectedBug,
+};
+
+const TREE: TreeId = TreeId(1);
+
+#[derive(Clone, Copy, Debug)]
+enum Change {
+    Value,
+    /// A value that consists of its timestamp.
+    Deletion,
+    Tombstone,
+}
+
+/// A tree whose timestamps are its LSNs.
+struct Tree {
+    store: LsmStore,
+    now: u64,
+}
+
+fn key(number: u64) -> Bytes {
+    Bytes::copy_from_slice(&number.to_be_bytes())
+}
+
+fn deletions(until: u64) -> Deletions {
+    Deletions { until, decode: |value| value.try_into().ok().map(u64::from_be_bytes) }
+}
+
+fn live_keys(scan: &mut LiveScan, until: u64) -> impl Iterator<Item = Bytes> {
+    let is_live = move |(_, value): &(Bytes, Bytes)| deletions(until).timestamp_of(value).is_none();
+    scan.map(Result::unwrap).filter(is_live).map(|(key, _)| key)
+}
+
+fn expected_keys(scan: Scan, until: u64) -> Vec<Bytes> {
+    let is_live = |value| {
+        decode_overwrite(value).unwrap().is_some_and(|it| deletions(until).timestamp_of(&it).is_none())
+    };
+    scan.map(Result::unwrap).filter_map(|(key, value)| is_live(value).then_some(key)).collect()
+}
+
+impl Tree {
+    fn new(settings: TreeSettings) -> Tree {
+        let store = LsmStore::open(Disk::in_memory(), settings, Arc::new(|_| Arc::new(Overwrite))).unwrap();
+        Tree { store, now: 0 }
+    }
+
+    fn write(&mut self, numbers: impl IntoIterator<Item = u64>, change: Change) {
+        self.now += 1;
+        let value = match change {
+            Change::Value => encode_overwrite(Some(b"v")),
+            Change::Deletion => encode_overwrite(Some(&self.now.to_be_bytes())),
+            Change::Tombstone => encode_overwrite(None),
+        };
+        let mut batch = WriteBatch::new();
+        numbers.into_iter().for_each(|number| batch.put(TREE, key(number), value.clone()));
+        self.store.apply(Lsn(self.now), batch).unwrap();
+    }
+
+    fn maintain(&self) {
+        while self.store.run_maintenance(u64::MAX, &|_| None).unwrap() == WorkStatus::More {}
+    }
+}
+
+/// Returns whether all scans of a random history find the right keys. Scans and snapshots stay open during writes.
+fn scans_are_right(seed: u64, injected_bug: Option<InjectedBug>) -> bool {
+    let settings = TreeSettings {
+        empty_interval_keys: 2,
+        memtable_bytes: 8 << 10,
+        injected_bug,
+        ..TreeSettings::default()
+    };
+    let (mut tree, entropy) = (Tree::new(settings), Entropy::seeded(seed));
+    let (mut snapshot, mut open, keys) = (tree.store.snapshot(), Vec::new(), 16 << (seed % 5));
+    for _ in 0..600 {
+        let first = entropy.below(keys);
+        match entropy.below(12) {
+            0 | 1 => tree.write([first], Change::Value),
+            2 => tree.write(first..first + 6, Change::Deletion),
+            3 => tree.write(first..first + 9, Change::Tombstone),
+            4 if first.is_multiple_of(4) => snapshot = tree.store.snapshot(),
+            4 => tree.maintain(),
+            5..=7 => {
+                let (latest, is_backward) = (tree.store.snapshot(), entropy.below(2) == 0);
+                let source = if entropy.below(4) == 0 { &snapshot } else { &latest };
+                let to = key(first + entropy.below(keys));
+                let scan = || source.scan(TREE, key(first / 2), Some(to.clone()), is_backward).unwrap();
+                let until =
+                    [0, tree.now, tree.now.saturating_sub(entropy.below(9))][entropy.below(3) as usize];
+                open.push((
+                    tree.store.live_scan(scan(), deletions(until)),
+                    until,
+                    expected_keys(scan(), until),
+                ));
+            }
+            _ if open.is_empty() => {}
+            _ => {
+                let (mut scan, until, expected) = open.swap_remove(first as usize % open.len());
+                let limit = 1 + entropy.below(keys) as usize;
+                if !live_keys(&mut scan, until).take(limit).eq(expected.into_iter().take(limit)) {
+                    return false;
+                }
+            }
+        }
+    }
+    true
+}
+
+#[test]
+fn intervals_never_change_a_result() {
+    (0..40).for_each(|seed| assert!(scans_are_right(seed, None), "seed {seed}"));
+    for bug in
+        [InjectedBug::PutSparesCandidate, InjectedBug::OldSnapshotJumps, InjectedBug::OldTimestampJumps]
+    {
+        assert!((0..40).any(|seed| !scans_are_right(seed, Some(bug))), "{bug:?} is not found");
+    }
+}
+
+/// One job is stuck, each tenth ends late, garbage collection follows, and each scan is older than the last writes.
+#[test]
+fn a_scan_of_a_queue_visits_few_keys_however_many_jobs_have_ended() {
+    for (change, is_backward) in
+        [(Change::Deletion, false), (Change::Deletion, true), (Change::Tombstone, false)]
+    {
+        let mut tree = Tree::new(TreeSettings { memtable_bytes: 256 << 10, ..TreeSettings::default() });
+        let job =
+            |round: u64, number: u64| if is_backward { !(round * 10 + number) } else { round * 10 + number };
+        for round in 0..1_000 {
+            let until = tree.now.saturating_sub(round % 8);
+            let scan = tree.store.scan(TREE, Bytes::new(), None, is_backward).unwrap();
+            let mut scan = tree.store.live_scan(scan, deletions(until));
+            tree.write((0..10).map(|number| job(round, number)), Change::Value);
+            let late = round.checked_sub(8).filter(|round| *round != 600).map(|round| job(round, 0));
+            tree.write((1..10).map(|number| job(round, number)).chain(late), change);
+            tree.write(
+                round.checked_sub(500).into_iter().flat_map(|old| (0..10).map(move |it| job(old, it))),
+                Change::Tombstone,
+            );
+            tree.maintain();
+            assert!(live_keys(&mut scan, until).count() < 50);
+            let visited = scan.visited_dead_keys();
+            assert!(visited < 300, "{change:?}, round {round}: {visited} keys");
+        }
+    }
+}
