@@ -11,9 +11,10 @@
 //! For example, a range with the keys from `a` to `z` is split at `m`, with the timestamp 20. Later snapshots read `p`
 //! from the new range. Earlier snapshots read `p` from the old range, which keeps it until the horizon has passed 20.
 //!
-//! Read [`splitter`] first, which compares sizes with [`range_bytes`](crate::SplitSettings::range_bytes), then this
+//! Read [`splitter`] and [`split_point`] first, which decide when and where to split, then this
 //! module. [`crate::machine::split_changes`] applies the entries.
 
+pub(crate) mod split_point;
 pub(crate) mod splitter;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};

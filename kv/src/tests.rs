@@ -9,4 +9,5 @@ mod model;
 mod outcomes;
 mod queues;
 mod ranges;
+mod split_points;
 mod transactions;

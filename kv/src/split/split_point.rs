@@ -1,0 +1,158 @@
+//! Measures a range from its highest key downwards, and chooses the key at which to split it.
+
+use std::sync::Arc;
+
+use api::{ReadTier, ScanDirection};
+use bytes::Bytes;
+use replicated_state::read_blocking;
+
+use crate::{
+    error::KvError,
+    formats::records::{PREFIXES, PrefixState, Version},
+    ranges::Range,
+    replica::Replica,
+    settings::SplitSettings,
+};
+
+/// Number of the slices in a full range.
+const SLICES: u64 = 16;
+/// Limits how much one job reads, in bytes.
+const SEARCH_BYTES: u64 = 4 << 20;
+
+/// The prefixes whose keys are not in use, in ascending order, each with `true` if a transaction is loading it.
+type UnusedPrefixes = Arc<[(Bytes, bool)]>;
+
+/// Neighbouring keys.
+#[derive(Default)]
+struct Slice {
+    start: Bytes,
+    /// Size of the keys in use, with their values.
+    bytes: u64,
+    /// Sum of their timestamps, each multiplied by its size.
+    timestamps: u128,
+}
+
+/// Describes a range in which the last search has found no key for a split.
+struct LastSearch {
+    /// The lowest size of the range since then.
+    bytes: u64,
+    unused: UnusedPrefixes,
+}
+
+/// Searches for the key of a split, unless the range has hardly changed since a search without a result.
+#[derive(Default)]
+pub(crate) struct SplitPoints(Option<LastSearch>);
+
+impl SplitPoints {
+    /// Returns the lowest key that should move to a new range. Returns `None` if the keys in use are few enough.
+    pub(crate) async fn find(
+        &mut self,
+        replica: &Arc<Replica>,
+        settings: &SplitSettings,
+    ) -> Result<Option<Bytes>, KvError> {
+        let bytes = replica.progress().bytes;
+        let source = replica.clone();
+        let unused = read_blocking(&replica.store(), move |_| unused_prefixes(&source)).await??;
+        if let Some(last) = &mut self.0 {
+            last.bytes = last.bytes.min(bytes);
+            let has_loaded =
+                last.unused.iter().any(|prefix| prefix.1 && unused.binary_search(prefix).is_err());
+            let has_collected = unused.is_empty() && !last.unused.is_empty();
+            if !has_loaded && !has_collected && bytes <= last.bytes + settings.range_bytes / SLICES {
+                return Ok(None);
+            }
+        }
+        let key = search(replica, settings, &unused).await?;
+        self.0 = key.is_none().then_some(LastSearch { bytes, unused });
+        Ok(key)
+    }
+}
+
+fn unused_prefixes(replica: &Replica) -> Result<UnusedPrefixes, KvError> {
+    let records = replica.scan(&[PREFIXES], &[PREFIXES + 1], ReadTier::Disk)?;
+    let prefixes = records.map(|record| {
+        let (key, state) = record?;
+        Ok((
+            Bytes::copy_from_slice(&key[1..]),
+            matches!(PrefixState::decode(&state)?, PrefixState::Loading { .. }),
+        ))
+    });
+    prefixes.collect()
+}
+
+async fn search(
+    replica: &Arc<Replica>,
+    settings: &SplitSettings,
+    unused: &UnusedPrefixes,
+) -> Result<Option<Bytes>, KvError> {
+    let Some(mut rest) = replica.bounds() else { return Ok(None) };
+    rest.start = rest.start.max(settings.lowest_split.clone().into());
+    let slice_bytes = settings.range_bytes / SLICES + 1;
+    let (mut slices, mut slice, mut bytes) = (Vec::new(), Slice::default(), 0);
+    while bytes <= settings.range_bytes {
+        let (source, part, unused) = (replica.clone(), rest.clone(), unused.clone());
+        let max_bytes = SEARCH_BYTES.min(slice_bytes - slice.bytes);
+        let measured =
+            read_blocking(&replica.store(), move |_| measure_end(&source, &part, &unused, max_bytes))
+                .await??;
+        if measured.start.is_empty() {
+            return Ok(None);
+        }
+        (bytes, rest.end) = (bytes + measured.bytes, measured.start.clone());
+        slice = Slice {
+            bytes: slice.bytes + measured.bytes,
+            timestamps: slice.timestamps + measured.timestamps,
+            ..measured
+        };
+        if slice.bytes >= slice_bytes {
+            slices.push(std::mem::take(&mut slice));
+        }
+    }
+    // Ascending keys will fill only the new range, so the old one may stay almost full.
+    let excess = replica.progress().bytes.saturating_sub(settings.range_bytes);
+    let wanted = (settings.range_bytes / 2).min(if are_ascending(&slices) { excess } else { u64::MAX });
+    let mut moved = 0;
+    let last = slices.into_iter().find(|slice| {
+        moved += slice.bytes;
+        moved > wanted
+    });
+    Ok(last.map(|slice| slice.start).filter(|key| rest.start < key))
+}
+
+/// Returns whether the keys in the upper half were written in ascending order. `slices` begin with the highest keys.
+fn are_ascending(slices: &[Slice]) -> bool {
+    let upper = slices.get(..SLICES as usize / 2).unwrap_or_default();
+    let times = Vec::from_iter(upper.iter().rev().map(|slice| slice.timestamps / u128::from(slice.bytes)));
+    times.is_sorted() && times.first() < times.last()
+}
+
+/// Reads about `max_bytes` of the highest keys of `range`. The result has an empty `start` if there are none.
+fn measure_end(
+    replica: &Replica,
+    range: &Range,
+    unused: &UnusedPrefixes,
+    max_bytes: u64,
+) -> Result<Slice, KvError> {
+    let (mut slice, mut read_bytes) = (Slice::default(), 0);
+    for found in replica.current_versions(
+        u64::MAX,
+        ScanDirection::Backward,
+        (&range.start, range.limit()),
+        ReadTier::Disk,
+    )? {
+        let (record_key, version) = found?;
+        let key = record_key.slice(1..);
+        let before = unused[..unused.partition_point(|(prefix, _)| *prefix <= key)].last();
+        if let Some((prefix, _)) = before.filter(|(prefix, _)| key.starts_with(prefix)) {
+            return Ok(Slice { start: prefix.clone(), ..slice });
+        }
+        let bytes = Version::size(&key, &version) as u64;
+        read_bytes += (key.len() + version.len()) as u64;
+        slice.timestamps += u128::from(Version::decode(version)?.timestamp) * u128::from(bytes);
+        (slice.start, slice.bytes) = (key, slice.bytes + bytes);
+        if slice.bytes >= max_bytes || read_bytes >= SEARCH_BYTES {
+            break;
+        }
+    }
+    Ok(slice)
+}
