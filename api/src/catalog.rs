@@ -459,7 +459,7 @@ impl VersionRange {
     pub const BUILD: VersionRange = VersionRange { min: 3, max: 4 };
 
     /// First cluster version without nodes of release 0.1.0. These cannot read a list of more than 64 learners, and
-    /// refuse the permission `Authorize` on objects.
+    /// refuse the permission `Authorize` on objects, locks of intervals, and loads into several ranges.
     pub const AFTER_FIRST_RELEASE: u32 = 4;
 
     /// Returns whether a build with this range can join a cluster of this `version`.

@@ -8,39 +8,44 @@
 //! commit, or records that this attempt is aborted.
 //!
 //! Read this module first, then [`attempt`]. [`footprint`] compares the transaction with the commits of others.
-//! [`large_writes`] sends the writes that do not fit into one entry.
+//! [`large_writes`] sends the writes that do not fit into one entry, and [`loads`] the keys under new prefixes.
 
 pub(crate) mod attempt;
 pub(crate) mod footprint;
 mod large_writes;
+mod loads;
+mod parts;
 
-use std::{collections::BTreeMap, ops::Bound, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
-use api::{ReadError, ReadTier, ScanDirection};
+use api::{ReadError, ReadTier};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind};
+use core_types::{Error, ErrorKind, is_injected};
 use replicated_state::read_blocking;
 use runtime::time;
 
 use crate::{
     commit::{
-        attempt::Attempt,
+        attempt::{Attempt, LoadedKeys},
         footprint::{Footprint, validate},
         large_writes::LargeWrites,
+        parts::PartLimits,
     },
     error::KvError,
     formats::{
         calls::MetadataUse,
-        entry::{Commit, Entry, Load, Span, Verdict},
-        records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key, prefix_limit},
+        entry::{Commit, Span, Verdict},
+        records::{AttemptId, MAX_KEY_BYTES, RangeId, TransactionId, current_key},
         timestamp_fields::possible_keys,
     },
-    group_link::{GroupLink, Patience, with_patience},
+    group_link::{GroupLink, Patience},
     local_node::LocalNode,
     ranges::{Range, RangeMap},
+    settings::InjectedKvBug,
     uncommitted::{
-        changes::{Changes, FRAMING_BYTES},
+        changes::Changes,
         checks::Demand,
+        write_map::{FRAMING_BYTES, WriteMap},
     },
 };
 
@@ -67,41 +72,40 @@ const MAX_FILLED_BYTES: usize = 8 << 20;
 /// Maximum number of the writes of a commit with timestamp fields.
 const MAX_FILLED_KEYS: usize = 80_000;
 
-/// The keys and values of one `Load` entry, and their size including the first key that is left for the next entry.
-type Part = (Vec<(Bytes, Bytes)>, usize);
+/// Brings spilled writes back into memory, for a commit that must have them in one entry.
+pub(crate) async fn read_back_writes(
+    link: &GroupLink,
+    footprint: &mut Arc<Footprint>,
+) -> Result<(), KvError> {
+    let limits = PartLimits::of_writes(&Range::WHOLE, MAX_FILLED_KEYS + 1, MAX_FILLED_BYTES);
+    let part = limits.read(link, footprint).await?;
+    check_filled_size(part.changes.len(), part.bytes)?;
+    let writes = &mut Arc::make_mut(footprint).changes.writes;
+    *writes = WriteMap::default();
+    part.writes().into_iter().for_each(|(key, value)| writes.set(key.into(), 0, value.map(Into::into)));
+    Ok(())
+}
+
+fn check_filled_size(keys: usize, bytes: usize) -> Result<(), KvError> {
+    if bytes > MAX_FILLED_BYTES || keys > MAX_FILLED_KEYS {
+        return Err(KvError::TooLarge(format!(
+            "a transaction that writes its commit timestamp may write at most {MAX_FILLED_KEYS} rows and index entries, with {MAX_FILLED_BYTES} bytes"
+        )));
+    }
+    Ok(())
+}
 
 impl Footprint {
-    /// Returns the next keys of a new prefix, from the key `from` on: as many as fit into `part_bytes`, but at least one.
-    fn next_part(
-        &self,
-        prefix: &[u8],
-        from: &[u8],
-        part_bytes: usize,
-        tier: ReadTier,
-    ) -> Result<Part, KvError> {
-        let end = prefix_limit(prefix);
-        let mut part = Vec::new();
-        let mut bytes = 0;
-        for found in self.changes.range(ScanDirection::Forward, from, &end, tier)? {
-            let (key, Some(value)) = found? else { continue };
-            bytes += FRAMING_BYTES + key.len() + value.len();
-            if bytes > part_bytes && !part.is_empty() {
-                break;
-            }
-            part.push((key, value));
-        }
-        Ok((part, bytes))
+    /// Returns whether the commit may be prepared in parts. Only a store that may have several ranges ends orphans.
+    pub(crate) fn may_be_large(&self, link: &GroupLink) -> bool {
+        link.node.settings.splits.is_some() && self.fields.is_empty()
     }
 
     /// Fails if the commit has timestamp fields, and is too large or could put a key into the wrong range.
     fn check_fields(&self, map: &RangeMap, checked_at: u64) -> Result<(), KvError> {
         let writes = &self.changes.writes;
-        if !self.fields.is_empty()
-            && (writes.entry_bytes > MAX_FILLED_BYTES || writes.values.len() > MAX_FILLED_KEYS)
-        {
-            return Err(KvError::TooLarge(format!(
-                "a transaction that writes its commit timestamp may write at most {MAX_FILLED_KEYS} rows and index entries, with {MAX_FILLED_BYTES} bytes"
-            )));
+        if !self.fields.is_empty() {
+            check_filled_size(writes.count_in_memory(), writes.entry_bytes())?;
         }
         let is_divided = |span: &Span<Bytes>| map.of_key(&span.from, checked_at).limit() < &span.to[..];
         if !map.is_empty() && possible_keys(&self.borrowed_fields(), checked_at).iter().any(is_divided) {
@@ -114,7 +118,7 @@ impl Footprint {
     /// Reads the written keys of which this node has a replica.
     fn read_written_keys(&self, node: &LocalNode, tier: ReadTier) -> Result<(), ReadError> {
         let map = node.replica.map();
-        self.changes.writes.values.keys().try_for_each(|key| {
+        self.changes.writes.in_memory(&[]).try_for_each(|(key, _)| {
             match node.replica_of(map.of_key(key, u64::MAX).id) {
                 Some(replica) => replica.get(&current_key(key), tier).map(drop),
                 None => Ok(()),
@@ -131,8 +135,8 @@ pub(crate) struct Committer<'a> {
     checked_at: u64,
     /// Starts at [`PART_BYTES`], and shrinks if the log's records are smaller.
     part_bytes: usize,
-    /// Number of `Load` entries of each prefix. `None` while the new keys are part of the commit's entry.
-    loaded: Option<BTreeMap<&'a [u8], u64>>,
+    /// `None` while the new keys are part of the commit's entry.
+    loaded: Option<Vec<LoadedKeys<'a>>>,
 }
 
 /// Holds an attempt, and the facts that decide how to repeat it after a failure.
@@ -165,6 +169,9 @@ impl<'a> Committer<'a> {
         let mut false_conflicts = 0;
         let mut was_blocked = false;
         loop {
+            if self.attempt.number > 0 {
+                self.footprint.check_cancel()?;
+            }
             if was_blocked {
                 // The ranges or the metadata may have changed.
                 self.link.learn_latest().await?;
@@ -229,15 +236,15 @@ impl<'a> Committer<'a> {
         Ok(result)
     }
 
-    /// Returns whether the writes need several entries. Only a store that may have several ranges ends orphans.
+    /// Returns whether the writes need several entries.
     fn is_large(&self) -> bool {
         let settings = &self.link.node.settings;
         let changes = &self.footprint.changes;
-        let count = changes.writes.values.len();
-        let is_too_long = count > 0 && changes.writes.entry_bytes + changes.enqueued_bytes > self.part_bytes;
-        settings.splits.is_some()
-            && self.footprint.fields.is_empty()
-            && (count > settings.part_keys || is_too_long)
+        let count = changes.writes.count_in_memory();
+        let is_too_long =
+            count > 0 && changes.writes.entry_bytes() + changes.enqueued_bytes > self.part_bytes;
+        self.footprint.may_be_large(self.link)
+            && (count > settings.part_keys || is_too_long || changes.writes.has_runs())
     }
 
     fn prepares_all(&self) -> bool {
@@ -266,7 +273,7 @@ impl<'a> Committer<'a> {
     fn needs_loads(&self, map: &RangeMap) -> bool {
         let Changes { new_keys, filled, .. } = &self.footprint.changes;
         let max_bytes = if map.is_empty() && !self.prepares_all() { self.part_bytes } else { 0 };
-        new_keys.entry_bytes > max_bytes || !filled.is_empty()
+        new_keys.entry_bytes() > max_bytes || new_keys.has_runs() || !filled.is_empty()
     }
 
     /// Reads the versions that the commit replaces, so that applying it does not wait for this node's disk.
@@ -275,7 +282,7 @@ impl<'a> Committer<'a> {
         if self.is_large() {
             return;
         }
-        if self.footprint.changes.writes.values.len() > MAX_PROBED_KEYS
+        if self.footprint.changes.writes.count_in_memory() > MAX_PROBED_KEYS
             || self.footprint.read_written_keys(node, ReadTier::Memory).is_err()
         {
             let store = node.replica.store();
@@ -299,66 +306,9 @@ impl<'a> Committer<'a> {
     }
 
     fn new_keys(&self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a [u8], &'a [u8])> + use<'a> {
-        let values = &self.footprint.changes.new_keys.values;
-        let from_prefix = values.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
+        let from_prefix = self.footprint.changes.new_keys.in_memory(prefix);
         let within = from_prefix.take_while(move |(key, _)| key.starts_with(prefix));
-        within.filter_map(|(key, value)| Some((&**key, value.as_deref()?)))
-    }
-
-    /// Writes all new keys in `Load` entries. Returns the number of entries of each prefix.
-    async fn load_prefixes(&mut self) -> Result<BTreeMap<&'a [u8], u64>, KvError> {
-        let mut loaded = BTreeMap::new();
-        for prefix in self.created().collect::<Vec<_>>() {
-            let mut part = 0;
-            let mut from = prefix.to_vec();
-            loop {
-                let (keys, bytes) = self.read_part(prefix, &from).await?;
-                let Some((last, _)) = keys.last() else { break };
-                let new_keys = keys.iter().map(|(key, value)| (&key[..], &value[..])).collect();
-                let node = &self.link.node;
-                let transaction = self.attempt.transaction;
-                let time_us = node.clock.wall_micros();
-                let checked_at = self.checked_at.max(node.latest());
-                let entry =
-                    Entry::Load(Load { transaction, time_us, checked_at, prefix, part, new_keys }).encode();
-                match with_patience(&node.clock, || self.load(prefix, entry.clone())).await {
-                    Err(cause) if cause.kind == ErrorKind::Invalid => self.shrink_parts(bytes, cause)?,
-                    verdict => {
-                        result_of(verdict?)?;
-                        from = [&last[..], &[0]].concat();
-                        part += 1;
-                    }
-                }
-            }
-            loaded.insert(prefix, part);
-        }
-        Ok(loaded)
-    }
-
-    /// Proposes a `Load` entry once, to the range that has `prefix` now.
-    async fn load(&self, prefix: &[u8], entry: Bytes) -> Result<Verdict, Error> {
-        let range = self.link.node.replica.map().of_key(prefix, u64::MAX).id;
-        match self.link.propose(range, entry.into()).await? {
-            Verdict::Aborted => Err(Error::busy("the range is being split")),
-            verdict => Ok(verdict),
-        }
-    }
-
-    async fn read_part(&self, prefix: &[u8], from: &[u8]) -> Result<Part, KvError> {
-        let footprint = self.footprint.clone();
-        let part_bytes = self.part_bytes;
-        match footprint.next_part(prefix, from, part_bytes, ReadTier::Memory) {
-            Err(KvError::WouldBlock) => {
-                let store = self.link.node.replica.store();
-                let prefix = prefix.to_vec();
-                let from = from.to_vec();
-                read_blocking(&store, move |_| {
-                    footprint.next_part(&prefix, &from, part_bytes, ReadTier::Disk)
-                })
-                .await?
-            }
-            outcome => outcome,
-        }
+        within.filter_map(|(key, value)| Some((key, value?)))
     }
 
     fn next_attempt(&self, map: &RangeMap) -> Plan {
@@ -372,7 +322,11 @@ impl<'a> Committer<'a> {
             has_merged_checks |= list.shrink(FRAMING_BYTES, self.part_bytes);
             shrinkable_bytes = list.bytes(FRAMING_BYTES).max(shrinkable_bytes);
         }
-        let parts = |prefix| self.loaded.as_ref().and_then(|loaded| loaded.get(prefix).copied()).unwrap_or(0);
+        let mut loaded = self.loaded.clone().unwrap_or_default();
+        if is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::CheckOneLoad) {
+            loaded.dedup_by_key(|keys| keys.prefix);
+        }
+        let has_loads = |prefix: &&[u8]| loaded.binary_search_by_key(prefix, |keys| keys.prefix).is_ok();
         let mut commit = Commit {
             attempt: self.attempt,
             time_us: self.link.node.clock.wall_micros(),
@@ -381,7 +335,7 @@ impl<'a> Committer<'a> {
             not_deleted: lists[1].spans(),
             writes: Vec::new(),
             fields: self.footprint.borrowed_fields(),
-            created: self.created().map(|prefix| (prefix, parts(prefix))).collect(),
+            created: self.created().filter(|prefix| !has_loads(prefix)).map(|prefix| (prefix, 0)).collect(),
             new_keys: Vec::new(),
             dropped: changes.dropped.difference(&changes.created).map(|prefix| &**prefix).collect(),
             enqueued: changes.enqueued.iter().map(|(queue, value)| (&**queue, &**value)).collect(),
@@ -391,34 +345,32 @@ impl<'a> Committer<'a> {
             request: request.as_deref(),
         };
         if !is_large {
-            commit.writes =
-                changes.writes.values.iter().map(|(key, value)| (&**key, value.as_deref())).collect();
+            commit.writes = changes.writes.in_memory(&[]).collect();
         }
         if self.link.node.settings.splits.is_some() {
-            shrinkable_bytes = shrinkable_bytes.max(changes.writes.entry_bytes);
+            shrinkable_bytes = shrinkable_bytes.max(changes.writes.entry_bytes());
         }
         // No key begins with a longer prefix.
         commit.created.retain(|(prefix, _)| prefix.len() <= MAX_KEY_BYTES);
         commit.dropped.retain(|prefix| prefix.len() <= MAX_KEY_BYTES);
         if self.loaded.is_none() {
             commit.new_keys = self.created().flat_map(|prefix| self.new_keys(prefix)).collect();
-            shrinkable_bytes = shrinkable_bytes.max(changes.new_keys.entry_bytes);
+            shrinkable_bytes = shrinkable_bytes.max(changes.new_keys.entry_bytes());
         }
         let metadata_end = self.link.node.settings.metadata_end();
         let large_ranges = if is_large { self.footprint.ranges(map, self.checked_at) } else { Vec::new() };
         let writes_under = |prefix| commit.writes.first().is_some_and(|(key, _)| key.starts_with(prefix));
         let raises_fence = self.link.node.settings.lock_fence.is_some_and(writes_under);
         let attempt = if self.prepares_all() {
-            let metadata =
-                MetadataUse::of_writes(changes.writes.values.keys().next().map(|key| &**key), metadata_end);
+            let metadata = MetadataUse::of_writes(changes.writes.first_from(&[]), metadata_end);
             // The `Extend` entries add the data. Those that only delete are accepted although the disk is full.
             let frees_memory = is_large && changes.enqueued.is_empty();
-            Attempt::preparing_all(map, commit, &large_ranges, metadata, frees_memory)
+            Attempt::preparing_all(map, (commit, &loaded), &large_ranges, metadata, frees_memory)
         } else if raises_fence {
             // A deletion that frees the disk needs locks, and gets them only after this commit.
-            Attempt::new(map, commit, false, metadata_end).despite_full_disk()
+            Attempt::new(map, (commit, &loaded), false, metadata_end).despite_full_disk()
         } else {
-            Attempt::new(map, commit, changes.has_new_keys(), metadata_end)
+            Attempt::new(map, (commit, &loaded), changes.has_new_keys(), metadata_end)
         };
         Plan { attempt, large_ranges, has_merged_checks, shrinkable_bytes }
     }

@@ -17,6 +17,8 @@ pub enum KvError {
     Deadlock,
     /// Other transactions have held a requested lock for longer than the caller's timeout.
     LockTimeout,
+    /// The caller has [cancelled](crate::KvTransaction::cancel_when) the commit.
+    Cancelled,
     /// The history since the snapshot was collected as garbage.
     SnapshotTooOld,
     /// A key, a value or the whole transaction exceeds a limit.
@@ -36,6 +38,7 @@ impl fmt::Display for KvError {
             KvError::Conflict => "a concurrent transaction has changed the same data",
             KvError::Deadlock => "transactions wait for each other's locks",
             KvError::LockTimeout => "the wait for a lock has timed out",
+            KvError::Cancelled => "the commit was cancelled",
             KvError::SnapshotTooOld => "the snapshot is older than the history",
             KvError::TooLarge(message) | KvError::Unavailable(message) | KvError::OutcomeUnknown(message) => {
                 message

@@ -2,7 +2,7 @@
 //!
 //! Each *range* of keys is a Raft group. The first one is on all nodes, and has all keys until it is split
 //! (`docs/adr/0055-splits-and-moves-of-ranges.md`). A [`KvStore`] has a node's replicas, and a [`KvClient`] begins transactions.
-//! A [`KvTransaction`] reads a snapshot and keeps its changes in memory. Its commit is one log entry, which every replica checks
+//! A [`KvTransaction`] reads a snapshot and keeps its changes, in memory or in files. Its commit is one log entry, which every replica checks
 //! against the commits since the snapshot. With several ranges, the others prepare before that entry
 //! (`docs/adr/0054-rules-of-two-phase-commit.md`). A large commit is prepared in parts
 //! (`docs/adr/0056-large-transactions.md`), and a group outside the ranges may decide one (`docs/adr/0057-etcd-decides.md`).
@@ -68,6 +68,7 @@ pub use formats::records::{
 };
 pub use formats::timestamp_fields::TimestampField;
 pub use group_link::with_patience;
+pub use locks::interval::LockInterval;
 pub use locks::modes::LockMode;
 pub use locks::report::ReportedLock;
 pub use replica::window::MAX_WINDOW_BYTES;
@@ -77,4 +78,4 @@ pub use transaction::{KvSavepoint, KvTransaction};
 pub use uncommitted::changes::check_sizes;
 pub use uncommitted::private_keys::PRIVATE_KEYS;
 pub use uncommitted::read_set::ReadSet;
-pub use uncommitted::sorted_keys::{KeyIterator, SortedKeys};
+pub use uncommitted::sorted_keys::{KeyIterator, SortedKeys, SpillWriter};

@@ -9,8 +9,9 @@
 //! and expire.
 //!
 //! Read [`modes`] first, then [`table`], which has the queues and finds deadlocks. [`notes`] are the requests of other
-//! nodes, and [`node_locks`] passes them to the table. [`report`] lists locks for monitoring.
+//! nodes, and [`node_locks`] passes them to the table. [`report`] lists locks for monitoring. An [`interval`] locks many rows.
 
+pub(crate) mod interval;
 pub(crate) mod modes;
 pub(crate) mod node_locks;
 pub(crate) mod notes;

@@ -379,8 +379,13 @@ impl KvMachine {
         if !load.new_keys.iter().all(|(key, _)| key.starts_with(load.prefix)) {
             return Ok(Verdict::Malformed);
         }
-        let is_moving = |part: &Arc<Prepared>| part.split_key.as_ref().is_some_and(|key| key <= load.prefix);
-        if !self.replica.bounds().is_some_and(|bounds| bounds.contains(load.prefix))
+        let is_moving = |part: &Arc<Prepared>| {
+            part.split_key.as_ref().is_some_and(|key| key <= load.prefix || key.starts_with(load.prefix))
+        };
+        if !self
+            .replica
+            .bounds()
+            .is_some_and(|bounds| load.new_keys.iter().all(|(key, _)| bounds.contains(key)))
             || self.replica.prepared().iter().any(is_moving)
         {
             return Ok(Verdict::Aborted);

@@ -485,20 +485,22 @@ impl Replica {
                 after = end;
                 continue;
             }
-            let mut changes = 0;
+            let (mut records, mut changes) = (Vec::new(), 0);
             let mut is_complete = true;
             for record in state.window.after(after).take_while(|record| record.timestamp <= until) {
                 if changes >= CHANGES_PER_LOCK && record.timestamp > after {
                     is_complete = false;
                     break;
                 }
-                if let Some(found) = find(record) {
-                    return Ok(Some(found));
-                }
+                records.push(record.clone());
                 changes += record.change_count.max(1);
                 after = record.timestamp;
             }
-            if is_complete {
+            // `find` may read a file.
+            drop(state);
+            if let Some(found) = records.iter().find_map(&mut find) {
+                return Ok(Some(found));
+            } else if is_complete {
                 break;
             }
         }

@@ -74,4 +74,10 @@ pub enum InjectedKvBug {
     LeaveIntentsUnlocked,
     /// A reader ignores a transaction whose decision is pending.
     IgnorePending,
+    /// An undo leaves the changes in a run valid.
+    ReviveUndone,
+    /// A validation compares only the changes in memory.
+    ValidateWithoutRuns,
+    /// A commit checks the `Load` entries of a prefix only in its first range.
+    CheckOneLoad,
 }

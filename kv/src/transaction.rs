@@ -20,7 +20,7 @@ use std::{sync::Arc, time::Duration};
 
 use api::ReadTier;
 use bytes::Bytes;
-use core_types::ScanDirection;
+use core_types::{ScanDirection, is_injected};
 use futures_util::future::BoxFuture;
 use replicated_state::read_blocking;
 
@@ -28,6 +28,7 @@ use crate::{
     commit::{
         Committer,
         footprint::{Footprint, validate},
+        read_back_writes,
     },
     error::KvError,
     formats::{
@@ -35,12 +36,13 @@ use crate::{
         timestamp_fields::TimestampField,
     },
     group_link::GroupLink,
-    locks::modes::LockMode,
+    locks::{interval::LockInterval, modes::LockMode},
     reads::{
         commit_search::commit_timestamp,
         fetcher::Fetcher,
         snapshot::{Snapshot, with_changes},
     },
+    settings::InjectedKvBug,
     snapshot_pins::SnapshotPin,
     transaction::{held_locks::HeldLocks, lock_fence::LockFences},
     uncommitted::{
@@ -48,7 +50,7 @@ use crate::{
         checks::Demand,
         private_keys::{PrivateChanges, is_private},
         read_set::ReadSet,
-        sorted_keys::SortedKeys,
+        sorted_keys::{SortedKeys, SpillWriter},
     },
 };
 
@@ -166,10 +168,9 @@ impl KvTransaction {
             return Ok(self.private.get(key));
         }
         let changes = &self.footprint.changes;
-        match (changes.get(key), changes.new_prefix_of(key)) {
-            (Some(value), _) => Ok(value.map(Bytes::copy_from_slice)),
-            (None, Some(prefix)) => changes.filled_value(prefix, key, tier),
-            (None, None) => self.snapshot(tier).get(key),
+        match changes.new_prefix_of(key) {
+            Some(prefix) => changes.new_value(prefix, key, tier),
+            None => changes.writes.get(key, tier)?.map_or_else(|| self.snapshot(tier).get(key), Ok),
         }
     }
 
@@ -179,9 +180,9 @@ impl KvTransaction {
         if is_private(key) { Ok(self.private.get(key)) } else { self.snapshot(tier).get(key) }
     }
 
-    /// Returns the value that this transaction has put for `key`. It does not read the snapshot.
+    /// Returns the value that this transaction has put for `key`. It reads neither the snapshot nor spilled changes.
     pub fn written_value(&self, key: &[u8]) -> Option<&[u8]> {
-        self.footprint.changes.get(key).flatten()
+        self.footprint.changes.get_in_memory(key).flatten()
     }
 
     /// Returns the keys with `from <= key < to` and their values, lazily and in ascending order. The errors
@@ -207,7 +208,7 @@ impl KvTransaction {
             with_changes(direction, self.private.scan(direction, from, to), Box::new(std::iter::empty()))
         } else {
             let stored = self.snapshot(tier).scan(direction, from, to)?;
-            with_changes(direction, self.footprint.changes.range(direction, from, to, tier)?, stored)
+            with_changes(direction, self.footprint.changes.scan(direction, from, to, tier)?, stored)
         };
         Ok(std::iter::from_fn(move || {
             let found = keys.next();
@@ -275,6 +276,28 @@ impl KvTransaction {
         self.extend_footprint().changes.set(&key, value.map(Into::into))
     }
 
+    /// Returns the memory that the changes have taken since the last spill, in bytes.
+    pub fn bytes_since_spill(&self) -> usize {
+        self.footprint.changes.bytes_since_spill()
+    }
+
+    /// Moves the changes to files, except those of private keys and below [`lowest_split`](crate::SplitSettings::lowest_split).
+    /// Reads of them then need `ReadTier::Disk`. All savepoints stay valid.
+    ///
+    /// # Errors
+    /// Those of the files. The transaction then still has all its changes.
+    pub fn spill<W: SpillWriter>(&mut self, new_writer: impl Fn() -> W) -> Result<(), W::Error> {
+        let from = self.fetcher.link.node.settings.splits.as_ref().map_or(&[][..], |it| &it.lowest_split);
+        Arc::make_mut(&mut self.footprint).changes.spill(from, new_writer)
+    }
+
+    /// Lets a commit with several entries fail with `Cancelled`, if `is_cancelled` holds before its decision.
+    pub fn cancel_when(&mut self, is_cancelled: impl Fn() -> bool + Send + Sync + 'static) {
+        if self.has_changes() {
+            Arc::make_mut(&mut self.footprint).is_cancelled = Some(Arc::new(is_cancelled));
+        }
+    }
+
     /// Lets the commit add `value` to the end of `queue`. Transactions never conflict because of queues, and cannot read them.
     ///
     /// # Errors
@@ -292,15 +315,15 @@ impl KvTransaction {
     ///
     /// Its keys need no checks or locks, and their total size has no limit. The prefix must be declared
     /// before its first key is written, and must not begin with another new prefix. It must not be used again
-    /// after a failed commit, whose keys may still wait for garbage collection. All its keys must be in one range.
+    /// after a failed commit, whose keys may still wait for garbage collection.
     pub fn create_prefix(&mut self, prefix: Vec<u8>) {
         if !is_private(&prefix) {
             Arc::make_mut(&mut self.footprint).changes.create_prefix(prefix.into());
         }
     }
 
-    /// Gives a [new prefix](KvTransaction::create_prefix) without keys its content. All `keys` must begin with `prefix`.
-    /// They stay outside of the transaction's memory, and the commit reads them in parts.
+    /// Gives a [new prefix](KvTransaction::create_prefix) without keys its content. All `keys` must begin with `prefix`,
+    /// and pass [`check_sizes`]. They stay outside of the transaction's memory, and the commit reads them in parts.
     pub fn fill_prefix(&mut self, prefix: Vec<u8>, keys: Arc<dyn SortedKeys>) {
         Arc::make_mut(&mut self.footprint).changes.fill_prefix(prefix.into(), keys);
     }
@@ -330,6 +353,9 @@ impl KvTransaction {
     pub fn undo(&mut self, to: KvSavepoint) {
         let footprint = Arc::make_mut(&mut self.footprint);
         footprint.changes.undo(to.changes);
+        if is_injected!(self.fetcher.link.node.settings.injected_bug, InjectedKvBug::ReviveUndone) {
+            footprint.changes.writes.revive_undone();
+        }
         footprint.checks.undo(to.checks);
         self.private.undo(to.private_changes);
     }
@@ -350,6 +376,11 @@ impl KvTransaction {
     /// Returns whether the transaction holds `key` in `mode` or a stronger one. A key that nobody else can change counts as held.
     pub fn holds(&self, key: &[u8], mode: LockMode) -> bool {
         self.locks.holds(key, mode) || !self.is_shared(key)
+    }
+
+    /// Returns whether all nodes know [`LockMode::Interval`].
+    pub fn can_lock_intervals(&self) -> bool {
+        !self.fetcher.link.group.has_first_release()
     }
 
     /// Returns the number of the keys that it has locked.
@@ -408,7 +439,7 @@ impl KvTransaction {
     async fn check_lock_fence(&mut self) -> Result<(), KvError> {
         if let Some(fences) = LockFences::of(&self.fetcher.link)
             && let Some((fence, granted_at)) =
-                self.locks.fence(|key| self.footprint.changes.get(key).is_some())
+                self.locks.fence(|key| self.footprint.changes.get_in_memory(key).is_some())
         {
             let [from, to] = fences.pass(fence, granted_at, self.validated_at).await?;
             // The read of the fence covers the time up to `validated_at`, whose history may be gone.
@@ -470,6 +501,11 @@ impl KvTransaction {
                 if mode.is_of_table() {
                     footprint.checks.add_range(key, &prefix_limit(key));
                     continue;
+                } else if *mode == LockMode::Interval {
+                    let interval = LockInterval::of_lock(key, *mode);
+                    let (from, to) = interval.bounds();
+                    footprint.checks.add_range(from, &to);
+                    continue;
                 }
                 let demand = if matches!(mode, LockMode::KeyShare | LockMode::Presence) {
                     Demand::NotDeleted
@@ -515,6 +551,9 @@ impl KvTransaction {
             if self.has_changes() || self.footprint.request.is_some() {
                 self.check_lock_fence().await?;
                 let link = &self.fetcher.link;
+                if self.footprint.changes.writes.has_runs() && !self.footprint.may_be_large(link) {
+                    Box::pin(read_back_writes(link, &mut self.footprint)).await?;
+                }
                 let footprint = &self.footprint;
                 let has_released = Committer::new(link, self.id, footprint, self.validated_at).commit().await;
                 // A commit with an unknown outcome may still arrive. The expiry of its locks raises the fence against it.

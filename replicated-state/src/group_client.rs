@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api::{
-    Action, Authorizer, CallHandler, Completion, Permit, Principal, Proposal, RaftStatus, ReplicaSet,
-    Resource, ResourceName, StateMachines, Store,
+    Action, Authorizer, CallHandler, Catalog, Completion, Permit, Principal, Proposal, RaftStatus,
+    ReplicaSet, Resource, ResourceName, StateMachines, Store, VersionRange,
 };
 use bytes::Bytes;
 use core_types::{Error, GroupId};
@@ -17,6 +17,7 @@ use core_types::{Error, GroupId};
 pub struct GroupClient {
     state_machines: Arc<dyn StateMachines>,
     authorizer: Arc<Authorizer>,
+    catalog: Arc<dyn Catalog>,
     group: GroupId,
     whole_state: fn() -> ResourceName,
 }
@@ -25,7 +26,12 @@ impl GroupClient {
     /// Creates a client of `group`. `whole_state` returns the name of all its data, for errors and the audit log.
     pub fn new(store: &Store, group: GroupId, whole_state: fn() -> ResourceName) -> GroupClient {
         let (state_machines, authorizer) = (store.state_machines.clone(), store.authorizer.clone());
-        GroupClient { state_machines, authorizer, group, whole_state }
+        GroupClient { state_machines, authorizer, catalog: store.catalog.clone(), group, whole_state }
+    }
+
+    /// Returns whether the cluster may still have nodes of release 0.1.0.
+    pub fn has_first_release(&self) -> bool {
+        self.catalog.cluster().version < VersionRange::AFTER_FIRST_RELEASE
     }
 
     /// Returns a permit for requests to the group.

@@ -5,6 +5,7 @@
 
 #![warn(missing_docs)]
 
+pub mod bloom_filter;
 mod bug_injection;
 mod cell;
 mod checksum;

@@ -82,9 +82,12 @@ async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
     let now_us = node.clock.wall_micros();
     let history_ms = node.settings.history_ms;
     let ago = |age_ms: u64| now_us.saturating_sub(age_ms.saturating_mul(1_000));
+    let unpinned =
+        |pinned: u64, age_ms: u64| pinned.clamp(ago(age_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(age_ms));
     let collect_before = |pinned: u64| Collect {
-        history_until: pinned.clamp(ago(history_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(history_ms)),
-        loads_until_us: ago(history_ms.max(MIN_LOAD_PATIENCE_MS)),
+        history_until: unpinned(pinned, history_ms),
+        // A commit pins its snapshot while it loads one range after the other.
+        loads_until_us: unpinned(pinned, history_ms.max(MIN_LOAD_PATIENCE_MS)),
         keys: STEP_KEYS,
     };
     let mut collect = collect_before(node.oldest_pin());

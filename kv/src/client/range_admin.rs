@@ -57,24 +57,36 @@ impl KvClient {
     /// # Errors
     /// `TooLarge` if there are too many ranges, or `key` cannot begin one. `Unavailable` if the split has failed several times.
     pub async fn split_at(&self, key: &[u8]) -> Result<(), KvError> {
+        self.link.split_at(key, || Ok(())).await
+    }
+}
+
+impl GroupLink {
+    /// Works like [`KvClient::split_at`], but stops waiting when `check_cancel` fails.
+    pub(crate) async fn split_at(
+        &self,
+        key: &[u8],
+        check_cancel: impl Fn() -> Result<(), KvError>,
+    ) -> Result<(), KvError> {
         check_sizes(key, &[])?;
-        if self.link.node.settings.splits.as_ref().is_none_or(|splits| key < &splits.lowest_split[..]) {
+        if self.node.settings.splits.as_ref().is_none_or(|splits| key < &splits.lowest_split[..]) {
             return Err(KvError::TooLarge("this key must stay in the first range".into()));
         }
         let key = Bytes::copy_from_slice(key);
         let mut failures = 0;
         let mut has_asked = false;
         loop {
-            let range = current_map(&self.link).await?.of_key(&key, u64::MAX);
+            check_cancel()?;
+            let range = current_map(self).await?.of_key(&key, u64::MAX);
             if range.start == key {
                 return Ok(());
-            } else if !has_asked && self.link.group.ranges().len() + 1 >= MAX_RANGES_ON_REQUEST {
+            } else if !has_asked && self.group.ranges().len() + 1 >= MAX_RANGES_ON_REQUEST {
                 return Err(KvError::TooLarge(format!(
                     "the cluster has {MAX_RANGES_ON_REQUEST} ranges or more, so they split only because of their size"
                 )));
             }
             has_asked = true;
-            match self.link.call(range.id, Call::Split(key.clone())).await {
+            match self.call(range.id, Call::Split(key.clone())).await {
                 Ok(_) => time::sleep(SPLIT_POLL).await,
                 Err(cause) if cause.kind == ErrorKind::Invalid => {
                     return Err(KvError::TooLarge(cause.message.into()));
@@ -83,7 +95,7 @@ impl KvClient {
                 Err(_) => {
                     failures += 1;
                     // An election does not use up the tries.
-                    self.link.call_repeatedly(range.id, Call::Describe).await?;
+                    self.call_repeatedly(range.id, Call::Describe).await?;
                 }
             }
         }

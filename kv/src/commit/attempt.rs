@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, mem};
 
 use api::Proposal;
+use bytes::Bytes;
 use core_types::{Error, ErrorKind};
 use futures_util::future::join_all;
 
@@ -25,6 +26,14 @@ const MAX_DROP_BYTES: usize = 64 << 10;
 /// Number of times that a coordinator asks for an outcome which is still pending. Its own replica may lag.
 const MAX_OUTCOME_REQUESTS: usize = 3;
 
+/// The keys under a new prefix that `Load` entries have written to one range. No split divides them before the commit.
+#[derive(Clone)]
+pub(crate) struct LoadedKeys<'a> {
+    pub(crate) prefix: &'a [u8],
+    pub(crate) first: Bytes,
+    pub(crate) entries: u64,
+}
+
 /// The entries of one attempt.
 pub(crate) struct Attempt {
     id: AttemptId,
@@ -38,9 +47,9 @@ pub(crate) struct Attempt {
 
 impl Attempt {
     /// Creates the attempt of `commit`. `has_new_keys` says that it has keys under new prefixes, in `commit` or in earlier entries.
-    pub(crate) fn new(
+    pub(crate) fn new<'a>(
         map: &RangeMap,
-        commit: Commit<'_>,
+        (mut commit, loaded): (Commit<'a>, &[LoadedKeys<'a>]),
         has_new_keys: bool,
         metadata_end: &[u8],
     ) -> Attempt {
@@ -49,8 +58,12 @@ impl Attempt {
             && commit.writes.iter().all(|(_, value)| value.is_none());
         let drops_prefix = !commit.dropped.is_empty();
         let mut metadata = MetadataUse::of_writes(commit.writes.first().map(|(key, _)| *key), metadata_end);
-        let mut parts =
-            if map.is_empty() { vec![(RangeId::FIRST, commit)] } else { parts_of(map, &commit, &[]) };
+        let mut parts = if map.is_empty() {
+            commit.created.extend(loaded.iter().map(|keys| (keys.prefix, keys.entries)));
+            vec![(RangeId::FIRST, commit)]
+        } else {
+            parts_of(map, &commit, loaded, &[])
+        };
         // The first attempt leaves its checks of metadata to the timestamp service, which refuses it after any change.
         if let [(RangeId::FIRST, first), _, ..] = &parts[..]
             && first.attempt.number == 1
@@ -67,9 +80,9 @@ impl Attempt {
     }
 
     /// Creates an attempt in which the first range prepares too, and so do the `ranges` of a large commit.
-    pub(crate) fn preparing_all(
+    pub(crate) fn preparing_all<'a>(
         map: &RangeMap,
-        mut commit: Commit<'_>,
+        (mut commit, loaded): (Commit<'a>, &[LoadedKeys<'a>]),
         ranges: &[Range],
         metadata: MetadataUse,
         frees_memory: bool,
@@ -79,7 +92,7 @@ impl Attempt {
         let enqueued = if commit.request.is_none() { mem::take(&mut commit.enqueued) } else { Vec::new() };
         let decision = Commit { attempt, time_us, checked_at, enqueued, ..Commit::default() };
         let ranges = [ranges, &[map.of_key(&[], checked_at)]].concat();
-        let parts = parts_of(map, &commit, &ranges);
+        let parts = parts_of(map, &commit, loaded, &ranges);
         Attempt { metadata, ..Attempt::of_parts((RangeId::FIRST, decision), parts, |_| frees_memory) }
     }
 
@@ -194,7 +207,12 @@ fn has_changes(part: &Commit<'_>) -> bool {
 }
 
 /// Returns the parts of `commit` by ascending id of their ranges. There is one for each of `further`, and at least one.
-fn parts_of<'a>(map: &RangeMap, commit: &Commit<'a>, further: &[Range]) -> Vec<(RangeId, Commit<'a>)> {
+fn parts_of<'a>(
+    map: &RangeMap,
+    commit: &Commit<'a>,
+    loaded: &[LoadedKeys<'a>],
+    further: &[Range],
+) -> Vec<(RangeId, Commit<'a>)> {
     let mut ranges = BTreeMap::from_iter(further.iter().map(|range| (range.id, range.clone())));
     let timestamp = commit.checked_at;
     let mut last = None::<Range>;
@@ -208,15 +226,18 @@ fn parts_of<'a>(map: &RangeMap, commit: &Commit<'a>, further: &[Range]) -> Vec<(
     commit.unchanged.iter().chain(&commit.not_deleted).for_each(|span| add(span.from, span.to));
     commit.writes.iter().for_each(|(key, _)| add(key, &[]));
     commit.created.iter().for_each(|(prefix, _)| add(prefix, &[]));
+    loaded.iter().for_each(|keys| add(&keys.first, &[]));
     commit.dropped.iter().for_each(|prefix| add(prefix, &prefix_limit(prefix)));
     if !commit.enqueued.is_empty() || !has_changes(commit) {
         add(&[], &[]);
     }
-    ranges.into_iter().map(|(id, range)| (id, part_in(&range, commit))).collect()
+    ranges.into_iter().map(|(id, range)| (id, part_in(&range, commit, loaded))).collect()
 }
 
 /// Returns the checks and changes that concern `range`. The new keys must have been loaded before.
-fn part_in<'a>(range: &Range, commit: &Commit<'a>) -> Commit<'a> {
+fn part_in<'a>(range: &Range, commit: &Commit<'a>, loaded: &[LoadedKeys<'a>]) -> Commit<'a> {
+    let loaded =
+        loaded.iter().filter(|keys| range.contains(&keys.first)).map(|keys| (keys.prefix, keys.entries));
     let spans = |all: &[Span<&'a [u8]>]| all.iter().copied().filter(|span| range.overlaps(span)).collect();
     let has_keys_under = |prefix: &&[u8]| range.overlaps(&Span { from: prefix, to: &prefix_limit(prefix) });
     let position = |bound: &[u8]| commit.writes.partition_point(|(key, _)| *key < bound);
@@ -225,7 +246,13 @@ fn part_in<'a>(range: &Range, commit: &Commit<'a>) -> Commit<'a> {
         not_deleted: spans(&commit.not_deleted),
         writes: commit.writes[position(&range.start)..position(range.limit())].to_vec(),
         fields: commit.fields.iter().copied().filter(|(key, _)| range.contains(key)).collect(),
-        created: commit.created.iter().copied().filter(|(prefix, _)| range.contains(prefix)).collect(),
+        created: commit
+            .created
+            .iter()
+            .copied()
+            .filter(|(prefix, _)| range.contains(prefix))
+            .chain(loaded)
+            .collect(),
         dropped: commit.dropped.iter().copied().filter(has_keys_under).collect(),
         enqueued: if range.id == RangeId::FIRST { commit.enqueued.clone() } else { Vec::new() },
         request: commit.request.filter(|_| range.id == RangeId::FIRST),

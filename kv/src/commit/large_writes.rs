@@ -1,6 +1,6 @@
 //! Sends the writes of a large commit to their ranges in parts, after these have prepared the rest (ADR 56).
 
-use std::{ops::Bound, pin::pin, sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use api::Proposal;
 use core_types::Error;
@@ -8,7 +8,10 @@ use futures_util::future::select;
 use runtime::time;
 
 use crate::{
-    commit::footprint::{Footprint, validate},
+    commit::{
+        footprint::{Footprint, validate},
+        parts::PartLimits,
+    },
     error::KvError,
     formats::{
         entry::{Commit, Entry, Verdict, Write},
@@ -16,7 +19,6 @@ use crate::{
     },
     group_link::GroupLink,
     ranges::Range,
-    uncommitted::changes::entry_bytes,
 };
 
 /// Time between two entries that tell a prepared range that the coordinator is at work.
@@ -61,26 +63,19 @@ impl LargeWrites<'_> {
 
     async fn extend_all(mut self) -> Result<Verdict, KvError> {
         let node = &self.link.node;
-        let values = &self.footprint.changes.writes.values;
+        let max_keys = node.settings.part_keys.div_ceil(ENTRY_DIVISOR);
         for range in self.ranges {
-            let bounds = (Bound::Included(&range.start[..]), Bound::Excluded(range.limit()));
-            let mut rest = values.range::<[u8], _>(bounds).peekable();
+            let mut limits = PartLimits::of_writes(range, max_keys, self.part_bytes);
             let mut number = 0;
-            while rest.peek().is_some() {
-                let mut writes = Vec::new();
-                let mut bytes = 0;
-                while writes.len() < node.settings.part_keys.div_ceil(ENTRY_DIVISOR)
-                    && let Some((key, value)) = rest.next_if(|(key, value)| {
-                        bytes == 0 || bytes + entry_bytes(key, value) <= self.part_bytes
-                    })
-                {
-                    bytes += entry_bytes(key, value);
-                    writes.push((&**key, value.as_deref()));
-                }
+            while let part = limits.read(self.link, self.footprint).await?
+                && let Some(end) = part.end()
+            {
+                limits.from = end;
+                self.footprint.check_cancel()?;
                 // The entry then has to read only the commits that are in flight now.
                 self.checked_at =
                     validate(self.link, self.footprint, (self.checked_at, node.latest())).await?;
-                match self.extend(range.id, number, writes).await? {
+                match self.extend(range.id, number, part.writes()).await? {
                     Verdict::Done => number += 1,
                     refusal => return Ok(refusal),
                 }

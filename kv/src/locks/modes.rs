@@ -33,6 +33,8 @@ pub enum LockMode {
     Exclusive,
     /// `ACCESS EXCLUSIVE` of a table.
     AccessExclusive,
+    /// The key describes a [`LockInterval`](crate::LockInterval), which also conflicts with the locks of its rows.
+    Interval,
 }
 
 use LockMode::*;
@@ -40,14 +42,15 @@ use LockMode::*;
 impl LockMode {
     /// All modes, each at the position of its code.
     #[rustfmt::skip]
-    pub(crate) const ALL: [LockMode; 14] = [
+    pub(crate) const ALL: [LockMode; 15] = [
         KeyShare, Share, NoKeyUpdate, Update, Removal, Presence,
         AccessShare, RowShare, RowExclusive, ShareUpdateExclusive, TableShare, ShareRowExclusive, Exclusive, AccessExclusive,
+        Interval,
     ];
 
     /// Returns whether this is a mode of tables. Later requests do not overtake a transaction that waits for such a mode.
     pub fn is_of_table(self) -> bool {
-        self >= AccessShare
+        (AccessShare..=AccessExclusive).contains(&self)
     }
 
     /// Returns whether two transactions cannot hold these modes at the same time.
@@ -79,6 +82,7 @@ impl Conflicts {
             ShareRowExclusive => from(RowExclusive),
             Exclusive => from(RowShare),
             AccessExclusive => from(AccessShare),
+            Interval => range(Interval, Interval),
         })
     }
 

@@ -2,6 +2,7 @@
 //!
 //! As in PostgreSQL, a request for a row is granted if it conflicts with no holder, even if others wait. A request for a table
 //! also waits for the conflicting requests before it, unless that would complete a cycle. Only a new wait can complete one.
+//! In the same way, a request for a row lets the waiting intervals go first that cover it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -15,6 +16,7 @@ use tokio::sync::Notify;
 use crate::{
     formats::records::{SESSION_BITS, TransactionId, session_of},
     locks::{
+        interval::{KeyHead, LockInterval},
         modes::{Conflicts, LockMode},
         notes::{LockAnswer, LockRequest},
     },
@@ -33,7 +35,7 @@ pub(crate) const MAX_OWNER_LOCKS: usize = MAX_TABLE_LOCKS / 4 * 3;
 const MIN_OWNER_LOCKS: usize = 100;
 
 /// Approximate memory use of a lock, in bytes.
-const LOCK_BYTES: usize = 88;
+const LOCK_BYTES: usize = 128;
 
 /// Approximate memory use of a transaction without its locks, in bytes.
 const OWNER_BYTES: usize = 256;
@@ -51,17 +53,33 @@ pub(crate) enum Requester<'a> {
     Node(NodeId),
 }
 
+/// A lock for which a transaction asks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Lock {
+    key: KeyHash,
+    mode: LockMode,
+    keys: LockInterval,
+}
+
 /// A lock that the request with `number` has taken or strengthened.
 struct Grant {
     number: u64,
     key: KeyHash,
+    head: KeyHead,
+    mode: LockMode,
     previous: Option<Conflicts>,
+}
+
+impl Grant {
+    /// Returns whether this is the lock of a row that conflicts with `interval`.
+    fn blocks(&self, interval: &LockInterval) -> bool {
+        interval.conflicts_with(&LockInterval { first: self.head, last: self.head, mode: self.mode })
+    }
 }
 
 struct Wait {
     number: u64,
-    key: KeyHash,
-    mode: LockMode,
+    lock: Lock,
     /// `true` if the transaction waits only for holders, and not for the transactions before it in the queue.
     overtakes: bool,
     /// Wakes the transaction, if it runs on this node.
@@ -86,6 +104,9 @@ pub(crate) struct LockTable {
     /// Waiting transactions, in the order of their arrival. No queue is empty.
     queues: BTreeMap<KeyHash, VecDeque<(TransactionId, LockMode)>>,
     owners: BTreeMap<TransactionId, Owner>,
+    /// The intervals among the `holders`, and among the `queues`. There are few.
+    held_intervals: BTreeMap<(KeyHash, TransactionId), LockInterval>,
+    awaited_intervals: BTreeMap<TransactionId, LockInterval>,
     grants: usize,
     /// See `lock_fence.rs`. Counts from a random number, so that no other table has the same generation.
     generation: u64,
@@ -119,16 +140,19 @@ impl LockTable {
         owner.last_request = owner.last_request.max(number);
         let mut refused = Vec::new();
         for (position, &(key, mode)) in (0..).zip(&request.locks) {
-            let key = core_types::token_of(key);
+            let lock @ Lock { key, .. } =
+                Lock { key: core_types::token_of(key), mode, keys: LockInterval::of_lock(key, mode) };
             if self.holds(key, id, mode) {
                 continue;
             }
             // A request that does not wait ignores the queue if its session holds the key, because the queue may wait for it.
-            let ignores_queue =
-                !request.waits && self.holders_of(key).any(|(it, _)| session_of(it) == session_of(id));
-            let is_blocked = self.blockers(key, id, mode, !ignores_queue).next().is_some();
+            // For a row, it ignores the waiting intervals.
+            let ignores_queue = !request.waits
+                && (!mode.is_of_table()
+                    || self.holders_of(key).any(|(it, _)| session_of(it) == session_of(id)));
+            let is_blocked = self.blockers(&lock, id, !ignores_queue).next().is_some();
             if is_blocked && request.waits {
-                match self.wait(id, Wait { number, key, mode, overtakes: false, wakeup: wakeup.cloned() }) {
+                match self.wait(id, Wait { number, lock, overtakes: false, wakeup: wakeup.cloned() }) {
                     Some(answer) => return answer,
                     None => continue,
                 }
@@ -136,7 +160,7 @@ impl LockTable {
             if is_blocked {
                 refused.push(position);
             } else if mode == LockMode::Presence || self.has_room(id) {
-                self.grant(id, number, key, mode);
+                self.grant(id, number, &lock);
             } else {
                 return LockAnswer::Full;
             }
@@ -153,16 +177,20 @@ impl LockTable {
         self.holders.range((key, 0)..=(key, TransactionId::MAX)).map(|(&(_, holder), held)| (holder, *held))
     }
 
-    /// Returns the holders of `key` in other sessions whose locks conflict with `mode`.
-    fn holders_against(
-        &self,
-        key: KeyHash,
-        id: TransactionId,
-        mode: LockMode,
-    ) -> impl Iterator<Item = TransactionId> {
-        let is_against =
-            move |holder, held: Conflicts| session_of(holder) != session_of(id) && held.contains(mode);
-        self.holders_of(key).filter_map(move |(holder, held)| is_against(holder, held).then_some(holder))
+    /// Returns the holders in other sessions whose locks conflict with `lock`.
+    fn holders_against(&self, lock: &Lock, id: TransactionId) -> impl Iterator<Item = TransactionId> {
+        let is_other = move |holder: &TransactionId| session_of(*holder) != session_of(id);
+        let of_key =
+            self.holders_of(lock.key).filter_map(|(holder, held)| held.contains(lock.mode).then_some(holder));
+        let of_intervals = self
+            .held_intervals
+            .iter()
+            .filter_map(|((_, holder), held)| held.conflicts_with(&lock.keys).then_some(*holder));
+        let owners = (lock.mode == LockMode::Interval).then_some(&self.owners).into_iter().flatten();
+        let of_rows = owners.filter_map(move |(holder, owner)| {
+            (is_other(holder) && owner.grants.iter().any(|grant| grant.blocks(&lock.keys))).then_some(*holder)
+        });
+        of_key.chain(of_intervals).filter(is_other).chain(of_rows)
     }
 
     /// Returns the transactions before `id` in the queue whose requests conflict with `mode`.
@@ -176,28 +204,27 @@ impl LockTable {
         before.filter_map(move |(waiter, wanted)| wanted.conflicts_with(mode).then_some(*waiter))
     }
 
-    /// Returns those of [`LockTable::waiters_before`] that a request must not overtake.
-    fn waiters_against(
-        &self,
-        key: KeyHash,
-        id: TransactionId,
-        mode: LockMode,
-    ) -> impl Iterator<Item = TransactionId> {
-        let keeps_order =
-            mode.is_of_table() && !self.wait_of(id).is_some_and(|wait| wait.overtakes && wait.key == key);
-        keeps_order.then(|| self.waiters_before(key, id, mode)).into_iter().flatten()
+    /// Returns the waiting transactions that a request must not overtake.
+    fn waiters_against(&self, lock: &Lock, id: TransactionId) -> impl Iterator<Item = TransactionId> {
+        let of_table = lock.mode.is_of_table().then(|| self.waiters_before(lock.key, id, lock.mode));
+        let of_intervals = self.awaited_intervals.iter().filter_map(move |(waiter, awaited)| {
+            let is_other = lock.mode != LockMode::Interval && session_of(*waiter) != session_of(id);
+            (is_other && awaited.conflicts_with(&lock.keys)).then_some(*waiter)
+        });
+        let overtakes =
+            move || self.wait_of(id).is_some_and(|wait| wait.overtakes && wait.lock.key == lock.key);
+        of_table.into_iter().flatten().chain(of_intervals).take_while(move |_| !overtakes())
     }
 
     /// Returns the transactions that keep a request from being granted: holders, and with `follows_queue` also earlier requests.
     fn blockers(
         &self,
-        key: KeyHash,
+        lock: &Lock,
         id: TransactionId,
-        mode: LockMode,
         follows_queue: bool,
     ) -> impl Iterator<Item = TransactionId> {
-        self.holders_against(key, id, mode)
-            .chain(self.waiters_against(key, id, mode).take_while(move |_| follows_queue))
+        self.holders_against(lock, id)
+            .chain(self.waiters_against(lock, id).take_while(move |_| follows_queue))
     }
 
     fn wait_of(&self, id: TransactionId) -> Option<&Wait> {
@@ -213,33 +240,37 @@ impl LockTable {
         held < if self.grants < MAX_TABLE_LOCKS { MAX_OWNER_LOCKS } else { MIN_OWNER_LOCKS }
     }
 
-    fn grant(&mut self, id: TransactionId, number: u64, key: KeyHash, mode: LockMode) {
+    fn grant(&mut self, id: TransactionId, number: u64, lock: &Lock) {
+        let Lock { key, mode, keys } = *lock;
         let previous = self.holders.get(&(key, id)).copied();
         if mode == LockMode::Presence || self.holds(key, id, mode) {
             return;
         }
         debug_assert_eq!(
-            self.holders_against(key, id, mode).next(),
+            self.holders_against(lock, id).next(),
             None,
             "no two sessions hold conflicting locks"
         );
         self.holders.insert((key, id), previous.unwrap_or_default().with(mode));
+        if mode == LockMode::Interval {
+            self.held_intervals.insert((key, id), keys);
+        }
         self.grants += 1;
         let owner = self.owners.entry(id).or_default();
-        owner.grants.push(Grant { number, key, previous });
+        owner.grants.push(Grant { number, key, head: keys.first, mode, previous });
     }
 
     /// Queues `id` unless it is queued already. Returns `None` if it has got the lock by overtaking others.
     fn wait(&mut self, id: TransactionId, mut wait: Wait) -> Option<LockAnswer> {
-        let key = wait.key;
-        let mode = wait.mode;
-        let earlier = self.wait_of(id).filter(|earlier| (earlier.key, earlier.mode) == (key, mode));
+        let lock @ Lock { key, mode, keys } = wait.lock;
+        let earlier = self.wait_of(id).filter(|earlier| earlier.lock == lock);
         let is_new = earlier.is_none();
         wait.overtakes = earlier.is_some_and(|earlier| earlier.overtakes);
         if is_new {
             self.cancel_wait(id);
             debug_assert!(self.wait_of(id).is_none(), "a transaction waits for one lock at a time");
             self.queues.entry(key).or_default().push_back((id, mode));
+            self.awaited_intervals.extend((mode == LockMode::Interval).then_some((id, keys)));
         }
         self.owners.entry(id).or_default().wait = Some(wait);
         if is_new && !self.break_cycles(id) {
@@ -251,14 +282,16 @@ impl LockTable {
             self.serve_queue(key);
         }
         self.wait_of(id)?;
-        let behind = self.waiters_before(key, id, mode).last().or(self.holders_against(key, id, mode).next());
+        let behind = self.waiters_before(key, id, mode).last().or(self.blockers(&lock, id, true).next());
         behind.map(|behind| LockAnswer::Waiting { behind })
     }
 
     /// Lets transactions overtake others until the wait of `id` is in no cycle. Returns `false` if that cannot help.
     fn break_cycles(&mut self, id: TransactionId) -> bool {
         // Nobody waits for a session that holds nothing and is the last in its queue.
-        if self.owners_in(session_of(id)).all(|(_, owner)| owner.grants.is_empty()) {
+        if !self.awaited_intervals.contains_key(&id)
+            && self.owners_in(session_of(id)).all(|(_, owner)| owner.grants.is_empty())
+        {
             return true;
         }
         if self.find_cycle(id, false).is_some() {
@@ -268,7 +301,7 @@ impl LockTable {
             && let Some(wait) = self.owners.get_mut(&queued).and_then(|owner| owner.wait.as_mut())
         {
             wait.overtakes = true;
-            let key = wait.key;
+            let key = wait.lock.key;
             self.serve_queue(key);
         }
         true
@@ -281,10 +314,9 @@ impl LockTable {
         let mut open = vec![(session_of(id), None)];
         while let Some((session, queued)) = open.pop() {
             for (&waiter, owner) in self.owners_in(session) {
-                let Some(Wait { key, mode, .. }) = owner.wait else { continue };
-                let holders = self.holders_against(key, waiter, mode).map(|holder| (holder, queued));
-                let before =
-                    follows_queues.then(|| self.waiters_against(key, waiter, mode)).into_iter().flatten();
+                let Some(Wait { lock, .. }) = &owner.wait else { continue };
+                let holders = self.holders_against(lock, waiter).map(|holder| (holder, queued));
+                let before = follows_queues.then(|| self.waiters_against(lock, waiter)).into_iter().flatten();
                 for (blocker, queued) in holders.chain(before.map(|it| (it, queued.or(Some(waiter))))) {
                     if session_of(blocker) == session_of(id) {
                         return Some(queued);
@@ -300,18 +332,21 @@ impl LockTable {
 
     /// Ends the wait of `id`, and serves the transactions that have waited only because of it.
     fn cancel_wait(&mut self, id: TransactionId) {
-        if let Some(wait) = self.end_wait(id) {
-            self.serve_queue(wait.key);
+        match self.end_wait(id).map(|wait| wait.lock) {
+            Some(Lock { mode: LockMode::Interval, .. }) => self.serve_all_queues(),
+            Some(Lock { key, .. }) => self.serve_queue(key),
+            None => {}
         }
     }
 
     /// Takes `id` out of the queue in which it waits.
     fn end_wait(&mut self, id: TransactionId) -> Option<Wait> {
         let wait = self.owners.get_mut(&id)?.wait.take()?;
-        let queue = self.queues.get_mut(&wait.key)?;
+        self.awaited_intervals.remove(&id);
+        let queue = self.queues.get_mut(&wait.lock.key)?;
         queue.remove(queue.iter().position(|(waiter, _)| *waiter == id)?);
         if queue.is_empty() {
-            self.queues.remove(&wait.key);
+            self.queues.remove(&wait.lock.key);
         }
         Some(wait)
     }
@@ -327,12 +362,19 @@ impl LockTable {
         if owner.wait.as_ref().is_some_and(|wait| wait.number >= first) {
             self.cancel_wait(id);
         }
+        let mut concerns_intervals = false;
         while let Some(owner) = self.owners.get_mut(&id) {
-            let Some(Grant { key, previous, .. }) = owner.grants.pop_if(|grant| grant.number >= first) else {
+            let Some(grant @ Grant { key, previous, .. }) =
+                owner.grants.pop_if(|grant| grant.number >= first)
+            else {
                 if owner.grants.is_empty() && owner.wait.is_none() {
                     self.owners.remove(&id);
                 }
-                return;
+                break;
+            };
+            concerns_intervals |= match grant.mode {
+                LockMode::Interval => self.held_intervals.remove(&(key, id)).is_some(),
+                _ => self.awaited_intervals.values().any(|interval| grant.blocks(interval)),
             };
             self.grants -= 1;
             match previous {
@@ -341,16 +383,26 @@ impl LockTable {
             };
             self.serve_queue(key);
         }
+        if concerns_intervals {
+            self.serve_all_queues();
+        }
+    }
+
+    fn serve_all_queues(&mut self) {
+        Vec::from_iter(self.queues.keys().copied()).into_iter().for_each(|key| self.serve_queue(key));
+    }
+
+    fn is_blocked(&self, waiter: TransactionId) -> bool {
+        self.wait_of(waiter).is_some_and(|wait| self.blockers(&wait.lock, waiter, true).next().is_some())
     }
 
     /// Grants the lock on `key` to the waiting transactions that nobody blocks, oldest first.
     fn serve_queue(&mut self, key: KeyHash) {
         while let Some(queue) = self.queues.get(&key)
-            && let Some(&(id, _)) =
-                queue.iter().find(|(id, mode)| self.blockers(key, *id, *mode, true).next().is_none())
+            && let Some(&(id, _)) = queue.iter().find(|(id, _)| !self.is_blocked(*id))
             && let Some(wait) = self.end_wait(id)
         {
-            self.grant(id, wait.number, wait.key, wait.mode);
+            self.grant(id, wait.number, &wait.lock);
             wait.wakeup.inspect(|wakeup| wakeup.notify_one());
         }
     }
@@ -406,19 +458,19 @@ mod tests {
 
     impl LockTable {
         fn check(&self) {
-            for (&(key, id), held) in &self.holders {
-                let mut modes = LockMode::ALL
-                    .into_iter()
-                    .filter(|mode| *mode != LockMode::Presence && held.covers(*mode));
-                assert!(
-                    modes.all(|mode| self.holders_against(key, id, mode).next().is_none()),
-                    "two holders conflict"
-                );
+            let rows = self.owners.iter().flat_map(|(id, owner)| {
+                owner.grants.iter().map(|it| (*id, LockInterval::of_key(&it.head, it.mode)))
+            });
+            let intervals = self.held_intervals.iter().map(|((_, id), held)| (*id, *held));
+            let all =
+                Vec::from_iter(rows.filter(|(_, held)| held.mode != LockMode::Interval).chain(intervals));
+            for (id, held) in &all {
+                let mut others = all.iter().filter(|(other, _)| session_of(*other) != session_of(*id));
+                assert!(!others.any(|(_, other)| held.conflicts_with(other)), "two holders conflict");
             }
-            for (&key, queue) in &self.queues {
-                for &(id, mode) in queue {
-                    let mut blockers = self.blockers(key, id, mode, true);
-                    assert!(blockers.next().is_some(), "a transaction waits for nobody");
+            for queue in self.queues.values() {
+                for &(id, _) in queue {
+                    assert!(self.is_blocked(id), "a transaction waits for nobody");
                     assert_eq!(self.find_cycle(id, true), None, "a deadlock has remained");
                 }
             }
@@ -431,6 +483,7 @@ mod tests {
         for seed in 0..300 {
             let (entropy, mut table) = (Entropy::seeded(seed), LockTable::default());
             let below = |limit: u64| entropy.u64() % limit;
+            let interval = || LockInterval::of_key(&[below(3) as u8], LockMode::ALL[below(5) as usize]);
             for number in 0..200 {
                 let session = u128::from(below(6));
                 let transaction = session << SESSION_BITS | u128::from(below(2));
@@ -438,7 +491,10 @@ mod tests {
                 if below(4) == 0 {
                     table.release(transaction, below(2) * below(number + 1));
                 } else if !is_waiting {
-                    let (key, mode) = ([below(3) as u8], LockMode::ALL[below(14) as usize]);
+                    let (key, mode) = match below(18) as usize {
+                        code @ ..14 => (vec![below(3) as u8], LockMode::ALL[code]),
+                        _ => interval().union(&interval()).to_lock(),
+                    };
                     let request =
                         LockRequest { transaction, number, waits: below(5) > 0, locks: vec![(&key, mode)] };
                     table.acquire(&request, Duration::ZERO, Requester::Node(NodeId(1)));

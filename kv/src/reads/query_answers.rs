@@ -15,7 +15,7 @@ use crate::{
     },
     reads::snapshot::Snapshot,
     replica::Replica,
-    uncommitted::changes::FRAMING_BYTES,
+    uncommitted::write_map::FRAMING_BYTES,
 };
 
 /// A page from the disk ends after this many times its size in records, even if the snapshot sees none of them.
@@ -42,8 +42,12 @@ fn read_page(snapshot: Snapshot<'_>, replica: &Arc<Replica>, query: Query<'_>) -
         Query::Changes(after) => changes_page(snapshot, replica, after),
         Query::Conflict(entry) => {
             let Entry::Commit(part) = Entry::decode(entry)? else { return Err(DecodeError("query").into()) };
-            let has_conflict =
-                snapshot.has_conflict_in(replica, part.checked_at, |change| part.conflicts_with(change))?;
+            let has_conflict = snapshot.has_conflict_in(
+                replica,
+                part.checked_at,
+                |from, _| part.reaches(from),
+                |change| part.conflicts_with(change),
+            )?;
             Ok(Page::of_value(has_conflict.then(Bytes::new)))
         }
     }
@@ -58,7 +62,7 @@ fn changes_page(snapshot: Snapshot<'_>, replica: &Replica, after: u64) -> Result
         bytes += FRAMING_BYTES + change.key.len();
         bytes > MAX_PAGE_BYTES as usize
     };
-    let is_full = snapshot.find_change(replica, after, |_| true, overflows)?;
+    let is_full = snapshot.find_change(replica, after, |_, _| true, |_| true, overflows)?;
     Ok(if is_full { Page { keys: Vec::new(), resume: Some(Bytes::new()) } } else { page })
 }
 

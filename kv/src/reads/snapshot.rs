@@ -152,28 +152,34 @@ impl<'a> Snapshot<'a> {
     }
 
     /// Returns whether a commit after the timestamp `after`, and within this snapshot, has made a change that `conflicts`.
+    /// `reaches` says whether that is possible between two bounds.
     pub(crate) fn has_conflict_in(
         self,
         replica: &Replica,
         after: u64,
+        reaches: impl Fn(&[u8], &[u8]) -> bool,
         conflicts: impl Fn(KeyChange<'_>) -> bool,
     ) -> Result<bool, KvError> {
-        self.find_change(replica, after, &conflicts, &conflicts)
+        self.find_change(replica, after, reaches, &conflicts, &conflicts)
     }
 
     /// Calls `is_found` with the changes of such commits, until it returns `true`. A prepared part that is not large is
-    /// left out unless one of its changes `is_relevant`.
+    /// left out unless one of its changes `is_relevant`, and a large one unless the search `reaches` its bounds.
     pub(crate) fn find_change(
         self,
         replica: &Replica,
         after: u64,
+        reaches: impl Fn(&[u8], &[u8]) -> bool,
         is_relevant: impl Fn(KeyChange<'_>) -> bool,
         mut is_found: impl FnMut(KeyChange<'_>) -> bool,
     ) -> Result<bool, KvError> {
         let is_ignored =
             is_injected!(self.fetcher.link.node.settings.injected_bug, InjectedKvBug::ValidateOnlyHistory);
         for prepared in self.prepared(replica)? {
-            let intents = prepared.intents.as_ref().filter(|intents| !intents.is_empty());
+            let intents = prepared
+                .intents
+                .as_ref()
+                .filter(|intents| !intents.is_empty() && reaches(&intents.from, &intents.to));
             if is_ignored
                 || !(intents.is_some() || prepared.changes().any(&is_relevant))
                 || self.committed_at(&prepared)?.is_none_or(|timestamp| timestamp <= after)

@@ -37,7 +37,7 @@ fn table_bytes(cluster: &TestCluster) -> usize {
 #[tokio::test]
 async fn modes_conflict_as_in_postgresql() {
     let cluster = TestCluster::new();
-    let rows: [&str; LockMode::ALL.len()] = [
+    let rows: [&str; LockMode::Interval as usize] = [
         "...XX.........",
         "..XXX.........",
         ".XXXX.........",

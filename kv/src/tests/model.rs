@@ -6,7 +6,7 @@ use api::ReadTier;
 use runtime::Entropy;
 
 use super::cluster::{Fault, NODES, TestCluster};
-use crate::{InjectedKvBug, KvError, KvSavepoint, KvTransaction, Settings};
+use crate::{InjectedKvBug, KvError, KvSavepoint, KvTransaction, Settings, testing::MemoryFile};
 
 type Key = Vec<u8>;
 type Writes = BTreeMap<Key, Option<Vec<u8>>>;
@@ -154,10 +154,13 @@ impl Run {
 
     /// Executes one random operation. Returns the transaction unless it has ended.
     async fn step(&mut self, mut open: Open) -> Option<Open> {
-        match self.below(24) {
+        match self.below(28) {
+            24.. => open.transaction.spill(MemoryFile::default).unwrap(),
             0..=6 => return self.read(&mut open).then_some(open),
             7..=11 => {
                 let (key, value) = (self.key(), self.entropy.bytes::<3>()[..self.below(4)].to_vec());
+                (0..self.below(8).saturating_sub(3))
+                    .for_each(|_| open.transaction.put(key.clone(), vec![9]).unwrap());
                 open.transaction.put(key.clone(), value.clone()).unwrap();
                 open.footprint.writes.insert(key, Some(value));
             }
@@ -286,7 +289,13 @@ fn random_transactions_read_and_conflict_as_in_the_model() {
 #[test]
 #[cfg(debug_assertions)]
 fn the_model_finds_the_injected_bugs() {
-    for bug in [InjectedKvBug::TrustLocks, InjectedKvBug::LoseWindow, InjectedKvBug::ForgetOutcome] {
+    for bug in [
+        InjectedKvBug::TrustLocks,
+        InjectedKvBug::LoseWindow,
+        InjectedKvBug::ForgetOutcome,
+        InjectedKvBug::ReviveUndone,
+        InjectedKvBug::ValidateWithoutRuns,
+    ] {
         let finds = |seed| std::panic::catch_unwind(|| run_seed(seed, Some(bug))).is_err();
         assert!((0..6).any(finds), "{bug:?}");
     }

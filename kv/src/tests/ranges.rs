@@ -93,7 +93,7 @@ impl Replicas {
     /// Prepares `commit` in the second range. Returns the decision of the first one.
     fn prepare(&mut self, commit: Commit<'_>) -> Bytes {
         let Attempt { prepares, decision, .. } =
-            Attempt::new(&self.store.node.replica.map(), commit, false, &[]);
+            Attempt::new(&self.store.node.replica.map(), (commit, &[]), false, &[]);
         assert_eq!((prepares.len(), decision.0), (1, RangeId::FIRST));
         assert_eq!(self.apply(prepares[0].0, &prepares[0].1.entry), Verdict::Done);
         decision.1.entry
@@ -259,7 +259,10 @@ fn a_key_with_a_timestamp_field_is_read_and_locked_as_its_final_key() {
         assert_eq!(replicas.keys(10).unwrap(), [&b"a"[..], FINAL]);
         assert!(replicas.snapshot(10).get(FINAL).unwrap().is_some());
         let second = replicas.store.node.replica_of(SECOND).unwrap();
-        assert_eq!(replicas.snapshot(10).has_conflict_in(&second, 9, |change| change.key == FINAL), Ok(true));
+        assert_eq!(
+            replicas.snapshot(10).has_conflict_in(&second, 9, |_, _| true, |change| change.key == FINAL),
+            Ok(true)
+        );
     };
     check(&replicas);
     assert_eq!(

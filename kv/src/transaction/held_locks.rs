@@ -127,8 +127,9 @@ impl HeldLocks {
     /// Returns the fence that the commit must pass, and the timestamp of the first grant. Returns `None` without locks.
     pub(crate) fn fence(&self, is_written: impl Fn(&[u8]) -> bool) -> Option<(Fence, u64)> {
         let state = self.state.lock();
-        let is_needed =
-            |(key, held): (&Arc<[u8]>, &Conflicts)| held.covers(LockMode::KeyShare) && !is_written(key);
+        let is_needed = |(key, held): (&Arc<[u8]>, &Conflicts)| {
+            held.covers(LockMode::Interval) || (held.covers(LockMode::KeyShare) && !is_written(key))
+        };
         let is_locker = state.is_relied_on && state.held.iter().any(is_needed);
         let granted_at = state.granted_at.filter(|_| !state.held.is_empty())?;
         Some((if is_locker { Fence::Lockers } else { Fence::Writers }, granted_at))

@@ -14,34 +14,16 @@ use replicated_state::Merge;
 use crate::{
     error::KvError,
     formats::records::{MAX_KEY_BYTES, MAX_VALUE_BYTES},
-    uncommitted::sorted_keys::SortedKeys,
+    uncommitted::{
+        run::ChangeScan,
+        sorted_keys::{SortedKeys, SpillWriter},
+        write_map::{CHANGE_BYTES, FRAMING_BYTES, Key, Value, WriteMap},
+    },
 };
 
 /// Maximum size of the values that a transaction adds to queues, in bytes. They are in one entry. The rest of a log record of
 /// 16 MiB is for the checks. A node's setting `log.max_record_bytes` may lower the limit.
 const MAX_ENQUEUED_BYTES: usize = (16 << 20) - (256 << 10);
-
-/// Maximum size of the lengths that an entry stores with a change, in bytes.
-pub(crate) const FRAMING_BYTES: usize = 8;
-
-/// Approximate memory use of a change without its key and value, in bytes.
-const CHANGE_BYTES: usize = 136;
-
-type Key = Arc<[u8]>;
-
-/// A new value, or `None` for a deletion.
-type Value = Option<Box<[u8]>>;
-
-/// Changed keys with their size in an entry.
-#[derive(Clone, Default)]
-pub(crate) struct WriteMap {
-    pub(crate) values: BTreeMap<Key, Value>,
-    pub(crate) entry_bytes: usize,
-}
-
-pub(crate) fn entry_bytes(key: &[u8], value: &Value) -> usize {
-    FRAMING_BYTES + key.len() + value.as_ref().map_or(0, |value| value.len())
-}
 
 /// Checks a key and its value against their limits.
 ///
@@ -56,38 +38,9 @@ pub fn check_sizes(key: &[u8], value: &[u8]) -> Result<(), KvError> {
     Ok(())
 }
 
-impl WriteMap {
-    /// Sets or removes the change of `key`, and returns its previous change.
-    fn replace(&mut self, key: &Key, change: Option<Value>) -> Option<Value> {
-        let previous = match change {
-            Some(value) => {
-                self.entry_bytes += entry_bytes(key, &value);
-                self.values.insert(key.clone(), value)
-            }
-            None => self.values.remove(key),
-        };
-        self.entry_bytes -= previous.as_ref().map_or(0, |value| entry_bytes(key, value));
-        previous
-    }
-
-    fn range<'a>(
-        &'a self,
-        direction: ScanDirection,
-        from: &[u8],
-        to: &[u8],
-    ) -> impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + use<'a> {
-        let range = self.values.range::<[u8], _>((Bound::Included(from), Bound::Excluded(to.max(from))));
-        direction.arrange(range).map(|(key, value)| {
-            Ok((Bytes::copy_from_slice(key), value.as_deref().map(Bytes::copy_from_slice)))
-        })
-    }
-}
-
-/// Describes how to undo one step.
+/// Describes how to undo a step that changes no key.
 #[derive(Clone)]
 enum Undo {
-    Write { key: Key, previous: Option<Value> },
-    NewKey { key: Key, previous: Option<Value> },
     Create(Key),
     Fill(Key),
     Drop(Key),
@@ -109,9 +62,14 @@ pub(crate) struct Changes {
     pub(crate) enqueued: Vec<(Key, Box<[u8]>)>,
     /// Size of `enqueued` in an entry.
     pub(crate) enqueued_bytes: usize,
-    journal: Vec<Undo>,
-    /// Memory use of all steps in the journal. A replaced value moves to the journal, so it still counts.
+    /// The steps that change no key, each after its position.
+    journal: Vec<(usize, Undo)>,
+    /// Number of all steps.
+    position: usize,
+    /// Memory use of the steps in the journal.
     bytes: usize,
+    /// The lowest memory use since the last spill.
+    settled_bytes: usize,
 }
 
 impl Changes {
@@ -122,18 +80,20 @@ impl Changes {
     }
 
     /// Returns the change of `key` that is in memory.
-    pub(crate) fn get(&self, key: &[u8]) -> Option<Option<&[u8]>> {
-        let map = if self.new_prefix_of(key).is_some() { &self.new_keys } else { &self.writes };
-        map.values.get(key).map(Option::as_deref)
+    pub(crate) fn get_in_memory(&self, key: &[u8]) -> Option<Option<&[u8]>> {
+        self.writes.get_in_memory(key).or_else(|| self.new_keys.get_in_memory(key))
     }
 
-    /// Returns the value with which `key` was filled under the new `prefix`.
-    pub(crate) fn filled_value(
+    /// Returns the value of `key` under the new `prefix`.
+    pub(crate) fn new_value(
         &self,
         prefix: &[u8],
         key: &[u8],
         tier: ReadTier,
     ) -> Result<Option<Bytes>, KvError> {
+        if let Some(value) = self.new_keys.get(key, tier)? {
+            return Ok(value);
+        }
         let Some(keys) = self.filled.get(prefix) else { return Ok(None) };
         if tier == ReadTier::Memory {
             return Err(KvError::WouldBlock);
@@ -143,13 +103,28 @@ impl Changes {
     }
 
     /// Returns the changes with `from <= key < to`.
-    pub(crate) fn range<'a>(
-        &'a self,
+    pub(crate) fn scan(
+        &self,
         direction: ScanDirection,
         from: &[u8],
         to: &[u8],
         tier: ReadTier,
-    ) -> Result<impl Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + use<'a>, KvError> {
+    ) -> Result<ChangeScan<'_>, KvError> {
+        let writes = self.writes.scan(direction, from, to, tier)?;
+        if !self.has_new_keys() {
+            return Ok(writes);
+        }
+        Ok(Box::new(Merge::in_direction(direction, self.scan_new_keys(direction, from, to, tier)?, writes)))
+    }
+
+    /// Works like [`Changes::scan`], for the keys under new prefixes.
+    pub(crate) fn scan_new_keys(
+        &self,
+        direction: ScanDirection,
+        from: &[u8],
+        to: &[u8],
+        tier: ReadTier,
+    ) -> Result<ChangeScan<'_>, KvError> {
         let overlaps = |prefix: &[u8]| prefix < to && (from <= prefix || from.starts_with(prefix));
         let overlapping = direction.arrange(self.filled.iter()).filter(|(prefix, _)| overlaps(prefix));
         let scans: Vec<_> = overlapping.map(|(_, keys)| keys.scan(direction, from, to)).collect();
@@ -159,26 +134,36 @@ impl Changes {
         let filled = scans.into_iter().flatten();
         let filled =
             filled.map(|found| found.map(|(key, value)| (key, Some(value))).map_err(KvError::Failed));
-        let in_memory = Merge::in_direction(
-            direction,
-            self.new_keys.range(direction, from, to),
-            self.writes.range(direction, from, to),
-        );
-        Ok(Merge::in_direction(direction, in_memory, filled))
+        Ok(Box::new(Merge::in_direction(direction, self.new_keys.scan(direction, from, to, tier)?, filled)))
     }
 
     pub(crate) fn set(&mut self, key: &[u8], value: Value) -> Result<(), KvError> {
         check_sizes(key, value.as_deref().unwrap_or_default())?;
-        let key = Key::from(key);
-        let bytes = CHANGE_BYTES + entry_bytes(&key, &value);
-        let undo = if self.new_prefix_of(&key).is_some() {
-            Undo::NewKey { previous: self.new_keys.replace(&key, Some(value)), key }
-        } else {
-            Undo::Write { previous: self.writes.replace(&key, Some(value)), key }
-        };
-        self.journal.push(undo);
-        self.bytes += bytes;
+        let map = if self.new_prefix_of(key).is_some() { &mut self.new_keys } else { &mut self.writes };
+        map.set(key.into(), self.position, value);
+        self.position += 1;
         Ok(())
+    }
+
+    /// Moves the changes of the keys from `from` on to files.
+    pub(crate) fn spill<W: SpillWriter>(
+        &mut self,
+        from: &[u8],
+        new_writer: impl Fn() -> W,
+    ) -> Result<(), W::Error> {
+        self.writes.spill(from, &new_writer)?;
+        self.new_keys.spill(from, &new_writer)?;
+        self.settled_bytes = self.memory_bytes();
+        Ok(())
+    }
+
+    pub(crate) fn bytes_since_spill(&self) -> usize {
+        self.memory_bytes().saturating_sub(self.settled_bytes)
+    }
+
+    fn record(&mut self, undo: Undo) {
+        self.journal.push((self.position, undo));
+        self.position += 1;
     }
 
     pub(crate) fn enqueue(&mut self, queue: &[u8], value: Vec<u8>) -> Result<(), KvError> {
@@ -189,7 +174,7 @@ impl Changes {
             return Err(KvError::TooLarge(message));
         }
         self.enqueued.push((queue.into(), value.into()));
-        self.journal.push(Undo::Enqueue);
+        self.record(Undo::Enqueue);
         self.enqueued_bytes += bytes;
         self.bytes += CHANGE_BYTES + bytes;
         Ok(())
@@ -198,38 +183,36 @@ impl Changes {
     pub(crate) fn create_prefix(&mut self, prefix: Key) {
         if self.created.insert(prefix.clone()) {
             self.bytes += CHANGE_BYTES + prefix.len();
-            self.journal.push(Undo::Create(prefix));
+            self.record(Undo::Create(prefix));
         }
     }
 
     pub(crate) fn fill_prefix(&mut self, prefix: Key, keys: Arc<dyn SortedKeys>) {
         self.filled.insert(prefix.clone(), keys);
         self.bytes += CHANGE_BYTES + prefix.len();
-        self.journal.push(Undo::Fill(prefix));
+        self.record(Undo::Fill(prefix));
     }
 
     pub(crate) fn drop_prefix(&mut self, prefix: Key) {
         if self.dropped.insert(prefix.clone()) {
             self.bytes += CHANGE_BYTES + prefix.len();
-            self.journal.push(Undo::Drop(prefix));
+            self.record(Undo::Drop(prefix));
         }
     }
 
     /// Returns the number of steps so far, for [`Changes::undo`].
     pub(crate) fn position(&self) -> usize {
-        self.journal.len()
+        self.position
     }
 
     /// Undoes all steps after the first `position` ones.
     pub(crate) fn undo(&mut self, position: usize) {
-        let restore = |map: &mut WriteMap, key: Key, previous| {
-            map.replace(&key, previous).map_or(0, |undone| entry_bytes(&key, &undone))
-        };
-        for undo in self.journal.drain(position.min(self.journal.len())..).rev() {
+        self.position = self.position.min(position);
+        self.writes.undo(position);
+        self.new_keys.undo(position);
+        while let Some((_, undo)) = self.journal.pop_if(|(own, _)| *own >= position) {
             self.bytes -= CHANGE_BYTES;
             self.bytes -= match undo {
-                Undo::Write { key, previous } => restore(&mut self.writes, key, previous),
-                Undo::NewKey { key, previous } => restore(&mut self.new_keys, key, previous),
                 Undo::Create(prefix) => self.created.take(&prefix).map_or(0, |prefix| prefix.len()),
                 Undo::Fill(prefix) => self.filled.remove(&prefix).map_or(0, |_| prefix.len()),
                 Undo::Drop(prefix) => self.dropped.take(&prefix).map_or(0, |prefix| prefix.len()),
@@ -241,20 +224,18 @@ impl Changes {
                 }
             };
         }
+        self.settled_bytes = self.settled_bytes.min(self.memory_bytes());
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.writes.values.is_empty()
-            && !self.has_new_keys()
-            && self.dropped.is_empty()
-            && self.enqueued.is_empty()
+        self.writes.is_empty() && !self.has_new_keys() && self.dropped.is_empty() && self.enqueued.is_empty()
     }
 
     pub(crate) fn has_new_keys(&self) -> bool {
-        !(self.new_keys.values.is_empty() && self.filled.is_empty())
+        !(self.new_keys.is_empty() && self.filled.is_empty())
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        self.bytes
+        self.bytes + self.writes.memory_bytes() + self.new_keys.memory_bytes()
     }
 }

@@ -1,6 +1,6 @@
 //! Runs a plan once on a transaction's snapshot.
 //!
-//! Each step passes its rows to a callback. Changes go to the transaction's memory. Everything else that a statement
+//! Each step passes its rows to a callback. Changes go to the transaction. Everything else that a statement
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
@@ -27,12 +27,14 @@ mod key_set;
 mod large_values;
 mod late_reads;
 mod loader;
+mod lock_intervals;
 mod locks;
 mod merge;
 mod modify;
 mod mutations;
 mod nesting;
 mod partitions;
+mod pending_changes;
 pub(crate) mod prepared_sql;
 mod references;
 mod replay;
@@ -86,6 +88,7 @@ use self::{
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
     late_reads::LateReads,
+    lock_intervals::{ChangedRows, StorageIntervals},
     nesting::{Nesting, RunningStatement},
     references::ReferenceQueue,
     store::RowIds,
@@ -257,6 +260,8 @@ pub(crate) struct Attempts {
     has_topic_barrier: Cell<bool>,
     /// The numbers of the storage that earlier runs have created. A function may need numbers of a sequence that it creates.
     storage_numbers: RefCell<Vec<u64>>,
+    /// The intervals for which earlier runs have asked.
+    lock_intervals: RefCell<StorageIntervals>,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
     /// `true` once this node has every change of etcd from before the statement.
     has_etcd_barrier: Cell<bool>,
@@ -327,8 +332,8 @@ pub(crate) struct Effects {
     pub(crate) immediate_locks: Vec<(Vec<u8>, LockMode)>,
     /// Locks that nobody waits for, such as those of `SKIP LOCKED`. After a refusal, the statement runs again.
     pub(crate) optional_locks: Vec<(Vec<u8>, LockMode)>,
-    /// Number of the rows of each table that the run has changed or deleted, as far as they need locks.
-    changed_rows: BTreeMap<u32, usize>,
+    /// By the OID of their table.
+    changed_rows: BTreeMap<u32, ChangedRows>,
     /// The locks that replace all others if a schema change fails.
     pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,
     /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
@@ -437,7 +442,7 @@ pub(crate) struct Executor<'a> {
     effects: Rc<RefCell<Effects>>,
     /// Accounts for the effects.
     memory: Rc<RefCell<Reservation>>,
-    /// Accounts for the rows that the statement is about to change.
+    /// Accounts for the rows that wait for foreign keys and triggers.
     row_memory: RefCell<Reservation>,
     after_triggers: RefCell<AfterTriggers>,
     large_values: RefCell<LargeValues>,
@@ -508,6 +513,7 @@ impl<'a> Executor<'a> {
     /// tells the client something about the rows.
     pub(crate) fn finish(self) -> Effects {
         let mut effects = self.effects.take();
+        self.add_large_locks(&mut effects);
         effects.pass_checks(&mut self.transaction_mut());
         effects
     }

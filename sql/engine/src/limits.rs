@@ -77,7 +77,7 @@ impl Reservation {
 
     /// Adds the memory of a row that is kept in a collection.
     pub(crate) fn add_row(&mut self, row: &[Datum]) -> SqlResult<()> {
-        self.add(64 + row.iter().map(|value| size_of::<Datum>() + value.memory_bytes()).sum::<usize>())
+        self.add(64 + row.iter().map(Datum::memory_bytes).sum::<usize>())
     }
 
     pub(crate) fn resize(&mut self, bytes: usize) -> SqlResult<()> {
@@ -179,10 +179,11 @@ impl Canceller {
     /// Fails also if the statement was cancelled.
     pub(crate) fn check(&self) -> SqlResult<()> {
         self.check_open()?;
-        if self.0.is_cancelled.load(Ordering::SeqCst) {
-            return Err(SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request"));
-        }
-        Ok(())
+        if self.is_cancelled() { Err(cancel_error()) } else { Ok(()) }
+    }
+
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.0.is_cancelled.load(Ordering::SeqCst)
     }
 
     /// Waits until the statement is cancelled, and returns its error.
@@ -211,6 +212,10 @@ impl Drop for CloseOnDrop {
 
 pub(crate) fn stack_error() -> SqlError {
     SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded")
+}
+
+pub(crate) fn cancel_error() -> SqlError {
+    SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request")
 }
 
 pub(crate) fn timeout_error() -> SqlError {

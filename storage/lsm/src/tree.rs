@@ -13,7 +13,7 @@
 //!                                                           job_planner, background_job, memtable_reclaim
 //! removal      removes ranges of keys and tombstones        key_removal
 //! SSTs         immutable files of sorted entries            format, sst_builder, sst_reader, cursor, block,
-//!                                                           block_codec, block_tree, filter
+//!                                                           block_codec, block_tree
 //! caches       open files, blocks and merged rows           file_cache, cache, row_cache, admission_filter
 //! manifest     the list of live SSTs, replaced as a whole   manifest
 //! bulk data    checkpoints, sorted ingest, staged trees     checkpoint, sorted_chunk, ingest, staged_tree, run_writer
@@ -38,7 +38,6 @@ mod cursor;
 mod empty_intervals;
 mod error;
 mod file_cache;
-mod filter;
 mod format;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;

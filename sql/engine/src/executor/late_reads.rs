@@ -27,6 +27,7 @@ impl Executor<'_> {
         } else if self.attempts.has_new_lock.get() {
             return true;
         }
+        let large_locks = self.large_locks(&self.effects.borrow());
         let Effects { locks, immediate_locks, optional_locks, late_reads, .. } =
             &mut *self.effects.borrow_mut();
         // No transaction keeps a lock of the mode `Presence`.
@@ -39,6 +40,9 @@ impl Executor<'_> {
             if *held < list.len() {
                 return true;
             }
+        }
+        if !large_locks.iter().all(|lock| is_held(&lock)) {
+            return true;
         }
         late_reads.relies_on_held_locks |= late_reads.held_counts != [0; 3];
         false

@@ -4,17 +4,13 @@ use kv::LockMode;
 use sql_syntax::ast::{LockWait, QualifiedName, TableLockMode};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
-use super::{Effects, Executor, ReadCheck, frame::Frame};
+use super::{Executor, ReadCheck, frame::Frame, lock_intervals::MAX_ROW_LOCKS};
 use crate::{
     interruption::{LockName, RunResult, Wait, lock_not_available},
-    keys::{advisory_key, definition_key, prefix_range, table_prefix, use_key},
+    keys::{advisory_key, definition_key, prefix_range, use_key},
     plan::{AdvisoryCall, RowLock},
-    schema::Table,
     table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables},
 };
-
-/// Number of the locks that a transaction takes for its changes. The leader of the first range has all locks in its memory.
-const MAX_ROW_LOCKS: usize = if cfg!(test) { 2_000 } else { 100_000 };
 
 impl Executor<'_> {
     /// Lets the session take a lock after this run.
@@ -36,27 +32,6 @@ impl Executor<'_> {
             self.lock(key.to_vec(), LockMode::NoKeyUpdate);
         }
         Ok(())
-    }
-
-    /// Counts a lock that a change of `table` asks for, and returns whether the run must take it (ADR 56).
-    ///
-    /// A statement that changes very many existing rows locks the table instead. A transaction with very many locks takes
-    /// no further ones, so a concurrent change of these keys fails its commit.
-    pub(super) fn needs_row_lock(&self, table: &Table, mode: LockMode) -> bool {
-        let Effects { locks, changed_rows, late_reads, .. } = &mut *self.effects.borrow_mut();
-        let changed = changed_rows.entry(table.oid).or_default();
-        if matches!(mode, LockMode::NoKeyUpdate | LockMode::Removal) {
-            *changed += 1;
-            if *changed == MAX_ROW_LOCKS {
-                // The stronger lock comes first, so that the statement never waits for it while it has the weaker one.
-                let prefix = table_prefix(table.storage);
-                locks.retain(|(key, _)| !key.starts_with(&prefix));
-                locks.insert(0, (self.definition_key(table.oid), LockMode::Exclusive));
-                late_reads.held_counts = [0; 3];
-            }
-        }
-        mode == LockMode::Presence
-            || (*changed < MAX_ROW_LOCKS && locks.len() + self.transaction().lock_count() < MAX_ROW_LOCKS)
     }
 
     pub(super) fn definition_key(&self, oid: u32) -> Vec<u8> {

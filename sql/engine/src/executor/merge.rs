@@ -1,7 +1,5 @@
 //! Runs `MERGE`.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use sql_syntax::ast::TriggerEvent;
 use sql_types::{Datum, SqlError, SqlState};
@@ -10,6 +8,7 @@ use super::{
     Executor,
     frame::{Flow, Frame},
     modify::{positions, rules_of, writes_at_once},
+    pending_changes::{PendingChanges, RowChange},
     references::ReferenceQueue,
 };
 use crate::{
@@ -25,6 +24,11 @@ pub(super) fn assigned_columns(plan: &MergePlan) -> Vec<usize> {
         .filter(|branch| branch.is_matched)
         .flat_map(|branch| positions(Some(&branch.assignments)))
         .collect()
+}
+
+fn repetition_error() -> SqlError {
+    SqlError::new(SqlState::CARDINALITY_VIOLATION, "MERGE command cannot affect row a second time")
+        .with_hint("Ensure that not more than one source row matches any one target row.")
 }
 
 impl Executor<'_> {
@@ -51,21 +55,19 @@ impl Executor<'_> {
             }
             Ok(())
         };
-        let (mut changes, mut seen, is_at_once) = (Vec::new(), BTreeSet::new(), writes_at_once(frame.layout));
+        let (mut changes, is_at_once) =
+            (PendingChanges::new(&self.services.spill), writes_at_once(frame.layout));
         self.run(&plan.source, frame, &mut |frame| {
             let key = Some(Bytes::copy_from_slice(frame.row_key(target))).filter(|key| !key.is_empty());
-            for branch in plan.branches.iter().filter(|branch| branch.is_matched == key.is_some()) {
+            for (number, branch) in
+                (0..).zip(&plan.branches).filter(|(_, branch)| branch.is_matched == key.is_some())
+            {
                 if !self.holds(branch.condition.as_slice(), frame)? {
                     continue;
                 }
                 let Some(event) = branch.event else { break };
-                if key.as_ref().is_some_and(|key| !seen.insert(key.clone())) {
-                    return Err(SqlError::new(
-                        SqlState::CARDINALITY_VIOLATION,
-                        "MERGE command cannot affect row a second time",
-                    )
-                    .with_hint("Ensure that not more than one source row matches any one target row.")
-                    .into());
+                if key.as_ref().is_some_and(|key| !changes.note(key)) {
+                    return Err(repetition_error().into());
                 }
                 let new = (event != TriggerEvent::Delete)
                     .then(|| self.assigned_row(target, &branch.assignments, frame))
@@ -78,16 +80,18 @@ impl Executor<'_> {
                 if is_at_once {
                     return write(old, new, &branch.checks, frame).map(|()| Flow::Continue);
                 }
-                old.iter()
-                    .map(|old| &old.values)
-                    .chain(&new)
-                    .try_for_each(|row| self.row_memory.borrow_mut().add_row(row))?;
-                changes.push((old, new, &branch.checks));
+                changes.push(RowChange { old, new, others: vec![Datum::Int(number)] })?;
                 break;
             }
             Ok(Flow::Continue)
         })?;
-        changes.into_iter().try_for_each(|(old, new, checks)| write(old, new, checks, frame))?;
+        changes.drain(
+            || Err(repetition_error()),
+            |RowChange { old, new, others }| {
+                let number = others[0].as_int().unwrap_or_default() as usize;
+                write(old, new, &plan.branches[number].checks, frame)
+            },
+        )?;
         Ok(count)
     }
 }

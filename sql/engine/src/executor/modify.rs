@@ -13,6 +13,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use super::{
     Executor, ReadCheck, RowSink,
     frame::{Flow, Frame},
+    pending_changes::{PendingChanges, RowChange},
     references::ReferenceQueue,
     routing::home_of,
 };
@@ -269,11 +270,10 @@ impl Executor<'_> {
             count += 1;
             self.add_returned(plan.returning.as_deref(), target, &mut shown, frame, returned)
         };
-        let (mut changes, mut seen, is_at_once) = (Vec::new(), BTreeSet::new(), writes_at_once(layout));
+        let (mut changes, is_at_once) = (PendingChanges::new(&self.services.spill), writes_at_once(layout));
         self.run(&plan.source, frame, &mut |frame| {
             let key = Bytes::copy_from_slice(frame.row_key(target));
-            // A join can find a row several times.
-            if rules.table.is_view() || seen.insert(key.clone()) {
+            if rules.table.is_view() || changes.note(&key) {
                 let old = StoredRow { key, values: frame.slots[target.columns()].to_vec() };
                 let new = plan
                     .assignments
@@ -284,18 +284,17 @@ impl Executor<'_> {
                     return write(old, new, frame).map(|()| Flow::Continue);
                 }
                 let others = Vec::from_iter(frame.save(&other_slots));
-                [&old.values, &others]
-                    .into_iter()
-                    .chain(&new)
-                    .try_for_each(|row| self.row_memory.borrow_mut().add_row(row))?;
-                changes.push((old, new, others));
+                changes.push(RowChange { old: Some(old), new, others })?;
             }
             Ok(Flow::Continue)
         })?;
-        for (old, new, others) in changes {
-            frame.restore(&other_slots, &others);
-            write(old, new, frame)?;
-        }
+        changes.drain(
+            || Ok(()),
+            |RowChange { old, new, others }| {
+                frame.restore(&other_slots, &others);
+                old.map_or(Ok(()), |old| write(old, new, frame))
+            },
+        )?;
         Ok(count)
     }
 

@@ -9,7 +9,7 @@ use std::{collections::btree_map::Entry, rc::Rc};
 use bytes::Bytes;
 use kv::{LockMode, PRIVATE_KEYS};
 use runtime::Clock;
-use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, quote_identifier, to_text};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, count_long_work, quote_identifier, to_text};
 
 use super::{Executor, ReadCheck};
 use crate::{
@@ -21,6 +21,7 @@ use crate::{
     plan::Scalar,
     rows::{StoredRow, encode},
     schema::{Index, StorageId, Table, is_temporary},
+    spill::SortedFileWriter,
     system::SessionState,
 };
 
@@ -70,7 +71,7 @@ impl Executor<'_> {
     pub(super) fn lock_in(&self, table: &Table, key: &[u8], mode: LockMode) -> RunResult<()> {
         if !self.writer().created.contains(&table.storage)
             && !is_temporary(table.storage.owner)
-            && self.needs_row_lock(table, mode)
+            && self.needs_row_lock(table, key, mode)
         {
             self.memory.borrow_mut().add(64 + key.len())?;
             self.lock(key.to_vec(), mode);
@@ -91,6 +92,12 @@ impl Executor<'_> {
         match value {
             Some(value) => self.transaction_mut().put(key, value)?,
             None => self.transaction_mut().delete(key)?,
+        }
+        let space = &self.services.spill;
+        // The commit reads the rows with placeholders from memory.
+        if space.is_full(self.transaction().bytes_since_spill()) && self.writer().pending_rows.is_empty() {
+            count_long_work()?;
+            self.transaction_mut().spill(|| SortedFileWriter::for_transaction(space))?;
         }
         Ok(self.writer_mut().memory.resize(self.transaction().memory_bytes())?)
     }

@@ -219,7 +219,9 @@ impl SqlSession {
         self.has_committed_changes =
             open.as_ref().is_some_and(|open| open.transaction.has_changes() || has_temporary_changes);
         let result = match open {
-            Some(OpenTransaction { transaction, mut writer, .. }) => {
+            Some(OpenTransaction { mut transaction, mut writer, .. }) => {
+                let canceller = self.services.canceller.clone();
+                transaction.cancel_when(move || canceller.is_cancelled());
                 let (summaries, changes) =
                     (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
                 let has_read_etcd = !writer.etcd_reads.get_mut().0.conditions.is_empty();

@@ -1,6 +1,6 @@
 //! Stores the rows of `COPY FROM STDIN`, which arrive in batches.
 //!
-//! Each batch is inserted like the rows of an `INSERT`, and stays in the transaction's memory. But if a second batch follows
+//! Each batch is inserted like the rows of an `INSERT`. But if a second batch follows
 //! and the table is empty, all rows go to a temporary file. At the end they become the table's new storage.
 
 use std::sync::Arc;

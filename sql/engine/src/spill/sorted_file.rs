@@ -1,12 +1,21 @@
 //! Keeps sorted keys with their values in a temporary file. Only the first key of each block stays in memory.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, ScanDirection};
-use kv::{KeyIterator, SortedKeys};
+use kv::{KeyIterator, SortedKeys, SpillWriter};
 use sql_types::{SqlError, SqlResult};
 
 use super::{Extent, RowWriter, SpillSpace};
-use crate::limits::Reservation;
+use crate::{
+    interruption::{Interruption, RunResult},
+    keys::STORAGE_PREFIX_BYTES,
+    limits::Reservation,
+};
+
+/// Size of the blocks in which a transaction reads its files.
+const TRANSACTION_BLOCK_BYTES: usize = 16 << 10;
 
 /// A key and its value.
 pub(crate) struct FileEntry {
@@ -26,6 +35,8 @@ struct Block {
 pub(crate) struct SortedFile {
     blocks: Vec<Block>,
     count: usize,
+    /// Size of all keys and values.
+    bytes: usize,
     memory: Reservation,
 }
 
@@ -42,7 +53,7 @@ pub(crate) struct SortedFileWriter<'s> {
 impl<'s> SortedFileWriter<'s> {
     /// Begins a file. Each lookup reads about `block_bytes`, and smaller blocks need more memory.
     pub(crate) fn new(space: &'s SpillSpace, block_bytes: usize) -> SortedFileWriter<'s> {
-        let file = SortedFile { blocks: Vec::new(), count: 0, memory: space.memory.reservation() };
+        let file = SortedFile { blocks: Vec::new(), count: 0, bytes: 0, memory: space.memory.reservation() };
         SortedFileWriter {
             file,
             writer: RowWriter::new(space),
@@ -52,12 +63,18 @@ impl<'s> SortedFileWriter<'s> {
         }
     }
 
+    /// Begins a file from which a transaction will read and commit its keys.
+    pub(crate) fn for_transaction(space: &'s SpillSpace) -> SortedFileWriter<'s> {
+        SortedFileWriter::new(space, TRANSACTION_BLOCK_BYTES)
+    }
+
     /// Adds an entry, whose key must not be less than the one before.
     pub(crate) fn push(&mut self, key: &[u8], value: &[u8]) -> SqlResult<()> {
         self.first.get_or_insert_with(|| (key.into(), self.file.count));
         self.block.bytes(key);
         self.block.bytes(value);
         self.file.count += 1;
+        self.file.bytes += key.len() + value.len();
         if self.block.len() >= self.block_bytes { self.flush() } else { Ok(()) }
     }
 
@@ -99,7 +116,24 @@ impl SortedFile {
     }
 }
 
+impl SpillWriter for SortedFileWriter<'_> {
+    const GROUP_BYTES: usize = STORAGE_PREFIX_BYTES;
+    type Error = Interruption;
+
+    fn add(&mut self, key: &[u8], value: &[u8]) -> RunResult<()> {
+        Ok(self.push(key, value)?)
+    }
+
+    fn into_keys(self) -> RunResult<Arc<dyn SortedKeys>> {
+        Ok(Arc::new(self.finish()?))
+    }
+}
+
 impl SortedKeys for SortedFile {
+    fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     fn scan(&self, direction: ScanDirection, from: &[u8], to: &[u8]) -> KeyIterator<'_> {
         let convert = |found: SqlResult<FileEntry>| {
             found.map(|entry| (entry.key, entry.value)).map_err(|error| Error::corrupt(error.message.clone()))

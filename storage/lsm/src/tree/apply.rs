@@ -8,10 +8,10 @@
 use std::{cell::OnceCell, sync::atomic::Ordering::SeqCst};
 
 use bytes::Bytes;
-use core_types::{DecodeError, Lsn};
+use core_types::{DecodeError, Lsn, bloom_filter};
 
 use super::{
-    TreeError, TreeId, filter,
+    TreeError, TreeId,
     format::{MAX_KEY, MAX_VALUE},
     lsm_store::{Inner, LsmStore},
     memtable::WriteContext,
@@ -146,7 +146,7 @@ impl Inner {
                 WriteOp::Put { key, value } => {
                     let key = std::mem::take(key);
                     let value = std::mem::take(value);
-                    let cache_key = RowCacheKey { tree: *id, hash: filter::hash(&key), key: &key };
+                    let cache_key = RowCacheKey { tree: *id, hash: bloom_filter::hash(&key), key: &key };
                     self.write_row(&cache_key, sequence, tree, deletes, &value);
                     self.cut_interval(tree, (&key, &value), sequence);
                     let put = tree.active().put(tree.merge_operator().as_ref(), write_context, key, value);

@@ -5,14 +5,13 @@
 //! correct checksum.
 
 use bytes::Bytes;
-use core_types::checksum;
+use core_types::{bloom_filter, checksum};
 use runtime::fuzz_inputs::FuzzTarget;
 
 use super::{
     GcHorizon, TreeId,
     block::{Block, BlockBuilder, BlockCursor},
     block_codec::{BlockEncoder, Compression, decode_block, fix_checksum},
-    filter,
     format::{BlockHandle, BlockTreeRoot, FOOTER, FilterHandle, Footer},
     last_write_wins::{LastWriteWins, decode_cell, encode_cell},
     manifest::Manifest,
@@ -138,7 +137,7 @@ fn manifest(bytes: &[u8]) -> bool {
 fn parts() -> Vec<Vec<u8>> {
     let version = |sequence, timestamp| [&[sequence, timestamp][..], &[0; 11]].concat();
     let versions = [version(5, 9), version(6, 10)].concat();
-    let page = filter::pages(&[1, 1 << 40, u64::MAX]).remove(0);
+    let page = bloom_filter::pages(&[1, 1 << 40, u64::MAX]).remove(0);
     vec![versions, page, BlockHandle { offset: 7, len: 20 }.encode().to_vec()]
 }
 
@@ -149,7 +148,7 @@ fn part(bytes: &[u8]) -> bool {
     if let Ok(versions) = &versions {
         assert!(versions.len() <= bytes.len() / 13, "a version takes at least thirteen bytes");
     }
-    let page = filter::may_hold(bytes, filter::hash(bytes));
+    let page = bloom_filter::may_hold(bytes, bloom_filter::hash(bytes));
     let handle = BlockHandle::decode(bytes);
     if let Ok(decoded) = handle {
         assert_eq!(decoded.encode(), bytes);

@@ -6,12 +6,11 @@
 use std::sync::{Arc, atomic::Ordering::SeqCst};
 
 use bytes::Bytes;
-use core_types::{DecodeError, MIN_TIMESTAMP, ReadTier};
+use core_types::{DecodeError, MIN_TIMESTAMP, ReadTier, bloom_filter};
 
 use super::{
     TreeError, TreeId,
     cursor::AccessMode,
-    filter,
     format::FOLDER,
     iterator::{
         InternalIterator, MemtableIterator, MergingIterator, RunIterator, apply_deletion, merge_versions,
@@ -37,7 +36,7 @@ impl ReadView {
     pub(crate) fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, TreeError> {
         let SuperVersion { files, row_cache_valid_from: last_range_delete, .. } = self.super_version.as_ref();
         let last_range_delete = || last_range_delete.load(SeqCst);
-        let cache_key = RowCacheKey { tree: self.tree, key, hash: filter::hash(key) };
+        let cache_key = RowCacheKey { tree: self.tree, key, hash: bloom_filter::hash(key) };
         let known = files.rows.was_read_before(cache_key.hash);
         if known
             && let Some(value) = files.rows.get(&files.cache, &cache_key, self.sequence, last_range_delete())
@@ -157,7 +156,7 @@ impl ReadView {
                 backward,
             )));
         }
-        let prefix = scan.view.shared_prefix(&from, to.as_deref()).map(filter::hash);
+        let prefix = scan.view.shared_prefix(&from, to.as_deref()).map(bloom_filter::hash);
         for run in scan.view.super_version.runs.iter() {
             let reached = overlapping(&run.files, &from, to.as_deref());
             let deletions: Vec<_> =

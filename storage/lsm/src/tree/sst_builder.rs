@@ -6,14 +6,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use core_types::DecodeError;
+use core_types::{DecodeError, bloom_filter};
 use runtime::{Disk, File};
 
 use super::{
     TreeError, TreeId,
     block_codec::{BlockEncoder, encode_uncompressed},
     block_tree::{BlockSink, BlockTreeBuilder},
-    filter,
     format::{BlockHandle, BlockTreeRoot, FilterHandle, Footer, MAX_MERGED, file_name},
     merge_operator::MergeOperator,
     range_tombstones::{RangeTombstones, encode_versions},
@@ -83,7 +82,7 @@ impl SstOutput {
     /// Writes the pages of a filter without compression, because their bits look random. All pages have the same
     /// length, so a reader finds a page without an index.
     fn filter(&mut self, hashes: &[u64]) -> Result<FilterHandle, TreeError> {
-        let pages = filter::pages(hashes);
+        let pages = bloom_filter::pages(hashes);
         let mut filter = FilterHandle { offset: self.offset(), pages: pages.len() as u32, page_len: 0 };
         if pages.is_empty() {
             filter.offset = 0;
@@ -146,9 +145,9 @@ impl SstBuilder {
         }
         if self.entries == 0 || self.last_key != key {
             assert!(*self.last_key <= *key, "the keys of an SST ascend");
-            self.key_hashes.push(filter::hash(key));
+            self.key_hashes.push(bloom_filter::hash(key));
             if let Some(prefix) = self.filtered_prefix(key) {
-                let hash = filter::hash(prefix);
+                let hash = bloom_filter::hash(prefix);
                 if self.prefix_hashes.last() != Some(&hash) {
                     self.prefix_hashes.push(hash);
                 }

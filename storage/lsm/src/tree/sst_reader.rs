@@ -4,7 +4,7 @@
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use core_types::{DecodeError, MIN_TIMESTAMP};
+use core_types::{DecodeError, MIN_TIMESTAMP, bloom_filter};
 use runtime::DiskError;
 
 use super::{
@@ -13,7 +13,6 @@ use super::{
     block_codec::decode_block,
     cursor::{AccessMode, SstCursor},
     file_cache::{FileCache, OpenFile},
-    filter,
     format::{BlockHandle, FOOTER, FilterHandle, Footer, FooterError, TRAILER, file_name},
     memtable::VersionList,
     merge_operator::Lifetime,
@@ -195,9 +194,9 @@ impl SstReader {
         if handle.pages == 0 {
             return Ok(true);
         }
-        let page = handle.page(filter::page_of(hash, handle.pages));
+        let page = handle.page(bloom_filter::page_of(hash, handle.pages));
         let bits = self.part(page, tier)?;
-        filter::may_hold(&bits, hash).map_err(|error| self.malformed(page, error))
+        bloom_filter::may_hold(&bits, hash).map_err(|error| self.malformed(page, error))
     }
 
     /// Returns false if no key of the SST has the prefix with this hash.
@@ -205,11 +204,11 @@ impl SstReader {
         self.may_hold(self.footer(tier)?.prefix_filter, hash, tier)
     }
 
-    /// Estimates how many different filter prefixes the keys of the SST have: see [`filter::key_count`].
+    /// Estimates how many different filter prefixes the keys of the SST have: see [`bloom_filter::key_count`].
     pub(crate) fn prefix_count(&self, tier: ReadTier) -> Result<u64, TreeError> {
         let filter = self.footer(tier)?.prefix_filter;
         let page_len = (filter.page_len as usize).saturating_sub(TRAILER);
-        Ok(filter::key_count(filter.pages, page_len).min(self.meta.entries))
+        Ok(bloom_filter::key_count(filter.pages, page_len).min(self.meta.entries))
     }
 
     /// Collects the versions of `key` in `into`, up to the sequence number `sequence`. `hash` is the hash of the key.

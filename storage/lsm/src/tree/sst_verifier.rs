@@ -7,11 +7,11 @@
 use std::cmp::Ordering;
 
 use bytes::Bytes;
+use core_types::bloom_filter;
 
 use super::{
     ReadTier, TreeError,
     block::{BlockCursor, compare},
-    filter,
     format::{BlockHandle, BlockTreeRoot, FOOTER, FilterHandle, Footer},
     range_tombstones::decode_versions,
     sst_reader::SstReader,
@@ -83,7 +83,7 @@ impl SstVerifier<'_> {
             let page = handle.page(nth);
             self.bytes += u64::from(page.len);
             let read = self.file.read_part(page, ReadTier::Disk).and_then(|bits| {
-                filter::may_hold(&bits, 0).map_err(|error| self.file.malformed(page, error))?;
+                bloom_filter::may_hold(&bits, 0).map_err(|error| self.file.malformed(page, error))?;
                 Ok(bits)
             });
             match read {
@@ -154,10 +154,10 @@ impl SstVerifier<'_> {
         match leaf {
             Leaf::Entries(count, pages) => {
                 **count += 1;
-                let hash = filter::hash(key);
-                let page = pages.get(filter::page_of(hash, pages.len() as u32) as usize);
+                let hash = bloom_filter::hash(key);
+                let page = pages.get(bloom_filter::page_of(hash, pages.len() as u32) as usize);
                 if let Some(Some(page)) = page
-                    && filter::may_hold(page, hash) == Ok(false)
+                    && bloom_filter::may_hold(page, hash) == Ok(false)
                 {
                     self.fault(handle.offset, "the filter does not contain a key of this block");
                 }

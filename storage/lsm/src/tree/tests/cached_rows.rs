@@ -1,14 +1,14 @@
 //! Tests the row cache: writes and range deletions change cached values, in whichever order they arrive.
 
 use bytes::Bytes;
-use core_types::{Cell, Lsn};
+use core_types::{Cell, Lsn, bloom_filter};
 use runtime::Disk;
 
 use super::{
     model::{LIST, merge_operators},
     program::finish_work,
 };
-use crate::tree::{LsmStore, TreeId, TreeSettings, WriteBatch, encode_cell, filter, row_cache::RowCacheKey};
+use crate::tree::{LsmStore, TreeId, TreeSettings, WriteBatch, encode_cell, row_cache::RowCacheKey};
 
 const TREE: TreeId = TreeId(1);
 const KEY: &[u8] = b"key";
@@ -26,7 +26,7 @@ fn apply(lsm: &LsmStore, change: impl FnOnce(&mut WriteBatch)) {
 /// Returns the value of [`KEY`] from the row cache, without reading the tree.
 fn cached(lsm: &LsmStore, tree: TreeId) -> Option<Bytes> {
     let (files, sequence) = (&lsm.inner.files, lsm.inner.snapshots.visible_sequence());
-    let cache_key = RowCacheKey { tree, key: KEY, hash: filter::hash(KEY) };
+    let cache_key = RowCacheKey { tree, key: KEY, hash: bloom_filter::hash(KEY) };
     files.rows.get(&files.cache, &cache_key, sequence, 0)
 }
 

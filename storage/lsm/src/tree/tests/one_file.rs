@@ -4,7 +4,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use core_types::Cell;
+use core_types::{Cell, bloom_filter};
 use proptest::prelude::*;
 use runtime::Disk;
 
@@ -13,7 +13,6 @@ use crate::tree::{
     cursor::{AccessMode, SstCursor},
     encode_cell,
     file_cache::FileCache,
-    filter,
     memtable::VersionList,
     range_tombstones::{DeletionTime, RangeTombstones},
     sst_builder::SstBuilder,
@@ -114,7 +113,7 @@ proptest! {
         }
         for (key, sequence) in &positions {
             let mut found = VersionList::new();
-            file.collect((key, filter::hash(key)), *sequence, &mut found, ReadTier::Memory).unwrap();
+            file.collect((key, bloom_filter::hash(key)), *sequence, &mut found, ReadTier::Memory).unwrap();
             let seen = entries.range((key.clone(), Reverse(*sequence))..=(key.clone(), Reverse(0)));
             prop_assert_eq!(found, seen.map(|(position, value)| (position.1.0, value.clone())).collect::<VersionList>());
         }

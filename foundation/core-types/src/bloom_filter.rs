@@ -1,4 +1,4 @@
-//! Bloom filters (Bloom, 1970), which rule out most SSTs that do not contain a key. With 10 bits per key and 7 probes,
+//! Bloom filters (Bloom, 1970), which rule out most files that do not contain a key. With 10 bits per key and 7 probes,
 //! the false positive rate is 1 %.
 //!
 //! A filter consists of pages. The hash of a key selects a page, and all probes of the key are in that page. So a
@@ -6,7 +6,7 @@
 //! processor's translation lookaside buffer (TLB). Some pages are fuller than others, but with 3,000 keys per page,
 //! this has no measurable effect. The probes in a page are `h1 + i * h2` (Kirsch and Mitzenmacher, 2006).
 
-use core_types::DecodeError;
+use crate::DecodeError;
 
 const BITS_A_KEY: u64 = 10;
 const PROBES: u8 = 7;
@@ -14,39 +14,69 @@ const PROBES: u8 = 7;
 const PAGE: u64 = 4096;
 
 /// Builds the filter for keys with these hashes. All pages have the same length. Without keys, there are no pages.
-pub(crate) fn pages(hashes: &[u64]) -> Vec<Vec<u8>> {
+pub fn pages(hashes: &[u64]) -> Vec<Vec<u8>> {
     if hashes.is_empty() {
         return Vec::new();
     }
-    let bytes = (hashes.len() as u64 * BITS_A_KEY).div_ceil(8).max(8);
-    let count = bytes.div_ceil(PAGE);
-    let mut pages = vec![vec![0; 1 + bytes.div_ceil(count) as usize]; count as usize];
-    for page in &mut pages {
+    let mut filter = BloomFilter::new(hashes.len());
+    hashes.iter().for_each(|hash| filter.add_hash(*hash));
+    filter.0
+}
+
+/// A filter whose pages are all in memory.
+#[derive(Debug)]
+pub struct BloomFilter(Vec<Vec<u8>>);
+
+impl BloomFilter {
+    /// Creates an empty filter with room for this number of keys.
+    pub fn new(keys: usize) -> BloomFilter {
+        let bytes = (keys as u64 * BITS_A_KEY).div_ceil(8).max(8);
+        let count = bytes.div_ceil(PAGE);
+        let mut page = vec![0; 1 + bytes.div_ceil(count) as usize];
         page[0] = PROBES;
+        BloomFilter(vec![page; count as usize])
     }
-    for &hash in hashes {
-        let page = &mut pages[page_of(hash, count as u32) as usize];
+
+    /// Adds a key.
+    pub fn add(&mut self, key: &[u8]) {
+        self.add_hash(hash(key));
+    }
+
+    fn add_hash(&mut self, hash: u64) {
+        let index = page_of(hash, self.0.len() as u32);
+        let page = &mut self.0[index as usize];
         for bit in bits_of(hash, PROBES, page.len() - 1) {
             page[1 + bit / 8] |= 1 << (bit % 8);
         }
     }
-    pages
+
+    /// Returns false if `key` was not added.
+    pub fn may_contain(&self, key: &[u8]) -> bool {
+        let hash = hash(key);
+        may_hold(&self.0[page_of(hash, self.0.len() as u32) as usize], hash).unwrap_or(true)
+    }
+
+    /// Returns the size of all pages, in bytes.
+    pub fn memory_bytes(&self) -> usize {
+        self.0.len() * self.0[0].len()
+    }
 }
 
 /// Estimates how many keys a filter has, from its number of pages and their length. The result is at most 1 % too high
 /// if there are at least 100 keys. For fewer than 7 keys it is 6, because of the minimum size.
-pub(crate) fn key_count(pages: u32, page_len: usize) -> u64 {
+pub fn key_count(pages: u32, page_len: usize) -> u64 {
     // The first byte of a page is the number of probes.
     u64::from(pages) * page_len.saturating_sub(1) as u64 * 8 / BITS_A_KEY
 }
 
 /// Returns the index of the page that contains the keys with this hash, in a filter with this number of pages.
-pub(crate) fn page_of(hash: u64, pages: u32) -> u32 {
+#[inline]
+pub fn page_of(hash: u64, pages: u32) -> u32 {
     ((u128::from(hash) * u128::from(pages)) >> 64) as u32
 }
 
 /// Returns false if no key with this hash was added to this page.
-pub(crate) fn may_hold(page: &[u8], hash: u64) -> Result<bool, DecodeError> {
+pub fn may_hold(page: &[u8], hash: u64) -> Result<bool, DecodeError> {
     match page.split_first() {
         Some((&probes @ 1..=30, bits)) if !bits.is_empty() => {
             Ok(bits_of(hash, probes, bits.len()).all(|bit| bits[bit / 8] & (1 << (bit % 8)) != 0))
@@ -75,7 +105,8 @@ const SALT: [u64; 4] =
 
 /// Hashes a key, 16 bytes at a time. The last bytes are padded with zeros. Each step multiplies to 128 bits, and
 /// combines both halves of the product (Wang Yi, wyhash, 2019). The result is part of the file format.
-pub(crate) fn hash(key: &[u8]) -> u64 {
+#[inline]
+pub fn hash(key: &[u8]) -> u64 {
     let mut hash = SALT[0];
     let (whole, rest) = key.as_chunks::<16>();
     let mut last = [0; 16];
@@ -87,6 +118,7 @@ pub(crate) fn hash(key: &[u8]) -> u64 {
     mix(hash ^ SALT[2], key.len() as u64 ^ SALT[1])
 }
 
+#[inline]
 fn mix(a: u64, b: u64) -> u64 {
     let product = u128::from(a) * u128::from(b);
     product as u64 ^ (product >> 64) as u64
