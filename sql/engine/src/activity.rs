@@ -6,7 +6,7 @@ use kv::{KvStore, ReportedLock, TransactionId, session_of};
 use runtime::sync::Mutex;
 use tokio::sync::Notify;
 
-use crate::{keys::REPORTED_LOCKS, limits::Canceller, schema::Database};
+use crate::{keys::REPORTED_LOCKS, limits::Canceller, progress::Progress, schema::Database};
 
 /// Maximum number of bytes of a statement in `pg_stat_activity`, as in PostgreSQL.
 const MAX_TEXT_BYTES: usize = 1023;
@@ -26,6 +26,7 @@ pub(crate) struct SessionActivity {
     pub(crate) address: Option<SocketAddr>,
     pub(crate) started_at: i64,
     pub(crate) canceller: Canceller,
+    pub(crate) progress: Progress,
     pub(crate) termination: Arc<Notify>,
     pub(crate) status: Mutex<SessionStatus>,
 }

@@ -105,6 +105,7 @@ use crate::{
     notifications::Notification,
     plan::{Action, BoundIndex, Layout, Measurements, Node, Plan, RowLock, Scalar, ViewAccess},
     privileges::Protected,
+    progress::Progress,
     results::{Notice, ResultColumn},
     role_changes::RoleChanges,
     rows::StoredRow,
@@ -128,6 +129,7 @@ pub(crate) struct Services {
     pub(crate) exported_snapshots: ExportedSnapshots,
     pub(crate) statistics: Arc<Statistics>,
     pub(crate) canceller: Canceller,
+    pub(crate) progress: Progress,
     pub(crate) clock: Clock,
     pub(crate) threads: Arc<ComputeQueue>,
     /// Limits the statements of all sessions that wait on their threads.

@@ -44,6 +44,7 @@ mod optimizer;
 mod plan;
 mod planner;
 mod privileges;
+mod progress;
 mod protocol_records;
 mod results;
 mod rewrite;
@@ -83,6 +84,7 @@ pub use kv::MAX_WINDOW_BYTES;
 pub use limits::Canceller;
 pub use majority::await_majority;
 pub use notifications::Notification;
+pub use progress::Progress;
 pub use protocol_records::ProtocolRecords;
 pub use results::{Notice, ResultColumn, ResultRows};
 pub use session::{

@@ -234,6 +234,7 @@ impl SqlEngine {
             exported_snapshots: self.exported_snapshots.clone(),
             statistics: self.statistics.clone(),
             canceller: Canceller::default(),
+            progress: Default::default(),
             clock: self.clock.clone(),
             threads: self.threads.clone(),
             waiting_threads: self.waiting_threads.clone(),
@@ -309,6 +310,7 @@ impl SqlEngine {
         state.rights.require_on_database(&state.schema.database, Privilege::Connect)?;
 
         let activity = SessionActivity {
+            progress: services.progress.clone(),
             process_id,
             user: state.user.clone(),
             login: services.user.clone(),

@@ -1,5 +1,6 @@
 //! Moves rows to temporary files when they exceed their share of the memory (ADR 51).
 
+mod ascending_keys;
 mod blocks;
 mod files;
 mod row_buffer;
@@ -13,6 +14,7 @@ use sql_types::SqlResult;
 
 use self::files::TemporaryFile;
 pub(crate) use self::{
+    ascending_keys::{AscendingKeys, KeptKeys},
     blocks::{BLOCK_BYTES, RowWriter, read_row, read_rows, write_row},
     files::{Extent, FileQuota, TemporaryFolder},
     row_buffer::{KeptRows, RowBuffer},

@@ -10,6 +10,7 @@ mod deferred_constraints;
 mod enum_types;
 mod exclusions;
 mod functions;
+mod large_statements;
 mod lesson;
 mod limits;
 mod locks;

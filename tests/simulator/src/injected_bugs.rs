@@ -71,6 +71,9 @@ bugs! {
     SplitOverPrepared = "a split does not wait for the transactions that are prepared in the keys that move",
     MetadataIgnored = "a commit outside the first range gets a timestamp although the metadata has changed since its checks",
     IntentsNotLocked = "the intents of a large transaction do not lock their keys",
+    UndoneChangeRevived = "an undo leaves the changes in a transaction's file valid",
+    RunsNotValidated = "a validation ignores the changes in a transaction's files",
+    OneLoadChecked = "a commit names the load of a table only in the first of its ranges",
     PendingIgnored = "a reader ignores a transaction that etcd may have committed already",
     LeadershipTrusted = "a leader gives snapshots and timestamps without confirming that it still leads",
     DeliveryAssumed = "records leave the outbox although their partition has not answered",
@@ -209,6 +212,9 @@ impl Bug {
             | Bug::SplitOverPrepared
             | Bug::IntentsNotLocked
             | Bug::PendingIgnored
+            | Bug::UndoneChangeRevived
+            | Bug::RunsNotValidated
+            | Bug::OneLoadChecked
             | Bug::MetadataIgnored => (3, &[Transfer]),
             Bug::LeadershipTrusted => (3, &[Pause, Isolate]),
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
@@ -301,7 +307,15 @@ impl Bug {
         let storm_us = if self == Bug::LeadershipTrusted { scenario.storm_us } else { 3_000_000 };
         Scenario {
             splits,
-            part_keys: if self == Bug::IntentsNotLocked { 3 } else { usize::MAX },
+            part_keys: if matches!(
+                self,
+                Bug::IntentsNotLocked | Bug::UndoneChangeRevived | Bug::RunsNotValidated
+            ) {
+                3
+            } else {
+                usize::MAX
+            },
+            range_bytes: if self == Bug::OneLoadChecked { 1_500 } else { u64::MAX },
             has_deciding_group: self == Bug::PendingIgnored,
             split_pause_us: if self == Bug::SplitOverPrepared { 600_000 } else { 1 },
             registers,
@@ -389,6 +403,7 @@ impl Bug {
             Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
             Bug::LocksTrusted | Bug::WindowLost | Bug::OutcomeForgotten => return None,
             Bug::IntentsNotLocked | Bug::PendingIgnored | Bug::FenceMissing => return None,
+            Bug::UndoneChangeRevived | Bug::RunsNotValidated | Bug::OneLoadChecked => return None,
             Bug::EpochKept | Bug::MarkerSkipped | Bug::MemberNotFenced | Bug::AcknowledgementLost => {
                 return None;
             }
@@ -430,6 +445,9 @@ impl Bug {
             Bug::SplitOverPrepared => Some(InjectedKvBug::SplitOverPrepared),
             Bug::MetadataIgnored => Some(InjectedKvBug::IgnoreMetadata),
             Bug::IntentsNotLocked => Some(InjectedKvBug::LeaveIntentsUnlocked),
+            Bug::UndoneChangeRevived => Some(InjectedKvBug::ReviveUndone),
+            Bug::RunsNotValidated => Some(InjectedKvBug::ValidateWithoutRuns),
+            Bug::OneLoadChecked => Some(InjectedKvBug::CheckOneLoad),
             Bug::PendingIgnored => Some(InjectedKvBug::IgnorePending),
             Bug::LeadershipTrusted => Some(InjectedKvBug::TrustLeadership),
             _ => None,

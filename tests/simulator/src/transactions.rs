@@ -191,6 +191,7 @@ impl<N: SimulatedNode> Simulation<N> {
             accounts: self.plan.accounts(),
             has_metadata: self.plan.splits.first() == Some(&row_key(1)),
             has_deciding_group: self.plan.has_deciding_group,
+            has_large_statements: self.plan.part_keys < usize::MAX,
             think_us: self.plan.think_us,
             patience_us: self.plan.patience_us,
         };

@@ -26,7 +26,7 @@ pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> 
     let is_binary = target.options.format == CopyFormat::Binary;
     backend::copy_response(&mut client.output.buffer, CopyResponse::In, is_binary, target.columns.len());
     client.output.send().await;
-    let options = target.options.clone();
+    let (options, progress) = (target.options.clone(), client.session.progress());
     let mut reader = CopyReader::new(&options, target.columns.len());
     let mut reservation = client.budget.pool().reserve(0);
     let (mut rows, mut batch_bytes, mut count, mut is_done) = (Vec::new(), 0, 0, false);
@@ -42,6 +42,7 @@ pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> 
             Message::CopyData(data) => {
                 resize_reservation(&mut reservation, reader.unread_bytes() + data.len() + batch_bytes)?;
                 reader.push(data);
+                progress.add(0, data.len());
             }
             Message::CopyDone => is_done = true,
             Message::CopyFail(reason) => {
@@ -60,6 +61,7 @@ pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> 
         while let Some(row) = next_row(client, &mut reader, is_done, &target).await? {
             batch_bytes += size_of::<Vec<Datum>>() + row.iter().map(Datum::memory_bytes).sum::<usize>();
             count += 1;
+            progress.add(1, 0);
             rows.push(row);
             if batch_bytes >= BATCH_BYTES {
                 resize_reservation(&mut reservation, reader.unread_bytes() + batch_bytes)?;
@@ -118,10 +120,17 @@ pub(super) async fn send(
     }
     // Drivers expect the header of the binary format in the same message as the first row.
     let header = |earlier_rows| if is_binary && earlier_rows == 0 { BINARY_HEADER } else { &[] };
+    let progress = client.session.progress();
     let put_row = |out: &mut Vec<u8>, encoder: &RowEncoder<'_>, row: &[Datum], earlier_rows| {
         put_message(out, COPY_DATA, |out| {
+            let start = out.len();
             out.extend_from_slice(header(earlier_rows));
-            if is_binary { encoder.put_row(out, row, |_| true) } else { put_line(out, encoder, options, row) }
+            let written = if is_binary {
+                encoder.put_row(out, row, |_| true)
+            } else {
+                put_line(out, encoder, options, row)
+            };
+            written.map(|()| progress.add(1, out.len() - start))
         })
     };
     let count = client.send_each_row(&mut rows, u64::MAX, put_row).await?;

@@ -10,7 +10,7 @@ use super::{
     expressions::{CONDITION, condition_error},
     index_methods::apply_method,
     names::{NamedObject, check_constraint_name, default_name},
-    table_rows::{as_failed_build, rewrite},
+    table_rows::{as_failed_build, rewrite_with},
 };
 use crate::{
     binder::{bind_stored, column_name, store_expression},
@@ -269,7 +269,11 @@ pub(super) fn add_primary_key(change: &mut Change<'_, '_>, oid: u32, index: Inde
         change.column_mut(oid, position)?.is_not_null = true;
     }
     change.table_mut(oid)?.indexes.push(index);
-    rewrite(change, &table, &[])
+    change.executor.show_index_build(&table, None, 0)?;
+    rewrite_with(change, &table, |executor, row| {
+        executor.services.progress.add(1, 0);
+        Ok(row)
+    })
 }
 
 fn key_columns(
@@ -311,8 +315,12 @@ pub(super) fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: 
         return Ok(());
     }
     let table = change.table(oid)?;
+    change.executor.show_index_build(&table, None, 0)?;
     let add_entries = |loader: &mut Loader<'_, '_>| {
-        loader.executor.for_each_row(&table, |row| loader.add_entry(&index, &row.values, &row.key))
+        loader.executor.for_each_row(&table, |row| {
+            loader.executor.services.progress.add(1, 0);
+            loader.add_entry(&index, &row.values, &row.key)
+        })
     };
     change.executor.load(&table, add_entries).map(drop).map_err(as_failed_build)
 }

@@ -1,9 +1,10 @@
 //! Fills the new storage of a table or an index for a schema change.
 //!
-//! All keys are sorted first, which also finds the duplicates. Many keys then stay in temporary files, from which the
+//! Keys that do not arrive in ascending order are sorted, and then merged with the others. That also finds the
+//! duplicates. Many keys stay in temporary files, from which the
 //! transaction reads and commits them. Nobody else can see the storage, so the keys need no locks.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use kv::check_sizes;
 use sql_types::{Datum, SqlError};
@@ -15,11 +16,8 @@ use crate::{
     keys::STORAGE_PREFIX_BYTES,
     rows::encode,
     schema::{Index, Table, is_temporary},
-    spill::{KeySorter, SortedFileWriter, key_of},
+    spill::{AscendingKeys, KeptKeys, KeySorter, RowOrder, SortedRows, key_of},
 };
-
-/// Size of the blocks in which the transaction reads its files.
-const READ_BYTES: usize = 16 << 10;
 
 /// Keys stay in memory up to this part of a step's share. A transaction may fill many tables, and keeps all their keys.
 const LOADS_PER_STEP: usize = 32;
@@ -29,7 +27,9 @@ pub(crate) struct Loader<'l, 'e> {
     /// Reads the source of the rows.
     pub(crate) executor: &'l Executor<'e>,
     table: &'l Table,
-    keys: &'l mut dyn FnMut(Vec<Datum>) -> RunResult<()>,
+    /// By the prefix of their storage.
+    ascending: BTreeMap<Vec<u8>, AscendingKeys<'l>>,
+    others: KeySorter<'l>,
     row_ids: RowIds,
     rows: u64,
 }
@@ -41,7 +41,7 @@ impl Loader<'_, '_> {
         let primary = table.primary_key().and_then(|index| Some((index, unique_key(table, index, values)?)));
         let (key, unique) = match primary {
             Some((index, key)) => {
-                (key, Some((index.oid, index.positions().map(|at| values[at].clone()).collect())))
+                (key, Some((index, index.positions().map(|at| values[at].clone()).collect())))
             }
             None => (self.row_ids.next_key(table, &self.executor.state.clock), None),
         };
@@ -56,15 +56,25 @@ impl Loader<'_, '_> {
     pub(crate) fn add_entry(&mut self, index: &Index, row: &[Datum], row_key: &[u8]) -> RunResult<()> {
         let Some(entry) = self.executor.entry_of(self.table, index, row, row_key)? else { return Ok(()) };
         let is_unique = index.forbids_duplicates_of(&entry.values);
-        self.add(entry.key, entry.value, is_unique.then_some((index.oid, entry.values)))
+        self.add(entry.key, entry.value, is_unique.then_some((index, entry.values)))
     }
 
-    /// Adds a key. A unique one has the OID and the values of its index, for the error about a duplicate.
-    fn add(&mut self, key: Vec<u8>, value: Vec<u8>, unique: Option<(u32, Vec<Datum>)>) -> RunResult<()> {
+    /// Adds a key. A unique one has its index and its values, for the error about a duplicate.
+    fn add(&mut self, key: Vec<u8>, value: Vec<u8>, unique: Option<(&Index, Vec<Datum>)>) -> RunResult<()> {
         self.executor.count_row()?;
         check_sizes(&key, &value)?;
-        let unique = unique.into_iter().flat_map(|(oid, values)| std::iter::once(oid.into()).chain(values));
-        (self.keys)([Datum::bytes(key), Datum::bytes(value)].into_iter().chain(unique).collect())
+        let prefix = &key[..STORAGE_PREFIX_BYTES];
+        let ascending = match self.ascending.get_mut(prefix) {
+            Some(keys) => keys,
+            None => self.ascending.entry(prefix.to_vec()).or_insert(self.executor.ascending_keys(self.table)),
+        };
+        // The keys of a deferrable constraint differ even if their values are equal.
+        if unique.as_ref().is_none_or(|(index, _)| index.is_unique()) && ascending.push(&key, &value)? {
+            return Ok(());
+        }
+        let unique =
+            unique.into_iter().flat_map(|(index, values)| std::iter::once(index.oid.into()).chain(values));
+        Ok(self.others.push([Datum::bytes(key), Datum::bytes(value)].into_iter().chain(unique).collect())?)
     }
 }
 
@@ -75,42 +85,59 @@ impl Executor<'_> {
         table: &Table,
         fill: impl FnOnce(&mut Loader<'_, '_>) -> RunResult<()>,
     ) -> RunResult<u64> {
-        let space = &self.services.spill;
-        let (mut sorter, mut bytes) = (KeySorter::by_key(space), 0);
-        let keys = &mut |row: Vec<Datum>| {
-            bytes += row.iter().map(Datum::memory_bytes).sum::<usize>();
-            Ok(sorter.push(row)?)
-        };
+        let (ascending, others) = (BTreeMap::new(), KeySorter::by_key(&self.services.spill));
         let row_ids = self.writer().row_ids;
-        let mut loader = Loader { executor: self, table, keys, row_ids, rows: 0 };
+        let mut loader = Loader { executor: self, table, ascending, others, row_ids, rows: 0 };
         fill(&mut loader)?;
-        let Loader { row_ids, rows, .. } = loader;
+        let Loader { ascending, others, row_ids, rows, .. } = loader;
         self.writer_mut().row_ids = row_ids;
-        let mut sorted = sorter.finish()?;
-        while let Some(prefix) = sorted.peek().map(|row| key_of(row)[..STORAGE_PREFIX_BYTES].to_vec()) {
-            let is_large = bytes > space.step_bytes / LOADS_PER_STEP && !is_temporary(table.oid);
-            let mut file = is_large.then(|| SortedFileWriter::new(space, READ_BYTES));
-            while let Some(row) = sorted.next_if(|row| key_of(row).starts_with(&prefix))? {
-                let (key, value) = (key_of(&row), key_of(&row[1..]));
-                // The keys of a deferrable constraint differ even if their values are equal.
-                let is_same =
-                    |next: &[Datum]| key_of(next) == key || (row.len() > 2 && next[2..] == row[2..]);
-                if let Some(duplicate) = sorted.peek().filter(|next| is_same(next)) {
-                    return Err(self.duplicate_of(table, duplicate).into());
-                }
-                match &mut file {
-                    Some(file) => file.push(key, value)?,
-                    None => self.write(key.to_vec(), Some(value.to_vec()))?,
-                }
-            }
+        let mut others = others.finish()?;
+        for (prefix, keys) in ascending {
+            let KeptKeys { few, file } = self.merge_keys(table, &prefix, keys.finish()?, &mut others)?;
+            few.into_iter().try_for_each(|(key, value)| self.write(key.into(), Some(value.into())))?;
             if let Some(file) = file {
-                self.transaction_mut().fill_prefix(prefix, Arc::new(file.finish()?));
+                self.transaction_mut().fill_prefix(prefix, Arc::new(file));
             }
         }
         if rows > 0 {
             self.count_changes(table, rows, rows.cast_signed());
         }
         Ok(rows)
+    }
+
+    fn ascending_keys(&self, table: &Table) -> AscendingKeys<'_> {
+        let space = &self.services.spill;
+        let share = space.step_bytes / LOADS_PER_STEP / table.indexes.len().max(1);
+        AscendingKeys::new(space, if is_temporary(table.oid) { usize::MAX } else { share })
+    }
+
+    /// Returns the `ascending` keys of a storage together with its `others`.
+    fn merge_keys(
+        &self,
+        table: &Table,
+        prefix: &[u8],
+        ascending: KeptKeys,
+        others: &mut SortedRows<impl RowOrder>,
+    ) -> RunResult<KeptKeys> {
+        let is_own = |row: &[Datum]| key_of(row).starts_with(prefix);
+        if !others.peek().is_some_and(is_own) {
+            return Ok(ascending);
+        }
+        let mut merged = self.ascending_keys(table);
+        for next in ascending.iter().map(Some).chain([None]) {
+            let next = next.transpose()?;
+            while let Some(row) =
+                others.next_if(|row| is_own(row) && next.as_ref().is_none_or(|(key, _)| key_of(row) < key))?
+            {
+                let has_equal_values =
+                    row.len() > 2 && others.peek().is_some_and(|next| next[2..] == row[2..]);
+                if has_equal_values || !merged.push(key_of(&row), key_of(&row[1..]))? {
+                    return Err(self.duplicate_of(table, &row).into());
+                }
+            }
+            next.map(|(key, value)| merged.push(&key, &value)).transpose()?;
+        }
+        Ok(merged.finish()?)
     }
 
     fn duplicate_of(&self, table: &Table, row: &[Datum]) -> SqlError {

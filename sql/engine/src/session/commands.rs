@@ -85,7 +85,10 @@ impl SqlSession {
                 prepared.check_columns(self.command_columns(statement)?.as_deref())?;
                 self.fetch(cursor, (*direction, *count), *is_move).await
             }
-            Statement::CopyTo { options, .. } => {
+            Statement::CopyTo { options, is_whole_table, .. } => {
+                self.take_snapshot().await?;
+                let table = self.plan(prepared, &mut attempts).await?.layout.used_tables().next();
+                self.show_copy("COPY TO", table.filter(|_| *is_whole_table));
                 let mut rows = into_rows(self.run_statement(prepared, attempts, is_last).await?)?;
                 rows.tag = CommandTag::Counted("COPY");
                 Ok(StatementOutcome::CopyOut(rows, options.clone()))
@@ -97,6 +100,8 @@ impl SqlSession {
                 // A batch without rows checks the permission, and keeps the definition of the table as it is.
                 attempts.precedes_batch = true;
                 let columns = into_rows(self.run_statement(prepared, attempts, false).await?)?.columns;
+                let plan = self.plan(prepared, &mut Attempts::default()).await?;
+                self.show_copy("COPY FROM", plan.action.parts().0.map(|target| target.table.oid));
                 Ok(StatementOutcome::CopyIn(CopyTarget::new(prepared.clone(), columns, options.clone())))
             }
             Statement::Explain(_, options) => {

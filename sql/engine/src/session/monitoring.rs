@@ -1,9 +1,24 @@
 //! Publishes the state of this session for `pg_stat_activity`.
 
 use super::{PreparedSql, SqlSession, TransactionStatus};
+use crate::progress::{CommandProgress, Progress};
 
 impl SqlSession {
+    /// Returns the counters to which the protocol adds the rows and bytes of `COPY`.
+    pub fn progress(&self) -> Progress {
+        self.services.progress.clone()
+    }
+
+    pub(super) fn show_copy(&self, command: &'static str, table: Option<u32>) {
+        self.services.progress.set(Some(CommandProgress {
+            command,
+            table: table.unwrap_or(0),
+            ..CommandProgress::default()
+        }));
+    }
+
     pub(super) fn show_active(&self, statement: &PreparedSql) {
+        self.services.progress.set(None);
         let mut status = self.registration.session.status.lock();
         (status.state, status.changed_at) = ("active", self.state.statement_time);
         status.statement = statement.shown_text().map(|text| (text, self.state.statement_time));
@@ -11,6 +26,7 @@ impl SqlSession {
     }
 
     pub(super) fn show_idle(&mut self) {
+        self.services.progress.set(None);
         let mut status = self.registration.session.status.lock();
         status.state = match self.status() {
             TransactionStatus::Idle => "idle",

@@ -260,7 +260,7 @@ impl SqlSession {
             let (mut may_take_other_rows, releases) = (matches!(job, Job::Plan(_)), earlier.releases);
             earlier.is_query = attempts.arguments.is_empty()
                 && matches!(&job, Job::Plan(plan) if plan.layout.rules.is_empty() && !plan.layout.has_calls && !plan.writes_topic());
-            if matches!(&job, Job::Plan(plan) if plan.is_long()) {
+            if matches!(&job, Job::Plan(plan) if plan.is_long()) || matches!(job, Job::IndexBuild(_)) {
                 retry.tier = ReadTier::Disk;
             }
             let is_long = retry.tier == ReadTier::Disk || is_compute_thread();

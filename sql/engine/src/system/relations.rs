@@ -133,6 +133,8 @@ fn row_source(name: &str) -> Option<fn(&SessionState, &mut Rows)> {
         | "pg_statio_all_indexes"
         | "pg_statio_user_indexes" => stored_rows::pg_stat_indexes,
         "pg_stat_archiver" | "pg_stat_bgwriter" => stored_rows::pg_stat_process,
+        "pg_stat_progress_copy" => sessions::pg_stat_progress_copy,
+        "pg_stat_progress_create_index" => sessions::pg_stat_progress_create_index,
         "pg_statio_all_tables" | "pg_statio_user_tables" => stored_rows::pg_statio_tables,
         "pg_tables" => schema_rows::pg_tables,
         "pg_tablespace" => server_rows::pg_tablespace,

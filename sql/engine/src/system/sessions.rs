@@ -13,6 +13,7 @@ use super::{
 use crate::{
     activity::SessionActivity,
     keys::{LockTarget, lock_target},
+    progress::CommandProgress,
 };
 
 /// Returns the kind of a lock in `pg_locks`. Whoever waits for a row waits for the end of a transaction.
@@ -35,10 +36,7 @@ pub(super) fn pg_stat_activity(state: &SessionState, rows: &mut Rows) {
     let roles = VisibleRoles::new(state);
     let role_oids = BTreeMap::from_iter(roles.summaries().map(|(oid, name, ..)| (name, oid)));
     for (id, session) in state.activity.sessions() {
-        let (mut row, status) = (rows.add(), session.status.lock().clone());
-        row.set("pid", session.process_id)
-            .set("datid", session.database.oid)
-            .set("datname", session.database.name.as_str());
+        let (mut row, status) = (add_session(rows, &session), session.status.lock().clone());
         if !is_own(state, &session) {
             row.set("query", "<insufficient privilege>");
             continue;
@@ -67,6 +65,58 @@ pub(super) fn pg_stat_activity(state: &SessionState, rows: &mut Rows) {
             .or((status.state != "active").then_some(("Client", "ClientRead")));
         row.set("wait_event_type", event.map(|event| event.0)).set("wait_event", event.map(|event| event.1));
     }
+}
+
+pub(super) fn pg_stat_progress_copy(state: &SessionState, rows: &mut Rows) {
+    add_progress(state, rows, "COPY", |row, progress| {
+        row.set("type", "PIPE").set("bytes_total", 0).set("tuples_excluded", 0);
+        row.set("bytes_processed", progress.bytes as i64).set("tuples_processed", progress.rows as i64);
+    });
+}
+
+pub(super) fn pg_stat_progress_create_index(state: &SessionState, rows: &mut Rows) {
+    add_progress(state, rows, "CREATE INDEX", |row, progress| {
+        let (done, total) = (progress.rows as i64, progress.total_rows.max(progress.rows) as i64);
+        row.set("index_relid", progress.index).set("phase", "building index");
+        // Common queries divide the numbers of blocks, so each row counts as one.
+        row.set("tuples_done", done)
+            .set("tuples_total", total)
+            .set("blocks_done", done)
+            .set("blocks_total", total);
+        for column in
+            ["lockers_total", "lockers_done", "current_locker_pid", "partitions_total", "partitions_done"]
+        {
+            row.set(column, 0);
+        }
+    });
+}
+
+/// Adds a row for each session whose command begins with `kind`. Only the client's own sessions get the details.
+fn add_progress(
+    state: &SessionState,
+    rows: &mut Rows,
+    kind: &str,
+    set_details: impl Fn(&mut Row<'_>, CommandProgress),
+) {
+    for session in state.activity.sessions().values() {
+        let Some(progress) = session.progress.get().filter(|it| it.command.starts_with(kind)) else {
+            continue;
+        };
+        let mut row = add_session(rows, session);
+        if is_own(state, session) {
+            row.set("relid", progress.table).set("command", progress.command);
+            set_details(&mut row, progress);
+        }
+    }
+}
+
+/// Adds a row with the columns that everybody may see.
+fn add_session<'r>(rows: &'r mut Rows, session: &SessionActivity) -> Row<'r> {
+    let mut row = rows.add();
+    row.set("pid", session.process_id)
+        .set("datid", session.database.oid)
+        .set("datname", session.database.name.as_str());
+    row
 }
 
 pub(super) fn pg_locks(state: &SessionState, rows: &mut Rows) {

@@ -3,7 +3,7 @@
 use std::{cell::RefCell, rc::Rc, time::Duration};
 
 use api::{ReadTier, Store};
-use kv::{KvClient, KvError, KvTransaction};
+use kv::{KvClient, KvError, KvTransaction, LockInterval, testing::MemoryFile};
 use runtime::{Entropy, time};
 
 use super::{
@@ -60,6 +60,8 @@ pub(super) struct Session {
     /// True if the first account is metadata. Like a table's definition, most transactions then read it without a lock.
     pub(super) has_metadata: bool,
     pub(super) has_deciding_group: bool,
+    /// True if statements sometimes spill their changes, and lock intervals.
+    pub(super) has_large_statements: bool,
     pub(super) think_us: u64,
     pub(super) patience_us: u64,
 }
@@ -299,7 +301,7 @@ impl Session {
         loop {
             let mut execution = self.execution(transaction, number, tier, checks_writes);
             let result = execution.run(&statement).await;
-            let Execution { accesses, locks, .. } = execution;
+            let Execution { accesses, mut locks, .. } = execution;
             if matches!(result, Err(Failure::Store(KvError::WouldBlock))) {
                 transaction.undo(start);
                 match transaction.fetch_missing().await? {
@@ -309,6 +311,11 @@ impl Session {
                 continue;
             }
             result?;
+            if self.has_large_statements && self.one_in(3) {
+                transaction.spill(MemoryFile::default)?;
+                let rows = locks.iter().map(|(key, mode)| LockInterval::of_key(key, *mode));
+                locks = Vec::from_iter(rows.reduce(|all, next| all.union(&next)).map(|all| all.to_lock()));
+            }
             if !takes_locks || locks.is_empty() {
                 return Ok(accesses);
             }

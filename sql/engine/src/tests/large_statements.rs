@@ -1,0 +1,121 @@
+//! Tests of statements whose changes exceed the memory, or the number of row locks.
+
+use std::{pin::pin, time::Duration};
+
+use runtime::{Disk, time::timeout};
+
+use super::{TestEngine, ask, run};
+use crate::{Settings, SqlSession};
+
+/// Returns an engine with the table `t`, which has more rows than a statement locks, and two sessions.
+async fn many_rows() -> (TestEngine, SqlSession, SqlSession) {
+    let engine = TestEngine::new(Settings::default());
+    let (mut a, b) = (engine.session().await, engine.session().await);
+    run(&mut a, "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT 2 * x, 0 FROM generate_series(1, 2200) x").await;
+    (engine, a, b)
+}
+
+/// Polls a statement until it waits for a lock.
+async fn until_blocked(engine: &TestEngine, mut statement: impl Future<Output = String> + Unpin) {
+    let mut watcher = engine.session().await;
+    while ask(&mut watcher, "SELECT 1 FROM pg_locks WHERE NOT granted").await.is_empty() {
+        assert_eq!(timeout(Duration::from_millis(10), &mut statement).await, None);
+    }
+}
+
+#[tokio::test]
+async fn a_large_statement_stops_only_the_writers_between_its_rows() {
+    let (_engine, mut a, mut b) = many_rows().await;
+    run(&mut b, "CREATE TABLE child (t int REFERENCES t); SET lock_timeout = 20").await;
+    for (statement, reference) in [("UPDATE t SET n = 1", "INSERT 0 1"), ("DELETE FROM t", "55P03")] {
+        run(&mut a, &format!("BEGIN; SAVEPOINT s; {statement} WHERE id BETWEEN 100 AND 4300")).await;
+        for (statement, expected) in [
+            ("UPDATE t SET n = 2 WHERE id IN (98, 4302)", "UPDATE 2"),
+            ("UPDATE t SET n = 2 WHERE id = 100", "55P03"),
+            ("DELETE FROM t WHERE id = 4300", "55P03"),
+            ("INSERT INTO t VALUES (101)", "55P03"),
+            ("SELECT id FROM t WHERE id > 4290 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED", "4302"),
+            ("INSERT INTO child VALUES (200)", reference),
+        ] {
+            assert_eq!(ask(&mut b, statement).await, expected, "{statement}");
+        }
+        run(&mut a, "ROLLBACK TO s").await;
+        run(&mut b, "UPDATE t SET n = 2 WHERE id = 100; DELETE FROM child").await;
+        run(&mut a, "COMMIT").await;
+    }
+}
+
+#[tokio::test]
+async fn a_large_statement_waits_for_holders_and_later_writers_wait_for_it() {
+    let (engine, mut a, mut b) = many_rows().await;
+    let mut later = engine.session().await;
+    run(&mut later, "SET lock_timeout = 20").await;
+    run(&mut b, "BEGIN; UPDATE t SET n = 10 WHERE id = 4000").await;
+    let mut large = pin!(ask(&mut a, "UPDATE t SET n = n + 1"));
+    until_blocked(&engine, &mut large).await;
+    assert_eq!(ask(&mut later, "DELETE FROM t WHERE id = 2").await, "55P03");
+    run(&mut b, "UPDATE t SET n = 100 WHERE id = 2; INSERT INTO t VALUES (9999, 0); COMMIT").await;
+    assert_eq!(large.await, "UPDATE 2201");
+    assert_eq!(ask(&mut b, "SELECT sum(n) FROM t").await, "2311");
+}
+
+#[tokio::test]
+async fn others_see_the_progress_of_an_index() {
+    let (engine, mut a, mut b) = many_rows().await;
+    let progress =
+        "SELECT command, relid::regclass, tuples_done, tuples_total FROM pg_stat_progress_create_index";
+    run(&mut b, "BEGIN; SELECT FROM t WHERE id = 4002 FOR UPDATE").await;
+    let mut build = pin!(ask(&mut a, "CREATE INDEX CONCURRENTLY ON t (n)"));
+    until_blocked(&engine, &mut build).await;
+    assert_eq!(ask(&mut b, progress).await, "CREATE INDEX CONCURRENTLY|t|2000|2200");
+    run(&mut b, "UPDATE t SET n = 7 WHERE id IN (2, 4002, 4400); COMMIT; SET enable_seqscan = off").await;
+    assert_eq!(build.await, "CREATE INDEX");
+    assert_eq!(ask(&mut b, progress).await, "");
+    assert_eq!(
+        ask(&mut b, "SELECT n, count(*) FROM t WHERE n >= 0 GROUP BY 1 ORDER BY 1").await,
+        "0|2197,7|3"
+    );
+}
+
+#[tokio::test]
+#[ignore = "cargo xtask test --more"]
+async fn statements_change_ten_times_as_much_as_the_memory_holds() {
+    let engine = TestEngine::new(Settings { query_memory_bytes: 4 << 20, ..Settings::default() });
+    let mut session = engine.session().await;
+    let twice = "(SELECT x / 2 FROM generate_series(2, 8001) x) s (id)";
+    for (statement, expected) in [
+        ("CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE, v text)", "CREATE TABLE"),
+        (
+            "INSERT INTO t SELECT x, x * 7919 % 4001, repeat('a', 10000) FROM generate_series(1, 4000) x",
+            "INSERT 0 4000",
+        ),
+        ("BEGIN; UPDATE t SET n = -n; SAVEPOINT s; DELETE FROM t WHERE id > 1", "DELETE 3999"),
+        ("ROLLBACK TO s; INSERT INTO t VALUES (0, -7)", "23505"),
+        (&format!("ROLLBACK TO s; UPDATE t SET v = v || 'b' FROM {twice} WHERE s.id = t.id"), "UPDATE 4000"),
+        ("COMMIT; SELECT count(*), sum(n), sum(length(v)) FROM t", "4000|-8002000|40004000"),
+        (
+            "MERGE INTO t USING (SELECT least(x, 3999) FROM generate_series(1, 4000) x) s (id) ON s.id = t.id WHEN MATCHED THEN DELETE",
+            "21000",
+        ),
+        ("DELETE FROM t", "DELETE 4000"),
+    ] {
+        assert_eq!(ask(&mut session, statement).await, expected, "{statement}");
+    }
+    assert_eq!(engine.engine.temporary_bytes.of(None).used(), 0);
+}
+
+#[tokio::test]
+async fn a_full_disk_fails_a_large_statement_and_keeps_the_earlier_changes() {
+    // Temporary files leave 128 MiB free.
+    let engine = TestEngine::on(
+        Disk::in_memory_with_capacity(136 << 20),
+        Settings { query_memory_bytes: 4 << 20, ..Settings::default() },
+    );
+    let mut session = engine.session().await;
+    let insert = |rows| format!("INSERT INTO t SELECT repeat('a', 10000) FROM generate_series(1, {rows})");
+    run(&mut session, "CREATE TABLE t (v text)").await;
+    run(&mut session, &format!("BEGIN; {}; SAVEPOINT s", insert(80))).await;
+    assert_eq!(ask(&mut session, &insert(400)).await, "53100");
+    assert_eq!(ask(&mut session, "ROLLBACK TO s; COMMIT; SELECT count(*) FROM t").await, "80");
+    assert_eq!(engine.engine.temporary_bytes.of(None).used(), 0);
+}
