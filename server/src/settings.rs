@@ -99,12 +99,18 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         section.read("prewrite_bytes", &mut log.prewrite_bytes, within(0, 32 << 20))?;
         section.read("retained_bytes", &mut node.log_retained_bytes, within(64 << 10, 1 << 40))
     })?;
-    read_section(all, "engine", |section| read_engine(section, &mut node.tree))?;
+    read_section(all, "engine", |section| {
+        if let Some(ms) = section.get("erasure_interval_ms", within(1_000, 365 * 86_400_000))? {
+            node.erasure_interval = Duration::from_millis(ms);
+        }
+        read_engine(section, &mut node.tree)
+    })?;
     read_section(all, "objects", |section| {
         let objects = node.objects.insert(node::ObjectSettings::default());
         if let Some(ms) = section.get("release_delay_ms", within(0, 86_400_000))? {
             objects.release_delay = Duration::from_millis(ms);
         }
+        section.read("history_ms", &mut objects.history_ms, within(1_000, 86_400_000))?;
         if let Some(count) = section.get("writes_at_once", within(1, 16))? {
             objects.writes_at_once = count as usize;
         }

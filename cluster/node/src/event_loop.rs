@@ -82,6 +82,8 @@ pub(crate) enum Event {
     CorruptionFound { group: GroupId, generation: u64, error: Error },
     /// The log is to be truncated before `floor`. Older records that are still needed must be written again.
     RewriteRecordsBefore { floor: Lsn },
+    /// Batch files must lose the records that partitions have removed.
+    EraseRemovedRecords,
     /// A chunk of a snapshot was read for the replica on the node `to`. `generation` is the generation of the tree from
     /// which the chunk was read.
     ChunkRead { group: GroupId, generation: u64, to: NodeId, chunk: Result<SnapshotChunk, Error> },
@@ -395,6 +397,10 @@ impl EventLoop {
             Event::CorruptionFound { group, generation, error } => {
                 self.groups.get_mut(&group)?.on_corruption(generation, error);
                 Some(group)
+            }
+            Event::EraseRemovedRecords => {
+                self.partitions.erase_removed_records();
+                None
             }
             Event::RewriteRecordsBefore { floor } => {
                 self.context.tables.timestamps.rewrite_record_before(&self.log, floor);

@@ -49,6 +49,7 @@ mod census;
 mod collector;
 mod context;
 mod entry_skipping;
+mod erasure;
 mod event_loop;
 mod explain;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -371,7 +372,10 @@ fn start_threads(
     context.tables.start_write_throttle()?;
     let maintenance_worker =
         MaintenanceWorker::new(context.clone(), node_core.log.clone(), env.clock.clone());
-    Ok(vec![maintenance::start(maintenance_worker)?, event_loop::runner::start(context, event_loop)?])
+    Ok(vec![
+        maintenance::start(maintenance_worker, env.disk.clone())?,
+        event_loop::runner::start(context, event_loop)?,
+    ])
 }
 
 impl Drop for Node {

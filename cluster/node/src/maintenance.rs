@@ -6,7 +6,7 @@
 //!                                               and its stream is trimmed
 //! ```
 //! In a running node, a thread does this work. Writes wake the thread when there is something to do. Tests run the work
-//! step by step. An idle node does no maintenance, so its disk can spin down.
+//! step by step. An idle node uses its disk only to free space, and for [`crate::erasure`].
 //!
 //! **Rarely written streams.** The WAL can drop a segment only if no record in it is needed any more. All tables share
 //! one stream, which can only be trimmed from its beginning. So a single old row in the memtable of a rarely written
@@ -18,6 +18,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
 use core_types::{GroupId, Lsn, is_injected};
@@ -26,18 +27,24 @@ use lsm::{
     tree::{Corruption, GcHorizon, TreeError, TreeId, WorkStatus},
 };
 use multi_raft::{settings::InjectedBug, wal_records};
-use runtime::Clock;
+use runtime::{Clock, Disk};
 use tables::table_info::data_table;
 use wal::LogWriter;
 
 use crate::{
     context::NodeContext,
+    erasure::Erasure,
     event_loop::Event,
     wake_signal::{MaintenanceResult, WakeReason},
 };
 
 /// Number of bytes to flush or compact in one step, before other work is checked.
 const STEP_BYTES: u64 = 1 << 20;
+
+/// Time between two checks whether deleted data must be removed.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// Minimum number of such checks in [`crate::Settings::erasure_interval`]. A round needs three.
+const CHECKS_PER_ERASURE: u32 = 8;
 
 /// Performs the maintenance of a node.
 pub(crate) struct MaintenanceWorker {
@@ -107,6 +114,19 @@ impl MaintenanceWorker {
         self.context.is_flush_blocked.store(is_flush_blocked, Ordering::Relaxed);
         self.trim();
         result
+    }
+
+    /// Requests the work that removes deleted data. Later steps do it.
+    fn remove_deleted(&mut self, erasure: &mut Erasure) {
+        self.context.tables.store.lsm().sweep_for_space(self.clock.time_since_boot());
+        if let Some(floor) = erasure.advance(&self.context, &self.log, self.wall_time()) {
+            self.floor = self.floor.max(floor);
+            self.context.post(Event::RewriteRecordsBefore { floor: self.floor });
+        }
+    }
+
+    fn wall_time(&self) -> Duration {
+        Duration::from_micros(self.clock.wall_micros())
     }
 
     /// Reports damage in a state machine's tree to the Raft group, which can replace the state by a snapshot from
@@ -237,13 +257,28 @@ impl MaintenanceWorker {
 /// Starts the maintenance thread, which runs until [`WakeSignal::stop`](crate::wake_signal::WakeSignal::stop) is called.
 pub(crate) fn start(
     mut maintenance_worker: MaintenanceWorker,
+    disk: Disk,
 ) -> std::io::Result<std::thread::JoinHandle<()>> {
     runtime::task::spawn_thread("holdfast-lsm", move || {
         let context = maintenance_worker.context.clone();
         // `true` if there may be new sorted runs, which are merged during a pause between writes.
         let mut may_have_new_runs = true;
+        let (clock, interval) = (
+            maintenance_worker.clock.clone(),
+            CHECK_INTERVAL.min(context.settings.erasure_interval / CHECKS_PER_ERASURE),
+        );
+        let mut erasure = Erasure::load(disk, maintenance_worker.wall_time());
+        let mut next_check = Duration::ZERO;
         loop {
-            match context.maintenance.wait(maintenance_worker.step(), may_have_new_runs) {
+            if clock.time_since_boot() >= next_check {
+                maintenance_worker.remove_deleted(&mut erasure);
+                next_check = clock.time_since_boot() + interval;
+            }
+            match context.maintenance.wait(
+                maintenance_worker.step(),
+                may_have_new_runs,
+                clock.time_until(next_check),
+            ) {
                 WakeReason::Wanted => may_have_new_runs = true,
                 WakeReason::Quiet => may_have_new_runs = context.tables.store.lsm().compact_recent_runs(),
                 WakeReason::Stopped => return,

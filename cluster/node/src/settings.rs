@@ -21,6 +21,8 @@ pub struct Settings {
     /// Number of bytes by which the log may grow before old records are removed. Data in old records that is still
     /// needed is stored again first. After a crash, a start has to read about this many bytes. Default 256 MiB.
     pub log_retained_bytes: u64,
+    /// Time between two rounds that remove deleted data from all files. Default seven days.
+    pub erasure_interval: Duration,
     /// Settings of the LSM trees. If their memory limits differ from the shares of `memory_budget_bytes`, the lower
     /// limit applies.
     pub tree: TreeSettings,
@@ -61,6 +63,7 @@ impl Default for Settings {
             memory_budget_bytes: 512 << 20,
             state_machine_bytes: BTreeMap::new(),
             log_retained_bytes: 256 << 20,
+            erasure_interval: Duration::from_hours(7 * 24),
             tree: TreeSettings { cache_bytes: usize::MAX, ..TreeSettings::default() },
             in_flight_bytes: 64 << 20,
             log: wal::LogSettings::default(),

@@ -58,15 +58,20 @@ impl WakeSignal {
         self.rung.notify_one();
     }
 
-    /// Waits after a step with the given result. If `until_quiet` is `true`, the wait also ends after some time without
-    /// writes.
-    pub(crate) fn wait(&self, maintenance_result: MaintenanceResult, until_quiet: bool) -> WakeReason {
+    /// Waits after a step with the given result. The wait ends after `limit`, or with `until_quiet` after some time
+    /// without writes.
+    pub(crate) fn wait(
+        &self,
+        maintenance_result: MaintenanceResult,
+        until_quiet: bool,
+        limit: Duration,
+    ) -> WakeReason {
         let mut state = self.state.lock();
         let idle = |state: &mut WakeSignalState| !state.wanted && !state.stopped;
         state = match maintenance_result {
             MaintenanceResult::More => state,
             MaintenanceResult::Done if until_quiet => self.rung.wait_while(state, Some(QUIET), idle),
-            MaintenanceResult::Done => self.rung.wait_while(state, None, idle),
+            MaintenanceResult::Done => self.rung.wait_while(state, Some(limit), idle),
             MaintenanceResult::DiskFull => {
                 self.rung.wait_while(state, Some(FULL_DISK_POLL), |state| !state.stopped)
             }

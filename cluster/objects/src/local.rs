@@ -18,8 +18,6 @@ use crate::{
     settings::Settings,
 };
 
-/// Time for which the index keeps replaced records, in milliseconds. It is short, because they slow down lists.
-const HISTORY_MS: u64 = 60_000;
 /// Maximum number of defects that a node remembers. It finds further ones again later.
 const MAX_DEFECTS: usize = 10_000;
 /// Maximum number of objects that [`ChunkStatus::lost_objects`] names.
@@ -50,7 +48,7 @@ pub struct ChunkStatus {
 impl LocalObjects {
     /// Creates the state of a node. Reads nothing from the disk.
     pub fn new(env: &Env, settings: Settings) -> LocalObjects {
-        let kv_settings = kv::Settings { history_ms: HISTORY_MS, ..kv::Settings::default() };
+        let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
         LocalObjects {
             kv: KvStore::new(env.clock.clone(), env.entropy.clone(), kv_settings),
             folder: ChunkFolder::new(env.disk.clone(), env.entropy.id(), settings.max_open_files),

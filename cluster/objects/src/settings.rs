@@ -7,6 +7,8 @@ use std::time::Duration;
 pub struct Settings {
     /// Time for which the chunks of a deleted object stay, so that running reads can finish. Default ten minutes.
     pub release_delay: Duration,
+    /// Time for which the index keeps replaced names and small objects, in milliseconds. Default one minute.
+    pub history_ms: u64,
     /// Maximum number of chunk files that uploads and downloads keep open. Default 4,096.
     pub max_open_files: usize,
     /// Maximum number of writes to chunks that are in progress, each of 256 KiB. Default 2.
@@ -19,6 +21,7 @@ impl Default for Settings {
     fn default() -> Settings {
         Settings {
             release_delay: Duration::from_secs(600),
+            history_ms: 60_000,
             max_open_files: 4_096,
             writes_at_once: 2,
             injected_bug: None,

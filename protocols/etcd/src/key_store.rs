@@ -353,6 +353,21 @@ impl KeyStore {
         self.read_long(move |view| history::obsolete(view, removed, max_bytes)).await.map(Some)
     }
 
+    /// See [`history::replaced_at`].
+    pub(crate) async fn replaced_at(
+        &self,
+        revision: i64,
+        from: Bytes,
+        max_bytes: usize,
+    ) -> Result<(Vec<Bytes>, Option<Bytes>), EtcdError> {
+        self.read_long(move |view| history::replaced_at(view, revision, &from, max_bytes)).await
+    }
+
+    /// Returns the revision before which all history is removed from the state store.
+    pub(crate) fn removed(&self) -> i64 {
+        self.lock().counters.removed
+    }
+
     /// Waits until the history before a revision is removed from the state store.
     pub(crate) async fn wait_removed(&self, revision: i64) {
         // The sender exists as long as this store, so there is no error.

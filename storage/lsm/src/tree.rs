@@ -10,7 +10,7 @@
 //! dead keys    scans jump over them                         live_scan, empty_intervals
 //! merging      how several values of a key become one       merge_operator, overwrite, range_tombstones
 //! maintenance  flushes and compactions, in small steps      maintenance, compaction_picker, tombstone_compaction,
-//!                                                           job_planner, background_job, memtable_reclaim
+//!                                                           job_planner, background_job, memtable_reclaim, sweep
 //! removal      removes ranges of keys and tombstones        key_removal
 //! SSTs         immutable files of sorted entries            format, sst_builder, sst_reader, cursor, block,
 //!                                                           block_codec, block_tree
@@ -68,6 +68,7 @@ mod sst_verifier;
 mod staged_tree;
 mod state;
 mod stats;
+mod sweep;
 #[cfg(test)]
 pub(crate) mod tests;
 mod tombstone_compaction;

@@ -52,6 +52,10 @@ pub struct LogStats {
     pub batches: u64,
     /// Current number of segments.
     pub segments: u64,
+    /// Id of the oldest segment.
+    pub first_segment: u64,
+    /// Id of the segment that gets new records.
+    pub active_segment: u64,
     /// `true` if space for the next segment is already allocated.
     pub has_reserve: bool,
     /// LSN of the next record.
@@ -275,6 +279,22 @@ impl Log {
         let up_to = up_to.min(Lsn(self.next.0 - 1));
         let point = self.trims.entry(stream).or_insert(up_to);
         *point = up_to.max(*point);
+        self.remove_obsolete()
+    }
+
+    /// Begins a new segment if `segment` is the active one, so that trimming can remove it. Does nothing if the disk is full.
+    pub(crate) fn end_segment(&mut self, segment: u64) -> Result<(), LogError> {
+        self.check_usable()?;
+        if segment != self.active.id {
+            return Ok(());
+        }
+        match self.rotate(self.next_control(&BTreeSet::new())) {
+            Err(LogError::DiskFull) => Ok(()),
+            rotated => rotated.and_then(|()| self.remove_obsolete()),
+        }
+    }
+
+    fn remove_obsolete(&mut self) -> Result<(), LogError> {
         let obsolete: BTreeSet<u64> = self
             .segments
             .iter()
@@ -339,6 +359,8 @@ impl Log {
     pub fn stats(&self) -> LogStats {
         LogStats {
             segments: self.segments.len() as u64,
+            first_segment: self.segments.keys().next().copied().unwrap_or(self.active.id),
+            active_segment: self.active.id,
             has_reserve: self.reserve.is_some(),
             next_lsn: self.next,
             ..self.stats

@@ -39,6 +39,8 @@ pub(crate) struct Queue {
     pub(crate) body: Vec<u8>,
     pub(crate) appends: Vec<PendingAppend>,
     pub(crate) trims: BTreeMap<StreamId, Lsn>,
+    /// Id of a segment that must get no further records.
+    pub(crate) ending_segment: Option<u64>,
     /// LSN of the next accepted record.
     pub(crate) next: Lsn,
     /// Number of bytes that were accepted and are not durable yet, including the batch that is being written.

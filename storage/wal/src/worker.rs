@@ -69,11 +69,12 @@ impl LogWorker {
         if self.pause() {
             return Ok(StepResult::Done(0));
         }
-        let trims = self.take();
+        let (trims, ending_segment) = self.take();
         let advanced = self.write_all().and_then(|step| {
             for (stream, up_to) in trims {
                 self.log.trim(stream, up_to)?;
             }
+            ending_segment.map(|segment| self.log.end_segment(segment)).transpose()?;
             Ok(step)
         });
         if let Err(error) = &advanced {
@@ -103,8 +104,8 @@ impl LogWorker {
     }
 
     /// Moves the appends in the queue to this worker, behind the appends that the worker already has. Returns the
-    /// requested trim points.
-    fn take(&mut self) -> BTreeMap<StreamId, Lsn> {
+    /// requested trim points, and the segment that must end.
+    fn take(&mut self) -> (BTreeMap<StreamId, Lsn>, Option<u64>) {
         let mut queue = self.shared.lock();
         if self.appends.is_empty() {
             self.body.clear();
@@ -116,7 +117,7 @@ impl LogWorker {
             self.appends.append(&mut queue.appends);
         }
         self.shared.waiting.store(0, Ordering::Relaxed);
-        mem::take(&mut queue.trims)
+        (mem::take(&mut queue.trims), queue.ending_segment.take())
     }
 
     /// Writes all appends that were taken from the queue, in as few batches as the segments allow.

@@ -113,6 +113,7 @@ impl LogWriter {
             stats: log.stats(),
             asleep: None,
             wanted_pauses: VecDeque::new(),
+            ending_segment: None,
             is_paused: false,
             closing: false,
             ended: None,
@@ -220,6 +221,13 @@ impl LogWriter {
         let mut queue = self.0.shared.lock();
         let point = queue.trims.entry(stream).or_insert(up_to);
         *point = up_to.max(*point);
+        self.0.shared.notify(queue);
+    }
+
+    /// Asks the log's thread to begin a new segment, if this one is still active. On a full disk, the request has no effect.
+    pub fn end_segment(&self, segment: u64) {
+        let mut queue = self.0.shared.lock();
+        queue.ending_segment = Some(segment);
         self.0.shared.notify(queue);
     }
 

@@ -192,7 +192,11 @@ impl WriterThread {
                 return true;
             }
             let has_appends = self.waiting() > 0 && !is_disk_full;
-            if !queue.is_paused && (has_appends || !queue.trims.is_empty() || !queue.wanted_pauses.is_empty())
+            if !queue.is_paused
+                && (has_appends
+                    || !queue.trims.is_empty()
+                    || queue.ending_segment.is_some()
+                    || !queue.wanted_pauses.is_empty())
             {
                 return false;
             }

@@ -54,6 +54,8 @@ pub(super) struct Files {
     /// The WAL wants to drop all records before this LSN.
     floor: Lsn,
     wants_cleaning: bool,
+    /// The files before this number are replaced if they have any obsolete run. 0 once there are none.
+    erased_before: u64,
     /// Time of the next attempt, if the last file could not be written.
     retry_at: Option<Duration>,
     step: Step,
@@ -134,6 +136,12 @@ impl Partitions {
         self.files.floor = floor;
     }
 
+    /// Begins to replace all batch files that have obsolete runs.
+    pub fn erase_removed_records(&mut self) {
+        self.files.erased_before = self.files.last_number + 1;
+        self.files.request_cleaning();
+    }
+
     /// Begins to write or delete batch files if that is due, and appends a pending manifest to the WAL.
     pub(super) fn advance_files(&mut self) {
         if matches!(self.files.step, Step::Idle) {
@@ -156,7 +164,10 @@ impl Partitions {
             }
             // Copying needs space, and may be what has failed.
             if !self.files.has_failed() {
-                replaced = obsolete_files::wasteful(&uses, file_bytes as u64);
+                replaced = obsolete_files::wasteful(&uses, file_bytes as u64, self.files.erased_before);
+                if replaced.is_empty() {
+                    self.files.erased_before = 0;
+                }
             }
         }
         let files = &self.files;

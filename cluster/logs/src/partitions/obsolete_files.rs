@@ -27,13 +27,15 @@ pub(super) fn unused(files: &BTreeMap<u64, FileUse>) -> BTreeSet<u64> {
 }
 
 /// Returns the files that the next file should replace: those that are mostly obsolete, and many small ones. They need
-/// about `file_bytes` at most.
-pub(super) fn wasteful(files: &BTreeMap<u64, FileUse>, file_bytes: u64) -> BTreeSet<u64> {
+/// about `file_bytes` at most. For a file before the number `erased_before`, one obsolete run is enough.
+pub(super) fn wasteful(files: &BTreeMap<u64, FileUse>, file_bytes: u64, erased_before: u64) -> BTreeSet<u64> {
     let is_small = |file: &FileUse| file.bytes < file_bytes / SMALL_FILE_SHARE;
     let merges = files.values().filter(|file| is_small(file)).count() >= MAX_SMALL_FILES;
     let mut copied_bytes = 0;
-    let wasteful =
-        files.iter().filter(|(_, file)| 2 * file.live_bytes < file.bytes || (merges && is_small(file)));
+    let wasteful = files.iter().filter(|(number, file)| {
+        file.live_bytes * if **number < erased_before { 1 } else { 2 } < file.bytes
+            || (merges && is_small(file))
+    });
     let chosen = wasteful.take_while(|(_, file)| {
         let has_room = copied_bytes < file_bytes;
         copied_bytes += file.live_bytes;
@@ -58,8 +60,9 @@ mod tests {
             files(&[(0, 100), (0, 100), (49, 100), (50, 100), (1, 1), (49, 100), (49, 100), (1, 100)]);
         some.entry(1).or_default().has_state = true;
         assert_eq!(unused(&some), [0].into());
-        assert_eq!(wasteful(&some, 100), [0, 1, 2, 5, 6].into());
-        assert_eq!(wasteful(&files(&[(1, 1); 7]), 100), [].into());
-        assert_eq!(wasteful(&files(&[(1, 1); 8]), 100).len(), 8);
+        assert_eq!(wasteful(&some, 100, 0), [0, 1, 2, 5, 6].into());
+        assert_eq!(wasteful(&files(&[(1, 1); 7]), 100, 0), [].into());
+        assert_eq!(wasteful(&files(&[(1, 1); 8]), 100, 0).len(), 8);
+        assert_eq!(wasteful(&files(&[(99, 100), (100, 100), (99, 100)]), 100, 2), [0].into());
     }
 }

@@ -117,3 +117,26 @@ pub(super) fn obsolete(
     }
     Ok(found)
 }
+
+/// Returns the next versions that were replaced at the compacted `revision`, with keys of about `max_bytes`. The search
+/// begins at the record `from`. The result also has the record at which it must continue.
+pub(super) fn replaced_at(
+    view: &View<'_>,
+    revision: i64,
+    from: &[u8],
+    max_bytes: usize,
+) -> Result<(Vec<Bytes>, Option<Bytes>), QueryError> {
+    let (mut range, mut keys, mut bytes) = (records::changes(revision, revision + 1), Vec::new(), 0);
+    range.0 = range.0.max(from.to_vec());
+    for record in view.scan(range)?.0 {
+        let (key, value) = record?;
+        if bytes >= max_bytes {
+            return Ok((keys, Some(key)));
+        }
+        let change: Change = decode(value)?;
+        let earlier = records::earlier(&change.key, change.previous);
+        bytes += earlier.len();
+        keys.extend(view.get(&earlier)?.0.map(|_| earlier.into()));
+    }
+    Ok((keys, None))
+}

@@ -3,7 +3,14 @@
 
 use std::{collections::VecDeque, future, time::Duration};
 
-use crate::{entry::Command, errors::EtcdError, messages::CompactionRequest, service::EtcdService};
+use bytes::Bytes;
+
+use crate::{
+    entry::{Command, RemoveObsolete},
+    errors::EtcdError,
+    messages::CompactionRequest,
+    service::EtcdService,
+};
 
 /// Number of times at which the current revision is recorded while history grows old enough.
 const SAMPLES: usize = 10;
@@ -24,9 +31,19 @@ pub(super) async fn run_automatic_compaction(service: &EtcdService) {
     }
     let interval = Duration::from_millis((retention_ms / SAMPLES as u64).max(1));
     let mut revisions = VecDeque::with_capacity(SAMPLES);
+    let mut cleared = 0;
     loop {
         revisions.push_back(service.keys.revisions().current);
         runtime::time::sleep(interval).await;
+        let removed = service.keys.removed();
+        let is_idle = revisions.len() == SAMPLES && revisions.iter().all(|revision| *revision == removed);
+        if is_idle
+            && cleared != removed
+            && service.is_leader()
+            && remove_replaced(service, removed).await.is_ok()
+        {
+            cleared = removed;
+        }
         if revisions.len() == SAMPLES
             && let Some(oldest) = revisions.pop_front()
             && let Err(error) = compact(service, oldest).await
@@ -42,6 +59,21 @@ async fn compact(service: &EtcdService, revision: i64) -> Result<(), EtcdError> 
     if service.is_leader() && revision > service.keys.revisions().compacted.max(1) {
         let request = CompactionRequest { revision, physical: false };
         service.propose_as_leader(Command::Compact(request)).await?;
+    }
+    Ok(())
+}
+
+/// Deletes the values that the last revision has replaced. Without further writes, no compaction would reach them.
+async fn remove_replaced(service: &EtcdService, revision: i64) -> Result<(), EtcdError> {
+    let mut next = Some(Bytes::new());
+    while let Some(from) = next {
+        let keys;
+        (keys, next) = service.keys.replaced_at(revision, from, STEP_BYTES).await?;
+        if !keys.is_empty() {
+            service
+                .propose_as_leader(Command::RemoveObsolete(RemoveObsolete { keys, before: revision }))
+                .await?;
+        }
     }
     Ok(())
 }

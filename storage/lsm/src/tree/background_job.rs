@@ -95,6 +95,8 @@ pub(crate) struct BackgroundJob {
     builder: Option<SstBuilder>,
     /// Finished SSTs. The contents of these files are synced, but their directory entries may not be.
     pub(crate) done: Vec<SstMeta>,
+    /// True if the output may lack something of the inputs.
+    pub(crate) has_removed: bool,
 }
 
 impl BackgroundJob {
@@ -106,7 +108,9 @@ impl BackgroundJob {
         }
         let kept = RangeTombstones::default();
         let lower = Bytes::new();
-        let mut job = BackgroundJob { disk, settings, kept, plan, lower, builder: None, done: Vec::new() };
+        let has_removed = !(plan.range_tombstones.is_empty() && plan.removals.is_empty());
+        let mut job =
+            BackgroundJob { has_removed, disk, settings, kept, plan, lower, builder: None, done: Vec::new() };
         job.kept = job.kept_ranges();
         job
     }
@@ -134,7 +138,11 @@ impl BackgroundJob {
                 return Ok(true);
             }
             let (key, versions) = sources.at();
-            spent += versions.iter().map(|version| (key.len() + version.1.len() + 16) as u64).sum::<u64>();
+            let size = |versions: &VersionList| {
+                versions.iter().map(|version| (key.len() + version.1.len() + 16) as u64).sum::<u64>()
+            };
+            let read_bytes = size(versions);
+            spent += read_bytes;
             for removal in &self.plan.removals {
                 versions.retain(|version| !removal.covers(key, version.0));
             }
@@ -142,6 +150,7 @@ impl BackgroundJob {
                 self.end_file(next_file, Some(key)).map_err(JobError::Write)?;
             }
             self.merge_key(key, versions).map_err(|error| JobError::Read(self.malformed(error)))?;
+            self.has_removed |= size(versions) != read_bytes;
             for (sequence, value) in versions.iter().rev() {
                 let builder = self.builder(next_file).map_err(JobError::Write)?;
                 builder.add(key, *sequence, value).map_err(JobError::Write)?;

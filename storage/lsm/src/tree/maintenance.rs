@@ -13,6 +13,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound::{Excluded, Unbounded},
     sync::Arc,
+    time::Duration,
 };
 
 use runtime::{Disk, DiskError};
@@ -28,6 +29,7 @@ use super::{
     memtable_reclaim::MemtableReclaimer,
     sst_reader::{SstMeta, SstReader},
     state::SuperVersion,
+    sweep::Sweeps,
     tombstone_compaction::{TombstoneCompaction, pick_tombstone_compaction},
 };
 
@@ -48,6 +50,9 @@ pub(crate) struct MaintenanceState {
     recent_run_merges: BTreeSet<TreeId>,
     /// True if the last compaction was chosen to leave out removed keys.
     last_was_removal: bool,
+    sweeps: Sweeps,
+    /// True if `compaction` is a step of a sweep that rewrites one SST in its place.
+    is_optional: bool,
     /// The tree that was compacted last.
     last: TreeId,
     /// Trees in which the last search found no droppable SST. The value has the time of this search, in seconds since
@@ -94,6 +99,8 @@ impl MaintenanceState {
             full_compactions: BTreeSet::new(),
             recent_run_merges: BTreeSet::new(),
             last_was_removal: false,
+            sweeps: Sweeps::default(),
+            is_optional: false,
             last: TreeId(0),
             searched: BTreeMap::new(),
             obsolete: Vec::new(),
@@ -153,13 +160,14 @@ impl LsmStore {
             return Ok(WorkStatus::More);
         }
         if maintenance.compaction.is_none()
-            && let Some(choice) = maintenance.choose(inner)
+            && let Some(choice) = maintenance.choose(inner).or_else(|| maintenance.choose_sweep(inner))
         {
+            let tree = choice.tree;
             if choice.moves {
-                maintenance.move_files(inner, choice)?;
+                maintenance.move_files(inner, choice).inspect_err(|_| maintenance.sweeps.abandon(tree))?;
                 return Ok(WorkStatus::More);
             }
-            let horizon = horizons(choice.tree);
+            let horizon = horizons(tree);
             maintenance.compaction = Some(inner.begin_compaction(choice, horizon)?);
         }
         if maintenance.compaction.is_some() {
@@ -186,6 +194,25 @@ impl LsmStore {
         let recent = readable.filter(|(_, tree)| pick_recent_runs(&tree.super_version.runs).is_some());
         maintenance.recent_run_merges = recent.map(|(id, _)| *id).collect();
         !maintenance.recent_run_merges.is_empty()
+    }
+
+    /// Requests that all trees lose what is deleted, replaced or purgeable now. [`LsmStore::run_maintenance`] does that
+    /// when no other compaction is due, and after the present snapshots have ended.
+    pub fn sweep_all(&self) {
+        let sweeps = &mut self.inner.maintenance().sweeps;
+        sweeps.has_failed = false;
+        sweeps.begin(&self.inner, self.trees());
+    }
+
+    /// Returns whether all sweeps since [`LsmStore::sweep_all`] have succeeded. Returns `None` while one is running.
+    pub fn sweep_outcome(&self) -> Option<bool> {
+        let sweeps = &self.inner.maintenance().sweeps;
+        (!sweeps.are_running()).then_some(!sweeps.has_failed)
+    }
+
+    /// Requests sweeps of the state machines whose SSTs have many deleted keys. Call this every few seconds, with the time since boot.
+    pub fn sweep_for_space(&self, now: Duration) {
+        self.inner.maintenance().sweeps.begin_for_space(&self.inner, now);
     }
 
     /// Drops a tree and frees its space. Later changes to this tree have no effect. The drop is durable when this
@@ -291,6 +318,7 @@ impl Inner {
 impl MaintenanceState {
     /// Chooses the next compaction. Compactions that leave out removed keys take turns with all others.
     fn choose(&mut self, inner: &Inner) -> Option<CompactionChoice> {
+        self.is_optional = false;
         if self.last_was_removal {
             self.last_was_removal = false;
             return self.choose_merge(inner).or_else(|| inner.choose_removal());
@@ -298,6 +326,12 @@ impl MaintenanceState {
         let removal = inner.choose_removal();
         self.last_was_removal = removal.is_some();
         removal.or_else(|| self.choose_merge(inner))
+    }
+
+    fn choose_sweep(&mut self, inner: &Inner) -> Option<CompactionChoice> {
+        let choice = self.sweeps.choose(inner, self.manifest.next_file)?;
+        self.is_optional = choice.pick.inputs.len() == 1 && !choice.pick.is_move(&choice.super_version.runs);
+        Some(choice)
     }
 
     /// Chooses the next compaction that was requested, or that is due because of the sizes of the runs.
@@ -425,9 +459,15 @@ impl MaintenanceState {
         let job = slot(self).as_mut().expect("the caller has started this job");
         let tree = job.plan.tree;
         let stepped = job.step(&mut next_file, budget_bytes);
+        let is_copy = !job.has_removed && job.plan.level > 0;
         self.manifest.next_file = next_file;
         let ended = match stepped {
             Ok(false) => return Ok(()),
+            // Backups have the old SST already, and would have to upload the copy.
+            Ok(true) if is_copy && self.is_optional => {
+                self.abandon(inner, slot);
+                return Ok(());
+            }
             Ok(true) => self.install(inner, slot).map_err(JobError::Write),
             Err(failure) => Err(failure),
         };
@@ -440,6 +480,7 @@ impl MaintenanceState {
                 JobError::Write(TreeError::Disk(error)) => inner.fail(&error.to_string()),
                 JobError::Write(error) => error,
             };
+            self.sweeps.abandon(tree);
             self.abandon(inner, slot);
             error
         })
@@ -449,6 +490,7 @@ impl MaintenanceState {
     pub(crate) fn abandon_jobs(&mut self, inner: &Inner, tree: TreeId) {
         for slot in [MaintenanceState::flush as Slot, MaintenanceState::compaction] {
             if slot(self).as_ref().is_some_and(|job| job.plan.tree == tree) {
+                self.sweeps.repeat(tree);
                 self.abandon(inner, slot);
             }
         }

@@ -98,7 +98,7 @@ fn purge_before(super_version: &SuperVersion, file: &Arc<SstReader>, horizon: Gc
 }
 
 /// Returns true if a deeper level has SSTs that overlap this one.
-fn hides_below(super_version: &SuperVersion, run: &SortedRun, file: &SstReader) -> bool {
+pub(crate) fn hides_below(super_version: &SuperVersion, run: &SortedRun, file: &SstReader) -> bool {
     let meta = &file.meta;
     let below = super_version.runs.iter().filter(|other| other.level > run.level && run.level < MAX_LEVEL);
     below.flat_map(|run| &run.files).any(|other| other.meta.overlaps(&meta.from, meta.to.as_deref()))

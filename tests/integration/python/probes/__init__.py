@@ -6,6 +6,7 @@ The module with the name of a protocol has a class `Probe`:
     Probe(addresses, login)  connects to nodes at `HOST:PORT`, first to the first one. `login` is (user, password) or None
     create()                 creates the table, topic or the like, with three copies if there are enough nodes
     write(number, value)     stores an item, or raises an error. The client itself must find a node that works
+    delete(number)           deletes the oldest item. No write may have failed. `outbox` lacks this method
     read()                   yields (number, value) for all items
     close()
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method

@@ -30,6 +30,9 @@ class Probe:
     def write(self, number, value):
         self.session.execute(f"INSERT INTO probe.{MARKER} (number, value) VALUES (%s, %s)", (number, value))
 
+    def delete(self, number):
+        self.session.execute(f"DELETE FROM probe.{MARKER} WHERE number = %s", (number,))
+
     def read(self):
         return self.session.execute(f"SELECT number, value FROM probe.{MARKER}")
 

@@ -31,6 +31,9 @@ class Probe:
             # The second attempt goes to the next node.
             self.client.put(f"/{MARKER}/{number}", value)
 
+    def delete(self, number):
+        self.client.delete(f"/{MARKER}/{number}")
+
     def read(self):
         for _, found in self.client.get_prefix(f"/{MARKER}/", keys_only=True):
             yield int(found.key.rsplit(b"/", 1)[1]), self.client.get(found.key)[0].decode()

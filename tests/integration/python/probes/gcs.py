@@ -33,6 +33,9 @@ class Probe(BalancedProbe):
 
         self.call(upload)
 
+    def delete(self, number):
+        self.call(lambda gcs: gcs.bucket(BUCKET).delete_blob(f"{MARKER}/{number}", **ONCE))
+
     def read(self):
         for key in self.call(lambda gcs: [blob.name for blob in gcs.list_blobs(BUCKET, **ONCE)]):
             yield int(key.split("/")[1]), self.call(lambda gcs: gcs.bucket(BUCKET).blob(key).download_as_text(**ONCE))

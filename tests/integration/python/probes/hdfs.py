@@ -54,6 +54,9 @@ class Probe:
 
         self.call(write_and_rename)
 
+    def delete(self, number):
+        self.call(lambda hdfs: hdfs.delete(f"{ITEMS}/{number}"))
+
     def read(self):
         for name in self.call(lambda hdfs: hdfs_checks.names(hdfs, ITEMS)):
             yield int(name), self.call(lambda hdfs: hdfs_checks.read(hdfs, f"{ITEMS}/{name}")).decode()

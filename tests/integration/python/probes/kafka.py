@@ -21,7 +21,7 @@ LOCK_CONFIGS = [
 class Probe:
     def __init__(self, addresses, login, topic=MARKER):
         self.topic, self.options = topic, {"bootstrap_servers": ",".join(addresses)}
-        self.address, self.login = split(addresses[0]), login
+        self.address, self.login, self.admin = split(addresses[0]), login, None
         if login:
             self.options |= {
                 "security_protocol": "SASL_PLAINTEXT",
@@ -47,14 +47,22 @@ class Probe:
         if errors != [None]:
             raise KafkaException(*errors)
 
+    def delete(self, number):
+        if self.admin is None:
+            self.admin = kafka_checks.admin(**self.options)
+        start = TopicPartition(self.topic, number % PARTITIONS, number // PARTITIONS + 1)
+        for deleted in self.admin.delete_records([start]).values():
+            deleted.result()
+
     def read(self):
         consumer = kafka_checks.consumer("probe", fetch_wait_max_ms=10, **self.options)
         try:
             for partition in (TopicPartition(self.topic, number, 0) for number in range(PARTITIONS)):
-                _, end = consumer.get_watermark_offsets(partition, timeout=TIMEOUT_S)
+                start, end = consumer.get_watermark_offsets(partition, timeout=TIMEOUT_S)
+                partition.offset = start
                 consumer.assign([partition])
                 yield from (
-                    (int(record.key()), record.value().decode()) for record in kafka_checks.receive(consumer, end)
+                    (int(record.key()), record.value().decode()) for record in kafka_checks.receive(consumer, end - start)
                 )
         finally:
             consumer.close()

@@ -59,6 +59,10 @@ class Probe:
         with self.turn:
             self.execute(f"INSERT INTO {MARKER} VALUES (%s, %s)", (number, value))
 
+    def delete(self, number):
+        for table in f"{MARKER}_numbers", MARKER:
+            self.execute(f"DELETE FROM {table} WHERE number = %s", (number,))
+
     def read(self):
         return self.db.cursor().stream(f"SELECT * FROM {MARKER}_view ORDER BY value")
 

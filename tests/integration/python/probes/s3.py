@@ -23,6 +23,9 @@ class Probe(BalancedProbe):
             lambda s3: s3.put_object(Bucket=BUCKET, Key=f"{MARKER}/{number}", Body=value, Metadata={"note": MARKER})
         )
 
+    def delete(self, number):
+        self.call(lambda s3: s3.delete_object(Bucket=BUCKET, Key=f"{MARKER}/{number}"))
+
     def read(self):
         for key in self.call(lambda s3: s3_checks.keys(s3, BUCKET)):
             yield int(key.split("/")[1]), self.call(lambda s3: s3_checks.read(s3, BUCKET, key)).decode()

@@ -59,11 +59,13 @@ class Probe(BalancedProbe):
             "columns": ["number", "value", "written_at"],
             "values": [[str(number), value, COMMIT_TIMESTAMP]],
         }
-        self.call(
-            lambda client: client.in_session(
-                "commit", single_use_transaction={"read_write": {}}, mutations=[{"insert_or_update": write}]
-            )
-        )
+        self.commit({"insert_or_update": write})
+
+    def commit(self, mutation):
+        self.call(lambda client: client.in_session("commit", single_use_transaction={"read_write": {}}, mutations=[mutation]))
+
+    def delete(self, number):
+        self.commit({"delete": {"table": TABLE, "key_set": {"keys": [[str(number)]]}}})
 
     def read(self):
         request = {"table": TABLE, "columns": ["number", "value"], "key_set": {"all_": True}, "timeout": 6 * TIMEOUT_S}

@@ -32,6 +32,9 @@ class Probe(BalancedProbe):
 
         self.call(write_and_rename)
 
+    def delete(self, number):
+        self.call(lambda client: client.delete(f"{MARKER}/{number}"))
+
     def read(self):
         def read_item(client):
             with client.read(f"{MARKER}/{name}") as file:

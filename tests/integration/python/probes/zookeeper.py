@@ -24,6 +24,9 @@ class Probe:
     def write(self, number, value):
         self.client.create_async(f"/{MARKER}/{number}", value.encode()).get(timeout=TIMEOUT_S)
 
+    def delete(self, number):
+        self.client.delete(f"/{MARKER}/{number}")
+
     def read(self):
         for name in self.client.get_children(f"/{MARKER}"):
             yield int(name), self.client.get(f"/{MARKER}/{name}")[0].decode()

@@ -89,6 +89,24 @@ class ProbeRunner:
         for _ in range(megabytes * 1_000_000 // LARGE_BYTES):
             patiently(lambda: self.write(LARGE_BYTES))
 
+    def write_items(self, sizes):
+        for size in sizes:
+            self.write(size)
+
+    def delete_oldest(self, count):
+        for number in sorted(self.acknowledged)[:count]:
+            self.acknowledged.remove(number)
+            self.probe.delete(number)
+
+    def turn_over(self, count, size):
+        """Replaces the oldest items by new ones, and then reads all."""
+        # etcd keeps its history for an hour, which is longer than any test.
+        size = 100 if self.protocol == "etcd" else size
+        for _ in range(count):
+            self.write(size)
+            self.delete_oldest(1)
+        expect({number for number, _ in self.probe.read()}, self.acknowledged, "items")
+
     def start(self, size, pause_s=0.1):
         """Writes items of this size until `stop`."""
 

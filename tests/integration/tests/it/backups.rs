@@ -32,8 +32,18 @@ use crate::{
 };
 
 /// Files and folders of a data directory that a backup leaves out. The names of snapshots begin with the last one.
-const LEFT_OUT: [&str; 9] =
-    ["LOCK", "listen.json", "operator-token", "audit", "tls", "backup", "PEERS", "log/reserve", "snapshot-"];
+const LEFT_OUT: [&str; 10] = [
+    "LOCK",
+    "listen.json",
+    "operator-token",
+    "audit",
+    "tls",
+    "backup",
+    "PEERS",
+    "ERASED",
+    "log/reserve",
+    "snapshot-",
+];
 /// Options of `holdfast backup start` with which no further point follows while the test runs.
 const ONE_POINT: [&str; 2] = ["--every", "1h"];
 /// Session timeout of a client that is gone after the restore.

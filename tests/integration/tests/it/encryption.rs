@@ -92,8 +92,12 @@ pub(crate) fn check(server: &Server, ids: Range<i32>) {
 
 /// Returns the paths of all files below `folder` that contain [`MARKER`].
 pub(crate) fn files_with_marker(folder: &Path) -> String {
+    files_with(MARKER, folder)
+}
+
+pub(crate) fn files_with(text: &str, folder: &Path) -> String {
     let mut grep = Command::new("grep");
-    grep.args(["--recursive", "--text", "--fixed-strings", "--files-with-matches", MARKER]);
+    grep.args(["--recursive", "--text", "--fixed-strings", "--files-with-matches", text]);
     String::from_utf8(grep.arg(folder).output().unwrap().stdout).unwrap()
 }
 

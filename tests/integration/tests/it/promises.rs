@@ -3,7 +3,9 @@
 //! `cargo xtask promises` repeats these tests with each probe alone and with more data, because the slow move of one
 //! protocol's data can hide that nobody waits for another's.
 
+mod deletions;
 mod operator;
+mod soak;
 
 use std::{
     fs, slice,

@@ -1,6 +1,6 @@
-//! Scans jump over dead keys, and find the same values as scans that do not.
+//! Scans jump over dead keys, and find the same values as scans that do not. Sweeps remove dead keys.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use core_types::{Deletions, Lsn};
@@ -63,6 +63,30 @@ impl Tree {
         let mut batch = WriteBatch::new();
         numbers.into_iter().for_each(|number| batch.put(TREE, key(number), value.clone()));
         self.store.apply(Lsn(self.now), batch).unwrap();
+    }
+
+    /// Returns a tree with the keys below 2,000 in several levels.
+    fn with_levels() -> Tree {
+        let sizes = TreeSettings {
+            memtable_bytes: 8 << 10,
+            block_bytes: 128,
+            file_bytes: 512,
+            base_level_bytes: 1_000,
+            ..TreeSettings::default()
+        };
+        let mut tree = Tree::new(TreeSettings { level_size_multiplier: 3, ..sizes });
+        for first in 0..20 {
+            tree.write((first..2_000).step_by(20), Change::Value);
+            tree.maintain();
+        }
+        tree
+    }
+
+    /// Returns the number of the entries in all SSTs, and the ids of these.
+    fn stored(&self) -> (u64, Vec<u64>) {
+        let runs = self.store.inner.state().trees[&TREE].super_version.runs.clone();
+        let files = || runs.iter().flat_map(|run| &run.files);
+        (files().map(|file| file.meta.entries).sum(), files().map(|file| file.meta.id).collect())
     }
 
     fn maintain(&self) {
@@ -149,5 +173,37 @@ fn a_scan_of_a_queue_visits_few_keys_however_many_jobs_have_ended() {
             let visited = scan.visited_dead_keys();
             assert!(visited < 300, "{change:?}, round {round}: {visited} keys");
         }
+    }
+}
+
+#[test]
+fn a_sweep_waits_for_older_snapshots_and_then_leaves_only_current_values() {
+    let mut tree = Tree::with_levels();
+    let snapshot = tree.store.snapshot();
+    tree.write((0..2_000).step_by(200), Change::Tombstone);
+    tree.write((1..2_000).step_by(2), Change::Value);
+    tree.store.sweep_all();
+    tree.maintain();
+    assert_eq!(tree.store.sweep_outcome(), None);
+    drop(snapshot);
+    tree.maintain();
+    let swept = tree.stored();
+    assert_eq!((swept.0, tree.store.sweep_outcome()), (1_990, Some(true)));
+    tree.store.sweep_all();
+    tree.maintain();
+    assert_eq!(tree.stored(), swept, "SSTs without dead data stay");
+}
+
+#[test]
+fn a_tree_is_swept_for_space_when_many_keys_are_deleted() {
+    for (deleted, expected) in [(20, [false, false]), (200, [false, true]), (1_200, [true, true])] {
+        let mut tree = Tree::with_levels();
+        tree.write(0..deleted, Change::Tombstone);
+        let is_swept = [10, 20].map(|seconds| {
+            tree.store.sweep_for_space(Duration::from_secs(seconds));
+            tree.store.sweep_outcome().is_none()
+        });
+        tree.maintain();
+        assert_eq!((is_swept, tree.stored().0 == 2_000 - deleted), (expected, expected[1]));
     }
 }

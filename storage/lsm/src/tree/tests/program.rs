@@ -271,6 +271,9 @@ impl Program {
             }
             50..52 => {
                 self.lsm.request_full_compaction(self.draw_tree());
+                if self.memory.position.is_multiple_of(3) {
+                    self.lsm.sweep_all();
+                }
                 self.lsm.compact_recent_runs();
                 Ok(())
             }

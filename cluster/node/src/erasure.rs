@@ -1,0 +1,94 @@
+//! Removes deleted data from all files of a node at intervals, even if nobody writes (ADR 77).
+//!
+//! A *round* sweeps all LSM trees, replaces the batch files with removed records, and drops all segments of the WAL.
+//! The file `ERASED` has the time at which the last complete round began, in seconds since 1970.
+
+use std::time::Duration;
+
+use core_types::Lsn;
+use metrics::gauge;
+use runtime::{Disk, DiskError};
+use wal::LogWriter;
+
+use crate::{context::NodeContext, event_loop::Event};
+
+const FILE: &str = "ERASED";
+const MAX_FILE_BYTES: u64 = 64;
+/// After a round has failed, the next one waits for this part of the interval.
+const RETRY_DIVISOR: u32 = 7;
+
+struct Round {
+    began: Duration,
+    /// Id of the last segment that the WAL must drop.
+    last_segment: u64,
+    /// An LSN after that segment, once there is one.
+    floor: Option<Lsn>,
+}
+
+/// Runs the rounds of one node. All times count from 1970.
+pub(crate) struct Erasure {
+    disk: Disk,
+    erased_at: Duration,
+    failed_at: Duration,
+    round: Option<Round>,
+}
+
+impl Erasure {
+    /// Reads the time of the last round. Without the file, the first interval begins now. A damaged file makes a round due.
+    pub(crate) fn load(disk: Disk, now: Duration) -> Erasure {
+        let stored = disk.read(FILE, MAX_FILE_BYTES);
+        let seconds = stored.as_ref().ok().and_then(|bytes| str::from_utf8(bytes).ok()?.trim().parse().ok());
+        let mut erasure = Erasure {
+            disk,
+            erased_at: Duration::from_secs(seconds.unwrap_or(0)),
+            failed_at: Duration::ZERO,
+            round: None,
+        };
+        if matches!(stored, Err(DiskError::NotFound { .. })) {
+            erasure.record(now);
+        }
+        erasure
+    }
+
+    fn record(&mut self, time: Duration) {
+        self.erased_at = time;
+        // After a failure, the next start only counts from another time.
+        let _ = self.disk.replace_atomically(FILE, format!("{}\n", time.as_secs()).as_bytes());
+    }
+
+    /// Begins, continues or ends a round. Returns the LSN before which the WAL must still drop its records.
+    pub(crate) fn advance(&mut self, context: &NodeContext, log: &LogWriter, now: Duration) -> Option<Lsn> {
+        gauge!("holdfast_erasure_age_seconds").set(now.saturating_sub(self.erased_at));
+        let (lsm, stats, interval) =
+            (context.tables.store.lsm(), log.stats(), context.settings.erasure_interval);
+        if self.round.is_none()
+            && now.abs_diff(self.erased_at) >= interval
+            && now.abs_diff(self.failed_at) >= interval / RETRY_DIVISOR
+        {
+            lsm.sweep_all();
+            context.post(Event::EraseRemovedRecords);
+            self.round = Some(Round { began: now, last_segment: stats.active_segment, floor: None });
+        }
+        let round = self.round.as_mut()?;
+        if stats.active_segment == round.last_segment {
+            log.end_segment(round.last_segment);
+            return None;
+        }
+        let has_old_segment = stats.first_segment <= round.last_segment;
+        // A segment that never leaves must not stop later sweeps.
+        if has_old_segment && (round.floor.is_none() || now.abs_diff(round.began) < interval) {
+            return Some(*round.floor.get_or_insert(stats.next_lsn));
+        }
+        let began = round.began;
+        if lsm.sweep_outcome()? && !has_old_segment {
+            self.record(began);
+        } else {
+            tracing::warn!(
+                "could not erase all deleted data, will try again. The disk may be full or damaged"
+            );
+            self.failed_at = now;
+        }
+        self.round = None;
+        None
+    }
+}

@@ -1,0 +1,162 @@
+//! A *sweep* compacts a whole tree, one SST at a time, so that nothing stays that was deleted or replaced before (ADR 77).
+//!
+//! It merges level 0 into level 1, and then visits each level in the order of the keys. An SST that may hide deeper data moves
+//! down. Any other old SST is compacted alone. Data only ever moves down, so other compactions can run between the steps.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use bytes::Bytes;
+
+use super::{
+    TreeId,
+    compaction_picker::{CompactionPick, SortedRun, with_overlapping_files},
+    job_planner::CompactionChoice,
+    lsm_store::Inner,
+    state::SuperVersion,
+    tombstone_compaction::hides_below,
+};
+
+/// A tree is swept if it has a tombstone for each this many values: at any time, and once the deletions have stopped.
+const VALUES_PER_TOMBSTONE: (u64, u64) = (2, 16);
+/// A tree is not swept for space while it is smaller than this part of an SST.
+const SMALL_TREE_DIVISOR: u64 = 16;
+/// Limits the average rate at which sweeps for space rewrite one tree, in bytes per second.
+const BYTES_PER_SECOND: u64 = 4 << 20;
+
+/// The progress of one tree's sweep.
+#[derive(Default)]
+struct Sweep {
+    /// The sweep waits for the snapshots before this sequence number.
+    sequence: u64,
+    /// Id of the first SST that was written after its first step.
+    first_new_file: Option<u64>,
+    level: u8,
+    /// The sweep has visited the lower keys of the level.
+    from: Bytes,
+}
+
+impl Sweep {
+    /// Returns the next compaction, and advances beyond it.
+    fn next_pick(&mut self, version: &SuperVersion, next_file: u64) -> Option<CompactionPick> {
+        let (runs, first_new_file) = (&version.runs, *self.first_new_file.get_or_insert(next_file));
+        while let Some(run) = runs.iter().find(|run| run.level >= self.level) {
+            if run.level == 0 {
+                self.level = 1;
+                let inputs = runs.iter().filter(|run| run.level == 0).map(|run| run.files.clone());
+                return Some(with_overlapping_files(runs, inputs.collect(), 1));
+            } else if run.level > self.level {
+                (self.level, self.from) = (run.level, Bytes::new());
+            }
+            let mut rest = run.files.iter().filter(|file| file.meta.overlaps(&self.from, None));
+            let file = rest.find(|file| file.meta.id < first_new_file || hides_below(version, run, file));
+            match file.and_then(|file| file.meta.to.clone()) {
+                Some(end) => self.from = end,
+                None => (self.level, self.from) = (run.level + 1, Bytes::new()),
+            }
+            let Some(file) = file else { continue };
+            let inputs = vec![vec![file.clone()]];
+            return Some(match hides_below(version, run, file) {
+                true => with_overlapping_files(runs, inputs, run.level + 1),
+                false => CompactionPick { inputs, level: run.level, is_short_lived: false },
+            });
+        }
+        None
+    }
+}
+
+/// What the last search for wasted space has found in a tree.
+#[derive(Clone, Copy, Default)]
+struct LastSearch {
+    tombstones: u64,
+    swept_at: Option<Duration>,
+}
+
+/// The sweeps of a store. They exist only in memory.
+#[derive(Default)]
+pub(crate) struct Sweeps {
+    running: BTreeMap<TreeId, Sweep>,
+    searches: BTreeMap<TreeId, LastSearch>,
+    /// True if a sweep has ended early, for example because the disk was full.
+    pub(crate) has_failed: bool,
+}
+
+impl Sweeps {
+    /// Flushes these trees, and begins their sweeps anew.
+    pub(crate) fn begin(&mut self, inner: &Inner, trees: Vec<TreeId>) {
+        let _writer = inner.writer.lock();
+        let sequence = inner.snapshots.visible_sequence();
+        self.running.extend(trees.iter().map(|tree| (*tree, Sweep { sequence, ..Sweep::default() })));
+        inner.freeze(trees);
+    }
+
+    pub(crate) fn are_running(&self) -> bool {
+        !self.running.is_empty()
+    }
+
+    /// Lets the sweep of a tree begin again, because its last step was stopped.
+    pub(crate) fn repeat(&mut self, tree: TreeId) {
+        self.running.entry(tree).and_modify(|sweep| (sweep.level, sweep.from) = (0, Bytes::new()));
+    }
+
+    /// Ends the sweep of a tree whose job has failed.
+    pub(crate) fn abandon(&mut self, tree: TreeId) {
+        self.has_failed |= self.running.remove(&tree).is_some();
+    }
+
+    /// Returns the next step of a sweep. No flush or compaction may be running.
+    pub(crate) fn choose(&mut self, inner: &Inner, next_file: u64) -> Option<CompactionChoice> {
+        let oldest_snapshot = inner.snapshot_sequences().first().copied().unwrap_or(u64::MAX);
+        let state = inner.state();
+        loop {
+            let (&tree, sweep) =
+                self.running.iter_mut().find(|(_, sweep)| sweep.sequence <= oldest_snapshot)?;
+            let found = state.trees.get(&tree);
+            if let Some(super_version) =
+                found.filter(|it| !it.is_unreadable).map(|it| it.super_version.clone())
+                && let Some(pick) = sweep.next_pick(&super_version, next_file)
+            {
+                // Data is compressed when it leaves level 0.
+                let moves = pick.level > 1 && pick.is_move(&super_version.runs);
+                return Some(CompactionChoice { tree, super_version, pick, moves });
+            }
+            self.has_failed |= found.is_some_and(|it| it.is_unreadable);
+            self.running.remove(&tree);
+        }
+    }
+
+    /// Begins to sweep the trees of state machines that have many tombstones. `now` is the time since boot.
+    pub(crate) fn begin_for_space(&mut self, inner: &Inner, now: Duration) {
+        let (earlier, mut due) = (std::mem::take(&mut self.searches), Vec::new());
+        for (id, tree) in
+            inner.state().trees.iter().filter(|(_, tree)| tree.merge_operator().newest_replaces_all())
+        {
+            let SuperVersion { runs, memtables, .. } = &*tree.super_version;
+            let files = || runs.iter().flat_map(|run| &run.files).map(|file| &file.meta);
+            let values: u64 =
+                files().map(|file| file.entries.saturating_sub(file.droppable.tombstones)).sum();
+            let tombstones = files()
+                .map(|file| file.droppable.tombstones)
+                .chain(memtables.iter().map(|it| it.tombstones()))
+                .sum();
+            let (bytes, mut last) = (
+                runs.iter().map(SortedRun::bytes).sum::<u64>(),
+                earlier.get(id).copied().unwrap_or_default(),
+            );
+            let factor =
+                if tombstones == last.tombstones { VALUES_PER_TOMBSTONE.1 } else { VALUES_PER_TOMBSTONE.0 };
+            if tombstones * factor > values
+                && bytes >= inner.settings.file_bytes / SMALL_TREE_DIVISOR
+                && last.swept_at.is_none_or(|at| now >= at + Duration::from_secs(bytes / BYTES_PER_SECOND))
+                && !tree.is_unreadable
+                && !self.running.contains_key(id)
+            {
+                due.push(*id);
+                last.swept_at = Some(now);
+            }
+            self.searches.insert(*id, LastSearch { tombstones, ..last });
+        }
+        if !due.is_empty() {
+            self.begin(inner, due);
+        }
+    }
+}

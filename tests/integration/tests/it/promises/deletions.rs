@@ -1,0 +1,94 @@
+//! Tests that deleted data leaves the disk, and does not slow down later requests.
+
+use std::slice;
+
+use serde_json::json;
+
+use crate::{
+    encryption::files_with,
+    harness::{
+        Server, ServerOptions,
+        cluster::LIMIT,
+        eventually, http,
+        probes::{Probes, SMALL, selected_protocols},
+    },
+    need_python,
+};
+
+const SHORT_HISTORIES: [&str; 7] = [
+    "engine.compression=none",
+    "engine.erasure_interval_ms=2000",
+    "etcd.auto_compaction_ms=2000",
+    "kafka.retention_check_ms=500",
+    "objects.history_ms=3000",
+    "objects.release_delay_ms=0",
+    "postgresql.history_ms=3000",
+];
+
+/// The beginnings of the values that each probe writes first.
+const FIRST_VALUES: [&str; 2] = ["cd072cd8be6f9f62ac4c", "f5b165224a58b791df6a"];
+
+fn with_short_histories(options: ServerOptions) -> ServerOptions {
+    options.flags(&SHORT_HISTORIES.map(|setting| ["--set", setting]).concat())
+}
+
+/// Deletes a small and a large item of each probe, and keeps a larger one in the same files.
+fn check_erasure(nodes: &[Server]) {
+    let mut probes = Probes::start(&selected_protocols(), nodes, None);
+    probes.write_megabytes(0);
+    probes.run(json!(["write_items", [SMALL, 30_000, 100_000]]));
+    let files = || {
+        String::from_iter(
+            nodes.iter().flat_map(|node| FIRST_VALUES.map(|value| files_with(value, node.data()))),
+        )
+    };
+    let await_files = |what, is_reached: fn(&str) -> bool| {
+        let mut last = String::new();
+        eventually(what, LIMIT, || {
+            if std::mem::replace(&mut last, files()) != last {
+                println!("files with the values:\n{last}");
+            }
+            is_reached(&last).then_some(())
+        });
+    };
+    await_files("the values move from the WAL to other files", |files| !files.contains("/log/"));
+    assert_ne!(files(), "");
+    probes.run(json!(["delete_oldest", 2]));
+    await_files("no file has the deleted values", str::is_empty);
+    probes.check();
+    assert_eq!(files(), "");
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn deleted_values_leave_the_disk_without_further_writes() {
+    need_python!();
+    check_erasure(&[with_short_histories(ServerOptions::new("promise-erasure").small_files()).start()]);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn deleted_values_leave_the_disks_of_all_nodes() {
+    need_python!();
+    check_erasure(&super::three_nodes("promise-erasures", with_short_histories).nodes);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clients"]
+fn a_list_does_not_visit_what_was_deleted_before() {
+    const DELETED: u32 = 2_000;
+    need_python!();
+    for protocol in selected_protocols() {
+        let node = ServerOptions::new(&format!("promise-dead-{protocol}")).start();
+        let mut probes = Probes::start(&[&protocol], slice::from_ref(&node), None);
+        probes.write_megabytes(0);
+        probes.run(json!(["write_items", [SMALL]]));
+        let total = || http::metric(node.http(), "holdfast_dead_keys_visited_total");
+        let [.., visited] = [DELETED, 1, 1, 1].map(|count| {
+            let before = total();
+            probes.run(json!(["turn_over", count, SMALL]));
+            total() - before
+        });
+        assert!(visited < f64::from(DELETED / 4), "{protocol} has visited {visited} dead keys");
+    }
+}
