@@ -4,7 +4,6 @@ Argument: the folder with the results of `cargo xtask bench`. If it has none for
 `pgbench`."""
 
 import json
-import os
 import pathlib
 import re
 import statistics
@@ -14,7 +13,7 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 sys.path.append(str(ROOT / "tests/integration/python"))
 from helpers.checks import output_of
-from helpers.postgresql_servers import server_folder, started_holdfast, started_postgresql
+from helpers.postgresql_servers import cpu_us, server_folder, started_holdfast, started_postgresql
 
 RESULTS = pathlib.Path(sys.argv[1])
 ROUNDS, SECONDS, CLIENTS = 3, 5, 8
@@ -30,14 +29,6 @@ ROWS = [
     ("S3: put 4 KiB", "s3", {"work": "write"}, "minio"),
     ("S3: put 10 MiB", "s3", {"work": "write-large"}, "minio"),
 ]
-
-
-def cpu_us(pid):
-    """Returns the CPU time of a process with its running and ended children."""
-    ticks = 0
-    for process in output_of("ps", "-o", "pid=", "--pid", str(pid), "--ppid", str(pid)).split():
-        ticks += sum(map(int, pathlib.Path(f"/proc/{process}/stat").read_text().split()[13:17]))
-    return ticks * 1e6 / os.sysconf("SC_CLK_TCK")
 
 
 def measure_sql():

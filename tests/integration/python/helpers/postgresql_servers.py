@@ -79,3 +79,12 @@ def ready_dsn(data, pid):
         if listen["pid"] == pid:
             return f"postgresql://postgres@{listen['listeners']['postgresql']}"
     return None
+
+
+def cpu_us(pid):
+    """Returns the CPU time of a process with its running and ended children."""
+    ticks = 0
+    for process in subprocess.check_output(["ps", "-o", "pid=", "--pid", str(pid), "--ppid", str(pid)]).split():
+        with contextlib.suppress(OSError):
+            ticks += sum(map(int, Path(f"/proc/{int(process)}/stat").read_text().split()[13:17]))
+    return ticks * 1e6 / os.sysconf("SC_CLK_TCK")
