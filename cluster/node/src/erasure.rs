@@ -3,7 +3,13 @@
 //! A *round* sweeps all LSM trees, replaces the batch files with removed records, and drops all segments of the WAL.
 //! The file `ERASED` has the time at which the last complete round began, in seconds since 1970.
 
-use std::time::Duration;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use core_types::Lsn;
 use metrics::gauge;
@@ -14,8 +20,8 @@ use crate::{context::NodeContext, event_loop::Event};
 
 const FILE: &str = "ERASED";
 const MAX_FILE_BYTES: u64 = 64;
-/// After a round has failed, the next one waits for this part of the interval.
-const RETRY_DIVISOR: u32 = 7;
+/// Time after its start at which an incomplete round begins again, once its sweeps have ended.
+const RETRY_TIME: Duration = Duration::from_hours(12);
 
 struct Round {
     began: Duration,
@@ -23,13 +29,13 @@ struct Round {
     last_segment: u64,
     /// An LSN after that segment, once there is one.
     floor: Option<Lsn>,
+    are_batches_erased: Arc<AtomicBool>,
 }
 
 /// Runs the rounds of one node. All times count from 1970.
 pub(crate) struct Erasure {
     disk: Disk,
     erased_at: Duration,
-    failed_at: Duration,
     round: Option<Round>,
 }
 
@@ -38,12 +44,7 @@ impl Erasure {
     pub(crate) fn load(disk: Disk, now: Duration) -> Erasure {
         let stored = disk.read(FILE, MAX_FILE_BYTES);
         let seconds = stored.as_ref().ok().and_then(|bytes| str::from_utf8(bytes).ok()?.trim().parse().ok());
-        let mut erasure = Erasure {
-            disk,
-            erased_at: Duration::from_secs(seconds.unwrap_or(0)),
-            failed_at: Duration::ZERO,
-            round: None,
-        };
+        let mut erasure = Erasure { disk, erased_at: Duration::from_secs(seconds.unwrap_or(0)), round: None };
         if matches!(stored, Err(DiskError::NotFound { .. })) {
             erasure.record(now);
         }
@@ -61,34 +62,33 @@ impl Erasure {
         gauge!("holdfast_erasure_age_seconds").set(now.saturating_sub(self.erased_at));
         let (lsm, stats, interval) =
             (context.tables.store.lsm(), log.stats(), context.settings.erasure_interval);
-        if self.round.is_none()
-            && now.abs_diff(self.erased_at) >= interval
-            && now.abs_diff(self.failed_at) >= interval / RETRY_DIVISOR
-        {
+        if self.round.is_none() && now.abs_diff(self.erased_at) >= interval {
+            let round = Round {
+                began: now,
+                last_segment: stats.active_segment,
+                floor: None,
+                are_batches_erased: Arc::default(),
+            };
             lsm.sweep_all();
-            context.post(Event::EraseRemovedRecords);
-            self.round = Some(Round { began: now, last_segment: stats.active_segment, floor: None });
+            context.post(Event::EraseRemovedRecords(round.are_batches_erased.clone()));
+            self.round = Some(round);
         }
         let round = self.round.as_mut()?;
-        if stats.active_segment == round.last_segment {
-            log.end_segment(round.last_segment);
-            return None;
+        let (began, has_old_segment) = (round.began, stats.first_segment <= round.last_segment);
+        match lsm.sweep_outcome() {
+            Some(true) if !has_old_segment && round.are_batches_erased.load(Ordering::Acquire) => {
+                self.round = None;
+                self.record(began);
+            }
+            Some(_) if now.abs_diff(began) >= RETRY_TIME => {
+                tracing::warn!(
+                    "could not erase all deleted data, will try again. The disk may be full or damaged"
+                );
+                self.round = None;
+            }
+            _ if stats.active_segment == round.last_segment => log.end_segment(round.last_segment),
+            _ => return has_old_segment.then(|| *round.floor.get_or_insert(stats.next_lsn)),
         }
-        let has_old_segment = stats.first_segment <= round.last_segment;
-        // A segment that never leaves must not stop later sweeps.
-        if has_old_segment && (round.floor.is_none() || now.abs_diff(round.began) < interval) {
-            return Some(*round.floor.get_or_insert(stats.next_lsn));
-        }
-        let began = round.began;
-        if lsm.sweep_outcome()? && !has_old_segment {
-            self.record(began);
-        } else {
-            tracing::warn!(
-                "could not erase all deleted data, will try again. The disk may be full or damaged"
-            );
-            self.failed_at = now;
-        }
-        self.round = None;
         None
     }
 }

@@ -20,7 +20,10 @@ mod snapshot_tasks;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, atomic::Ordering},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -82,8 +85,8 @@ pub(crate) enum Event {
     CorruptionFound { group: GroupId, generation: u64, error: Error },
     /// The log is to be truncated before `floor`. Older records that are still needed must be written again.
     RewriteRecordsBefore { floor: Lsn },
-    /// Batch files must lose the records that partitions have removed.
-    EraseRemovedRecords,
+    /// Batch files must lose the records that partitions have removed. The flag is set afterwards.
+    EraseRemovedRecords(Arc<AtomicBool>),
     /// A chunk of a snapshot was read for the replica on the node `to`. `generation` is the generation of the tree from
     /// which the chunk was read.
     ChunkRead { group: GroupId, generation: u64, to: NodeId, chunk: Result<SnapshotChunk, Error> },
@@ -398,8 +401,8 @@ impl EventLoop {
                 self.groups.get_mut(&group)?.on_corruption(generation, error);
                 Some(group)
             }
-            Event::EraseRemovedRecords => {
-                self.partitions.erase_removed_records();
+            Event::EraseRemovedRecords(is_done) => {
+                self.partitions.erase_removed_records(is_done);
                 None
             }
             Event::RewriteRecordsBefore { floor } => {

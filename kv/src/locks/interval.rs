@@ -8,12 +8,6 @@ const HEAD_BYTES: usize = 40;
 /// The first bytes of a key, padded with zeros. A higher key never has a lower head.
 pub(crate) type KeyHead = [u8; HEAD_BYTES];
 
-fn padded(key: &[u8], padding: u8) -> KeyHead {
-    let (mut head, length) = ([padding; HEAD_BYTES], key.len().min(HEAD_BYTES));
-    head[..length].copy_from_slice(&key[..length]);
-    head
-}
-
 /// Neighbouring keys, whether they exist or not, with the mode of rows in which they are locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LockInterval {
@@ -25,7 +19,8 @@ pub struct LockInterval {
 impl LockInterval {
     /// Returns the smallest interval with `key`.
     pub fn of_key(key: &[u8], mode: LockMode) -> LockInterval {
-        let head = padded(key, 0);
+        let (mut head, length) = ([0; HEAD_BYTES], key.len().min(HEAD_BYTES));
+        head[..length].copy_from_slice(&key[..length]);
         LockInterval { first: head, last: head, mode }
     }
 
@@ -36,16 +31,6 @@ impl LockInterval {
             first: self.first.min(other.first),
             last: self.last.max(other.last),
             mode: self.mode.max(other.mode),
-        }
-    }
-
-    /// Works like [`LockInterval::union`], but each side that must grow then reaches to the end of the keys with `prefix`.
-    #[must_use]
-    pub fn widened(&self, other: &LockInterval, prefix: &[u8]) -> LockInterval {
-        LockInterval {
-            first: if other.first < self.first { padded(prefix, 0) } else { self.first },
-            last: if other.last > self.last { padded(prefix, u8::MAX) } else { self.last },
-            ..self.union(other)
         }
     }
 

@@ -146,10 +146,8 @@ impl LockTable {
                 continue;
             }
             // A request that does not wait ignores the queue if its session holds the key, because the queue may wait for it.
-            // For a row, it ignores the waiting intervals.
-            let ignores_queue = !request.waits
-                && (!mode.is_of_table()
-                    || self.holders_of(key).any(|(it, _)| session_of(it) == session_of(id)));
+            let ignores_queue =
+                !request.waits && self.holders_of(key).any(|(it, _)| session_of(it) == session_of(id));
             let is_blocked = self.blockers(&lock, id, !ignores_queue).next().is_some();
             if is_blocked && request.waits {
                 match self.wait(id, Wait { number, lock, overtakes: false, wakeup: wakeup.cloned() }) {

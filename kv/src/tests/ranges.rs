@@ -286,6 +286,6 @@ fn a_prepared_read_refuses_a_key_that_may_fall_into_it_but_another_such_key_does
         ..writing(ATTEMPT, &[b"b", b"z"])
     });
     let Attempt { prepares, .. } =
-        Attempt::new(&replicas.store.node.replica.map(), with_timestamp_field(1), false, &[]);
+        Attempt::new(&replicas.store.node.replica.map(), (with_timestamp_field(1), &[]), false, &[]);
     assert_eq!(replicas.apply(SECOND, &prepares[0].1.entry), Verdict::Aborted);
 }

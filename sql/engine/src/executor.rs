@@ -88,7 +88,7 @@ use self::{
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
     late_reads::LateReads,
-    lock_intervals::{ChangedRows, StorageIntervals},
+    lock_intervals::ChangedRows,
     nesting::{Nesting, RunningStatement},
     references::ReferenceQueue,
     store::RowIds,
@@ -262,8 +262,8 @@ pub(crate) struct Attempts {
     has_topic_barrier: Cell<bool>,
     /// The numbers of the storage that earlier runs have created. A function may need numbers of a sequence that it creates.
     storage_numbers: RefCell<Vec<u64>>,
-    /// The intervals for which earlier runs have asked.
-    lock_intervals: RefCell<StorageIntervals>,
+    /// `true` once the changes of others have made the statement run again.
+    pub(crate) has_conflicted: bool,
     refused_advisory_locks: RefCell<BTreeSet<LockName>>,
     /// `true` once this node has every change of etcd from before the statement.
     has_etcd_barrier: Cell<bool>,

@@ -285,7 +285,9 @@ impl Log {
     /// Begins a new segment if `segment` is the active one, so that trimming can remove it. Does nothing if the disk is full.
     pub(crate) fn end_segment(&mut self, segment: u64) -> Result<(), LogError> {
         self.check_usable()?;
-        if segment != self.active.id {
+        let has_room =
+            self.disk.space().is_ok_and(|space| space.free_bytes > 2 * self.settings.segment_bytes);
+        if segment != self.active.id || !has_room {
             return Ok(());
         }
         match self.rotate(self.next_control(&BTreeSet::new())) {

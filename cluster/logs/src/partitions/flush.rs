@@ -12,6 +12,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -54,8 +58,8 @@ pub(super) struct Files {
     /// The WAL wants to drop all records before this LSN.
     floor: Lsn,
     wants_cleaning: bool,
-    /// The files before this number are replaced if they have any obsolete run. 0 once there are none.
-    erased_before: u64,
+    /// The files before this number are replaced if they have any obsolete run. The flag is set once there are none.
+    erasure: Option<(u64, Arc<AtomicBool>)>,
     /// Time of the next attempt, if the last file could not be written.
     retry_at: Option<Duration>,
     step: Step,
@@ -136,10 +140,10 @@ impl Partitions {
         self.files.floor = floor;
     }
 
-    /// Begins to replace all batch files that have obsolete runs.
-    pub fn erase_removed_records(&mut self) {
-        self.files.erased_before = self.files.last_number + 1;
-        self.files.request_cleaning();
+    /// Begins to replace all batch files that have obsolete runs, and sets `is_done` afterwards.
+    pub fn erase_removed_records(&mut self, is_done: Arc<AtomicBool>) {
+        self.files.erasure = Some((self.files.last_number + 1, is_done));
+        self.files.wants_cleaning = true;
     }
 
     /// Begins to write or delete batch files if that is due, and appends a pending manifest to the WAL.
@@ -164,9 +168,12 @@ impl Partitions {
             }
             // Copying needs space, and may be what has failed.
             if !self.files.has_failed() {
-                replaced = obsolete_files::wasteful(&uses, file_bytes as u64, self.files.erased_before);
-                if replaced.is_empty() {
-                    self.files.erased_before = 0;
+                let erased_before = self.files.erasure.as_ref().map_or(0, |(number, _)| *number);
+                replaced = obsolete_files::wasteful(&uses, file_bytes as u64, erased_before);
+                if let Some((_, is_done)) =
+                    self.files.erasure.take_if(|_| replaced.range(..erased_before).next().is_none())
+                {
+                    is_done.store(true, Ordering::Release);
                 }
             }
         }

@@ -6,22 +6,21 @@ use kv::{LockInterval, LockMode};
 
 use super::{Effects, Executor};
 use crate::{
-    keys::{STORAGE_PREFIX_BYTES, table_prefix},
+    keys::{STORAGE_PREFIX_BYTES, storage_prefix, table_prefix},
     schema::Table,
 };
 
 /// Number of the locks that a transaction takes for its changes. The leader of the first range has all locks in its memory.
 pub(super) const MAX_ROW_LOCKS: usize = if cfg!(test) { 2_000 } else { 100_000 };
 
-/// Intervals by the prefix of their storage.
-pub(super) type StorageIntervals = BTreeMap<[u8; STORAGE_PREFIX_BYTES], LockInterval>;
-
 /// The changes of one table in one run, as far as they need locks.
 #[derive(Default)]
 pub(super) struct ChangedRows {
     count: usize,
-    /// Covers the keys that have no lock of their own.
-    intervals: StorageIntervals,
+    /// Covers the keys that have no lock of their own, by the prefix of their storage.
+    intervals: BTreeMap<[u8; STORAGE_PREFIX_BYTES], LockInterval>,
+    /// The prefixes of the storages in the order in which all writers lock them. Empty while the rows are few.
+    prefixes: Vec<Vec<u8>>,
 }
 
 impl ChangedRows {
@@ -44,6 +43,8 @@ impl Executor<'_> {
         if matches!(mode, LockMode::NoKeyUpdate | LockMode::Removal) {
             changed.count += 1;
             if changed.count == MAX_ROW_LOCKS {
+                let indexes = table.indexes.iter().filter_map(|index| index.storage);
+                changed.prefixes = [table.storage].into_iter().chain(indexes).map(storage_prefix).collect();
                 let prefix = table_prefix(table.storage);
                 let replaced = locks
                     .extract_if(.., |(key, mode)| key.starts_with(&prefix) && *mode != LockMode::Presence);
@@ -60,30 +61,24 @@ impl Executor<'_> {
         is_needed
     }
 
-    /// Returns the intervals that the run needs so far.
+    /// Returns the locks that replace those of rows.
     ///
-    /// Others may add rows beyond the interval of an earlier run, and change them. A wider interval lets the statement end.
-    fn needed_intervals(&self, effects: &Effects) -> StorageIntervals {
-        let earlier = self.attempts.lock_intervals.borrow();
-        let is_held =
-            |interval: &&LockInterval| self.transaction().holds(&interval.to_lock().0, LockMode::Interval);
-        let large = effects.changed_rows.values().filter(|changed| changed.count >= MAX_ROW_LOCKS);
-        large
-            .flat_map(|changed| &changed.intervals)
-            .map(|(prefix, own)| {
-                (*prefix, earlier.get(prefix).filter(is_held).map_or(*own, |held| held.widened(own, prefix)))
-            })
-            .collect()
-    }
-
-    /// Returns the locks that replace those of rows. Release 0.1.0 can lock only whole tables.
+    /// A statement must end although others keep writing. So it locks whole tables if their other rows can make it run again.
     pub(super) fn large_locks(&self, effects: &Effects) -> Vec<(Vec<u8>, LockMode)> {
-        let mut large =
-            effects.changed_rows.iter().filter(|(_, changed)| changed.count >= MAX_ROW_LOCKS).peekable();
-        if large.peek().is_some() && self.transaction().can_lock_intervals() {
-            return self.needed_intervals(effects).values().map(LockInterval::to_lock).collect();
+        let large = || effects.changed_rows.iter().filter(|(_, changed)| !changed.prefixes.is_empty());
+        let intervals = large().flat_map(|(_, changed)| {
+            changed.prefixes.iter().filter_map(|prefix| changed.intervals.get(&prefix[..]))
+        });
+        let locks = Vec::from_iter(intervals.map(LockInterval::to_lock));
+        let is_protected = || {
+            effects.late_reads.reads.is_empty()
+                && locks.iter().all(|(key, mode)| self.transaction().holds(key, *mode))
+        };
+        let are_enough = || !self.is_serializable() && (!self.attempts.has_conflicted || is_protected());
+        if locks.is_empty() || (are_enough() && self.transaction().can_lock_intervals()) {
+            return locks;
         }
-        large.map(|(oid, _)| (self.definition_key(*oid), LockMode::Exclusive)).collect()
+        large().map(|(oid, _)| (self.definition_key(*oid), LockMode::Exclusive)).collect()
     }
 
     /// Adds the [`Executor::large_locks`] to the locks of a run that has ended.
@@ -92,7 +87,5 @@ impl Executor<'_> {
             // The statement must not wait for the stronger lock of a table while it has the weaker one.
             effects.locks.insert(if lock.1.is_of_table() { 0 } else { effects.locks.len() }, lock);
         }
-        let intervals = self.needed_intervals(effects);
-        self.attempts.lock_intervals.borrow_mut().extend(intervals);
     }
 }

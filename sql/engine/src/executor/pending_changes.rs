@@ -1,7 +1,7 @@
 //! Keeps the changes that `UPDATE`, `DELETE` or `MERGE` has found until it writes them.
 //!
 //! A join can find a row several times. While the changes fit into memory, a set of keys detects that. All further changes
-//! are sorted by their keys, so that those of one row are neighbours.
+//! wait in a file. Unless their keys ascend, a sort of these keys finds the repeated ones.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +12,8 @@ use crate::{
     interruption::RunResult,
     limits::Reservation,
     rows::StoredRow,
-    spill::{KeySorter, SpillSpace, key_of},
+    spill::{Extent, KeySorter, RowWriter, SpillSpace, key_of, read_rows},
 };
-
-/// The sort key of changes that have no stored row. It follows all keys of rows, so that inserts find freed unique keys.
-const NO_KEY: &[u8] = &[u8::MAX];
 
 /// The change of one row.
 pub(super) struct RowChange {
@@ -34,15 +31,14 @@ impl RowChange {
         let (key, old) = self.old.map(|old| (old.key, old.values)).unzip();
         let widths = [&old, &self.new].map(|row| row.as_ref().map(Vec::len));
         let mut row = Vec::with_capacity(3 + widths.iter().flatten().sum::<usize>() + self.others.len());
-        row.push(Datum::bytes(key.as_deref().filter(|key| !key.is_empty()).unwrap_or(NO_KEY)));
+        row.push(Datum::bytes(key.as_deref().unwrap_or_default()));
         [old, self.new, Some(self.others)].into_iter().flatten().for_each(|mut part| row.append(&mut part));
         row.extend(widths.map(|width| width.map_or(Datum::Null, |width| Datum::Int(width as i64))));
         row
     }
 
     fn of_row(mut row: Vec<Datum>) -> RowChange {
-        let key =
-            Some(key_of(&row)).filter(|key| *key != NO_KEY).map(Bytes::copy_from_slice).unwrap_or_default();
+        let key = Bytes::copy_from_slice(key_of(&row));
         let [new, old] = [row.pop(), row.pop()].map(|width| width?.as_int());
         let mut values = row.into_iter().skip(1);
         let [old, new] = [old, new].map(|width| Some(Vec::from_iter(values.by_ref().take(width? as usize))));
@@ -56,7 +52,9 @@ pub(super) struct PendingChanges<'s> {
     seen: BTreeSet<Bytes>,
     /// Accounts for `first`.
     memory: Reservation,
-    further: Option<KeySorter<'s>>,
+    further: Option<RowWriter<'s>>,
+    /// The last key in `further`, as long as these keys ascend.
+    last_key: Option<Bytes>,
 }
 
 impl<'s> PendingChanges<'s> {
@@ -67,24 +65,29 @@ impl<'s> PendingChanges<'s> {
             seen: BTreeSet::new(),
             memory: space.memory.reservation(),
             further: None,
+            last_key: Some(Bytes::new()),
         }
     }
 
     /// Notes that the statement has found the row with this key. Returns `false` if it is known to have done so before.
     pub(super) fn note(&mut self, key: &Bytes) -> bool {
-        if self.further.is_some() { !self.seen.contains(key) } else { self.seen.insert(key.clone()) }
+        if self.further.is_none() {
+            return self.seen.insert(key.clone());
+        }
+        self.last_key = self.last_key.take().filter(|last| last < key).map(|_| key.clone());
+        !self.seen.contains(key)
     }
 
     pub(super) fn push(&mut self, change: RowChange) -> SqlResult<()> {
-        if let Some(sorter) = &mut self.further {
-            return sorter.push(change.into_row());
+        if let Some(file) = &mut self.further {
+            return file.push(&change.into_row());
         }
         let old = change.old.iter().map(|old| &old.values);
         old.chain(&change.new).chain([&change.others]).try_for_each(|row| self.memory.add_row(row))?;
         self.first.push(change);
-        // The sorter needs its own memory.
+        // `seen` takes memory too, and so do the changes of the transaction.
         if self.space.is_full(2 * self.memory.used_bytes()) {
-            self.further = Some(KeySorter::by_key(self.space));
+            self.further = Some(RowWriter::new(self.space));
         }
         Ok(())
     }
@@ -96,16 +99,34 @@ impl<'s> PendingChanges<'s> {
         mut write: impl FnMut(RowChange) -> RunResult<()>,
     ) -> RunResult<()> {
         drop(self.seen);
-        let further = self.further.map(KeySorter::finish).transpose()?;
         self.first.into_iter().try_for_each(&mut write)?;
         drop(self.memory);
-        let Some(mut further) = further else { return Ok(()) };
-        while let Some(row) = further.next().transpose()? {
-            while key_of(&row) != NO_KEY && further.next_if(|next| next[0] == row[0])?.is_some() {
-                on_repetition()?;
+        let Some(mut further) = self.further else { return Ok(()) };
+        let blocks = further.end_run()?;
+        let mut repeated =
+            repetitions(self.space, if self.last_key.is_some() { &[] } else { &blocks })?.finish()?;
+        for (number, row) in (0..).zip(read_rows(blocks)) {
+            let change = RowChange::of_row(row?);
+            match repeated.next_if(|next| next[0] == Datum::Int(number))? {
+                Some(_) => on_repetition()?,
+                None => write(change)?,
             }
-            write(RowChange::of_row(row))?;
         }
         Ok(())
     }
+}
+
+/// Returns the numbers of the changes whose row an earlier one has too.
+fn repetitions<'s>(space: &'s SpillSpace, changes: &[Extent]) -> SqlResult<KeySorter<'s>> {
+    let (mut keys, mut numbers) = (KeySorter::by_key(space), KeySorter::by_key(space));
+    for (number, row) in (0..).zip(read_rows(changes)) {
+        keys.push(vec![row?.swap_remove(0), Datum::Int(number)])?;
+    }
+    let mut keys = keys.finish()?;
+    while let Some(first) = keys.next().transpose()? {
+        while let Some(mut later) = keys.next_if(|next| next[0] == first[0] && !key_of(next).is_empty())? {
+            numbers.push(later.split_off(1))?;
+        }
+    }
+    Ok(numbers)
 }

@@ -343,6 +343,7 @@ impl SqlSession {
             self.transaction()?.undo(earlier.start);
             self.supervisor().check_stop()?;
             if has_conflict {
+                attempts.has_conflicted = true;
                 if !self.may_refresh() || late_snapshots > MAX_LATE_SNAPSHOTS {
                     return Err(sql_error(KvError::Conflict));
                 }

@@ -119,3 +119,15 @@ async fn a_full_disk_fails_a_large_statement_and_keeps_the_earlier_changes() {
     assert_eq!(ask(&mut session, "ROLLBACK TO s; COMMIT; SELECT count(*) FROM t").await, "80");
     assert_eq!(engine.engine.temporary_bytes.of(None).used(), 0);
 }
+
+#[tokio::test]
+async fn a_large_deletion_locks_rows_before_unique_entries() {
+    let (engine, mut a, mut b) = many_rows().await;
+    // The numbers of storages are random, so one of these probably precedes the rows.
+    run(&mut a, &"CREATE UNIQUE INDEX ON t (id);".repeat(4)).await;
+    run(&mut b, "BEGIN; SELECT FROM t WHERE id = 100 FOR UPDATE").await;
+    let mut large = pin!(ask(&mut a, "DELETE FROM t WHERE id <= 1000"));
+    until_blocked(&engine, &mut large).await;
+    run(&mut b, "DELETE FROM t WHERE id = 100; COMMIT").await;
+    assert_eq!(large.await, "DELETE 499");
+}

@@ -56,8 +56,8 @@ pub(crate) struct MaintenanceState {
     /// The tree that was compacted last.
     last: TreeId,
     /// Trees in which the last search found no droppable SST. The value has the time of this search, in seconds since
-    /// 1970, and the runs that were searched.
-    searched: BTreeMap<TreeId, (u32, Arc<Vec<SortedRun>>)>,
+    /// 1970. A change of the runs removes it.
+    searched: BTreeMap<TreeId, u32>,
     /// SSTs that are no longer in the manifest. Readers may still hold them.
     obsolete: Vec<Arc<SstReader>>,
     memtable_reclaimer: MemtableReclaimer,
@@ -199,15 +199,17 @@ impl LsmStore {
     /// Requests that all trees lose what is deleted, replaced or purgeable now. [`LsmStore::run_maintenance`] does that
     /// when no other compaction is due, and after the present snapshots have ended.
     pub fn sweep_all(&self) {
-        let sweeps = &mut self.inner.maintenance().sweeps;
-        sweeps.has_failed = false;
-        sweeps.begin(&self.inner, self.trees());
+        self.inner.maintenance().sweeps.begin_round(&self.inner, self.trees());
     }
 
-    /// Returns whether all sweeps since [`LsmStore::sweep_all`] have succeeded. Returns `None` while one is running.
+    /// Returns whether the sweeps of [`LsmStore::sweep_all`] have succeeded, and no reader holds a replaced SST.
+    /// Returns `None` while one is running.
     pub fn sweep_outcome(&self) -> Option<bool> {
-        let sweeps = &self.inner.maintenance().sweeps;
-        (!sweeps.are_running()).then_some(!sweeps.has_failed)
+        let maintenance = self.inner.maintenance();
+        maintenance
+            .sweeps
+            .round_outcome()
+            .map(|has_succeeded| has_succeeded && maintenance.obsolete.is_empty())
     }
 
     /// Requests sweeps of the state machines whose SSTs have many deleted keys. Call this every few seconds, with the time since boot.
@@ -388,9 +390,8 @@ impl MaintenanceState {
         for (tree, super_version) in candidates {
             // `horizons` may use the store, so it is called without the store's lock.
             let Some(horizon) = gc_horizon_of(&super_version, horizons(tree)) else { continue };
-            let looked =
-                self.searched.get(&tree).filter(|looked| Arc::ptr_eq(&looked.1, &super_version.runs));
-            if looked.is_some_and(|looked| horizon.now_seconds < looked.0.saturating_add(LOOK_SECONDS)) {
+            let looked = self.searched.get(&tree);
+            if looked.is_some_and(|looked| horizon.now_seconds < looked.saturating_add(LOOK_SECONDS)) {
                 continue;
             }
             let found = pick_tombstone_compaction(
@@ -401,7 +402,7 @@ impl MaintenanceState {
             );
             let pick = match found {
                 None => {
-                    self.searched.insert(tree, (horizon.now_seconds, super_version.runs.clone()));
+                    self.searched.insert(tree, horizon.now_seconds);
                     continue;
                 }
                 Some(TombstoneCompaction::Drop(file)) => {
@@ -576,6 +577,7 @@ impl MaintenanceState {
         }
         inner.store(&manifest)?;
         self.manifest = manifest;
+        self.searched.remove(&id);
         let mut state = inner.state_mut();
         if let Some(tree) = state.trees.get_mut(&id) {
             #[cfg(test)]

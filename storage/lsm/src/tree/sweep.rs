@@ -3,7 +3,10 @@
 //! It merges level 0 into level 1, and then visits each level in the order of the keys. An SST that may hide deeper data moves
 //! down. Any other old SST is compacted alone. Data only ever moves down, so other compactions can run between the steps.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use bytes::Bytes;
 
@@ -76,21 +79,27 @@ struct LastSearch {
 pub(crate) struct Sweeps {
     running: BTreeMap<TreeId, Sweep>,
     searches: BTreeMap<TreeId, LastSearch>,
-    /// True if a sweep has ended early, for example because the disk was full.
-    pub(crate) has_failed: bool,
+    /// The trees of the last round whose sweeps have not succeeded.
+    unswept: BTreeSet<TreeId>,
 }
 
 impl Sweeps {
     /// Flushes these trees, and begins their sweeps anew.
-    pub(crate) fn begin(&mut self, inner: &Inner, trees: Vec<TreeId>) {
+    fn begin(&mut self, inner: &Inner, trees: Vec<TreeId>) {
         let _writer = inner.writer.lock();
         let sequence = inner.snapshots.visible_sequence();
         self.running.extend(trees.iter().map(|tree| (*tree, Sweep { sequence, ..Sweep::default() })));
         inner.freeze(trees);
     }
 
-    pub(crate) fn are_running(&self) -> bool {
-        !self.running.is_empty()
+    pub(crate) fn begin_round(&mut self, inner: &Inner, trees: Vec<TreeId>) {
+        self.unswept = trees.iter().copied().collect();
+        self.begin(inner, trees);
+    }
+
+    /// Returns whether all sweeps of the last round have succeeded, or `None` while one is running.
+    pub(crate) fn round_outcome(&self) -> Option<bool> {
+        (!self.unswept.iter().any(|tree| self.running.contains_key(tree))).then_some(self.unswept.is_empty())
     }
 
     /// Lets the sweep of a tree begin again, because its last step was stopped.
@@ -100,7 +109,7 @@ impl Sweeps {
 
     /// Ends the sweep of a tree whose job has failed.
     pub(crate) fn abandon(&mut self, tree: TreeId) {
-        self.has_failed |= self.running.remove(&tree).is_some();
+        self.running.remove(&tree);
     }
 
     /// Returns the next step of a sweep. No flush or compaction may be running.
@@ -119,7 +128,9 @@ impl Sweeps {
                 let moves = pick.level > 1 && pick.is_move(&super_version.runs);
                 return Some(CompactionChoice { tree, super_version, pick, moves });
             }
-            self.has_failed |= found.is_some_and(|it| it.is_unreadable);
+            if found.is_none_or(|it| !it.is_unreadable) {
+                self.unswept.remove(&tree);
+            }
             self.running.remove(&tree);
         }
     }

@@ -79,6 +79,8 @@ impl Tree {
             tree.write((first..2_000).step_by(20), Change::Value);
             tree.maintain();
         }
+        tree.store.request_flush(Lsn(tree.now));
+        tree.maintain();
         tree
     }
 
@@ -199,11 +201,14 @@ fn a_tree_is_swept_for_space_when_many_keys_are_deleted() {
     for (deleted, expected) in [(20, [false, false]), (200, [false, true]), (1_200, [true, true])] {
         let mut tree = Tree::with_levels();
         tree.write(0..deleted, Change::Tombstone);
+        tree.maintain();
         let is_swept = [10, 20].map(|seconds| {
             tree.store.sweep_for_space(Duration::from_secs(seconds));
-            tree.store.sweep_outcome().is_none()
+            tree.maintain();
+            tree.stored().0 == 2_000 - deleted
         });
-        tree.maintain();
-        assert_eq!((is_swept, tree.stored().0 == 2_000 - deleted), (expected, expected[1]));
+        assert_eq!(is_swept, expected);
+        let files = tree.store.inner.disk.list(crate::tree::FOLDER).unwrap();
+        assert_eq!(files.len(), tree.stored().1.len() + 1, "only the manifest and its SSTs stay");
     }
 }

@@ -81,6 +81,7 @@ pub(super) fn tiny(random: &Entropy) -> TreeSettings {
     let between = |low: u64, high: u64| low + random.below(high - low);
     let memtable_bytes = between(300, 2500) as usize;
     TreeSettings {
+        empty_interval_keys: 2,
         block_bytes: between(64, 200) as usize,
         compression: [Compression::None, Compression::Lz4, Compression::Zstd { level: 1 }]
             [random.below(3) as usize],
