@@ -520,7 +520,7 @@ impl Replica {
             state.window.advance(update.horizon);
         }
         state.watch.take_if(|watch| !update.records.iter().all(|(key, _)| watch.add(key)));
-        update.records.into_iter().for_each(|(key, value)| state.unwritten.set(key, value));
+        state.unwritten.set_all(update.records);
         state.bytes = state.bytes.saturating_add_signed(update.added_bytes);
         let Resident { queues, prepared, decisions, bounds, map } = &mut state.resident;
         if update.bounds.is_some() {

@@ -41,6 +41,8 @@ use crate::{
 /// Number of bytes to flush or compact in one step, before other work is checked.
 const STEP_BYTES: u64 = 1 << 20;
 
+/// Growth of the memtables up to which a wait counts as a pause between writes, in bytes.
+const QUIET_BYTES: u64 = 256 << 10;
 /// Time between two checks whether deleted data must be removed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum number of such checks in [`crate::Settings::erasure_interval`]. A round needs three.
@@ -274,13 +276,13 @@ pub(crate) fn start(
                 maintenance_worker.remove_deleted(&mut erasure);
                 next_check = clock.time_since_boot() + interval;
             }
-            match context.maintenance.wait(
-                maintenance_worker.step(),
-                may_have_new_runs,
-                clock.time_until(next_check),
-            ) {
+            let (result, lsm) = (maintenance_worker.step(), context.tables.store.lsm());
+            let quiet_bytes = lsm.compaction_debt().memtable_bytes + QUIET_BYTES;
+            match context.maintenance.wait(result, may_have_new_runs, clock.time_until(next_check)) {
                 WakeReason::Wanted => may_have_new_runs = true,
-                WakeReason::Quiet => may_have_new_runs = context.tables.store.lsm().compact_recent_runs(),
+                // A few large records wake the thread only when they have filled a memtable.
+                WakeReason::Quiet if lsm.compaction_debt().memtable_bytes > quiet_bytes => {}
+                WakeReason::Quiet => may_have_new_runs = lsm.compact_recent_runs(),
                 WakeReason::Stopped => return,
             }
         }

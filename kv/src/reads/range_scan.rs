@@ -51,7 +51,7 @@ struct RangeScan<'a> {
     from: Bytes,
     to: Bytes,
     /// The last key that the present source has given.
-    last: Option<Bytes>,
+    last: Option<Vec<u8>>,
     page_bytes: u32,
     source: Source<'a>,
 }
@@ -119,7 +119,7 @@ impl Iterator for RangeScan<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         let found = self.next_key().transpose();
         if let Some(Ok((key, _))) = &found {
-            self.last = Some(key.clone());
+            key[..].clone_into(self.last.get_or_insert_default());
         }
         found
     }

@@ -11,6 +11,9 @@ use bytes::Bytes;
 use core_types::ScanDirection;
 use replicated_state::Merge;
 
+/// Number of records from which building a map is quicker than inserting each one.
+const MANY_RECORDS: usize = if cfg!(test) { 4 } else { 128 };
+
 /// Records by key. `None` stands for a removed record.
 type Batch = BTreeMap<Bytes, Option<Bytes>>;
 
@@ -24,6 +27,22 @@ pub(crate) struct Unwritten {
 impl Unwritten {
     pub(crate) fn set(&mut self, key: Bytes, value: Option<Bytes>) {
         self.running.insert(key, value);
+    }
+
+    /// Sets records in their order. Many records are sorted first, which is quick because most of them ascend.
+    pub(crate) fn set_all(&mut self, mut records: Vec<(Bytes, Option<Bytes>)>) {
+        if records.len() < MANY_RECORDS.max(self.running.len() / 4) {
+            return self.running.extend(records);
+        }
+        records.sort_by(|one, other| one.0.cmp(&other.0));
+        records.dedup_by(|later, earlier| {
+            let is_same = later.0 == earlier.0;
+            if is_same {
+                earlier.1 = later.1.take();
+            }
+            is_same
+        });
+        self.running.append(&mut Batch::from_iter(records));
     }
 
     /// Returns the change of a record, if it has one.

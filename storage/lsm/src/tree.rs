@@ -10,7 +10,7 @@
 //! dead keys    scans jump over them                         live_scan, empty_intervals
 //! merging      how several values of a key become one       merge_operator, overwrite, range_tombstones
 //! maintenance  flushes and compactions, in small steps      maintenance, compaction_picker, tombstone_compaction,
-//!                                                           job_planner, background_job, memtable_reclaim, sweep
+//!                                                           job_planner, background_job, memtable_reclaim, sweep, file_ends
 //! removal      removes ranges of keys and tombstones        key_removal
 //! SSTs         immutable files of sorted entries            format, sst_builder, sst_reader, cursor, block,
 //!                                                           block_codec, block_tree
@@ -38,6 +38,7 @@ mod cursor;
 mod empty_intervals;
 mod error;
 mod file_cache;
+mod file_ends;
 mod format;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;

@@ -13,7 +13,7 @@
 //! - **A range tombstone** is removed under the same conditions, which must hold for its whole range.
 //! - **Data that [`remove_keys`](super::LsmStore::remove_keys) removes** is left out before anything is merged.
 
-use std::sync::Arc;
+use std::{borrow::Cow, sync::Arc};
 
 use bytes::Bytes;
 use core_types::DecodeError;
@@ -22,6 +22,7 @@ use runtime::Disk;
 use super::{
     GcHorizon, TreeError, TreeId,
     block_codec::Compression,
+    file_ends::FileEnds,
     format::{MAX_MERGED, file_name},
     iterator::{MergingIterator, apply_deletion, merge_versions},
     key_removal::KeyRemoval,
@@ -70,6 +71,7 @@ pub(crate) struct JobPlan {
     pub(crate) level: u8,
     /// True if the output will soon be merged again. The output is then not compressed.
     pub(crate) is_short_lived: bool,
+    pub(crate) file_ends: FileEnds,
     pub(crate) sources: MergingIterator,
     /// Range tombstones of the inputs, without the parts that `removals` cover.
     pub(crate) range_tombstones: RangeTombstones,
@@ -146,7 +148,9 @@ impl BackgroundJob {
             for removal in &self.plan.removals {
                 versions.retain(|version| !removal.covers(key, version.0));
             }
-            if self.builder.as_ref().is_some_and(|builder| builder.bytes() >= self.settings.file_bytes) {
+            if self.plan.file_ends.ends_before(self.builder.as_ref(), key)
+                || self.builder.as_ref().is_some_and(|builder| builder.bytes() >= self.settings.file_bytes)
+            {
                 self.end_file(next_file, Some(key)).map_err(JobError::Write)?;
             }
             self.merge_key(key, versions).map_err(|error| JobError::Read(self.malformed(error)))?;
@@ -241,9 +245,14 @@ impl BackgroundJob {
             }
             version_list.truncate(kept);
         }
-        if let (Some(horizon), [(_, value)]) = (self.plan.horizon, &mut version_list[..]) {
-            match self.purge(horizon, key, value)? {
-                Some(left) => *value = left,
+        // Most values have nothing to purge, and need no search for overlapping data.
+        if let (Some(horizon), [(_, value)]) = (self.plan.horizon, &mut version_list[..])
+            && self.purged(horizon, value)?.is_none_or(|left| left.len() != value.len())
+        {
+            let before = self.purge_before(horizon, key, Some(&successor(key)));
+            match self.purged(GcHorizon { before, ..horizon }, value)? {
+                Some(left) if left.len() == value.len() => {}
+                Some(left) => *value = left.into_owned().into(),
                 None => version_list.clear(),
             }
         }
@@ -271,23 +280,11 @@ impl BackgroundJob {
         Ok(merged)
     }
 
-    /// Purges tombstones and expired cells from `value`. The job must have no other value of `key`. Returns the rest,
-    /// or `None` if nothing is left.
-    fn purge(&self, horizon: GcHorizon, key: &[u8], value: &Bytes) -> Result<Option<Bytes>, DecodeError> {
-        let rule = self.plan.merge_operator.as_ref();
-        let left = |before: i64| -> Result<Option<Bytes>, DecodeError> {
-            #[cfg(test)]
-            let before = self.apply_injected_bug(before, value)?;
-            Ok(rule
-                .purge(value, GcHorizon { before, ..horizon })?
-                .map(|part| if part.len() == value.len() { value.clone() } else { part.into_owned().into() }))
-        };
-        // Usually, the value has nothing to purge. This check detects most of these cases without searching for
-        // overlapping data.
-        if left(horizon.before)?.is_some_and(|left| left.len() == value.len()) {
-            return Ok(Some(value.clone()));
-        }
-        left(self.purge_before(horizon, key, Some(&successor(key))))
+    /// Returns `value` without the tombstones and expired cells that `horizon` allows to purge, or `None` if nothing is left.
+    fn purged<'v>(&self, horizon: GcHorizon, value: &'v [u8]) -> Result<Option<Cow<'v, [u8]>>, DecodeError> {
+        #[cfg(test)]
+        let horizon = GcHorizon { before: self.apply_injected_bug(horizon.before, value)?, ..horizon };
+        self.plan.merge_operator.purge(value, horizon)
     }
 
     #[cfg(test)]

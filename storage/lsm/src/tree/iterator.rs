@@ -20,8 +20,8 @@ pub(crate) trait InternalIterator: Send {
     /// Returns the current key, or `None` after the last key.
     fn key(&self) -> Option<&[u8]>;
 
-    /// Adds all values of the current key to `into`, in any order, and moves to the next key.
-    fn take(&mut self, into: &mut VersionList) -> Result<(), TreeError>;
+    /// Adds all values of the current `key` to `into`, in any order, and moves to the next key.
+    fn take(&mut self, key: &[u8], into: &mut VersionList) -> Result<(), TreeError>;
 }
 
 /// Number of keys copied from a memtable at a time. A higher number would lock the memtable for longer.
@@ -85,7 +85,7 @@ impl InternalIterator for MemtableIterator {
         self.chunk.front().map(|(key, _)| key.as_ref())
     }
 
-    fn take(&mut self, into: &mut VersionList) -> Result<(), TreeError> {
+    fn take(&mut self, _: &[u8], into: &mut VersionList) -> Result<(), TreeError> {
         if let Some((_, versions)) = self.chunk.pop_front() {
             into.extend(versions);
         }
@@ -108,8 +108,6 @@ pub(crate) struct RunIterator {
     cursor: Option<SstCursor>,
     /// True if there are no more keys within the bounds.
     ended: bool,
-    /// The key whose values are being read.
-    taken: Vec<u8>,
 }
 
 impl RunIterator {
@@ -125,8 +123,7 @@ impl RunIterator {
         }
         let cursor = None;
         let ended = false;
-        let taken = Vec::new();
-        let mut source = RunIterator { files, from, to, backward, access, cursor, ended, taken };
+        let mut source = RunIterator { files, from, to, backward, access, cursor, ended };
         source.settle()?;
         Ok(source)
     }
@@ -163,22 +160,19 @@ impl InternalIterator for RunIterator {
         if self.ended { None } else { self.cursor.as_ref()?.key() }
     }
 
-    fn take(&mut self, into: &mut VersionList) -> Result<(), TreeError> {
+    fn take(&mut self, key: &[u8], into: &mut VersionList) -> Result<(), TreeError> {
         let Some(cursor) = &mut self.cursor else { return Ok(()) };
-        let (Some(key), Some(first)) = (cursor.key(), cursor.value()) else { return Ok(()) };
-        self.taken.clear();
-        self.taken.extend_from_slice(key);
-        into.push(first);
+        into.extend(cursor.value());
         loop {
             if self.backward {
                 cursor.prev()?
             } else {
                 cursor.next()?
             }
-            match cursor.value() {
-                Some(more) if cursor.key() == Some(&self.taken) => into.push(more),
-                _ => return self.settle(),
+            if cursor.key() != Some(key) {
+                return self.settle();
             }
+            into.extend(cursor.value());
         }
     }
 }
@@ -225,12 +219,16 @@ impl MergingIterator {
         let Some(&first) = self.order.last() else { return Ok(false) };
         self.key.clear();
         self.key.extend_from_slice(self.sources[first].key().unwrap_or_default());
-        while let Some(&nth) = self.order.last()
-            && self.sources[nth].key() == Some(&self.key)
+        while let Some(nth) = self
+            .order
+            .pop_if(|nth| self.version_list.is_empty() || self.sources[*nth].key() == Some(&self.key))
         {
-            self.sources[nth].take(&mut self.version_list)?;
-            self.order.pop();
+            self.sources[nth].take(&self.key, &mut self.version_list)?;
             self.insert_in_order(nth);
+            // An iterator that has moved on and is still the first one shows that no other has the key.
+            if self.order.last() == Some(&nth) {
+                break;
+            }
         }
         if self.version_list.len() > 1 {
             self.version_list.sort_unstable_by_key(|version| version.0);

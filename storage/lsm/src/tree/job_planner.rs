@@ -14,6 +14,7 @@ use super::{
     background_job::{JobPlan, OverlappingSource, ReplacedInputs},
     compaction_picker::CompactionPick,
     cursor::AccessMode,
+    file_ends::FileEnds,
     iterator::{InternalIterator, MemtableIterator, MergingIterator, RunIterator},
     key_removal::KeyRemoval,
     lsm_store::Inner,
@@ -58,7 +59,13 @@ impl Inner {
             ranges.merge(&without_removed(memtable.ranges(), &removals));
             sources.push(Box::new(MemtableIterator::new(memtable.clone(), Bytes::new(), None, false)));
         }
+        let input_bytes = frozen.iter().map(|memtable| memtable.bytes() as u64).sum();
+        let file_ends = super_version
+            .merge_operator
+            .newest_replaces_all()
+            .then(|| FileEnds::new(&mut [], input_bytes, &self.settings));
         Some(JobPlan {
+            file_ends: file_ends.unwrap_or_default(),
             tree: id,
             merge_operator: super_version.merge_operator.clone(),
             replaced_inputs: ReplacedInputs::Memtables {
@@ -85,7 +92,7 @@ impl Inner {
         choice: CompactionChoice,
         horizon: Option<GcHorizon>,
     ) -> Result<JobPlan, TreeError> {
-        let CompactionChoice { tree, super_version, pick, moves: _ } = choice;
+        let CompactionChoice { tree, super_version, mut pick, moves: _ } = choice;
         let inputs: Vec<Arc<SstReader>> = pick.inputs.iter().flatten().cloned().collect();
         let removals = self.state().trees.get(&tree).map_or_else(Vec::new, |tree| tree.removals.clone());
         let mut ranges = RangeTombstones::default();
@@ -94,6 +101,9 @@ impl Inner {
             ranges.merge(&without_removed(of_file, &removals));
         }
         let mut sources: Vec<Box<dyn InternalIterator>> = Vec::new();
+        let input_bytes = inputs.iter().map(|file| file.meta.bytes).sum();
+        let file_ends = (pick.is_short_lived && super_version.merge_operator.newest_replaces_all())
+            .then(|| FileEnds::new(&mut pick.inputs, input_bytes, &self.settings));
         for files in pick.inputs {
             sources.push(Box::new(RunIterator::new(
                 files,
@@ -104,6 +114,7 @@ impl Inner {
         }
         let overlapping = overlapping_sources(&super_version, &inputs);
         Ok(JobPlan {
+            file_ends: file_ends.unwrap_or_default(),
             tree,
             merge_operator: super_version.merge_operator.clone(),
             replaced_inputs: ReplacedInputs::Files(inputs),

@@ -519,7 +519,9 @@ impl MaintenanceState {
             file.preload_footer();
             Arc::new(file)
         };
-        let new_files: Vec<Arc<SstReader>> = done.iter().map(open).collect();
+        let kept = job.plan.file_ends.kept.clone();
+        let mut new_files = Vec::from_iter(done.iter().map(open).chain(kept.iter().cloned()));
+        new_files.sort_by(|a, b| a.meta.from.cmp(&b.meta.from));
         let runs = {
             let state = inner.state();
             let tree = state.trees.get(&id).expect("dropping a tree abandons its jobs");
@@ -537,7 +539,8 @@ impl MaintenanceState {
         self.commit(inner, id, runs, flushed)?;
         let job = slot(self).take().expect("the job has just ended");
         if let ReplacedInputs::Files(files) = job.plan.replaced_inputs {
-            self.obsolete.extend(files);
+            self.obsolete
+                .extend(files.into_iter().filter(|file| !kept.iter().any(|kept| Arc::ptr_eq(kept, file))));
         }
         Ok(())
     }

@@ -239,10 +239,10 @@ impl Memtable {
             Where::Few(_) => &KeyAbbreviator::PLAIN,
         };
         let wanted = (bounds.0.map(|key| heads.wanted(key)), bounds.1.map(|key| heads.wanted(key)));
-        let range = (wanted.0.as_ref().map(as_abbreviated), wanted.1.as_ref().map(as_abbreviated));
+        let range = (wanted.1.as_ref().map(as_abbreviated), wanted.0.as_ref().map(as_abbreviated));
         let owned = |(key, values): (&MemtableKey, &VersionChain)| (key.bytes.clone(), values.all());
         let mut add = |keys: &Keys| {
-            let found = keys.range::<dyn AbbreviatedKey, _>(range);
+            let found = keys.range::<dyn AbbreviatedKey, _>(range).rev();
             let left = limit - chunk.len();
             if backward {
                 chunk.extend(found.rev().take(left).map(owned));
@@ -369,7 +369,7 @@ impl Shards {
     /// Distributes keys to shards. Also chooses how keys are abbreviated: without the prefix that the middle three
     /// quarters of the keys share.
     fn new(keys: Keys) -> Shards {
-        let nth = |nth: usize| keys.keys().nth(nth).map_or(&[][..], |key| &key.bytes);
+        let nth = |nth: usize| keys.keys().nth_back(nth).map_or(&[][..], |key| &key.bytes);
         let heads = KeyAbbreviator::between(nth(keys.len() / 8), nth(keys.len() - keys.len() / 8 - 1));
         let mut shards: Vec<Vec<(MemtableKey, VersionChain)>> =
             (0..1 << SHARD_BITS).map(|_| Vec::new()).collect();

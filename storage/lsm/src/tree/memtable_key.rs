@@ -7,6 +7,9 @@ use bytes::Bytes;
 /// A key with its abbreviation, a number made from eight of its bytes (see [`KeyAbbreviator`]). The abbreviation nearly
 /// always decides which of two keys is lower, without access to other memory. With abbreviations, writes and lookups
 /// take half the time (see `docs/engine.md`).
+///
+/// These keys sort in *descending* order. A `BTreeMap` searches each node from its start, so a new highest key then needs
+/// the fewest comparisons, and not the most.
 #[derive(Clone, Debug)]
 pub(crate) struct MemtableKey {
     head: u64,
@@ -132,7 +135,7 @@ impl PartialOrd for dyn AbbreviatedKey + '_ {
 
 impl Ord for dyn AbbreviatedKey + '_ {
     fn cmp(&self, other: &Self) -> Ordering {
-        self.parts().cmp(&other.parts())
+        other.parts().cmp(&self.parts())
     }
 }
 
@@ -152,7 +155,7 @@ impl PartialOrd for MemtableKey {
 
 impl Ord for MemtableKey {
     fn cmp(&self, other: &MemtableKey) -> Ordering {
-        self.parts().cmp(&other.parts())
+        other.parts().cmp(&self.parts())
     }
 }
 
@@ -164,7 +167,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn keys_have_the_same_order_as_their_bytes(
+        fn keys_have_the_reverse_order_of_their_bytes(
             a in prop::collection::vec(0u8..3, 0..12),
             b in prop::collection::vec(0u8..3, 0..12),
             low in prop::collection::vec(0u8..3, 0..9),
@@ -173,10 +176,10 @@ mod tests {
         ) {
             let heads = if plain { KeyAbbreviator::PLAIN } else { KeyAbbreviator::between(&low, &high) };
             let (key, other) = (heads.key(a.clone().into()), heads.key(b.clone().into()));
-            prop_assert_eq!(key.cmp(&other), a.cmp(&b));
+            prop_assert_eq!(key.cmp(&other), b.cmp(&a));
             prop_assert_eq!(key == other, a == b);
             let wanted: &dyn AbbreviatedKey = &heads.wanted(&b);
-            prop_assert_eq!(Borrow::<dyn AbbreviatedKey>::borrow(&key).cmp(wanted), a.cmp(&b));
+            prop_assert_eq!(Borrow::<dyn AbbreviatedKey>::borrow(&key).cmp(wanted), b.cmp(&a));
             prop_assert!(a > b || key.head() <= other.head());
         }
 

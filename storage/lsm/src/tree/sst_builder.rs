@@ -81,7 +81,9 @@ impl SstOutput {
 
     /// Writes the pages of a filter without compression, because their bits look random. All pages have the same
     /// length, so a reader finds a page without an index.
-    fn filter(&mut self, hashes: &[u64]) -> Result<FilterHandle, TreeError> {
+    fn filter(&mut self, hashes: &mut [u64]) -> Result<FilterHandle, TreeError> {
+        // The highest bits choose the page. In this order, the pages in use fit into the processor's cache.
+        hashes.sort_unstable_by_key(|hash| hash >> 58);
         let pages = bloom_filter::pages(hashes);
         let mut filter = FilterHandle { offset: self.offset(), pages: pages.len() as u32, page_len: 0 };
         if pages.is_empty() {
@@ -128,6 +130,10 @@ impl SstBuilder {
 
     pub(crate) fn id(&self) -> u64 {
         self.out.id
+    }
+
+    pub(crate) fn last_key(&self) -> &[u8] {
+        &self.last_key
     }
 
     /// Returns the size of the SST so far, in bytes.
@@ -207,8 +213,8 @@ impl SstBuilder {
             }
             footer.range_tombstones = steps.finish(&mut self.out)?;
         }
-        footer.key_filter = self.out.filter(&self.key_hashes)?;
-        footer.prefix_filter = self.out.filter(&self.prefix_hashes)?;
+        footer.key_filter = self.out.filter(&mut self.key_hashes)?;
+        footer.prefix_filter = self.out.filter(&mut self.prefix_hashes)?;
         self.out.buffer.extend_from_slice(&footer.encode());
         self.out.write()?;
         if !sync_skipped(&self.settings) {

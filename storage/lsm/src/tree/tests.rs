@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used)]
 #![allow(clippy::disallowed_methods, reason = "tests may use the operating system directly")]
 
+mod ascending;
 mod bulk;
 mod cached_rows;
 mod damage;

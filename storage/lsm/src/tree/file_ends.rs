@@ -1,0 +1,72 @@
+//! Chooses where the SSTs of a state machine end in level 0, and which of them a merge there keeps.
+//!
+//! Each flush has several kinds of records, such as rows and their history. In one SST they would overlap all other flushes.
+//! In an SST of their own, ascending keys overlap nothing. So merges need not rewrite them, and lookups skip them by their bounds.
+
+use std::sync::Arc;
+
+use super::{
+    settings::TreeSettings,
+    sst_builder::SstBuilder,
+    sst_reader::{SstReader, overlapping},
+};
+
+/// Number of a key's first bytes that name its kind of record.
+const KIND_BYTES: usize = 2;
+/// An SST counts as large from this part of [`TreeSettings::file_bytes`] on.
+const LARGE_DIVISOR: u64 = 64;
+/// A job separates kinds if its inputs have the size of this many large SSTs.
+const MIN_INPUT_FILES: u64 = 4;
+/// Number of small SSTs that a job ends because of their kind. Each costs a sync.
+const MAX_SMALL_FILES: usize = 8;
+
+/// The plan of one job. The default keeps nothing, and ends no SST early.
+#[derive(Default)]
+pub(crate) struct FileEnds {
+    /// The inputs that become a part of the output unchanged, in ascending order.
+    pub(crate) kept: Vec<Arc<SstReader>>,
+    /// Number of the kept SSTs before the last key.
+    passed: usize,
+    /// The size of a large SST, if the job separates kinds.
+    large_bytes: Option<u64>,
+    small_files: usize,
+}
+
+impl FileEnds {
+    /// Plans a job whose inputs have `input_bytes`. Takes the SSTs that it keeps out of `runs`.
+    pub(crate) fn new(
+        runs: &mut [Vec<Arc<SstReader>>],
+        input_bytes: u64,
+        settings: &TreeSettings,
+    ) -> FileEnds {
+        let large_bytes = (settings.file_bytes / LARGE_DIVISOR).max(2 * settings.block_bytes as u64);
+        let all = runs.to_vec();
+        let is_kept = |file: &mut Arc<SstReader>| {
+            let overlaps =
+                all.iter().map(|run| overlapping(run, &file.meta.from, file.meta.to.as_deref()).len());
+            file.meta.bytes >= large_bytes && overlaps.sum::<usize>() == 1
+        };
+        let mut kept = Vec::from_iter(runs.iter_mut().flat_map(|run| run.extract_if(.., is_kept)));
+        kept.sort_by(|a, b| a.meta.from.cmp(&b.meta.from));
+        FileEnds {
+            kept,
+            large_bytes: (input_bytes >= MIN_INPUT_FILES * large_bytes).then_some(large_bytes),
+            ..FileEnds::default()
+        }
+    }
+
+    /// Returns whether the `open` SST must end before the job's next key. No SST may span a kept one.
+    pub(crate) fn ends_before(&mut self, open: Option<&SstBuilder>, key: &[u8]) -> bool {
+        let passed = self.kept[self.passed..].iter().take_while(|file| file.meta.from < key).count();
+        self.passed += passed;
+        match open.zip(self.large_bytes) {
+            Some((open, large_bytes))
+                if passed == 0 && open.last_key().first_chunk::<KIND_BYTES>() != key.first_chunk() =>
+            {
+                self.small_files += usize::from(open.bytes() < large_bytes);
+                open.bytes() >= large_bytes || self.small_files <= MAX_SMALL_FILES
+            }
+            _ => passed > 0,
+        }
+    }
+}

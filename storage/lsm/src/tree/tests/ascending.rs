@@ -1,0 +1,35 @@
+//! Ascending keys of a state machine are not rewritten in level 0.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use core_types::Lsn;
+use runtime::Disk;
+
+use crate::tree::{LsmStore, Overwrite, TreeId, TreeSettings, WorkStatus, WriteBatch, encode_overwrite};
+
+#[test]
+fn merges_keep_the_ssts_of_ascending_keys_between_other_kinds_of_records() {
+    let settings = TreeSettings {
+        block_bytes: 512,
+        memtable_bytes: 32 << 10,
+        file_bytes: 64 << 10,
+        ..TreeSettings::default()
+    };
+    let (disk, tree) = (Disk::in_memory(), TreeId(1));
+    let open = || LsmStore::open(disk.clone(), settings.clone(), Arc::new(|_| Arc::new(Overwrite))).unwrap();
+    let store = open();
+    for number in 1..=2_000_u64 {
+        let mut batch = WriteBatch::new();
+        for key in ["applied".to_owned(), format!("row {number:04}"), "state".to_owned()] {
+            batch.put(tree, key, encode_overwrite(Some(&[7; 200])));
+        }
+        store.apply(Lsn(number), batch).unwrap();
+        store.request_flush(Lsn(if number == 2_000 { number } else { 0 }));
+        while store.run_maintenance(u64::MAX, &|_| None).unwrap() == WorkStatus::More {}
+    }
+    let (flushed, compacted) = store.inner.state().trees[&tree].written_bytes;
+    assert!(compacted > 0 && compacted < flushed / 20, "{compacted} of {flushed} bytes are rewritten");
+    drop(store);
+    assert_eq!(open().scan(tree, Bytes::new(), None, false).unwrap().flatten().count(), 2_002);
+}
