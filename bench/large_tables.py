@@ -80,7 +80,9 @@ class Server:
 
     def rest(self, max_s=300):
         used = [self.cpu_s()]
-        while len(used) <= RESTING_S or (used[-1] - used[-1 - RESTING_S] > RESTING_SHARE * RESTING_S and len(used) < max_s):
+        while len(used) <= RESTING_S or (
+            used[-1] - used[-1 - RESTING_S] > RESTING_SHARE * RESTING_S and len(used) < max_s
+        ):
             time.sleep(1)
             used.append(self.cpu_s())
         return f"{len(used) - 1 - RESTING_S} s, CPU {used[-1] - used[0]:.1f} s; disk {self.disk_mb()} MB"
@@ -103,10 +105,16 @@ class Server:
         yield "`count(*)`", self.statement("SELECT count(*) FROM pgbench_accounts")
         yield "a sum by groups", self.statement("SELECT bid, sum(abalance) FROM pgbench_accounts GROUP BY 1")
         yield "`CREATE INDEX CONCURRENTLY`", self.beside_writer("CREATE INDEX CONCURRENTLY ON pgbench_accounts (bid)")
-        yield "`UPDATE` of a tenth", self.beside_writer(f"UPDATE pgbench_accounts SET abalance = 1 WHERE aid <= {rows // 10}")
+        yield (
+            "`UPDATE` of a tenth",
+            self.beside_writer(f"UPDATE pgbench_accounts SET abalance = 1 WHERE aid <= {rows // 10}"),
+        )
         yield "`UPDATE` of all", self.statement("UPDATE pgbench_accounts SET abalance = 2")
         yield "`DELETE` of a fifth", self.beside_writer(f"DELETE FROM pgbench_accounts WHERE aid <= {rows // 5}")
-        assert self.db.execute("SELECT count(*), min(abalance) FROM pgbench_accounts").fetchone() == (rows - rows // 5, 2)
+        assert self.db.execute("SELECT count(*), min(abalance) FROM pgbench_accounts").fetchone() == (
+            rows - rows // 5,
+            2,
+        )
         yield "peak memory of the main process", f"{self.counter('status', 'VmHWM') // 1024} MB"
 
     def copy(self):

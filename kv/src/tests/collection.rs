@@ -164,6 +164,8 @@ async fn a_load_that_was_collected_cannot_commit() {
     let mut commit = pin!(loader.commit());
     assert!(poll(commit.as_mut()).is_pending());
     cluster.collect_after(601).await;
+    assert!(cluster.records() > 10, "a running commit keeps its load for six times the history");
+    cluster.collect_after(3_000).await;
     assert_eq!(commit.await, Err(KvError::Conflict));
     assert_eq!(cluster.records(), 1, "only the progress is left");
 }

@@ -14,7 +14,7 @@ async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took()
         "SELECT cardinality(ARRAY(SELECT x FROM many))",
         "SELECT max(n) FROM (SELECT row_number() OVER () n FROM generate_series(1, 100000)) s",
         "WITH RECURSIVE r (x) AS (SELECT 1 UNION SELECT x + 1 FROM r) SELECT count(*) FROM r",
-        "INSERT INTO t SELECT 'a' FROM generate_series(1, 100000)",
+        "INSERT INTO t SELECT random() FROM generate_series(1, 100000)",
     ] {
         let statement = statement.replace("many", "generate_series(1, 100000000) x");
         assert_eq!(ask(&mut session, &statement).await, "53200", "{statement}");
@@ -41,7 +41,7 @@ async fn new_and_existing_tables_take_more_than_one_entry_of_the_log() {
 }
 
 #[tokio::test]
-async fn a_change_of_very_many_rows_locks_their_table() {
+async fn a_change_of_very_many_rows_locks_their_interval() {
     let engine = TestEngine::new(Settings::default());
     let (mut session, mut other) = (engine.session().await, engine.session().await);
     // Taking the free locks lasts longer than this timeout, and must still succeed.
@@ -60,10 +60,11 @@ async fn a_change_of_very_many_rows_locks_their_table() {
 
     ask(&mut session, "INSERT INTO t SELECT generate_series(1, 2099)").await;
     assert_eq!(ask(&mut session, "BEGIN; UPDATE t SET n = 1 WHERE id > 0").await, "UPDATE 2100");
-    assert_eq!(ask(&mut other, "UPDATE t SET n = 2 WHERE id = 0").await, "55P03");
-    assert_eq!(ask(&mut other, "SELECT count(n) FROM t").await, "0");
+    assert_eq!(ask(&mut other, "UPDATE t SET n = 2 WHERE id = 2100").await, "55P03");
+    assert_eq!(ask(&mut other, "UPDATE t SET n = 2 WHERE id = 0").await, "UPDATE 1");
+    assert_eq!(ask(&mut other, "SELECT count(n) FROM t").await, "1");
     ask(&mut session, "COMMIT").await;
-    assert_eq!(ask(&mut other, "SELECT count(n) FROM t").await, "2100");
+    assert_eq!(ask(&mut other, "SELECT count(n) FROM t").await, "2101");
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ import tempfile
 import threading
 from pathlib import Path
 
-from helpers.checks import expect, output_of
+from helpers.checks import expect, output_of, soon
 from helpers.postgresql_checks import HOST, PORT, connect, rows, run_checks, value
 from helpers.postgresql_servers import server_folder, started_postgresql
 
@@ -139,6 +139,22 @@ def check_a_copy_in_batches_fires_its_triggers_once():
         for number in range(12000):
             copy.write_row([number, "x" * 200])
     expect(rows(db, "SELECT * FROM calls ORDER BY size"), [("BEFORE", 0), ("AFTER", 12000)])
+
+
+def check_others_see_the_progress_of_a_copy():
+    progress = (
+        "SELECT command, relid::regclass::text, tuples_processed > 0, bytes_processed > 0 FROM pg_stat_progress_copy"
+    )
+    db.execute("CREATE TABLE watched (line text)")
+    with connect() as other:
+        with db.cursor().copy("COPY watched FROM STDIN") as copy:
+
+            def is_shown():
+                copy.write(("x" * 1000 + "\n") * 100)
+                return rows(other, progress) == [("COPY FROM", "watched", True, True)]
+
+            soon("the progress is shown", is_shown)
+        expect(rows(other, progress), [])
 
 
 run_checks({"check_postgresql": move_from_postgresql_and_back} if sys.argv[1:] == ["postgresql"] else globals())

@@ -62,7 +62,8 @@ class Probe:
                 partition.offset = start
                 consumer.assign([partition])
                 yield from (
-                    (int(record.key()), record.value().decode()) for record in kafka_checks.receive(consumer, end - start)
+                    (int(record.key()), record.value().decode())
+                    for record in kafka_checks.receive(consumer, end - start)
                 )
         finally:
             consumer.close()

@@ -62,7 +62,9 @@ class Probe(BalancedProbe):
         self.commit({"insert_or_update": write})
 
     def commit(self, mutation):
-        self.call(lambda client: client.in_session("commit", single_use_transaction={"read_write": {}}, mutations=[mutation]))
+        self.call(
+            lambda client: client.in_session("commit", single_use_transaction={"read_write": {}}, mutations=[mutation])
+        )
 
     def delete(self, number):
         self.commit({"delete": {"table": TABLE, "key_set": {"keys": [[str(number)]]}}})

@@ -3,6 +3,7 @@
 
 mod drivers;
 mod etcd;
+mod interrupted;
 mod large;
 mod outbox;
 mod ranges;

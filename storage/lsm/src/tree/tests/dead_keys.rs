@@ -200,6 +200,9 @@ fn a_sweep_waits_for_older_snapshots_and_then_leaves_only_current_values() {
 fn a_tree_is_swept_for_space_when_many_keys_are_deleted() {
     for (deleted, expected) in [(20, [false, false]), (200, [false, true]), (1_200, [true, true])] {
         let mut tree = Tree::with_levels();
+        // Empties level 0, so that the tombstones start no other compaction.
+        tree.store.sweep_all();
+        tree.maintain();
         tree.write(0..deleted, Change::Tombstone);
         tree.maintain();
         let is_swept = [10, 20].map(|seconds| {

@@ -21,7 +21,7 @@ fn other_clients_see_all_of_a_large_transaction_or_nothing() {
 }
 
 #[test]
-fn a_transaction_beyond_its_memory_changes_nothing() {
+fn a_transaction_can_exceed_its_memory() {
     if !is_installed("psql") {
         return;
     }
@@ -29,10 +29,8 @@ fn a_transaction_beyond_its_memory_changes_nothing() {
         ServerOptions::new("too-large").flags(&["--set", "postgresql.query_memory_bytes=16777216"]).start();
     psql(&server, "CREATE TABLE t (v text)");
     let inserts = "INSERT INTO t SELECT repeat('x', 100000) FROM generate_series(1, 20);".repeat(10);
-    let (_, error) =
-        output_of(server.postgresql(), "psql", &["--set=VERBOSITY=verbose", "--command", &inserts]);
-    assert!(error.contains("53200"), "{error}");
-    assert_eq!(psql(&server, "SELECT count(*) FROM t"), "0\n");
+    psql(&server, &inserts);
+    assert_eq!(psql(&server, "SELECT count(*) FROM t"), "200\n");
 }
 
 #[test]
