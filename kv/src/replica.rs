@@ -485,7 +485,8 @@ impl Replica {
                 after = end;
                 continue;
             }
-            let (mut records, mut changes) = (Vec::new(), 0);
+            let mut records = Vec::new();
+            let mut changes = 0;
             let mut is_complete = true;
             for record in state.window.after(after).take_while(|record| record.timestamp <= until) {
                 if changes >= CHANGES_PER_LOCK && record.timestamp > after {

@@ -60,8 +60,9 @@ impl Erasure {
     /// Begins, continues or ends a round. Returns the LSN before which the WAL must still drop its records.
     pub(crate) fn advance(&mut self, context: &NodeContext, log: &LogWriter, now: Duration) -> Option<Lsn> {
         gauge!("holdfast_erasure_age_seconds").set(now.saturating_sub(self.erased_at));
-        let (lsm, stats, interval) =
-            (context.tables.store.lsm(), log.stats(), context.settings.erasure_interval);
+        let lsm = context.tables.store.lsm();
+        let stats = log.stats();
+        let interval = context.settings.erasure_interval;
         if self.round.is_none() && now.abs_diff(self.erased_at) >= interval {
             let round = Round {
                 began: now,
@@ -74,7 +75,8 @@ impl Erasure {
             self.round = Some(round);
         }
         let round = self.round.as_mut()?;
-        let (began, has_old_segment) = (round.began, stats.first_segment <= round.last_segment);
+        let began = round.began;
+        let has_old_segment = stats.first_segment <= round.last_segment;
         match lsm.sweep_outcome() {
             Some(true) if !has_old_segment && round.are_batches_erased.load(Ordering::Acquire) => {
                 self.round = None;

@@ -265,10 +265,8 @@ pub(crate) fn start(
         let context = maintenance_worker.context.clone();
         // `true` if there may be new sorted runs, which are merged during a pause between writes.
         let mut may_have_new_runs = true;
-        let (clock, interval) = (
-            maintenance_worker.clock.clone(),
-            CHECK_INTERVAL.min(context.settings.erasure_interval / CHECKS_PER_ERASURE),
-        );
+        let clock = maintenance_worker.clock.clone();
+        let interval = CHECK_INTERVAL.min(context.settings.erasure_interval / CHECKS_PER_ERASURE);
         let mut erasure = Erasure::load(disk, maintenance_worker.wall_time());
         let mut next_check = Duration::ZERO;
         loop {
@@ -276,7 +274,8 @@ pub(crate) fn start(
                 maintenance_worker.remove_deleted(&mut erasure);
                 next_check = clock.time_since_boot() + interval;
             }
-            let (result, lsm) = (maintenance_worker.step(), context.tables.store.lsm());
+            let result = maintenance_worker.step();
+            let lsm = context.tables.store.lsm();
             let quiet_bytes = lsm.compaction_debt().memtable_bytes + QUIET_BYTES;
             match context.maintenance.wait(result, may_have_new_runs, clock.time_until(next_check)) {
                 WakeReason::Wanted => may_have_new_runs = true,

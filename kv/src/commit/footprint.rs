@@ -76,7 +76,8 @@ impl Footprint {
         snapshot: Snapshot<'_>,
         search: impl FnOnce(&dyn Fn(KeyChange<'_>) -> bool) -> Result<bool, KvError>,
     ) -> Result<bool, KvError> {
-        let (writes, failure) = (&self.changes.writes, OnceCell::new());
+        let writes = &self.changes.writes;
+        let failure = OnceCell::new();
         let reads_runs = writes.has_runs()
             && !is_injected!(
                 snapshot.fetcher.link.node.settings.injected_bug,
@@ -189,7 +190,9 @@ async fn has_conflict_on_leader(
     range: Range,
     (after, until): (u64, u64),
 ) -> Result<bool, KvError> {
-    let (id, own, writes) = (range.id, footprint.clone(), &footprint.changes.writes);
+    let id = range.id;
+    let own = footprint.clone();
+    let writes = &footprint.changes.writes;
     let ask = |query| async move { Page::decode(&get_answer(link, (id, until, query)).await?) };
     let queries = if writes.entry_bytes() > MAX_PAGE_BYTES as usize {
         // Others have usually changed fewer keys meanwhile, and a COPY validates after each megabyte.

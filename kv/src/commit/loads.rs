@@ -36,7 +36,8 @@ impl<'a> Committer<'a> {
     }
 
     fn limits_of(&self, prefix: &[u8]) -> PartLimits {
-        let (from, to) = (Bytes::copy_from_slice(prefix), prefix_limit(prefix).into());
+        let from = Bytes::copy_from_slice(prefix);
+        let to = prefix_limit(prefix).into();
         PartLimits { has_new_keys: true, from, to, max_keys: usize::MAX, max_bytes: self.part_bytes }
     }
 
@@ -51,7 +52,9 @@ impl<'a> Committer<'a> {
             return Ok(Vec::new());
         }
         let mut limits = self.limits_of(prefix);
-        let (mut keys, mut bytes, mut total) = (vec![limits.from.clone()], 0, 0);
+        let mut keys = vec![limits.from.clone()];
+        let mut bytes = 0;
+        let mut total = 0;
         while let part = limits.read(self.link, self.footprint).await?
             && let Some(end) = part.end()
         {

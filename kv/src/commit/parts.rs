@@ -48,7 +48,8 @@ impl Part {
 impl PartLimits {
     /// Selects the changes in `range` that are not under new prefixes.
     pub(crate) fn of_writes(range: &Range, max_keys: usize, max_bytes: usize) -> PartLimits {
-        let (from, to) = (range.start.clone(), Bytes::copy_from_slice(range.limit()));
+        let from = range.start.clone();
+        let to = Bytes::copy_from_slice(range.limit());
         PartLimits { has_new_keys: false, from, to, max_keys, max_bytes }
     }
 
@@ -60,7 +61,8 @@ impl PartLimits {
     ) -> Result<Part, KvError> {
         match self.take(C::as_ref(source), ReadTier::Memory) {
             Err(KvError::WouldBlock) => {
-                let (limits, source) = (self.clone(), source.clone());
+                let limits = self.clone();
+                let source = source.clone();
                 read_blocking(&link.node.replica.store(), move |_| {
                     limits.take(C::as_ref(&source), ReadTier::Disk)
                 })

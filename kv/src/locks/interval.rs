@@ -19,7 +19,8 @@ pub struct LockInterval {
 impl LockInterval {
     /// Returns the smallest interval with `key`.
     pub fn of_key(key: &[u8], mode: LockMode) -> LockInterval {
-        let (mut head, length) = ([0; HEAD_BYTES], key.len().min(HEAD_BYTES));
+        let mut head = [0; HEAD_BYTES];
+        let length = key.len().min(HEAD_BYTES);
         head[..length].copy_from_slice(&key[..length]);
         LockInterval { first: head, last: head, mode }
     }

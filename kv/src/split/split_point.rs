@@ -88,9 +88,13 @@ async fn search(
     let Some(mut rest) = replica.bounds() else { return Ok(None) };
     rest.start = rest.start.max(settings.lowest_split.clone().into());
     let slice_bytes = settings.range_bytes / SLICES + 1;
-    let (mut slices, mut slice, mut bytes) = (Vec::new(), Slice::default(), 0);
+    let mut slices = Vec::new();
+    let mut slice = Slice::default();
+    let mut bytes = 0;
     while bytes <= settings.range_bytes {
-        let (source, part, unused) = (replica.clone(), rest.clone(), unused.clone());
+        let source = replica.clone();
+        let part = rest.clone();
+        let unused = unused.clone();
         let max_bytes = SEARCH_BYTES.min(slice_bytes - slice.bytes);
         let measured =
             read_blocking(&replica.store(), move |_| measure_end(&source, &part, &unused, max_bytes))
@@ -133,7 +137,8 @@ fn measure_end(
     unused: &UnusedPrefixes,
     max_bytes: u64,
 ) -> Result<Slice, KvError> {
-    let (mut slice, mut read_bytes) = (Slice::default(), 0);
+    let mut slice = Slice::default();
+    let mut read_bytes = 0;
     for found in replica.current_versions(
         u64::MAX,
         ScanDirection::Backward,

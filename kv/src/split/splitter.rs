@@ -58,7 +58,9 @@ impl<'a> Splitter<'a> {
     /// Splits the range when a client asks for it, or when it is too large. Never returns.
     pub(crate) async fn run(&self) {
         let Some(settings) = &self.link.node.settings.splits else { return std::future::pending().await };
-        let (mut pause, mut points, mut chosen) = (0_u32, SplitPoints::default(), None);
+        let mut pause = 0_u32;
+        let mut points = SplitPoints::default();
+        let mut chosen = None;
         loop {
             time::timeout(INTERVAL, self.requested.notified()).await;
             let requested = self.request.lock().key.clone();

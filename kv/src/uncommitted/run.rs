@@ -96,7 +96,8 @@ impl<W: SpillWriter> RunBuilder<W> {
         let RunBuilder { writer, summary, first_position, count } = self;
         let bounds = summary.groups.iter().map(|(first, last)| GROUP_BYTES + first.len() + last.len());
         let memory_bytes = summary.filter.memory_bytes() + bounds.sum::<usize>();
-        let (file, summary) = (writer.into_keys()?, Arc::new(summary));
+        let file = writer.into_keys()?;
+        let summary = Arc::new(summary);
         Ok(Run { file, summary, positions: first_position..end, count, merges: 0, memory_bytes })
     }
 }

@@ -85,7 +85,8 @@ impl EmptyIntervals {
     /// Returns the bound to which a scan may jump from `key`, and the timestamp of the newest deletion on the way.
     pub(crate) fn jump(&mut self, key: &[u8], is_backward: bool, point: ReadPoint) -> Option<(Bytes, u64)> {
         let (start, first) = self.containing(key).filter(|(_, interval)| interval.is_empty_at(point))?;
-        let (start, end) = (start.clone(), first.to.clone());
+        let start = start.clone();
+        let end = first.to.clone();
         self.uses += 1;
         let (mut bound, mut rest) = match is_backward {
             true => (&end, self.by_start.range_mut::<Bytes, _>(..=&start)),
@@ -137,7 +138,8 @@ impl EmptyIntervals {
     /// Fills the gaps between the intervals with `from <= key < to`.
     fn add_candidates(&mut self, from: &[u8], to: &[u8]) {
         let known = self.overlapping(from, to).into_iter().map(|(start, interval)| (start, interval.to));
-        let (mut start, sequence) = (Bytes::copy_from_slice(from), self.last_put);
+        let mut start = Bytes::copy_from_slice(from);
+        let sequence = self.last_put;
         for (to, next) in known.chain([(Bytes::copy_from_slice(to), Bytes::new())]) {
             if start < to {
                 self.insert(
@@ -162,7 +164,9 @@ impl EmptyIntervals {
 
     fn split_at(&mut self, key: &[u8]) {
         if let Some((start, whole)) = self.containing(key).filter(|(start, _)| **start != key) {
-            let (start, whole, key) = (start.clone(), whole.clone(), Bytes::copy_from_slice(key));
+            let start = start.clone();
+            let whole = whole.clone();
+            let key = Bytes::copy_from_slice(key);
             self.remove(&start);
             self.insert(start, Interval { to: key.clone(), ..whole });
             self.insert(key, whole);

@@ -75,7 +75,8 @@ impl LiveScan {
 
     /// Counts a key that is dead since `timestamp`, and jumps if it finds the key in an interval.
     fn pass(&mut self, key: &Bytes, timestamp: u64) -> Result<(), TreeError> {
-        let (dead, is_backward) = (&mut self.dead, self.scan.is_backward);
+        let dead = &mut self.dead;
+        let is_backward = self.scan.is_backward;
         if dead.count == 0 || is_backward {
             dead.from = key.clone();
         }

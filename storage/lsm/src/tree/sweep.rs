@@ -41,7 +41,8 @@ struct Sweep {
 impl Sweep {
     /// Returns the next compaction, and advances beyond it.
     fn next_pick(&mut self, version: &SuperVersion, next_file: u64) -> Option<CompactionPick> {
-        let (runs, first_new_file) = (&version.runs, *self.first_new_file.get_or_insert(next_file));
+        let runs = &version.runs;
+        let first_new_file = *self.first_new_file.get_or_insert(next_file);
         while let Some(run) = runs.iter().find(|run| run.level >= self.level) {
             if run.level == 0 {
                 self.level = 1;
@@ -137,7 +138,8 @@ impl Sweeps {
 
     /// Begins to sweep the trees of state machines that have many tombstones. `now` is the time since boot.
     pub(crate) fn begin_for_space(&mut self, inner: &Inner, now: Duration) {
-        let (earlier, mut due) = (std::mem::take(&mut self.searches), Vec::new());
+        let earlier = std::mem::take(&mut self.searches);
+        let mut due = Vec::new();
         for (id, tree) in
             inner.state().trees.iter().filter(|(_, tree)| tree.merge_operator().newest_replaces_all())
         {
@@ -149,10 +151,8 @@ impl Sweeps {
                 .map(|file| file.droppable.tombstones)
                 .chain(memtables.iter().map(|it| it.tombstones()))
                 .sum();
-            let (bytes, mut last) = (
-                runs.iter().map(SortedRun::bytes).sum::<u64>(),
-                earlier.get(id).copied().unwrap_or_default(),
-            );
+            let bytes = runs.iter().map(SortedRun::bytes).sum::<u64>();
+            let mut last = earlier.get(id).copied().unwrap_or_default();
             let factor =
                 if tombstones == last.tombstones { VALUES_PER_TOMBSTONE.1 } else { VALUES_PER_TOMBSTONE.0 };
             if tombstones * factor > values
