@@ -118,7 +118,7 @@ impl Files {
     }
 
     pub(super) fn request_cleaning(&mut self) {
-        self.wants_cleaning = !self.sizes.is_empty() || !matches!(self.step, Step::Idle);
+        self.wants_cleaning |= !self.sizes.is_empty() || !matches!(self.step, Step::Idle);
     }
 
     pub(super) fn freeze(&mut self) {
@@ -142,8 +142,12 @@ impl Partitions {
 
     /// Begins to replace all batch files that have obsolete runs, and sets `is_done` afterwards.
     pub fn erase_removed_records(&mut self, is_done: Arc<AtomicBool>) {
-        self.files.erasure = Some((self.files.last_number + 1, is_done));
-        self.files.wants_cleaning = true;
+        self.files.request_cleaning();
+        match self.files.wants_cleaning {
+            true => self.files.erasure = Some((self.files.last_number + 1, is_done)),
+            // A node without topics never advances its files.
+            false => is_done.store(true, Ordering::Release),
+        }
     }
 
     /// Begins to write or delete batch files if that is due, and appends a pending manifest to the WAL.

@@ -8,13 +8,13 @@ use crate::Settings;
 async fn a_statement_that_needs_too_much_memory_fails_and_returns_what_it_took() {
     let engine = TestEngine::new(Settings { query_memory_bytes: 4 << 20, ..Settings::default() });
     let mut session = engine.session().await;
-    run(&mut session, "CREATE TABLE t (line text)").await;
+    run(&mut session, "CREATE TEMPORARY TABLE t (line text)").await;
     for statement in [
         "SELECT length(string_agg(repeat('a', 100), '')) FROM many",
         "SELECT cardinality(ARRAY(SELECT x FROM many))",
         "SELECT max(n) FROM (SELECT row_number() OVER () n FROM generate_series(1, 100000)) s",
         "WITH RECURSIVE r (x) AS (SELECT 1 UNION SELECT x + 1 FROM r) SELECT count(*) FROM r",
-        "INSERT INTO t SELECT random() FROM generate_series(1, 100000)",
+        "INSERT INTO t SELECT 'a' FROM generate_series(1, 100000)",
     ] {
         let statement = statement.replace("many", "generate_series(1, 100000000) x");
         assert_eq!(ask(&mut session, &statement).await, "53200", "{statement}");

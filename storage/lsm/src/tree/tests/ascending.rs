@@ -25,11 +25,12 @@ fn merges_keep_the_ssts_of_ascending_keys_between_other_kinds_of_records() {
             batch.put(tree, key, encode_overwrite(Some(&[7; 200])));
         }
         store.apply(Lsn(number), batch).unwrap();
-        store.request_flush(Lsn(if number == 2_000 { number } else { 0 }));
         while store.run_maintenance(u64::MAX, &|_| None).unwrap() == WorkStatus::More {}
     }
     let (flushed, compacted) = store.inner.state().trees[&tree].written_bytes;
     assert!(compacted > 0 && compacted < flushed / 20, "{compacted} of {flushed} bytes are rewritten");
+    store.request_flush(Lsn(2_000));
+    while store.run_maintenance(u64::MAX, &|_| None).unwrap() == WorkStatus::More {}
     drop(store);
     assert_eq!(open().scan(tree, Bytes::new(), None, false).unwrap().flatten().count(), 2_002);
 }

@@ -199,8 +199,9 @@ fn a_sweep_waits_for_older_snapshots_and_then_leaves_only_current_values() {
 #[test]
 fn a_tree_is_swept_for_space_when_many_keys_are_deleted() {
     for (deleted, expected) in [(20, [false, false]), (200, [false, true]), (1_200, [true, true])] {
-        let mut tree = Tree::with_levels();
-        // Empties level 0, so that the tombstones start no other compaction.
+        let mut tree =
+            Tree::new(TreeSettings { block_bytes: 128, file_bytes: 4_096, ..TreeSettings::default() });
+        tree.write(0..2_000, Change::Value);
         tree.store.sweep_all();
         tree.maintain();
         tree.write(0..deleted, Change::Tombstone);

@@ -1,6 +1,6 @@
 //! Tests that deleted data leaves the disk, and does not slow down later requests.
 
-use std::slice;
+use std::{collections::BTreeSet, fs, slice};
 
 use serde_json::json;
 
@@ -64,6 +64,17 @@ fn check_erasure(nodes: &[Server]) {
 fn deleted_values_leave_the_disk_without_further_writes() {
     need_python!();
     check_erasure(&[with_short_histories(ServerOptions::new("promise-erasure").small_files()).start()]);
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn rounds_of_erasure_end_on_a_node_without_data() {
+    let node = with_short_histories(ServerOptions::new("promise-rounds").small_files()).start();
+    let mut rounds = BTreeSet::new();
+    eventually("two rounds end", LIMIT, || {
+        rounds.extend(fs::read(node.data().join("ERASED")));
+        (rounds.len() > 2).then_some(())
+    });
 }
 
 #[test]
