@@ -435,6 +435,11 @@ impl KvTransaction {
         self.locks.rely_on();
     }
 
+    /// Lets the next call of [`KvTransaction::lock`] also ask for the locks that were granted before. A new leader knows none of them.
+    pub fn doubt_locks(&self) {
+        self.locks.doubt();
+    }
+
     /// Lets the commit fail if it may have lost a lock on which it relies, or on which a later holder has relied.
     async fn check_lock_fence(&mut self) -> Result<(), KvError> {
         if let Some(fences) = LockFences::of(&self.fetcher.link)

@@ -222,6 +222,18 @@ async fn the_locks_of_a_lost_node_are_free_at_once() {
 }
 
 #[tokio::test]
+async fn a_transaction_takes_a_lost_lock_again_if_it_doubts_its_locks() {
+    let cluster = TestCluster::new();
+    let mut transaction = holder(&cluster, 2, "a", Update).await;
+    cluster.group().nodes[0].machine.on_node_lost(core_types::NodeId(2));
+    lock(&mut transaction, "a", Update).await.unwrap();
+    assert!(is_free(&cluster, "a", Update).await);
+    transaction.doubt_locks();
+    lock(&mut transaction, "a", Update).await.unwrap();
+    assert!(!is_free(&cluster, "a", Update).await);
+}
+
+#[tokio::test]
 async fn a_failed_release_is_repeated() {
     let cluster = TestCluster::new();
     let transaction = holder(&cluster, 1, "a", Update).await;

@@ -53,6 +53,8 @@ struct State {
     granted_at: Option<u64>,
     /// See [`crate::KvTransaction::rely_on_locks`].
     is_relied_on: bool,
+    /// See [`crate::KvTransaction::doubt_locks`].
+    is_doubted: bool,
 }
 
 impl State {
@@ -120,6 +122,10 @@ impl HeldLocks {
         self.state.lock().holds(key, mode)
     }
 
+    pub(crate) fn doubt(&self) {
+        self.state.lock().is_doubted = true;
+    }
+
     pub(crate) fn rely_on(&self) {
         self.state.lock().is_relied_on = true;
     }
@@ -149,7 +155,8 @@ impl HeldLocks {
         timeout: Option<Duration>,
     ) -> Result<Vec<Vec<u8>>, KvError> {
         let has_key_share = locks.iter().any(|(_, mode)| *mode == LockMode::KeyShare);
-        locks.retain(|(key, mode)| !self.holds(key, *mode));
+        let is_doubted = mem::take(&mut self.state.lock().is_doubted);
+        locks.retain(|(key, mode)| is_doubted || !self.holds(key, *mode));
         let mut rest = &locks[..];
         let mut refused_keys = Vec::new();
         while !rest.is_empty() {

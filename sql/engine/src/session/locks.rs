@@ -121,9 +121,12 @@ impl SqlSession {
         if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
             return Err(lock_not_available("row"));
         }
-        self.lock_within(&effects.locks, true, effects.lock_timeout.or(self.state.variables.lock_timeout()))
-            .await
-            .map(|_| true)
+        self.wait_for_locks(&effects.locks, effects.lock_timeout).await.map(|()| true)
+    }
+
+    /// Takes locks, and waits for the statement's `timeout` or else for that of the session.
+    async fn wait_for_locks(&mut self, locks: &Locks, timeout: Option<Duration>) -> SqlResult<()> {
+        self.lock_within(locks, true, timeout.or(self.state.variables.lock_timeout())).await.map(drop)
     }
 
     /// Returns whether the rows and definitions of a run are still as the run has found them.
@@ -145,9 +148,15 @@ impl SqlSession {
         if earlier.taken.is_empty() && self.state.variables.isolation() == Isolation::ReadCommitted {
             unchecked.extend(effects.key_shared_rows.drain(..).map(|key| (key, LockMode::Share)));
         }
+        let had_locks = !earlier.taken.is_empty();
         earlier.taken = std::mem::take(&mut effects.locks);
         let transaction = self.transaction()?;
         match transaction.validate().await.and(transaction.validate_locked(&unchecked).await) {
+            // If the locks were lost with their leader, other writers could make a long statement run again for ever.
+            Err(KvError::Conflict) if had_locks && !earlier.taken.is_empty() => {
+                transaction.doubt_locks();
+                Box::pin(self.wait_for_locks(&earlier.taken, effects.lock_timeout)).await.map(|()| false)
+            }
             Err(KvError::Conflict) => Ok(false),
             other => other.map(|()| true).map_err(sql_error),
         }
