@@ -1,6 +1,6 @@
 //! Ascending keys of a state machine are not rewritten in level 0.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use core_types::Lsn;
@@ -19,16 +19,26 @@ fn merges_keep_the_ssts_of_ascending_keys_between_other_kinds_of_records() {
     let (disk, tree) = (Disk::in_memory(), TreeId(1));
     let open = || LsmStore::open(disk.clone(), settings.clone(), Arc::new(|_| Arc::new(Overwrite))).unwrap();
     let store = open();
+    let mut of_rows = BTreeSet::new();
     for number in 1..=2_000_u64 {
         let mut batch = WriteBatch::new();
         for key in ["applied".to_owned(), format!("row {number:04}"), "state".to_owned()] {
             batch.put(tree, key, encode_overwrite(Some(&[7; 200])));
         }
         store.apply(Lsn(number), batch).unwrap();
-        while store.run_maintenance(u64::MAX, &|_| None).unwrap() == WorkStatus::More {}
+        while store.run_maintenance(u64::MAX, &|_| None).unwrap() == WorkStatus::More {
+            let runs = store.inner.state().trees[&tree].super_version.runs.clone();
+            let files = runs.iter().flat_map(|run| &run.files).map(|file| &file.meta);
+            let now = files
+                .filter(|file| file.overlaps(b"r", Some(b"s")))
+                .map(|file| (file.id, file.from.clone(), file.entries))
+                .collect();
+            assert!(of_rows.is_subset(&now), "rows are rewritten: {of_rows:?} became {now:?}");
+            of_rows = now;
+        }
     }
-    let (flushed, compacted) = store.inner.state().trees[&tree].written_bytes;
-    assert!(compacted > 0 && compacted < flushed / 20, "{compacted} of {flushed} bytes are rewritten");
+    let runs = store.inner.state().trees[&tree].super_version.runs.len();
+    assert!(of_rows.len() > 2 * runs, "runs were merged");
     store.request_flush(Lsn(2_000));
     while store.run_maintenance(u64::MAX, &|_| None).unwrap() == WorkStatus::More {}
     drop(store);
