@@ -2,7 +2,7 @@
 
     target/python/bin/python -B bench/large_tables.py target/release/holdfast [--scale 100] [--only holdfast]
 
-Both servers get one core for a statement. PostgreSQL does not vacuum. With the default scale, a run takes 20 minutes."""
+Both servers get one core for a statement. PostgreSQL does not vacuum."""
 
 import argparse
 import contextlib

@@ -10,7 +10,7 @@ use super::{
     checker::{Accesses, DeliveredRecord, Outcome, Transaction, TransactionNumber},
     deciding_group::SimulatedGroup,
     records::add_record,
-    statement::{Execution, Failure, Statement, TABLES},
+    statement::{Execution, Failure, Statement, TABLES, row_key},
     tickets,
 };
 use crate::{coverage::CoveragePoint, topics::PARTITIONS};
@@ -298,6 +298,12 @@ impl Session {
         checks_writes: bool,
     ) -> Result<Accesses, Failure> {
         let (start, mut tier) = (transaction.savepoint(), ReadTier::Memory);
+        if self.has_large_statements && self.one_in(4) {
+            // A discarded run may have changed other rows than the next one.
+            transaction.delete(row_key(1))?;
+            transaction.spill(MemoryFile::default)?;
+            transaction.undo(start);
+        }
         loop {
             let mut execution = self.execution(transaction, number, tier, checks_writes);
             let result = execution.run(&statement).await;
