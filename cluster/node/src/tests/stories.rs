@@ -127,7 +127,10 @@ fn a_dropped_table_frees_its_disk_space() {
     node.run_until_idle().unwrap();
     dropped.block().unwrap();
     let left = disk.list("tree").unwrap().len();
-    assert!(left < 8, "{left} files are left of {before}");
+    let store = node.node_core.context.tables.store.lsm();
+    let states = store.trees().into_iter().filter(|tree| lsm::TableStore::state_machine_of(*tree).is_some());
+    let of_states: usize = states.map(|tree| store.tree_stats(tree).files).sum();
+    assert_eq!(left, 1 + of_states, "only the manifest and the SSTs of state machines stay");
     assert!(sim.change_count() > 0);
     node.stop().unwrap();
     let node =
