@@ -168,7 +168,9 @@ impl Acceptor {
         }
         self.context.metrics.connections.increment(1.0);
         let scope = ClientScope::new(self.protocol);
-        let reason = match scope.run_connection(|| self.run_connection(stream, peer, shutdown)).await {
+        let ended = scope.run_connection(|| self.run_connection(stream, peer, shutdown)).await;
+        // Other work of the connection may have panicked during its last step.
+        let reason = match ended.filter(|_| !scope.has_panicked()) {
             Some(Ok(reason) | Err(reason)) => reason,
             // Any answer could be wrong. To every client, a closed connection means that the outcome is unknown.
             None => DisconnectReason::ClosedByServer("a bug in the server"),
