@@ -185,6 +185,19 @@ impl KvTransaction {
         self.footprint.changes.get_in_memory(key).flatten()
     }
 
+    /// Returns whether this transaction has put or deleted `key` after the savepoint `since`.
+    ///
+    /// # Errors
+    /// Those of reading spilled changes: `WouldBlock` with `ReadTier::Memory`, or `Failed`.
+    pub fn has_changed(&self, key: &[u8], since: KvSavepoint, tier: ReadTier) -> Result<bool, KvError> {
+        if is_private(key) {
+            return Ok(self.private.position_of(key) >= Some(since.private_changes));
+        }
+        let changes = &self.footprint.changes;
+        Ok(changes.writes.position_of(key, tier)?.or(changes.new_keys.position_of(key, tier)?)
+            >= Some(since.changes))
+    }
+
     /// Returns the keys with `from <= key < to` and their values, lazily and in ascending order. The errors
     /// are those of [`KvTransaction::get`]. After an error, the iterator ends.
     pub fn scan<'a>(
@@ -238,9 +251,7 @@ impl KvTransaction {
 
     /// Like [`KvTransaction::check_key`], for all keys with `from <= key < to`.
     pub fn check_range(&mut self, from: &[u8], to: &[u8]) {
-        if !is_private(from)
-            && self.footprint.changes.new_prefix_of(from).is_none_or(|prefix| *to > *prefix_limit(prefix))
-        {
+        if !is_private(from) && !self.footprint.changes.is_new(from, to) {
             self.extend_footprint().checks.add_range(shortened(from), shortened(to));
         }
     }
@@ -249,6 +260,14 @@ impl KvTransaction {
     pub fn check_not_deleted(&mut self, key: &[u8]) {
         if self.is_shared(key) {
             self.extend_footprint().checks.add_key(Demand::NotDeleted, key);
+        }
+    }
+
+    /// Demands that no other transaction changes what `reads` has, between the snapshot and the commit.
+    pub fn check_all(&mut self, reads: &ReadSet) {
+        if !reads.is_empty() {
+            let Footprint { changes, checks, .. } = self.extend_footprint();
+            checks.add_all(&reads.0, |from, to| !changes.is_new(from, to));
         }
     }
 
@@ -351,20 +370,23 @@ impl KvTransaction {
     /// Undoes the changes, prefixes and checks since `to`, so that a statement can run again. Keeps the
     /// locks.
     pub fn undo(&mut self, to: KvSavepoint) {
+        self.undo_changes(to);
+        Arc::make_mut(&mut self.footprint).checks.undo(to.checks);
+    }
+
+    fn undo_changes(&mut self, to: KvSavepoint) {
         let footprint = Arc::make_mut(&mut self.footprint);
         footprint.changes.undo(to.changes);
         if is_injected!(self.fetcher.link.node.settings.injected_bug, InjectedKvBug::ReviveUndone) {
             footprint.changes.writes.revive_undone();
         }
-        footprint.checks.undo(to.checks);
         self.private.undo(to.private_changes);
     }
 
     /// Undoes the changes and prefixes since `to`, and releases the locks that were taken since. The checks stay,
     /// because the client has seen what was read. [`KvTransaction::undo`] removes them.
     pub fn roll_back_to(&mut self, to: KvSavepoint) {
-        Arc::make_mut(&mut self.footprint).changes.undo(to.changes);
-        self.private.undo(to.private_changes);
+        self.undo_changes(to);
         self.release_locks(to);
     }
 

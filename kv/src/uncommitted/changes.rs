@@ -13,7 +13,7 @@ use replicated_state::Merge;
 
 use crate::{
     error::KvError,
-    formats::records::{MAX_KEY_BYTES, MAX_VALUE_BYTES},
+    formats::records::{MAX_KEY_BYTES, MAX_VALUE_BYTES, prefix_limit},
     uncommitted::{
         run::ChangeScan,
         sorted_keys::{SortedKeys, SpillWriter},
@@ -77,6 +77,11 @@ impl Changes {
     pub(crate) fn new_prefix_of(&self, key: &[u8]) -> Option<&[u8]> {
         let before = self.created.range::<[u8], _>((Bound::Unbounded, Bound::Included(key))).next_back();
         before.map(|prefix| &**prefix).filter(|prefix| key.starts_with(prefix))
+    }
+
+    /// Returns whether one new prefix has `from`, and all further keys below `to`.
+    pub(crate) fn is_new(&self, from: &[u8], to: &[u8]) -> bool {
+        self.new_prefix_of(from).is_some_and(|prefix| *to <= *prefix_limit(prefix))
     }
 
     /// Returns the change of `key` that is in memory.

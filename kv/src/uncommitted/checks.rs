@@ -105,6 +105,7 @@ enum Undo {
     Key(Demand, Key),
     /// The range that begins at `from` has replaced the ranges `absorbed`.
     Range {
+        demand: Demand,
         from: Key,
         absorbed: Vec<(Key, Key)>,
     },
@@ -134,7 +135,22 @@ impl Checks {
 
     /// Demands that the keys with `from <= key < to` are unchanged.
     pub(crate) fn add_range(&mut self, from: &[u8], to: &[u8]) {
-        let set = &mut self.sets[Demand::Unchanged as usize];
+        self.add_range_with(Demand::Unchanged, from, to);
+    }
+
+    /// Adds those checks of `other` that are needed. `is_needed` gets their first key, and the end of a range.
+    pub(crate) fn add_all(&mut self, other: &Checks, is_needed: impl Fn(&[u8], &[u8]) -> bool) {
+        for demand in [Demand::Unchanged, Demand::NotDeleted] {
+            let KeySet { keys, ranges } = &other.sets[demand as usize];
+            keys.iter().filter(|key| is_needed(key, &[])).for_each(|key| self.add_key(demand, key));
+            for (from, to) in ranges.iter().filter(|(from, to)| is_needed(from, to)) {
+                self.add_range_with(demand, from, to);
+            }
+        }
+    }
+
+    fn add_range_with(&mut self, demand: Demand, from: &[u8], to: &[u8]) {
+        let set = &mut self.sets[demand as usize];
         let first = set.range_at(from);
         if from >= to || first.is_some_and(|(_, end)| to <= &end[..]) {
             return;
@@ -148,7 +164,7 @@ impl Checks {
         }
         let bytes = 2 * CHECK_BYTES + from.len() + to.len();
         set.ranges.insert(from.clone(), to);
-        self.record(bytes, Undo::Range { from, absorbed });
+        self.record(bytes, Undo::Range { demand, from, absorbed });
     }
 
     fn record(&mut self, bytes: usize, undo: Undo) {
@@ -160,12 +176,13 @@ impl Checks {
     }
 
     /// Replaces the checks by fewer and larger ones, which cannot be undone.
-    fn merge(&mut self) {
+    pub(crate) fn merge(&mut self) {
+        let max_bytes = self.bytes / 4;
         self.merged_steps = self.position();
         (self.journal, self.bytes) = (Vec::new(), 0);
         for set in &mut self.sets {
             let mut list = set.spans(|_| true);
-            list.shrink(CHECK_BYTES, MAX_BYTES / 4);
+            list.shrink(CHECK_BYTES, max_bytes);
             self.bytes += list.bytes(CHECK_BYTES);
             *set = KeySet::default();
             for (from, to) in list.0 {
@@ -208,8 +225,8 @@ impl Checks {
             self.bytes -= bytes;
             match undo {
                 Undo::Key(demand, key) => drop(self.sets[demand as usize].keys.remove(&key)),
-                Undo::Range { from, absorbed } => {
-                    let ranges = &mut self.sets[Demand::Unchanged as usize].ranges;
+                Undo::Range { demand, from, absorbed } => {
+                    let ranges = &mut self.sets[demand as usize].ranges;
                     ranges.remove(&from);
                     ranges.extend(absorbed);
                 }

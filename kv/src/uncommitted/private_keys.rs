@@ -51,17 +51,20 @@ impl PrivateKeys {
     }
 }
 
+/// The position of a change in the journal, and the new value or `None` for a deletion.
+type Change = (usize, Option<Bytes>);
+
 enum Step {
     /// Sets a key. The variant keeps the key's previous change, if any, so that a rollback can restore it.
-    Set(Bytes, Option<Option<Bytes>>),
+    Set(Bytes, Option<Change>),
     DropPrefix(Vec<u8>),
 }
 
 /// The changes of private keys that one transaction has made.
 pub(crate) struct PrivateChanges {
     committed: Option<Arc<Mutex<PrivateKeys>>>,
-    /// `None` stands for a deletion. Shared with readers.
-    values: Arc<BTreeMap<Bytes, Option<Bytes>>>,
+    /// Shared with readers.
+    values: Arc<BTreeMap<Bytes, Change>>,
     journal: Vec<Step>,
     bytes: usize,
 }
@@ -79,9 +82,14 @@ impl PrivateChanges {
 
     pub(crate) fn get(&self, key: &[u8]) -> Option<Bytes> {
         match self.values.get(key) {
-            Some(value) => value.clone(),
+            Some((_, value)) => value.clone(),
             None => self.committed.as_ref()?.lock().values.get(key).cloned(),
         }
+    }
+
+    /// Returns the position of the last change of `key`.
+    pub(crate) fn position_of(&self, key: &[u8]) -> Option<usize> {
+        self.values.get(key).map(|(position, _)| *position)
     }
 
     /// Returns the keys with `from <= key < to`, and deletions as `None`.
@@ -97,7 +105,7 @@ impl PrivateChanges {
         );
         let changed = direction
             .arrange(self.values.range(rest.clone()))
-            .map(|(key, value)| Ok((key.clone(), value.clone())));
+            .map(|(key, (_, value))| Ok((key.clone(), value.clone())));
         let values =
             self.committed.as_ref().map(|committed| committed.lock().values.clone()).unwrap_or_default();
         let committed = std::iter::from_fn(move || {
@@ -114,7 +122,7 @@ impl PrivateChanges {
         let key = Bytes::from(key.into_boxed_slice());
         let value = value.map(|value| Bytes::from(value.into_boxed_slice()));
         self.bytes += entry_bytes(&key, value.as_ref());
-        let earlier = Arc::make_mut(&mut self.values).insert(key.clone(), value);
+        let earlier = Arc::make_mut(&mut self.values).insert(key.clone(), (self.journal.len(), value));
         self.journal.push(Step::Set(key, earlier));
     }
 
@@ -134,7 +142,7 @@ impl PrivateChanges {
                 Some(value) => Arc::make_mut(&mut self.values).insert(key.clone(), value),
                 None => Arc::make_mut(&mut self.values).remove(&key),
             };
-            self.bytes -= entry_bytes(&key, undone.flatten().as_ref());
+            self.bytes -= entry_bytes(&key, undone.and_then(|(_, value)| value).as_ref());
         }
     }
 
@@ -145,7 +153,9 @@ impl PrivateChanges {
     pub(crate) fn commit(self) {
         let Some(committed) = self.committed.filter(|_| !self.journal.is_empty()) else { return };
         let mut committed = committed.lock();
-        Arc::unwrap_or_clone(self.values).into_iter().for_each(|(key, value)| committed.set(&key, value));
+        Arc::unwrap_or_clone(self.values)
+            .into_iter()
+            .for_each(|(key, (_, value))| committed.set(&key, value));
         for step in self.journal {
             if let Step::DropPrefix(prefix) = step {
                 committed.remove_prefix(&prefix);

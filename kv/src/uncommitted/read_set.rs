@@ -1,4 +1,4 @@
-//! Keeps reads that a transaction validates once, and that its commit does not check.
+//! Collects reads apart from their transaction, which then validates them once or checks them until its commit.
 
 use crate::{
     formats::records::{MAX_KEY_BYTES, shortened},
@@ -8,15 +8,25 @@ use crate::{
     },
 };
 
-/// The keys and ranges for [`KvTransaction::validate_reads`](crate::KvTransaction::validate_reads). Very many are merged into larger ranges.
+/// The keys and ranges for [`validate_reads`](crate::KvTransaction::validate_reads) or [`check_all`](crate::KvTransaction::check_all).
+/// Very many are merged into larger ranges.
 #[derive(Default)]
 pub struct ReadSet(pub(crate) Checks);
 
 impl ReadSet {
     /// Adds one key.
     pub fn add_key(&mut self, key: &[u8]) {
+        self.add(Demand::Unchanged, key);
+    }
+
+    /// Adds a key of which only a deletion is a conflict.
+    pub fn add_not_deleted(&mut self, key: &[u8]) {
+        self.add(Demand::NotDeleted, key);
+    }
+
+    fn add(&mut self, demand: Demand, key: &[u8]) {
         if key.len() <= MAX_KEY_BYTES && !is_private(key) {
-            self.0.add_key(Demand::Unchanged, key);
+            self.0.add_key(demand, key);
         }
     }
 
@@ -25,6 +35,11 @@ impl ReadSet {
         if !is_private(from) {
             self.0.add_range(shortened(from), shortened(to));
         }
+    }
+
+    /// Merges neighbours into ranges, until the set needs at most half of its memory.
+    pub fn merge(&mut self) {
+        self.0.merge();
     }
 
     /// Returns whether the set has no key that another transaction can change.

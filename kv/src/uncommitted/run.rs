@@ -29,10 +29,10 @@ const GROUP_BYTES: usize = 96;
 /// Keys, each with its new value or with `None` for a deletion. After an error, the caller must not read on.
 pub(crate) type ChangeScan<'a> = Box<dyn Iterator<Item = Result<(Bytes, Option<Bytes>), KvError>> + 'a>;
 
-struct Change {
+pub(crate) struct Change {
     key: Bytes,
-    position: usize,
-    value: Option<Bytes>,
+    pub(crate) position: usize,
+    pub(crate) value: Option<Bytes>,
 }
 
 /// Returns the lowest key of a file that has a change of `key` up to `position`.
@@ -144,7 +144,7 @@ impl Run {
     }
 
     /// Returns the last change of `key`.
-    pub(crate) fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Option<Bytes>>, KvError> {
+    pub(crate) fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Change>, KvError> {
         if self.first_from(key) != Some(key) || !self.summary.filter.may_contain(key) {
             return Ok(None);
         } else if tier == ReadTier::Memory {
@@ -152,7 +152,7 @@ impl Run {
         }
         let entries =
             self.file.scan(ScanDirection::Forward, &file_key(key, self.positions.end - 1), &end_of(key));
-        Ok(decode_all(entries).next().transpose()?.map(|change| change.value))
+        decode_all(entries).next().transpose()
     }
 
     /// Returns the last change of each key with `from <= key < to`. It waits for the disk.
@@ -211,6 +211,6 @@ impl RunScan<'_> {
             ScanDirection::Backward => self.to = file_key(key, usize::MAX),
         }
         self.changes = decode_all(self.run.file.scan(self.direction, &self.from, &self.to)).peekable();
-        self.run.get(key, ReadTier::Disk)
+        Ok(self.run.get(key, ReadTier::Disk)?.map(|change| change.value))
     }
 }

@@ -10,7 +10,7 @@ use replicated_state::Merge;
 use crate::{
     error::KvError,
     uncommitted::{
-        run::{ChangeScan, Run, RunBuilder},
+        run::{Change, ChangeScan, Run, RunBuilder},
         sorted_keys::SpillWriter,
     },
 };
@@ -127,8 +127,20 @@ impl WriteMap {
     pub(crate) fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Option<Bytes>>, KvError> {
         match self.get_in_memory(key) {
             Some(value) => Ok(Some(value.map(Bytes::copy_from_slice))),
-            None => self.runs.iter().rev().find_map(|run| run.get(key, tier).transpose()).transpose(),
+            None => Ok(self.get_spilled(key, tier)?.map(|change| change.value)),
         }
+    }
+
+    /// Returns the position of the last change of `key`.
+    pub(crate) fn position_of(&self, key: &[u8], tier: ReadTier) -> Result<Option<usize>, KvError> {
+        match self.values.get(key) {
+            Some((position, _)) => Ok(Some(*position)),
+            None => Ok(self.get_spilled(key, tier)?.map(|change| change.position)),
+        }
+    }
+
+    fn get_spilled(&self, key: &[u8], tier: ReadTier) -> Result<Option<Change>, KvError> {
+        self.runs.iter().rev().find_map(|run| run.get(key, tier).transpose()).transpose()
     }
 
     /// Returns the changes in memory from the key `from` on.

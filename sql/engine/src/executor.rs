@@ -36,6 +36,7 @@ mod nesting;
 mod partitions;
 mod pending_changes;
 pub(crate) mod prepared_sql;
+mod recorded_reads;
 mod references;
 mod replay;
 mod routines;
@@ -90,6 +91,7 @@ use self::{
     late_reads::LateReads,
     lock_intervals::ChangedRows,
     nesting::{Nesting, RunningStatement},
+    recorded_reads::{ReadCheck, RecordedReads},
     references::ReferenceQueue,
     store::RowIds,
     triggers::AfterTriggers,
@@ -108,7 +110,6 @@ use crate::{
     progress::Progress,
     results::{Notice, ResultColumn},
     role_changes::RoleChanges,
-    rows::StoredRow,
     schema::{DatabaseSchema, Sequence, StorageId, is_temporary},
     sequences::{DrawnNumbers, Sequences},
     spill::{KeptRows, RowBuffer, SpillSpace},
@@ -319,13 +320,6 @@ impl Attempts {
     }
 }
 
-/// A read that the commit validates against the changes of other transactions.
-enum ReadCheck {
-    Key(Vec<u8>),
-    Range(Vec<u8>, Vec<u8>),
-    NotDeleted(Vec<u8>),
-}
-
 /// Collects the side effects of a run, such as locks and notices. The session applies them after the run.
 #[derive(Default)]
 pub(crate) struct Effects {
@@ -373,7 +367,7 @@ pub(crate) struct Effects {
     /// The calls of `setval`: the sequence, the number, and whether this number counts as used.
     pub(crate) set_values: Vec<(Arc<Sequence>, i64, bool)>,
     pub(crate) sequence_values: Option<SequenceValues>,
-    checks: Vec<ReadCheck>,
+    checks: RecordedReads,
     /// For each sequence, the count of the numbers in [`Attempts::drawn`] that this run has used.
     used_numbers: BTreeMap<StorageId, usize>,
 }
@@ -381,13 +375,7 @@ pub(crate) struct Effects {
 impl Effects {
     /// Lets the commit of `transaction` validate what the run has read.
     pub(crate) fn pass_checks(&mut self, transaction: &mut KvTransaction) {
-        for check in self.checks.drain(..) {
-            match check {
-                ReadCheck::Key(key) => transaction.check_key(&key),
-                ReadCheck::Range(from, to) => transaction.check_range(&from, &to),
-                ReadCheck::NotDeleted(key) => transaction.check_not_deleted(&key),
-            }
-        }
+        transaction.check_all(&self.checks.take());
     }
 
     /// Returns whether the run has read the clock or a sequence, whose values programs use to order their changes.
@@ -444,7 +432,7 @@ pub(crate) struct Executor<'a> {
     effects: Rc<RefCell<Effects>>,
     /// Accounts for the effects.
     memory: Rc<RefCell<Reservation>>,
-    /// Accounts for the rows that wait for foreign keys and triggers.
+    /// Accounts for the transition tables of triggers.
     row_memory: RefCell<Reservation>,
     after_triggers: RefCell<AfterTriggers>,
     large_values: RefCell<LargeValues>,
@@ -579,7 +567,7 @@ impl<'a> Executor<'a> {
     /// Runs the changes inside `WITH`, the statement's own action, and then what all these cause. Returns the number of changed rows.
     fn run_actions<'p>(&self, plan: &'p Plan, mut frame: Frame<'p>, sink: RowSink<'_>) -> RunResult<u64> {
         let (mut queue, earlier_checks) =
-            (ReferenceQueue::new(), self.effects.borrow().deferred_checks.len());
+            (ReferenceQueue::default(), self.effects.borrow().deferred_checks.len());
         self.begin_action(&plan.action, &plan.layout)?;
         for (position, subplan) in plan.layout.subplans.iter().enumerate() {
             let Some(action) = &subplan.change else { continue };
@@ -741,11 +729,7 @@ impl<'a> Executor<'a> {
     }
 
     fn check(&self, check: ReadCheck) -> SqlResult<()> {
-        let (ReadCheck::Key(key) | ReadCheck::Range(key, _) | ReadCheck::NotDeleted(key)) = &check;
-        let bytes = 128 + 2 * key.len();
-        // The check counts even without memory, because the client may have got the rows already.
-        self.effects.borrow_mut().checks.push(check);
-        self.memory.borrow_mut().add(bytes)
+        self.effects.borrow_mut().checks.add(check, &self.services.spill, &mut self.memory.borrow_mut())
     }
 
     fn key_set(&self) -> KeySet {
@@ -754,10 +738,6 @@ impl<'a> Executor<'a> {
 
     fn is_serializable(&self) -> bool {
         self.state.variables.isolation() == crate::variables::Isolation::Serializable
-    }
-
-    fn keep(&self, row: &StoredRow) -> SqlResult<()> {
-        self.row_memory.borrow_mut().add_row(&row.values)
     }
 
     /// Counts one row of work. Fails if the statement must stop, or must move to another thread.

@@ -5,6 +5,7 @@ mod blocks;
 mod files;
 mod row_buffer;
 mod row_cursor;
+mod row_queue;
 mod sorted_file;
 mod sorter;
 
@@ -19,6 +20,7 @@ pub(crate) use self::{
     files::{Extent, FileQuota, TemporaryFolder},
     row_buffer::{KeptRows, RowBuffer},
     row_cursor::RowCursor,
+    row_queue::RowQueue,
     sorted_file::{SortedFile, SortedFileWriter},
     sorter::{KeySorter, RowOrder, SortedRows, Sorter, key_of},
 };
@@ -42,7 +44,11 @@ impl SpillSpace {
         used_bytes > self.step_bytes || (used_bytes > MIN_STEP_BYTES && !self.memory.has_room(used_bytes))
     }
 
-    fn create_file(&self) -> SqlResult<Arc<TemporaryFile>> {
-        self.folder.create_file(&self.quota)
+    /// Moves the content of `block` to the end of `file`, which it creates if necessary.
+    fn append(&self, file: &mut Option<Arc<TemporaryFile>>, block: &mut Vec<u8>) -> SqlResult<Extent> {
+        match file {
+            Some(file) => file.append(block),
+            None => file.insert(self.folder.create_file(&self.quota)?).append(block),
+        }
     }
 }

@@ -47,7 +47,8 @@ impl Executor<'_> {
 
     /// Runs [`CopyStep::Insert`].
     pub(crate) fn insert_copied(&self, plan: &Plan, insert: &InsertPlan, blocks: &[Extent]) -> RunResult<()> {
-        let (rules, mut queue) = (rules_of(&plan.layout, insert.target.table.oid)?, ReferenceQueue::new());
+        let (rules, mut queue) =
+            (rules_of(&plan.layout, insert.target.table.oid)?, ReferenceQueue::default());
         self.begin_accesses(&plan.layout)?;
         for row in read_rows(blocks) {
             self.write_row(rules, None, row?, &[], &mut queue)?;

@@ -21,6 +21,9 @@ use crate::{
     system::SessionState,
 };
 
+/// Number of deferred checks from which a foreign key is first tried at the end of its statement.
+const MANY_CHECKS: usize = if cfg!(test) { 100 } else { 10_000 };
+
 /// A check of one key that has not run yet.
 #[derive(Clone)]
 pub(crate) struct DeferredCheck {
@@ -72,6 +75,14 @@ impl DeferredCheck {
 }
 
 impl Executor<'_> {
+    /// Returns whether only those checks of foreign keys are deferred that would fail now, so that they fit into memory.
+    ///
+    /// Any later change that violates the key gets a check of its own. So only the locks come earlier.
+    pub(super) fn tries_checks_early(&self) -> bool {
+        let earlier = self.attempts.earlier_checks.upgrade().map_or(0, |checks| checks.len());
+        earlier + self.effects.borrow().deferred_checks.len() >= MANY_CHECKS
+    }
+
     /// Defers the check of a foreign key of `child`. `row` belongs to the parent if that was removed.
     pub(super) fn defer_reference(
         &self,

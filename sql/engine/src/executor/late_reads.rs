@@ -2,21 +2,19 @@
 //!
 //! PostgreSQL would wait, and then take a new snapshot. So the session checks that these reads are current once it has the locks.
 
-use kv::{LockMode, ReadSet};
+use kv::LockMode;
 use sql_types::SqlResult;
 
-use super::{Effects, Executor, ReadCheck};
+use super::{Effects, Executor, ReadCheck, RecordedReads};
 use crate::variables::Isolation;
 
 #[derive(Default)]
 pub(crate) struct LateReads {
-    pub(crate) reads: ReadSet,
+    pub(crate) reads: RecordedReads,
     /// `true` if a statement has recorded nothing, because the transaction had all requested locks before the snapshot.
     pub(crate) relies_on_held_locks: bool,
     /// For each list of locks in [`Effects`], the number of its first locks that the transaction has.
     pub(super) held_counts: [usize; 3],
-    /// The highest memory use of `reads`, which the statement has reserved.
-    reserved_bytes: usize,
 }
 
 impl Executor<'_> {
@@ -58,13 +56,7 @@ impl Executor<'_> {
         if self.is_serializable() {
             return self.check(read);
         }
-        let LateReads { reads, reserved_bytes, .. } = &mut self.effects.borrow_mut().late_reads;
-        match read {
-            ReadCheck::Key(key) | ReadCheck::NotDeleted(key) => reads.add_key(&key),
-            ReadCheck::Range(from, to) => reads.add_range(&from, &to),
-        }
-        let growth = reads.memory_bytes().saturating_sub(*reserved_bytes);
-        *reserved_bytes += growth;
-        self.memory.borrow_mut().add(growth)
+        let reads = &mut self.effects.borrow_mut().late_reads.reads;
+        reads.add(read, &self.services.spill, &mut self.memory.borrow_mut())
     }
 }

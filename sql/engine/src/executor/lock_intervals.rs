@@ -39,6 +39,10 @@ impl Executor<'_> {
     /// takes no further ones, so a concurrent change of these keys fails its commit.
     pub(super) fn needs_row_lock(&self, table: &Table, key: &[u8], mode: LockMode) -> bool {
         let Effects { locks, changed_rows, late_reads, .. } = &mut *self.effects.borrow_mut();
+        if mode == LockMode::Presence {
+            // Without this lock, a statement finds the key in use although an open transaction is removing it.
+            return locks.len() < 2 * MAX_ROW_LOCKS;
+        }
         let changed = changed_rows.entry(table.oid).or_default();
         if matches!(mode, LockMode::NoKeyUpdate | LockMode::Removal) {
             changed.count += 1;
@@ -52,9 +56,8 @@ impl Executor<'_> {
                 late_reads.held_counts = [0; 3];
             }
         }
-        let is_needed = mode == LockMode::Presence
-            || (changed.count < MAX_ROW_LOCKS
-                && locks.len() + self.transaction().lock_count() < MAX_ROW_LOCKS);
+        let is_needed =
+            changed.count < MAX_ROW_LOCKS && locks.len() + self.transaction().lock_count() < MAX_ROW_LOCKS;
         if !is_needed {
             changed.cover(key, mode);
         }

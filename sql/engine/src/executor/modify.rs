@@ -3,8 +3,6 @@
 //! A statement finds all its rows first, so it never reads its own changes. But its functions must see them. So a statement
 //! with functions writes each row at once, and reads through its read view.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use kv::LockMode;
 use sql_syntax::ast::TriggerEvent;
@@ -21,7 +19,10 @@ use crate::{
     index_entries::index_prefix,
     interruption::RunResult,
     keys::prefix_range,
-    plan::{ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Layout, Scalar, TableRules, TableSlots},
+    plan::{
+        ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Layout, Node, NodeKind, Scalar, TableRules,
+        TableSlots,
+    },
     rows::StoredRow,
     schema::Table,
 };
@@ -36,6 +37,14 @@ pub(super) fn rules_of(layout: &Layout, table: u32) -> SqlResult<&TableRules> {
 /// Returns whether a statement writes each row before it computes the next one. `etcd.kv` has no read view.
 pub(super) fn writes_at_once(layout: &Layout) -> bool {
     layout.has_calls && !layout.rules.values().any(|rules| rules.table.is_etcd())
+}
+
+/// Returns whether a step only reads one table, and so finds no row twice.
+fn is_plain_scan(node: &Node) -> bool {
+    match &node.kind {
+        NodeKind::Filter { input, .. } => is_plain_scan(input),
+        kind => matches!(kind, NodeKind::Scan(_)),
+    }
 }
 
 /// Sets `tableoid` to the partition that stores the new row.
@@ -60,7 +69,8 @@ impl Executor<'_> {
     ) -> RunResult<u64> {
         let rules = rules_of(frame.layout, plan.target.table.oid)?;
         let update = plan.on_conflict.as_ref().and_then(|conflict| conflict.update.as_ref());
-        let (mut written, assigned) = (BTreeSet::new(), positions(update.map(|update| &update.assignments)));
+        let assigned = positions(update.map(|update| &update.assignments));
+        let start = self.transaction_mut().savepoint();
         let mut count = 0;
         let mut write = |mut row: Vec<Datum>, frame: &mut Frame<'p>| -> RunResult<()> {
             let (named, rules) = (rules, self.route(frame.layout, rules, &mut row)?);
@@ -76,7 +86,7 @@ impl Executor<'_> {
                 .flatten();
             if let Some(old) = &old {
                 let Some(update) = update else { return Ok(()) };
-                if written.contains(&old.key) {
+                if self.transaction().has_changed(&old.key, start, self.tier)? {
                     let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
                     return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).into());
                 }
@@ -94,8 +104,7 @@ impl Executor<'_> {
             let mut shown = plan.returning.as_ref().map_or(Vec::new(), |_| row.clone());
             if !rules.table.is_view() {
                 self.add_partition_transition(named, old.as_ref(), Some(&row))?;
-                let key = self.write_row(rules, old, row, &assigned, queue)?;
-                written.extend(update.map(|_| key));
+                self.write_row(rules, old, row, &assigned, queue)?;
             }
             count += 1;
             self.add_returned(plan.returning.as_deref(), &plan.target, &mut shown, frame, returned)
@@ -271,9 +280,10 @@ impl Executor<'_> {
             self.add_returned(plan.returning.as_deref(), target, &mut shown, frame, returned)
         };
         let (mut changes, is_at_once) = (PendingChanges::new(&self.services.spill), writes_at_once(layout));
+        let may_repeat = !rules.table.is_view() && !is_plain_scan(&plan.source);
         self.run(&plan.source, frame, &mut |frame| {
             let key = Bytes::copy_from_slice(frame.row_key(target));
-            if rules.table.is_view() || changes.note(&key) {
+            if !may_repeat || changes.note(&key) {
                 let old = StoredRow { key, values: frame.slots[target.columns()].to_vec() };
                 let new = plan
                     .assignments
@@ -356,7 +366,7 @@ impl Executor<'_> {
                 None => self.delete_row(from, old, queue)?,
             }
         }
-        new.map_or(Ok(()), |new| self.write_row(to, old, new, assigned, queue).map(drop))
+        new.map_or(Ok(()), |new| self.write_row(to, old, new, assigned, queue))
     }
 
     /// Adds a change to the transition tables of the table that a statement names, if a partition has the row.

@@ -19,6 +19,7 @@ use crate::{
     plan::TableRules,
     rows::StoredRow,
     schema::{ColumnDefault, Index, Table},
+    spill::RowQueue,
 };
 
 fn privileges(change: &RowChange) -> &'static [Privilege] {
@@ -75,7 +76,7 @@ impl Executor<'_> {
             ))
             .into());
         }
-        let (mut queue, mut checks) = (ReferenceQueue::new(), ReferenceQueue::new());
+        let (mut queue, mut checks) = (ReferenceQueue::default(), ReferenceQueue::default());
         for mutation in mutations.decode() {
             let TableMutation { table, change } = mutation?;
             let rules = rules_of(&layout, find_table(&state.schema, &state.rights, &table, false)?.oid)?;
@@ -184,13 +185,15 @@ impl Executor<'_> {
         keys: &dyn Encoded<KeySpan>,
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
-        let (table, mut rows) = (&*rules.table, Vec::new());
+        let (table, mut rows) = (&*rules.table, RowQueue::default());
         self.visit_keys(table, primary_key(table)?, keys, &mut |key, stored| {
             let row = StoredRow::decode(&self.state.schema, table, key, &stored)?;
-            self.keep(&row)?;
-            rows.push(row);
+            rows.push(&self.services.spill, (), row)?;
             Ok(Flow::Continue)
         })?;
-        rows.into_iter().try_for_each(|row| self.delete_row(rules, row, queue))
+        while let Some(((), row)) = rows.pop()? {
+            self.delete_row(rules, row, queue)?;
+        }
+        Ok(())
     }
 }

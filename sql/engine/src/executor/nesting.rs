@@ -2,6 +2,7 @@
 //!
 //! A nested statement has an executor of its own, which shares the transaction and the effects. A statement must not read
 //! what it or its functions have changed. So it may have a read view: the earlier values of the keys that are written while it runs.
+//! Once these fill their memory, the view keeps a copy of the transaction for all other keys.
 
 use std::{
     cell::{Cell, RefCell},
@@ -12,7 +13,8 @@ use std::{
 
 use bytes::Bytes;
 use core_types::ScanDirection;
-use sql_types::{SqlError, SqlResult, SqlState};
+use kv::KvTransaction;
+use sql_types::{SqlError, SqlResult, SqlState, count_long_work};
 
 use super::{
     Executor,
@@ -58,6 +60,8 @@ pub(super) struct RunningStatement {
     tables: Vec<u32>,
     /// The values that the keys written since its start had then. `None` if it reads no rows after a change.
     old_values: Option<BTreeMap<Bytes, Option<Bytes>>>,
+    /// The transaction as it was when `old_values` became full.
+    copy: Option<Box<KvTransaction>>,
     memory: Reservation,
 }
 
@@ -136,6 +140,7 @@ impl Executor<'_> {
             effects.running.push(RunningStatement {
                 tables,
                 old_values: has_read_view.then(BTreeMap::new),
+                copy: None,
                 memory,
             });
         }
@@ -165,8 +170,13 @@ impl Executor<'_> {
 
     /// Remembers the value of a key that is about to be written, for the statements that must still see it.
     pub(super) fn keep_old_value(&self, key: &[u8]) -> RunResult<()> {
-        for RunningStatement { old_values, memory, .. } in &mut self.effects.borrow_mut().running {
-            if let Some(values) = old_values.as_mut().filter(|values| !values.contains_key(key)) {
+        for RunningStatement { old_values, copy, memory, .. } in &mut self.effects.borrow_mut().running {
+            let Some(values) = old_values.as_mut().filter(|_| copy.is_none()) else { continue };
+            if self.services.spill.is_full(2 * memory.used_bytes()) {
+                // Only on a thread of its own can the copy ask other nodes.
+                count_long_work()?;
+                *copy = Some(Box::new(self.transaction().reader()));
+            } else if !values.contains_key(key) {
                 let value = self.transaction().get(key, self.tier)?;
                 memory.add(128 + key.len() + value.as_ref().map_or(0, Bytes::len))?;
                 // The value may be a part of a larger block.
@@ -176,9 +186,13 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Returns the value that a key had at the start of the statement `read_view`, if it was written since.
-    pub(super) fn old_value(&self, read_view: Option<usize>, key: &[u8]) -> Option<Option<Bytes>> {
-        self.effects.borrow().running.get(read_view?)?.old_values.as_ref()?.get(key).cloned()
+    /// Returns the value that a key had at the start of the statement `read_view`.
+    pub(super) fn old_value(&self, read_view: usize, key: &[u8]) -> RunResult<Option<Bytes>> {
+        let RunningStatement { old_values, copy, .. } = &self.effects.borrow().running[read_view];
+        match old_values.as_ref().and_then(|values| values.get(key)) {
+            Some(value) => Ok(value.clone()),
+            None => Ok(copy.as_deref().unwrap_or(&self.transaction()).get(key, self.tier)?),
+        }
     }
 
     /// Visits the keys with `from <= key < to` as they were at the start of the statement `read_view`. `visit` may change them.
@@ -193,7 +207,11 @@ impl Executor<'_> {
         while rest.0 < rest.1 {
             let (mut batch, mut bytes, mut covered) = (BTreeMap::new(), 0, rest.clone());
             let mut is_last = true;
-            for found in self.transaction().scan_in(direction, &rest.0, &rest.1, self.tier)? {
+            let (effects, transaction) = (self.effects.borrow(), self.transaction());
+            let RunningStatement { old_values, copy, .. } = &effects.running[read_view];
+            for found in
+                copy.as_deref().unwrap_or(&transaction).scan_in(direction, &rest.0, &rest.1, self.tier)?
+            {
                 let (key, value) = found?;
                 bytes += value.len();
                 if batch.len() + 1 == wanted || bytes > BATCH.1 {
@@ -209,19 +227,14 @@ impl Executor<'_> {
                 }
             }
             let bounds = (Bound::Included(&covered.0[..]), Bound::Excluded(&covered.1[..]));
-            let effects = self.effects.borrow();
-            for (key, value) in effects.running[read_view]
-                .old_values
-                .iter()
-                .flat_map(|values| values.range::<[u8], _>(bounds))
-            {
+            for (key, value) in old_values.iter().flat_map(|values| values.range::<[u8], _>(bounds)) {
                 self.count_row()?;
                 match value {
                     Some(value) => batch.insert(key.clone(), value.clone()),
                     None => batch.remove(key),
                 };
             }
-            drop(effects);
+            drop((effects, transaction));
             if for_each(direction.arrange(batch.into_iter()), |(key, value)| visit(key, value))? == Flow::Stop
             {
                 return Ok(Flow::Stop);

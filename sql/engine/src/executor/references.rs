@@ -3,8 +3,6 @@
 //! A transaction that adds a reference locks the parent's key against removal, and deletes a [`reference_key`]. A
 //! transaction that removes the parent checks these keys. So one of the two sees the other, at every isolation level.
 
-use std::collections::VecDeque;
-
 use bytes::Bytes;
 use kv::LockMode;
 use sql_syntax::{Dialect, ast::TriggerEvent};
@@ -18,25 +16,33 @@ use crate::{
     plan::{Layout, TableRules},
     rows::{StoredRow, stored_form},
     schema::{DatabaseSchema, ForeignKey, ForeignKeyAction, Index, Table},
+    spill::RowQueue,
 };
 
-pub(super) type ReferenceQueue<'p> = VecDeque<ReferenceTask<'p>>;
+/// Each task has the child's row that needs a parent, or else the parent's old row.
+pub(super) type ReferenceQueue<'p> = RowQueue<ReferenceTask<'p>>;
 
+#[derive(Clone, Copy)]
 pub(super) struct ReferenceTask<'p> {
     child: &'p Table,
     key: &'p ForeignKey,
-    /// The child's row that needs a parent, or the parent's old row.
-    row: StoredRow,
     event: Event,
 }
 
+impl PartialEq for ReferenceTask<'_> {
+    fn eq(&self, other: &Self) -> bool {
+        std::ptr::eq(self.key, other.key) && self.event == other.event
+    }
+}
+
+#[derive(Clone, Copy, PartialEq)]
 enum Event {
     ReferenceAdded,
     ParentDeleted,
     /// A mutation has deleted the parent, and inserts it again. That causes no action.
     ParentReplaced,
-    /// Has the parent's new row.
-    ParentUpdated(Vec<Datum>),
+    /// The parent's new values follow the old ones in the row, from this position on.
+    ParentUpdated(usize),
 }
 
 fn differ(columns: &[usize], old: &[Datum], new: &[Datum]) -> bool {
@@ -91,7 +97,7 @@ pub(crate) fn find_parent<'s>(
 }
 
 impl Executor<'_> {
-    /// Writes a row in place of `old`, queues what its foreign keys demand, and returns its key.
+    /// Writes a row in place of `old`, and queues what its foreign keys demand.
     pub(super) fn write_row<'p>(
         &self,
         rules: &'p TableRules,
@@ -99,7 +105,7 @@ impl Executor<'_> {
         values: Vec<Datum>,
         assigned: &[usize],
         queue: &mut ReferenceQueue<'p>,
-    ) -> RunResult<Bytes> {
+    ) -> RunResult<()> {
         let table = &*rules.table;
         old.iter().try_for_each(|old| self.check_current(table, old, "updated"))?;
         let new = StoredRow { key: self.replace_row(table, old.as_ref(), &values, assigned)?, values };
@@ -107,15 +113,8 @@ impl Executor<'_> {
         for (child, position) in &rules.children {
             let key = &child.foreign_keys[*position];
             if let Some(old) = old.as_ref().filter(|old| changes_parent_key(key, &old.values, &new.values)) {
-                self.enqueue(
-                    ReferenceTask {
-                        child,
-                        key,
-                        row: old.clone(),
-                        event: Event::ParentUpdated(new.values.clone()),
-                    },
-                    queue,
-                )?;
+                let event = Event::ParentUpdated(old.values.len());
+                self.enqueue(ReferenceTask { child, key, event }, old, &new.values, queue)?;
             }
         }
         for key in table.foreign_keys.iter().filter(|key| !has_null(key, &key.columns, &new.values)) {
@@ -125,12 +124,14 @@ impl Executor<'_> {
                 .is_none_or(|old| old.key != new.key || differ(&key.columns, &old.values, &new.values))
             {
                 self.enqueue(
-                    ReferenceTask { child: table, key, row: new.clone(), event: Event::ReferenceAdded },
+                    ReferenceTask { child: table, key, event: Event::ReferenceAdded },
+                    &new,
+                    &[],
                     queue,
                 )?;
             }
         }
-        Ok(new.key)
+        Ok(())
     }
 
     pub(super) fn delete_row<'p>(
@@ -139,12 +140,23 @@ impl Executor<'_> {
         row: StoredRow,
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
+        self.delete_parent(rules, (row, &[]), |_| Event::ParentDeleted, queue)
+    }
+
+    /// Deletes a row, and queues an event for each foreign key to its table. `new` has the values with which it moves, if it does.
+    fn delete_parent<'p>(
+        &self,
+        rules: &'p TableRules,
+        (row, new): (StoredRow, &[Datum]),
+        event_of: impl Fn(&ForeignKey) -> Event,
+        queue: &mut ReferenceQueue<'p>,
+    ) -> RunResult<()> {
         self.check_current(&rules.table, &row, "deleted")?;
         self.remove_row(&rules.table, &row)?;
         self.queue_after_row(rules, [Some(&row.values), None], &[])?;
         for (child, position) in &rules.children {
             let key = &child.foreign_keys[*position];
-            self.enqueue(ReferenceTask { child, key, row: row.clone(), event: Event::ParentDeleted }, queue)?;
+            self.enqueue(ReferenceTask { child, key, event: event_of(key) }, &row, new, queue)?;
         }
         Ok(())
     }
@@ -157,16 +169,14 @@ impl Executor<'_> {
         (to, new): (&Table, &[Datum]),
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
-        let earlier = queue.len();
-        self.delete_row(rules, row, queue)?;
-        let stays = |task: &&mut ReferenceTask<'p>| {
-            self.state.schema.ancestors(to).any(|above| above.oid == task.key.parent)
-        };
-        queue
-            .range_mut(earlier..)
-            .filter(stays)
-            .for_each(|task| task.event = Event::ParentUpdated(new.to_vec()));
-        Ok(())
+        let update = Event::ParentUpdated(row.values.len());
+        let stays = |key: &ForeignKey| self.state.schema.ancestors(to).any(|above| above.oid == key.parent);
+        self.delete_parent(
+            rules,
+            (row, new),
+            |key| if stays(key) { update } else { Event::ParentDeleted },
+            queue,
+        )
     }
 
     /// Deletes a row that a mutation replaces. Its interleaved rows go with it, but other rows keep their references.
@@ -176,17 +186,20 @@ impl Executor<'_> {
         row: StoredRow,
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
-        let earlier = queue.len();
-        self.delete_row(rules, row, queue)?;
-        let references = queue.range_mut(earlier..).filter(|task| !task.key.is_interleave);
-        references.for_each(|task| task.event = Event::ParentReplaced);
-        Ok(())
+        let event_of =
+            |key: &ForeignKey| if key.is_interleave { Event::ParentDeleted } else { Event::ParentReplaced };
+        self.delete_parent(rules, (row, &[]), event_of, queue)
     }
 
-    fn enqueue<'p>(&self, task: ReferenceTask<'p>, queue: &mut ReferenceQueue<'p>) -> RunResult<()> {
-        self.keep(&task.row)?;
-        queue.push_back(task);
-        Ok(())
+    fn enqueue<'p>(
+        &self,
+        task: ReferenceTask<'p>,
+        row: &StoredRow,
+        new: &[Datum],
+        queue: &mut ReferenceQueue<'p>,
+    ) -> SqlResult<()> {
+        let row = StoredRow { key: row.key.clone(), values: [&row.values[..], new].concat() };
+        queue.push(&self.services.spill, task, row)
     }
 
     /// Follows the tasks in `queue` that change rows or concern an interleaved table, and moves the others to `checks`.
@@ -196,15 +209,17 @@ impl Executor<'_> {
         queue: &mut ReferenceQueue<'p>,
         checks: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
-        let (actions, later): (_, ReferenceQueue<'p>) = queue.drain(..).partition(|task| {
-            task.key.is_interleave
+        let mut actions = ReferenceQueue::default();
+        while let Some((task, row)) = queue.pop()? {
+            let is_action = task.key.is_interleave
                 || match task.event {
                     Event::ReferenceAdded | Event::ParentReplaced => false,
                     Event::ParentDeleted => !task.key.on_delete.only_checks(),
                     Event::ParentUpdated(_) => !task.key.on_update.only_checks(),
-                }
-        });
-        checks.extend(later);
+                };
+            let target = if is_action { &mut actions } else { &mut *checks };
+            target.push(&self.services.spill, task, row)?;
+        }
         self.follow_references(layout, actions)
     }
 
@@ -213,16 +228,20 @@ impl Executor<'_> {
         layout: &'p Layout,
         mut queue: ReferenceQueue<'p>,
     ) -> RunResult<()> {
-        while let Some(task) = queue.pop_front() {
+        while let Some((task, ref row)) = queue.pop()? {
+            self.count_row()?;
             let state = self.state;
             let parent = state.schema.table(task.key.parent)?;
-            let ReferenceTask { child, key, row, event } = &task;
+            let ReferenceTask { child, key, event } = task;
             let is_deferred = state.constraint_modes.defers(key.oid, key.deferral);
             match event {
                 _ if state.variables.skips_foreign_keys() => {}
                 Event::ReferenceAdded if child.has_disabled_triggers => {}
                 Event::ReferenceAdded if is_deferred => {
-                    self.defer_reference(child, key, &row.values, DeferredCause::Reference(row.key.clone()))?
+                    if !(self.tries_checks_early() && self.protect_parent(key, parent, row)?) {
+                        let cause = DeferredCause::Reference(row.key.clone());
+                        self.defer_reference(child, key, &row.values, cause)?;
+                    }
                 }
                 Event::ReferenceAdded => self.add_reference(child, key, parent, row)?,
                 _ if parent.has_disabled_triggers || has_null(key, &key.parent_columns, &row.values) => {}
@@ -234,7 +253,11 @@ impl Executor<'_> {
                     };
                     match action {
                         ForeignKeyAction::NoAction if is_deferred => {
-                            self.defer_reference(child, key, &row.values, DeferredCause::Removal)?
+                            if !self.tries_checks_early()
+                                || self.find_orphan(child, key, parent, &row.values, true)?.is_some()
+                            {
+                                self.defer_reference(child, key, &row.values, DeferredCause::Removal)?;
+                            }
                         }
                         ForeignKeyAction::NoAction => {
                             self.check_unreferenced(child, key, parent, &row.values, true)?
@@ -244,9 +267,9 @@ impl Executor<'_> {
                         }
                         action if rules_of(layout, child.oid)?.needs_rights => self
                             .as_owner(child, |owner| {
-                                owner.change_children(layout, &task, parent, action, &mut queue)
+                                owner.change_children(layout, (task, row), parent, action, &mut queue)
                             })?,
-                        action => self.change_children(layout, &task, parent, action, &mut queue)?,
+                        action => self.change_children(layout, (task, row), parent, action, &mut queue)?,
                     }
                 }
             }
@@ -262,22 +285,26 @@ impl Executor<'_> {
         parent: &Table,
         row: &StoredRow,
     ) -> RunResult<()> {
+        if !self.protect_parent(key, parent, row)? && self.still_refers(child, key, parent, row)? {
+            return Err(self.missing_parent(child, key, parent, row).into());
+        }
+        Ok(())
+    }
+
+    /// Locks and checks the parent of a child's row. Returns `false` if there is none.
+    fn protect_parent(&self, key: &ForeignKey, parent: &Table, row: &StoredRow) -> RunResult<bool> {
         let found = find_parent(&self.state.schema, key, (&key.columns, &row.values), |unique_key| {
             self.read_key(unique_key)
         })?;
         let Some((home, referenced, entry)) = found else {
-            return if self.still_refers(child, key, parent, row)? {
-                Err(self.missing_parent(child, key, parent, row).into())
-            } else {
-                Ok(())
-            };
+            return Ok(false);
         };
         let marker = reference_key(
             &parent_key(parent, key, &key.columns, &row.values)?,
             &self.writer().id.to_be_bytes(),
         );
         if self.writer().created.contains(&home.storage) {
-            return Ok(());
+            return Ok(true);
         }
         // `FOR UPDATE` locks the key of the row, so that key is locked too. All writers lock it before the entry.
         let row_prefix = storage_prefix(home.storage);
@@ -286,7 +313,7 @@ impl Executor<'_> {
         }
         self.lock_in(home, &referenced, LockMode::KeyShare)?;
         self.check(ReadCheck::NotDeleted(referenced))?;
-        self.write(marker, None)
+        self.write(marker, None).map(|()| true)
     }
 
     /// Returns whether a row has kept the values of its foreign key. An action or a later statement may have changed it.
@@ -304,7 +331,7 @@ impl Executor<'_> {
                 .iter()
                 .zip(&key.columns)
                 .for_each(|(to, from)| missing[*to] = row.values[*from].clone());
-            return Ok(!self.children(child, key, &missing, true)?.is_empty());
+            return Ok(self.first_child(child, key, &missing)?.is_some());
         }
         let current = self
             .read_key(&row.key)?
@@ -366,7 +393,20 @@ impl Executor<'_> {
         .is_some())
     }
 
-    /// Fails if a row refers to a parent's old row. With `may_replace`, another parent with the same key is enough.
+    /// Returns a row that refers to a parent's old row. With `may_replace`, another parent with the same key is enough.
+    fn find_orphan(
+        &self,
+        child: &Table,
+        key: &ForeignKey,
+        parent: &Table,
+        old: &[Datum],
+        may_replace: bool,
+    ) -> RunResult<Option<StoredRow>> {
+        let is_replaced = self.watch_removed_key(key, parent, old)?;
+        if is_replaced && may_replace { Ok(None) } else { self.first_child(child, key, old) }
+    }
+
+    /// Fails if [`Executor::find_orphan`] finds a row.
     pub(super) fn check_unreferenced(
         &self,
         child: &Table,
@@ -375,10 +415,7 @@ impl Executor<'_> {
         old: &[Datum],
         may_replace: bool,
     ) -> RunResult<()> {
-        if self.watch_removed_key(key, parent, old)? && may_replace {
-            return Ok(());
-        }
-        let Some(found) = self.children(child, key, old, true)?.pop() else { return Ok(()) };
+        let Some(found) = self.find_orphan(child, key, parent, old, may_replace)? else { return Ok(()) };
         // The statement fails because of this child, which another transaction may be changing.
         self.lock_in(child, &found.key, LockMode::KeyShare)?;
         Err(self.still_referenced(child, key, parent, old).into())
@@ -388,12 +425,12 @@ impl Executor<'_> {
     fn change_children<'p>(
         &self,
         layout: &'p Layout,
-        task: &ReferenceTask<'p>,
+        (task, row): (ReferenceTask<'p>, &StoredRow),
         parent: &Table,
         action: ForeignKeyAction,
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
-        let ReferenceTask { child, key, row, event } = task;
+        let ReferenceTask { child, key, event } = task;
         let is_replaced = self.watch_removed_key(key, parent, &row.values)?;
         let (rules, deletes) = (
             rules_of(layout, child.oid)?,
@@ -404,7 +441,11 @@ impl Executor<'_> {
             if deletes { TriggerEvent::Delete } else { TriggerEvent::Update },
             &key.columns,
         )?;
-        for old in self.children(child, key, &row.values, false)? {
+        let mut children = RowQueue::default();
+        self.visit_children(child, key, &row.values, |found| {
+            children.push(&self.services.spill, (), found).map(|()| Flow::Continue)
+        })?;
+        while let Some(((), old)) = children.pop()? {
             if deletes {
                 self.lock_for_triggers(child, &old, TriggerEvent::Delete, &[])?;
                 if self.fire_before_row(rules, Some(&old.values), None, &[])? {
@@ -416,8 +457,8 @@ impl Executor<'_> {
             let mut new = old.values.clone();
             for (position, source) in key.columns.iter().zip(&key.parent_columns) {
                 new[*position] = match (action, event) {
-                    (ForeignKeyAction::Cascade, Event::ParentUpdated(values)) => {
-                        self.copy_key(child, *position, parent, *source, values)?
+                    (ForeignKeyAction::Cascade, Event::ParentUpdated(start)) => {
+                        self.copy_key(child, *position, parent, *source, &row.values[start..])?
                     }
                     (ForeignKeyAction::SetDefault, _) => {
                         self.value_for_row(&rules.defaults[*position], &mut new)?
@@ -454,33 +495,33 @@ impl Executor<'_> {
         sql_types::apply_modifier(value, column.sql_type, column.modifier, false)
     }
 
-    /// Returns the rows that refer to the parent's old row. Without an index for the foreign key, it reads all rows.
-    fn children(
+    fn first_child(&self, child: &Table, key: &ForeignKey, parent: &[Datum]) -> RunResult<Option<StoredRow>> {
+        let mut first = None;
+        self.visit_children(child, key, parent, |found| {
+            first = Some(found);
+            Ok(Flow::Stop)
+        })?;
+        Ok(first)
+    }
+
+    /// Visits the rows that refer to the parent's old row. Without an index for the foreign key, it reads all rows.
+    fn visit_children(
         &self,
         child: &Table,
         key: &ForeignKey,
         parent: &[Datum],
-        needs_only_one: bool,
-    ) -> RunResult<Vec<StoredRow>> {
+        mut visit: impl FnMut(StoredRow) -> SqlResult<Flow>,
+    ) -> RunResult<Flow> {
         let usable = |index| Some((index, key_for(child, index, &key.columns, &key.parent_columns, parent)?));
         let (index, prefix) =
             child.indexes.iter().filter(|index| index.is_readable()).find_map(usable).unzip();
-        let mut children = Vec::new();
         let range = prefix_range(prefix.unwrap_or_else(|| storage_prefix(child.storage)));
         self.visit_rows(child, index, range, &mut |row_key, stored| {
             let row = StoredRow::decode(&self.state.schema, child, row_key, &stored)?;
-            if key
-                .columns
-                .iter()
-                .zip(&key.parent_columns)
-                .all(|(own, other)| row.values[*own] == parent[*other])
-            {
-                self.keep(&row)?;
-                children.push(row);
-            }
-            Ok(if needs_only_one && !children.is_empty() { Flow::Stop } else { Flow::Continue })
-        })?;
-        Ok(children)
+            let mut pairs = key.columns.iter().zip(&key.parent_columns);
+            let refers = pairs.all(|(own, other)| row.values[*own] == parent[*other]);
+            Ok(if refers { visit(row)? } else { Flow::Continue })
+        })
     }
 
     fn still_referenced(&self, child: &Table, key: &ForeignKey, parent: &Table, old: &[Datum]) -> SqlError {

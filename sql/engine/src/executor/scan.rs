@@ -38,7 +38,10 @@ impl Executor<'_> {
             self.record_read(ReadCheck::Key(key.to_vec()))?;
         }
         self.lock_read(key)?;
-        self.old_value(read_view, key).map_or_else(|| Ok(self.transaction().get(key, self.tier)?), Ok)
+        match read_view {
+            Some(read_view) => self.old_value(read_view, key),
+            None => Ok(self.transaction().get(key, self.tier)?),
+        }
     }
 
     /// Visits the keys with `from <= key < to`.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use kv::LockMode;
 use sql_syntax::ast::{TriggerEvent, TriggerTiming};
 use sql_types::{Datum, SqlError, SqlRecord, SqlResult, SqlState};
@@ -18,6 +19,7 @@ use crate::{
     privileges::Rights,
     rows::StoredRow,
     schema::{Table, Trigger},
+    spill::RowQueue,
 };
 
 /// Holds what the function of a trigger gets.
@@ -35,7 +37,8 @@ pub(super) struct TriggerCall<'t> {
 #[derive(Default)]
 pub(super) struct AfterTriggers {
     tables: Vec<ChangedTable>,
-    rows: Vec<RowEvent>,
+    /// Each row has the old values, and then the new ones.
+    rows: RowQueue<RowEvent>,
 }
 
 /// One kind of change that a statement makes in one table.
@@ -52,14 +55,21 @@ struct ChangedTable {
 }
 
 /// A call of a row's trigger that has not run yet.
+#[derive(Clone)]
 struct RowEvent {
     /// The position of its [`ChangedTable`].
     change: usize,
     /// The position among the table's triggers.
     trigger: usize,
-    rows: [Datum; 2],
     /// The rights with which the row was changed.
     rights: Arc<Rights>,
+}
+
+impl PartialEq for RowEvent {
+    fn eq(&self, other: &RowEvent) -> bool {
+        (self.change, self.trigger) == (other.change, other.trigger)
+            && Arc::ptr_eq(&self.rights, &other.rights)
+    }
 }
 
 /// The old and the new row of a change, with a value for each column. An insert lacks the first, and a deletion the second.
@@ -310,31 +320,28 @@ impl Executor<'_> {
         let (table, event) = (&*rules.table, event_of(rows));
         let Some(change) = self.change_position(table.oid, event) else { return Ok(()) };
         self.add_transition(rules, rows)?;
-        let mut triggers = Vec::new();
-        for (position, _) in self.triggers_for(table, (TriggerTiming::After, true), event, assigned) {
-            triggers.extend(self.condition_holds(rules, position, rows)?.then_some(position));
+        for (trigger, _) in self.triggers_for(table, (TriggerTiming::After, true), event, assigned) {
+            if self.condition_holds(rules, trigger, rows)? {
+                let call = RowEvent { change, trigger, rights: self.state.rights.clone() };
+                let row =
+                    StoredRow { key: Bytes::new(), values: rows.map(Option::unwrap_or_default).concat() };
+                self.after_triggers.borrow_mut().rows.push(&self.services.spill, call, row)?;
+            }
         }
-        if triggers.is_empty() {
-            return Ok(());
-        }
-        let (rows, mut after) = (records(rules, rows)?, self.after_triggers.borrow_mut());
-        self.row_memory.borrow_mut().add_row(&rows)?;
-        self.row_memory.borrow_mut().add(2 * size_of::<RowEvent>() * triggers.len())?;
-        after.rows.extend(triggers.into_iter().map(|trigger| RowEvent {
-            change,
-            trigger,
-            rows: rows.clone(),
-            rights: self.state.rights.clone(),
-        }));
         Ok(())
     }
 
     /// Fires the triggers with `AFTER`: first those of rows, and then those of the statement.
     pub(super) fn fire_after(&self, layout: &Layout) -> RunResult<()> {
-        let AfterTriggers { tables, rows } = self.after_triggers.take();
+        let AfterTriggers { tables, mut rows } = self.after_triggers.take();
         let transitions = Vec::from_iter(tables.iter().map(|change| change.rows.clone().map(Datum::array)));
-        for RowEvent { change, trigger, rows, rights } in rows {
-            let (table, event) = (&*rules_of(layout, tables[change].oid)?.table, tables[change].event);
+        while let Some((RowEvent { change, trigger, rights }, StoredRow { values, .. })) = rows.pop()? {
+            let rules = rules_of(layout, tables[change].oid)?;
+            let (table, event) = (&*rules.table, tables[change].event);
+            let old = (event != TriggerEvent::Insert).then_some(&values[..]);
+            let new =
+                (event != TriggerEvent::Delete).then(|| &values[old.map_or(0, |_| table.columns.len())..]);
+            let rows = records(rules, [old, new])?;
             let call = TriggerCall {
                 table,
                 trigger: &table.triggers[trigger],

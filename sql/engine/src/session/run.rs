@@ -207,6 +207,9 @@ impl SqlSession {
     /// Runs a part of a statement, deferred checks or a step of the commit.
     pub(super) async fn run_step(&mut self, job: Job, mut attempts: Attempts) -> SqlResult<JobOutput> {
         attempts.sequence_values = self.sequence_values.clone();
+        if matches!(job, Job::Copy(..)) {
+            attempts.earlier_checks = self.block().deferred_checks.share();
+        }
         let (output, effects) = self.run_until_valid(Work::Job(job), &mut attempts).await?;
         self.apply(effects).await.map(|()| output)
     }
@@ -382,7 +385,7 @@ impl SqlSession {
         if attempts.needs_barrier.take() {
             self.barrier().await?;
         }
-        match self.transaction()?.validate_reads(std::mem::take(&mut effects.late_reads.reads)).await {
+        match self.transaction()?.validate_reads(effects.late_reads.reads.take()).await {
             Err(KvError::Conflict) => Ok(true),
             other => other.map(|()| false).map_err(sql_error),
         }

@@ -84,10 +84,7 @@ impl<'s> RowWriter<'s> {
 
     /// Moves the content of a block that the caller has filled to the file.
     pub(crate) fn write_block(&mut self, block: &mut Vec<u8>) -> SqlResult<Extent> {
-        match &self.file {
-            Some(file) => file.append(block),
-            None => self.file.insert(self.space.create_file()?).append(block),
-        }
+        self.space.append(&mut self.file, block)
     }
 }
 

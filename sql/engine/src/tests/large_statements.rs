@@ -105,6 +105,42 @@ async fn statements_change_ten_times_as_much_as_the_memory_holds() {
 }
 
 #[tokio::test]
+#[ignore = "cargo xtask test --more"]
+async fn foreign_keys_triggers_and_functions_need_no_memory_for_each_row() {
+    let engine = TestEngine::new(Settings { query_memory_bytes: 8 << 20, ..Settings::default() });
+    let mut session = engine.session().await;
+    let schema = "CREATE TABLE owner (id int PRIMARY KEY); INSERT INTO owner VALUES (1); CREATE TABLE log (step int);
+        CREATE TABLE t (k text PRIMARY KEY, owner int REFERENCES owner ON DELETE CASCADE ON UPDATE CASCADE, n int);
+        CREATE TABLE late (k text PRIMARY KEY REFERENCES t DEFERRABLE INITIALLY DEFERRED);
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log VALUES (NEW.n - OLD.n); RETURN NULL; END';
+        CREATE TRIGGER note AFTER UPDATE OF n ON t FOR EACH ROW EXECUTE FUNCTION note();
+        CREATE FUNCTION longer(k text) RETURNS text LANGUAGE plpgsql AS $$BEGIN RETURN 'z' || k; END$$";
+    run(&mut session, schema).await;
+    let insert =
+        "INSERT INTO t SELECT rpad((x % 20000)::text, 500, '.'), 1, 0 FROM generate_series(1, 20000) x";
+    let upsert = format!("{insert} ON CONFLICT (k) DO UPDATE SET n = 3");
+    for (statement, expected) in [
+        (insert, "INSERT 0 20000"),
+        (&format!("{insert} ON CONFLICT DO NOTHING"), "INSERT 0 0"),
+        (&upsert.replace("(1, 20000)", "(1, 20001)"), "21000"),
+        (&format!("{upsert}; SELECT sum(step) FROM log"), "60000"),
+        ("UPDATE t SET k = longer(k)", "UPDATE 20000"),
+        ("UPDATE owner SET id = 2; SELECT sum(owner), max(length(k)) FROM t", "40000|501"),
+        (
+            "BEGIN; INSERT INTO late SELECT k FROM t; SAVEPOINT s; INSERT INTO late VALUES ('none')",
+            "INSERT 0 1",
+        ),
+        ("SET CONSTRAINTS ALL IMMEDIATE", "23503"),
+        ("ROLLBACK TO s; DELETE FROM t WHERE k LIKE 'z9999.%'", "DELETE 1"),
+        ("COMMIT", "23503"),
+        ("DELETE FROM owner; SELECT count(*) FROM t", "0"),
+    ] {
+        assert_eq!(ask(&mut session, statement).await, expected, "{statement}");
+    }
+    assert_eq!(engine.engine.temporary_bytes.of(None).used(), 0);
+}
+
+#[tokio::test]
 async fn a_full_disk_fails_a_large_statement_and_keeps_the_earlier_changes() {
     // Temporary files leave 128 MiB free.
     let engine = TestEngine::on(
