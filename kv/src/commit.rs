@@ -96,7 +96,8 @@ fn check_filled_size(keys: usize, bytes: usize) -> Result<(), KvError> {
 }
 
 impl Footprint {
-    /// Returns whether the commit may be prepared in parts. Only a store that may have several ranges ends orphans.
+    /// Returns whether the commit may be prepared in parts. This requires a store that can split, because only such a
+    /// store cleans up the parts of abandoned commits.
     pub(crate) fn may_be_large(&self, link: &GroupLink) -> bool {
         link.node.settings.splits.is_some() && self.fields.is_empty()
     }

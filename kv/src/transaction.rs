@@ -304,7 +304,7 @@ impl KvTransaction {
     /// Reads of them then need `ReadTier::Disk`. All savepoints stay valid.
     ///
     /// # Errors
-    /// Those of the files. The transaction then still has all its changes.
+    /// Fails if a file cannot be written or read. The transaction then still has all its changes.
     pub fn spill<W: SpillWriter>(&mut self, new_writer: impl Fn() -> W) -> Result<(), W::Error> {
         let from = self.fetcher.link.node.settings.splits.as_ref().map_or(&[][..], |it| &it.lowest_split);
         Arc::make_mut(&mut self.footprint).changes.spill(from, new_writer)
@@ -457,7 +457,8 @@ impl KvTransaction {
         self.locks.rely_on();
     }
 
-    /// Lets the next call of [`KvTransaction::lock`] also ask for the locks that were granted before. A new leader knows none of them.
+    /// Makes the next call of [`KvTransaction::lock`] ask again for locks that were already granted. They are lost if
+    /// the leader has changed.
     pub fn doubt_locks(&self) {
         self.locks.doubt();
     }

@@ -20,14 +20,14 @@ use crate::{context::NodeContext, event_loop::Event};
 
 const FILE: &str = "ERASED";
 const MAX_FILE_BYTES: u64 = 64;
-/// Time after its start at which an incomplete round begins again, once its sweeps have ended.
+/// Age at which an incomplete round is given up and begins again. Running sweeps may finish first.
 const RETRY_TIME: Duration = Duration::from_hours(12);
 
 struct Round {
     began: Duration,
     /// Id of the last segment that the WAL must drop.
     last_segment: u64,
-    /// An LSN after that segment, once there is one.
+    /// An LSN after all records of `last_segment`. `None` until the WAL has begun the next segment.
     floor: Option<Lsn>,
     are_batches_erased: Arc<AtomicBool>,
 }
@@ -53,7 +53,7 @@ impl Erasure {
 
     fn record(&mut self, time: Duration) {
         self.erased_at = time;
-        // After a failure, the next start only counts from another time.
+        // The error is ignored, because it only changes when the first round after a restart begins.
         let _ = self.disk.replace_atomically(FILE, format!("{}\n", time.as_secs()).as_bytes());
     }
 

@@ -41,11 +41,11 @@ use crate::{
 /// Number of bytes to flush or compact in one step, before other work is checked.
 const STEP_BYTES: u64 = 1 << 20;
 
-/// Growth of the memtables up to which a wait counts as a pause between writes, in bytes.
+/// The node counts as quiet if its memtables grow by at most this many bytes while the thread waits.
 const QUIET_BYTES: u64 = 256 << 10;
 /// Time between two checks whether deleted data must be removed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// Minimum number of such checks in [`crate::Settings::erasure_interval`]. A round needs three.
+/// Minimum number of checks per [`crate::Settings::erasure_interval`]. A round of erasure needs at least three checks.
 const CHECKS_PER_ERASURE: u32 = 8;
 
 /// Performs the maintenance of a node.
@@ -279,7 +279,7 @@ pub(crate) fn start(
             let quiet_bytes = lsm.compaction_debt().memtable_bytes + QUIET_BYTES;
             match context.maintenance.wait(result, may_have_new_runs, clock.time_until(next_check)) {
                 WakeReason::Wanted => may_have_new_runs = true,
-                // A few large records wake the thread only when they have filled a memtable.
+                // The node is not quiet: a few large writes can arrive without waking this thread.
                 WakeReason::Quiet if lsm.compaction_debt().memtable_bytes > quiet_bytes => {}
                 WakeReason::Quiet => may_have_new_runs = lsm.compact_recent_runs(),
                 WakeReason::Stopped => return,

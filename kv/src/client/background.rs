@@ -86,7 +86,7 @@ async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
         |pinned: u64, age_ms: u64| pinned.clamp(ago(age_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(age_ms));
     let collect_before = |pinned: u64| Collect {
         history_until: unpinned(pinned, history_ms),
-        // A commit pins its snapshot while it loads one range after the other.
+        // A commit loads one range after the other. Its pinned snapshot keeps the earlier loads from being collected.
         loads_until_us: unpinned(pinned, history_ms.max(MIN_LOAD_PATIENCE_MS)),
         keys: STEP_KEYS,
     };

@@ -70,7 +70,8 @@ impl Footprint {
         self.changes.writes.get_in_memory(key).is_some()
     }
 
-    /// Lets `search` look for a change that conflicts. Comparing a change with spilled writes may need the disk.
+    /// Calls `search` with a function that says whether a change conflicts with this transaction. That function may
+    /// read spilled writes from the disk.
     fn has_conflict(
         &self,
         snapshot: Snapshot<'_>,
@@ -117,7 +118,7 @@ impl Footprint {
     }
 
     /// Returns the queries with which a leader compares the keys in `range` with its commits after the timestamp `after`.
-    /// They lack the spilled writes.
+    /// The queries do not contain the spilled writes.
     fn queries(&self, range: &Range, after: u64) -> Vec<Bytes> {
         let lists = [Demand::Unchanged, Demand::NotDeleted]
             .map(|demand| self.checks.spans(demand, |key| self.is_written(key)));

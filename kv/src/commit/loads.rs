@@ -22,7 +22,8 @@ impl<'a> Committer<'a> {
     pub(super) async fn load_prefixes(&mut self) -> Result<Vec<LoadedKeys<'a>>, KvError> {
         let mut loaded = Vec::new();
         for prefix in Vec::from_iter(self.created()) {
-            // Only the first split then has keys to copy. After a failure, the ranges split later.
+            // The highest key comes first, so only the first split has keys to copy. If a split fails, the load
+            // continues, and the large range is split later.
             for key in self.split_keys(prefix).await?.iter().rev() {
                 if self.link.split_at(key, || self.footprint.check_cancel()).await.is_err() {
                     break;
@@ -41,7 +42,8 @@ impl<'a> Committer<'a> {
         PartLimits { has_new_keys: true, from, to, max_keys: usize::MAX, max_bytes: self.part_bytes }
     }
 
-    /// Returns the bounds of ranges that the keys of `prefix` would fill to three quarters. Returns none if one range is enough.
+    /// Returns the keys at which to split, so that the keys of `prefix` fill three quarters of each range. The result
+    /// is empty if they fit into one range.
     async fn split_keys(&self, prefix: &[u8]) -> Result<Vec<Bytes>, KvError> {
         let changes = &self.footprint.changes;
         let range_bytes =
@@ -100,7 +102,8 @@ impl<'a> Committer<'a> {
                 part: earlier.as_ref().map_or(0, |keys| keys.entries),
                 new_keys: part.writes().into_iter().filter_map(|(key, value)| Some((key, value?))).collect(),
             });
-            // A repeated entry has the same keys, unless a split makes the range refuse the earlier one.
+            // A retry is safe, because it sends the same keys. They differ only after a split, and then the range
+            // refuses the earlier entry.
             let cause = match self.link.propose(range.id, entry.encode().into()).await {
                 Ok(Verdict::Aborted) => Error::busy("the range is being split"),
                 Err(cause) => cause,

@@ -22,7 +22,7 @@ pub(crate) struct PartLimits {
     pub(crate) from: Bytes,
     pub(crate) to: Bytes,
     pub(crate) max_keys: usize,
-    /// The first change may exceed this size.
+    /// Maximum size of a part. A single change may be larger.
     pub(crate) max_bytes: usize,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct PartLimits {
 #[derive(Default)]
 pub(crate) struct Part {
     pub(crate) changes: Vec<(Bytes, Option<Bytes>)>,
-    /// Their size, including the first change that is left for the next part.
+    /// Size of `changes`, plus the size of the first change that did not fit.
     pub(crate) bytes: usize,
 }
 

@@ -2,13 +2,13 @@
 
 use crate::{formats::records::prefix_limit, locks::modes::LockMode};
 
-/// Number of a key's bytes that intervals distinguish. A longer bound is rounded outwards.
+/// Number of bytes that an interval keeps of each bound. With longer bounds, the interval locks some additional keys.
 const HEAD_BYTES: usize = 40;
 
 /// The first bytes of a key, padded with zeros. A higher key never has a lower head.
 pub(crate) type KeyHead = [u8; HEAD_BYTES];
 
-/// Neighbouring keys, whether they exist or not, with the mode of rows in which they are locked.
+/// Locks all keys between two bounds, whether they exist or not, in one of the lock modes for rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LockInterval {
     pub(crate) first: KeyHead,
@@ -25,7 +25,7 @@ impl LockInterval {
         LockInterval { first: head, last: head, mode }
     }
 
-    /// Returns the smallest interval that covers both.
+    /// Returns the smallest interval that covers both intervals, with the stronger of their modes.
     #[must_use]
     pub fn union(&self, other: &LockInterval) -> LockInterval {
         LockInterval {

@@ -2,7 +2,7 @@
 //!
 //! As in PostgreSQL, a request for a row is granted if it conflicts with no holder, even if others wait. A request for a table
 //! also waits for the conflicting requests before it, unless that would complete a cycle. Only a new wait can complete one.
-//! In the same way, a request for a row lets the waiting intervals go first that cover it.
+//! In the same way, a request for a row waits behind the waiting requests for intervals that cover the row.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -104,7 +104,7 @@ pub(crate) struct LockTable {
     /// Waiting transactions, in the order of their arrival. No queue is empty.
     queues: BTreeMap<KeyHash, VecDeque<(TransactionId, LockMode)>>,
     owners: BTreeMap<TransactionId, Owner>,
-    /// The intervals among the `holders`, and among the `queues`. There are few.
+    /// The interval locks in `holders`. The next field has those in `queues`. Both are few, so searches visit them all.
     held_intervals: BTreeMap<(KeyHash, TransactionId), LockInterval>,
     awaited_intervals: BTreeMap<TransactionId, LockInterval>,
     grants: usize,

@@ -152,7 +152,7 @@ impl<'a> Snapshot<'a> {
     }
 
     /// Returns whether a commit after the timestamp `after`, and within this snapshot, has made a change that `conflicts`.
-    /// `reaches` says whether that is possible between two bounds.
+    /// `reaches` returns whether a key between two bounds could conflict.
     pub(crate) fn has_conflict_in(
         self,
         replica: &Replica,

@@ -14,7 +14,7 @@ use crate::{
     settings::SplitSettings,
 };
 
-/// Number of the slices in a full range.
+/// Number of slices into which a search divides a range of the maximum size.
 const SLICES: u64 = 16;
 /// Limits how much one job reads, in bytes.
 const SEARCH_BYTES: u64 = 4 << 20;
@@ -22,19 +22,20 @@ const SEARCH_BYTES: u64 = 4 << 20;
 /// The prefixes whose keys are not in use, in ascending order, each with `true` if a transaction is loading it.
 type UnusedPrefixes = Arc<[(Bytes, bool)]>;
 
-/// Neighbouring keys.
+/// Summarizes consecutive keys of a range, from `start` on.
 #[derive(Default)]
 struct Slice {
     start: Bytes,
     /// Size of the keys in use, with their values.
     bytes: u64,
-    /// Sum of their timestamps, each multiplied by its size.
+    /// Sum of the keys' timestamps, each multiplied by the key's size. Divided by `bytes`, this is their mean
+    /// timestamp.
     timestamps: u128,
 }
 
 /// Describes a range in which the last search has found no key for a split.
 struct LastSearch {
-    /// The lowest size of the range since then.
+    /// The lowest size of the range since that search.
     bytes: u64,
     unused: UnusedPrefixes,
 }

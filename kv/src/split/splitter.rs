@@ -92,7 +92,7 @@ impl<'a> Splitter<'a> {
         points: &mut SplitPoints,
         chosen: &mut Option<Bytes>,
     ) -> Result<bool, KvError> {
-        // The range would refuse the split after its copy.
+        // A range with intents refuses a split, so copying its keys now would be wasted.
         if self.replica.prepared().iter().any(|part| part.intents.is_some()) {
             return Ok(false);
         } else if chosen.is_none() {

@@ -62,7 +62,7 @@ pub(crate) struct Changes {
     pub(crate) enqueued: Vec<(Key, Box<[u8]>)>,
     /// Size of `enqueued` in an entry.
     pub(crate) enqueued_bytes: usize,
-    /// The steps that change no key, each after its position.
+    /// The steps that change no key, each with its position among all steps.
     journal: Vec<(usize, Undo)>,
     /// Number of all steps.
     position: usize,

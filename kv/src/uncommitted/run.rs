@@ -3,7 +3,8 @@
 //! ```text
 //! escaped key | inverted position      1 and the value, or 0 for a deletion
 //! ```
-//! Each change has its position in the journal, and a run has all changes of a key. So an undo only lowers a limit.
+//! Each change has its position in the transaction's journal, and a run also keeps replaced changes. So an undo need
+//! not rewrite the file: it only lowers the position from which changes are ignored.
 
 use std::{iter::Peekable, ops::Range, sync::Arc};
 
@@ -21,7 +22,7 @@ use crate::{
     uncommitted::sorted_keys::{KeyIterator, SortedKeys, SpillWriter},
 };
 
-/// Number of one key's changes from which a scan seeks, and no longer reads them all.
+/// Maximum number of changes of one key that a scan reads one by one. The scan seeks past further changes.
 const MAX_READ_CHANGES: usize = if cfg!(test) { 2 } else { 64 };
 /// Approximate memory use of a group's bounds without their keys, in bytes.
 const GROUP_BYTES: usize = 96;
@@ -35,7 +36,7 @@ pub(crate) struct Change {
     pub(crate) value: Option<Bytes>,
 }
 
-/// Returns the lowest key of a file that has a change of `key` up to `position`.
+/// Encodes `key` and `position` as a key of the file. Older changes of the same key sort after the result.
 fn file_key(key: &[u8], position: usize) -> Vec<u8> {
     let mut out = Vec::with_capacity(2 * key.len() + 10);
     put_escaped(&mut out, key);
@@ -107,7 +108,7 @@ impl<W: SpillWriter> RunBuilder<W> {
 pub(crate) struct Run {
     pub(crate) file: Arc<dyn SortedKeys>,
     summary: Arc<Summary>,
-    /// Begins with the position of its first change. The changes from its end on are undone.
+    /// Positions of the valid changes. The file may also have later changes, which were undone.
     pub(crate) positions: Range<usize>,
     count: usize,
     /// Number of the merges that its changes have been through.

@@ -10,7 +10,7 @@ use crate::error::KvError;
 /// Yields keys with their values.
 pub type KeyIterator<'a> = Box<dyn Iterator<Item = Result<(Bytes, Bytes), Error>> + 'a>;
 
-/// Holds different keys with their values, which never change.
+/// Holds an immutable set of distinct keys with their values.
 pub trait SortedKeys: Send + Sync {
     /// Returns the keys with `from <= key < to`. May wait for the disk.
     fn scan(&self, direction: ScanDirection, from: &[u8], to: &[u8]) -> KeyIterator<'_>;

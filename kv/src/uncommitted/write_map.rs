@@ -48,7 +48,7 @@ pub(crate) struct WriteMap {
     journal: Vec<Step>,
     /// Oldest first.
     runs: Vec<Run>,
-    /// Size of `values` in an entry.
+    /// Size that `values` would have in a log entry.
     entry_bytes: usize,
     /// Memory use of `values` and `journal`.
     bytes: usize,

@@ -328,7 +328,7 @@ pub(crate) struct Effects {
     pub(crate) immediate_locks: Vec<(Vec<u8>, LockMode)>,
     /// Locks that nobody waits for, such as those of `SKIP LOCKED`. After a refusal, the statement runs again.
     pub(crate) optional_locks: Vec<(Vec<u8>, LockMode)>,
-    /// By the OID of their table.
+    /// The changed rows that need locks, by the OID of their table.
     changed_rows: BTreeMap<u32, ChangedRows>,
     /// The locks that replace all others if a schema change fails.
     pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,

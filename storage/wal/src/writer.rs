@@ -224,7 +224,7 @@ impl LogWriter {
         self.0.shared.notify(queue);
     }
 
-    /// Asks the log's thread to begin a new segment, if this one is still active. On a full disk, the request has no effect.
+    /// Asks the log's thread to begin a new segment, if `segment` is still active. Has no effect on a full disk.
     pub fn end_segment(&self, segment: u64) {
         let mut queue = self.0.shared.lock();
         queue.ending_segment = Some(segment);

@@ -58,7 +58,8 @@ pub(super) struct Files {
     /// The WAL wants to drop all records before this LSN.
     floor: Lsn,
     wants_cleaning: bool,
-    /// The files before this number are replaced if they have any obsolete run. The flag is set once there are none.
+    /// During erasure: a file number, and a flag. Older files are replaced if they have any obsolete run. The flag is
+    /// set when no such file is left.
     erasure: Option<(u64, Arc<AtomicBool>)>,
     /// Time of the next attempt, if the last file could not be written.
     retry_at: Option<Duration>,
@@ -145,7 +146,7 @@ impl Partitions {
         self.files.request_cleaning();
         match self.files.wants_cleaning {
             true => self.files.erasure = Some((self.files.last_number + 1, is_done)),
-            // A node without topics never advances its files.
+            // There is no file to erase. A node without topics never calls `advance_files`, which would set the flag.
             false => is_done.store(true, Ordering::Release),
         }
     }

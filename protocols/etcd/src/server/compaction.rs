@@ -63,7 +63,8 @@ async fn compact(service: &EtcdService, revision: i64) -> Result<(), EtcdError> 
     Ok(())
 }
 
-/// Deletes the values that the last revision has replaced. Without further writes, no compaction would reach them.
+/// Deletes the values that were replaced at `revision`, the newest revision. Compaction removes such values only after
+/// a later write.
 async fn remove_replaced(service: &EtcdService, revision: i64) -> Result<(), EtcdError> {
     let mut next = Some(Bytes::new());
     while let Some(from) = next {

@@ -21,7 +21,7 @@ const SMALL_STEP_ROWS: usize = 500;
 /// Maximum number of rows of any step. Applying its entry delays the next sync of all protocols.
 const MAX_STEP_ROWS: usize = 4_000;
 
-/// A step takes fewer rows if they are larger than this on average, in bytes.
+/// Expected size of a row, in bytes. A step takes fewer rows if they are larger on average.
 const ROW_BYTES: usize = 128;
 
 /// The next step of building an index.
@@ -37,7 +37,7 @@ pub(crate) enum BuildStage {
     /// Adds entries for the rows from this key on.
     Fill {
         from: Vec<u8>,
-        /// 1 if another transaction has locked the first row.
+        /// Maximum number of rows of the step. It is 1 if another transaction has locked the first row.
         max_rows: usize,
         done_rows: usize,
     },

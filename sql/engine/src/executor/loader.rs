@@ -27,7 +27,7 @@ pub(crate) struct Loader<'l, 'e> {
     /// Reads the source of the rows.
     pub(crate) executor: &'l Executor<'e>,
     table: &'l Table,
-    /// By the prefix of their storage.
+    /// The keys that have arrived in ascending order, by the prefix of their storage.
     ascending: BTreeMap<Vec<u8>, AscendingKeys<'l>>,
     others: KeySorter<'l>,
     row_ids: RowIds,
@@ -59,7 +59,7 @@ impl Loader<'_, '_> {
         self.add(entry.key, entry.value, is_unique.then_some((index, entry.values)))
     }
 
-    /// Adds a key. A unique one has its index and its values, for the error about a duplicate.
+    /// Adds a key. For a key that must be unique, `unique` has the index and the values that an error would name.
     fn add(&mut self, key: Vec<u8>, value: Vec<u8>, unique: Option<(&Index, Vec<Datum>)>) -> RunResult<()> {
         self.executor.count_row()?;
         check_sizes(&key, &value)?;

@@ -10,10 +10,11 @@ use crate::{
     schema::Table,
 };
 
-/// Number of the locks that a transaction takes for its changes. The leader of the first range has all locks in its memory.
+/// Maximum number of row locks that a transaction takes for its changes. The limit protects the leader of the first
+/// range, which keeps all locks in memory.
 pub(super) const MAX_ROW_LOCKS: usize = if cfg!(test) { 2_000 } else { 100_000 };
 
-/// The changes of one table in one run, as far as they need locks.
+/// Tracks which locks one run of a statement needs for its changes of one table.
 #[derive(Default)]
 pub(super) struct ChangedRows {
     count: usize,
@@ -35,8 +36,8 @@ impl ChangedRows {
 impl Executor<'_> {
     /// Counts a lock that a change of `table` asks for, and returns whether the run must take it.
     ///
-    /// A statement that changes very many existing rows locks intervals instead. Otherwise a transaction with very many locks
-    /// takes no further ones, so a concurrent change of these keys fails its commit.
+    /// A statement that changes very many existing rows locks intervals instead. Other statements stop locking rows
+    /// when their transaction has `MAX_ROW_LOCKS` locks. A concurrent change of an unlocked row then fails the commit.
     pub(super) fn needs_row_lock(&self, table: &Table, key: &[u8], mode: LockMode) -> bool {
         let Effects { locks, changed_rows, late_reads, .. } = &mut *self.effects.borrow_mut();
         if mode == LockMode::Presence {
@@ -66,7 +67,8 @@ impl Executor<'_> {
 
     /// Returns the locks that replace those of rows.
     ///
-    /// A statement must end although others keep writing. So it locks whole tables if their other rows can make it run again.
+    /// These are usually intervals. If writes outside the intervals could restart the statement again and again, the
+    /// statement locks whole tables instead.
     pub(super) fn large_locks(&self, effects: &Effects) -> Vec<(Vec<u8>, LockMode)> {
         let large = || effects.changed_rows.iter().filter(|(_, changed)| !changed.prefixes.is_empty());
         let intervals = large().flat_map(|(_, changed)| {

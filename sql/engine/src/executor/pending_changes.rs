@@ -50,7 +50,7 @@ pub(super) struct PendingChanges<'s> {
     space: &'s SpillSpace,
     first: Vec<RowChange>,
     seen: BTreeSet<Bytes>,
-    /// Accounts for `first`.
+    /// Reserves the memory of the changes in `first`.
     memory: Reservation,
     further: Option<RowWriter<'s>>,
     /// The last key in `further`, as long as these keys ascend.
@@ -69,7 +69,8 @@ impl<'s> PendingChanges<'s> {
         }
     }
 
-    /// Notes that the statement has found the row with this key. Returns `false` if it is known to have done so before.
+    /// Notes that the statement has found the row with this key. Returns `false` for a known repetition. Repetitions
+    /// among spilled changes are found only by `drain`.
     pub(super) fn note(&mut self, key: &Bytes) -> bool {
         if self.further.is_none() {
             return self.seen.insert(key.clone());
@@ -85,7 +86,7 @@ impl<'s> PendingChanges<'s> {
         let old = change.old.iter().map(|old| &old.values);
         old.chain(&change.new).chain([&change.others]).try_for_each(|row| self.memory.add_row(row))?;
         self.first.push(change);
-        // `seen` takes memory too, and so do the changes of the transaction.
+        // The factor leaves room for `seen`, and for the transaction's own copy of the changes.
         if self.space.is_full(2 * self.memory.used_bytes()) {
             self.further = Some(RowWriter::new(self.space));
         }
@@ -116,7 +117,7 @@ impl<'s> PendingChanges<'s> {
     }
 }
 
-/// Returns the numbers of the changes whose row an earlier one has too.
+/// Returns the numbers of the changes that concern the same row as an earlier change.
 fn repetitions<'s>(space: &'s SpillSpace, changes: &[Extent]) -> SqlResult<KeySorter<'s>> {
     let (mut keys, mut numbers) = (KeySorter::by_key(space), KeySorter::by_key(space));
     for (number, row) in (0..).zip(read_rows(changes)) {

@@ -94,7 +94,8 @@ impl Executor<'_> {
             None => self.transaction_mut().delete(key)?,
         }
         let space = &self.services.spill;
-        // The commit reads the rows with placeholders from memory.
+        // Rows with a placeholder for the commit timestamp must not be spilled, because the commit reads them from
+        // memory.
         if space.is_full(self.transaction().bytes_since_spill()) && self.writer().pending_rows.is_empty() {
             count_long_work()?;
             self.transaction_mut().spill(|| SortedFileWriter::for_transaction(space))?;

@@ -19,7 +19,7 @@ pub(crate) struct AscendingKeys<'s> {
     last: Vec<u8>,
 }
 
-/// The keys of a complete [`AscendingKeys`]. One of both fields is empty.
+/// The keys of a complete [`AscendingKeys`]: either all in memory, or all in a file.
 pub(crate) struct KeptKeys {
     pub(crate) few: Vec<(Bytes, Bytes)>,
     pub(crate) file: Option<SortedFile>,

@@ -78,7 +78,7 @@ pub(super) fn pg_stat_progress_create_index(state: &SessionState, rows: &mut Row
     add_progress(state, rows, "CREATE INDEX", |row, progress| {
         let (done, total) = (progress.rows as i64, progress.total_rows.max(progress.rows) as i64);
         row.set("index_relid", progress.index).set("phase", "building index");
-        // Common queries divide the numbers of blocks, so each row counts as one.
+        // Monitoring queries often divide `blocks_done` by `blocks_total`, so each row is reported as one block.
         row.set("tuples_done", done)
             .set("tuples_total", total)
             .set("blocks_done", done)

@@ -159,7 +159,7 @@ async fn a_full_disk_fails_a_large_statement_and_keeps_the_earlier_changes() {
 #[tokio::test]
 async fn a_large_deletion_locks_rows_before_unique_entries() {
     let (engine, mut a, mut b) = many_rows().await;
-    // The numbers of storages are random, so one of these probably precedes the rows.
+    // The numbers of storages are random. With four indexes, the keys of one probably sort before the table's rows.
     run(&mut a, &"CREATE UNIQUE INDEX ON t (id);".repeat(4)).await;
     run(&mut b, "BEGIN; SELECT FROM t WHERE id = 100 FOR UPDATE").await;
     let mut large = pin!(ask(&mut a, "DELETE FROM t WHERE id <= 1000"));

@@ -97,7 +97,7 @@ pub(crate) struct BackgroundJob {
     builder: Option<SstBuilder>,
     /// Finished SSTs. The contents of these files are synced, but their directory entries may not be.
     pub(crate) done: Vec<SstMeta>,
-    /// True if the output may lack something of the inputs.
+    /// True if the job may have removed data, so that its output is not just a copy of its inputs.
     pub(crate) has_removed: bool,
 }
 

@@ -1,8 +1,8 @@
 //! [`EmptyIntervals`] remembers where scans of a tree have found only dead keys, so that later scans can jump (ADR 75).
 //!
-//! A scan sees one sequence number, and cannot know what was put since. So its finding first becomes a *candidate*.
-//! Each put cuts all intervals at its key, before it is visible. A scan that sees all puts from before the candidate
-//! can therefore confirm what is left of it.
+//! A scan reads at one sequence number, and cannot see later puts. So the interval that it reports is first only a
+//! *candidate*, over which no scan jumps. From then on, each put removes its key from the interval before the put is
+//! visible. A scan confirms a candidate if it sees all puts from before the report, and finds the keys dead.
 
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use super::sst_builder::successor;
 
-/// Memory of one tree's intervals beyond which the half is dropped that scans have used least recently, in bytes.
+/// Maximum memory of one tree's intervals, in bytes. Above this limit, the least recently used half is dropped.
 const MAX_BYTES: usize = if cfg!(test) { 16 << 10 } else { 256 << 10 };
 /// Approximate memory of an interval without its keys, in bytes.
 const INTERVAL_BYTES: usize = 192;
@@ -33,9 +33,9 @@ struct Interval {
     sequence: u64,
     /// The lowest `sequence` among the intervals from which this one was merged.
     first_sequence: u64,
-    /// All keys are dead for scans from this timestamp and from `sequence` on. `None` for a candidate.
+    /// Lowest timestamp at which all keys are dead, for scans that also see `sequence`. `None` for a candidate.
     dead_since: Option<u64>,
-    /// The value of [`EmptyIntervals::uses`] at its last use.
+    /// The value of [`EmptyIntervals::uses`] when a scan last used this interval.
     last_use: u64,
 }
 
@@ -44,9 +44,10 @@ impl Interval {
         self.sequence <= point.sequence && self.dead_since.is_some_and(|since| since <= point.timestamp)
     }
 
-    /// Returns the union with the `next` interval, unless scans that are slightly older than `sequence` would lose too much.
+    /// Returns the union with the `next` interval, or `None` if the two must stay separate.
     ///
-    /// The newest part must be at least half as old as the oldest. So a queue leaves a logarithmic number of intervals.
+    /// Only scans that see the newest part can jump over a union. So that part must be at least half as old as the
+    /// oldest part, counted back from `sequence`. A queue then leaves a logarithmic number of intervals.
     fn merged(&self, next: &Interval, sequence: u64) -> Option<Interval> {
         let newest = self.sequence.max(next.sequence);
         let oldest = self.first_sequence.min(next.first_sequence);
@@ -135,7 +136,7 @@ impl EmptyIntervals {
         self.evict();
     }
 
-    /// Fills the gaps between the intervals with `from <= key < to`.
+    /// Adds candidates for the keys with `from <= key < to` that are in no interval yet.
     fn add_candidates(&mut self, from: &[u8], to: &[u8]) {
         let known = self.overlapping(from, to).into_iter().map(|(start, interval)| (start, interval.to));
         let mut start = Bytes::copy_from_slice(from);

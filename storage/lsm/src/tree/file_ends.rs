@@ -1,7 +1,8 @@
-//! Chooses where the SSTs of a state machine end in level 0, and which of them a merge there keeps.
+//! Chooses the bounds of a state machine's SSTs in level 0, and the SSTs that a compaction there need not rewrite.
 //!
-//! Each flush has several kinds of records, such as rows and their history. In one SST they would overlap all other flushes.
-//! In an SST of their own, ascending keys overlap nothing. So merges need not rewrite them, and lookups skip them by their bounds.
+//! Each flush has several kinds of records, such as rows and their history. One SST with all kinds would overlap the
+//! SSTs of all other flushes. With one SST for each kind, ascending keys overlap nothing. Compactions can then keep
+//! such SSTs, and lookups skip them by their bounds.
 
 use std::sync::Arc;
 
@@ -13,19 +14,19 @@ use super::{
 
 /// Number of a key's first bytes that name its kind of record.
 const KIND_BYTES: usize = 2;
-/// An SST counts as large from this part of [`TreeSettings::file_bytes`] on.
+/// An SST counts as large if it has at least [`TreeSettings::file_bytes`] divided by this number.
 const LARGE_DIVISOR: u64 = 64;
-/// A job separates kinds if its inputs have the size of this many large SSTs.
+/// A job writes a separate SST for each kind of record only if its inputs are as large as this many large SSTs.
 const MIN_INPUT_FILES: u64 = 4;
-/// Number of small SSTs that a job ends because of their kind. Each costs a sync.
+/// Maximum number of small SSTs that a job writes in order to separate kinds of records. Each SST costs a sync.
 const MAX_SMALL_FILES: usize = 8;
 
-/// The plan of one job. The default keeps nothing, and ends no SST early.
+/// Decides where the output SSTs of one job end. The default keeps no input, and ends no SST early.
 #[derive(Default)]
 pub(crate) struct FileEnds {
     /// The inputs that become a part of the output unchanged, in ascending order.
     pub(crate) kept: Vec<Arc<SstReader>>,
-    /// Number of the kept SSTs before the last key.
+    /// Number of the SSTs in `kept` that lie before the job's current key.
     passed: usize,
     /// The size of a large SST, if the job separates kinds.
     large_bytes: Option<u64>,

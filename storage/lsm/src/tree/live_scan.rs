@@ -9,9 +9,10 @@ use super::{
     LsmStore, Scan, TreeError, decode_overwrite, empty_intervals::ReadPoint, sst_builder::successor,
 };
 
-/// A scan looks for an interval this many times until it has passed enough keys for a new one.
+/// Number of times that a scan looks for a known interval while it passes `empty_interval_keys` dead keys.
 const LOOKUPS_PER_INTERVAL: u64 = 8;
-/// A jump costs about as much as passing this many keys. Counting them closes the holes between intervals.
+/// Number of dead keys that one jump counts as, which is about its cost. So a scan with several jumps also reports the
+/// few dead keys between the intervals.
 const KEYS_PER_JUMP: u64 = 16;
 
 /// The dead keys since the last live one, all with `from <= key < to`.
@@ -97,7 +98,7 @@ impl LiveScan {
         self.scan.continue_from(bound)
     }
 
-    /// Ends the present row of dead keys, and reports it if it was long.
+    /// Ends the current series of dead keys. Reports a long series as an empty interval.
     fn report(&mut self) {
         if self.dead.count == 0 {
             return;

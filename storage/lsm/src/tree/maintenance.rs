@@ -51,12 +51,12 @@ pub(crate) struct MaintenanceState {
     /// True if the last compaction was chosen to leave out removed keys.
     last_was_removal: bool,
     sweeps: Sweeps,
-    /// True if `compaction` is a step of a sweep that rewrites one SST in its place.
+    /// True if `compaction` rewrites one SST in its level for a sweep. Its output is discarded if nothing was removed.
     is_optional: bool,
     /// The tree that was compacted last.
     last: TreeId,
     /// Trees in which the last search found no droppable SST. The value has the time of this search, in seconds since
-    /// 1970. A change of the runs removes it.
+    /// 1970. A tree's entry is removed when its runs change.
     searched: BTreeMap<TreeId, u32>,
     /// SSTs that are no longer in the manifest. Readers may still hold them.
     obsolete: Vec<Arc<SstReader>>,
@@ -196,14 +196,14 @@ impl LsmStore {
         !maintenance.recent_run_merges.is_empty()
     }
 
-    /// Requests that all trees lose what is deleted, replaced or purgeable now. [`LsmStore::run_maintenance`] does that
-    /// when no other compaction is due, and after the present snapshots have ended.
+    /// Requests a sweep of each tree, which removes all data that is deleted, replaced or purgeable now.
+    /// [`LsmStore::run_maintenance`] sweeps when no other compaction is due, and the present snapshots have ended.
     pub fn sweep_all(&self) {
         self.inner.maintenance().sweeps.begin_round(&self.inner, self.trees());
     }
 
     /// Returns whether the sweeps of [`LsmStore::sweep_all`] have succeeded, and no reader holds a replaced SST.
-    /// Returns `None` while one is running.
+    /// Returns `None` while a sweep is running.
     pub fn sweep_outcome(&self) -> Option<bool> {
         let maintenance = self.inner.maintenance();
         maintenance
@@ -212,7 +212,8 @@ impl LsmStore {
             .map(|has_succeeded| has_succeeded && maintenance.obsolete.is_empty())
     }
 
-    /// Requests sweeps of the state machines whose SSTs have many deleted keys. Call this every few seconds, with the time since boot.
+    /// Requests sweeps of the state machines whose SSTs have many deleted keys. Call this function every few seconds,
+    /// with the time since boot.
     pub fn sweep_for_space(&self, now: Duration) {
         self.inner.maintenance().sweeps.begin_for_space(&self.inner, now);
     }
@@ -464,7 +465,7 @@ impl MaintenanceState {
         self.manifest.next_file = next_file;
         let ended = match stepped {
             Ok(false) => return Ok(()),
-            // Backups have the old SST already, and would have to upload the copy.
+            // The job has removed nothing. The old SST stays, so that backups need not upload a copy.
             Ok(true) if is_copy && self.is_optional => {
                 self.abandon(inner, slot);
                 return Ok(());

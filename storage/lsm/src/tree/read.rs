@@ -259,7 +259,7 @@ impl Scan {
         step
     }
 
-    /// Leaves out the keys up to `bound`, which replaces the bound at which the scan has begun.
+    /// Skips ahead to `bound`, which becomes the lower bound of a forward scan, or the upper bound of a backward scan.
     pub(super) fn continue_from(&mut self, bound: Bytes) -> Result<(), TreeError> {
         let (from, to) = self.bounds.clone();
         let (from, to) = if self.is_backward { (from, Some(bound)) } else { (bound, to) };

@@ -33,7 +33,8 @@ pub struct TreeSettings {
     /// Maximum number of SSTs that are kept open. Default 512, range 1 to 1,000,000. Other SSTs have to be opened
     /// before they are read.
     pub max_open_files: usize,
-    /// Number of dead keys in a row from which later scans jump over them. Default 64, above 0. Simulations use fewer.
+    /// Minimum number of consecutive dead keys that a scan remembers, so that later scans can jump over them. Default
+    /// 64, above 0. Simulations use fewer.
     pub empty_interval_keys: u64,
     /// Bug that a test has injected.
     #[cfg(test)]

@@ -82,7 +82,8 @@ impl SstOutput {
     /// Writes the pages of a filter without compression, because their bits look random. All pages have the same
     /// length, so a reader finds a page without an index.
     fn filter(&mut self, hashes: &mut [u64]) -> Result<FilterHandle, TreeError> {
-        // The highest bits choose the page. In this order, the pages in use fit into the processor's cache.
+        // The highest bits of a hash choose its page. After this sort, only a few pages are filled at a time, and these
+        // pages fit into the processor's cache.
         hashes.sort_unstable_by_key(|hash| hash >> 58);
         let pages = bloom_filter::pages(hashes);
         let mut filter = FilterHandle { offset: self.offset(), pages: pages.len() as u32, page_len: 0 };

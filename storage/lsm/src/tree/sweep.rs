@@ -1,7 +1,8 @@
-//! A *sweep* compacts a whole tree, one SST at a time, so that nothing stays that was deleted or replaced before (ADR 77).
+//! A *sweep* compacts a whole tree in steps, to remove all data that was deleted or replaced before it began (ADR 77).
 //!
-//! It merges level 0 into level 1, and then visits each level in the order of the keys. An SST that may hide deeper data moves
-//! down. Any other old SST is compacted alone. Data only ever moves down, so other compactions can run between the steps.
+//! A sweep merges level 0 into level 1, and then visits each level in the order of the keys. An SST that overlaps a
+//! deeper level moves down. Any other SST from before the sweep is compacted alone. Data only ever moves down, so other
+//! compactions can run between the steps.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,9 +20,10 @@ use super::{
     tombstone_compaction::hides_below,
 };
 
-/// A tree is swept if it has a tombstone for each this many values: at any time, and once the deletions have stopped.
+/// A tree is swept if it has fewer values per tombstone than this. The first number applies while deletions continue,
+/// and the second after they have stopped.
 const VALUES_PER_TOMBSTONE: (u64, u64) = (2, 16);
-/// A tree is not swept for space while it is smaller than this part of an SST.
+/// A tree is swept to free space only if it has at least `file_bytes` divided by this number.
 const SMALL_TREE_DIVISOR: u64 = 16;
 /// Limits the average rate at which sweeps for space rewrite one tree, in bytes per second.
 const BYTES_PER_SECOND: u64 = 4 << 20;
@@ -31,10 +33,10 @@ const BYTES_PER_SECOND: u64 = 4 << 20;
 struct Sweep {
     /// The sweep waits for the snapshots before this sequence number.
     sequence: u64,
-    /// Id of the first SST that was written after its first step.
+    /// SSTs from this id on were written during the sweep. `None` before the sweep's first step.
     first_new_file: Option<u64>,
     level: u8,
-    /// The sweep has visited the lower keys of the level.
+    /// The key in `level` at which the sweep continues.
     from: Bytes,
 }
 

@@ -84,7 +84,7 @@ impl Tree {
         tree
     }
 
-    /// Returns the number of the entries in all SSTs, and the ids of these.
+    /// Returns the number of entries in all SSTs, and the ids of the SSTs.
     fn stored(&self) -> (u64, Vec<u64>) {
         let runs = self.store.inner.state().trees[&TREE].super_version.runs.clone();
         let files = || runs.iter().flat_map(|run| &run.files);
@@ -150,7 +150,8 @@ fn intervals_never_change_a_result() {
     }
 }
 
-/// One job is stuck, each tenth ends late, garbage collection follows, and each scan is older than the last writes.
+/// In this queue, one job never ends, and every tenth job ends late. Garbage collection removes old deletions, and no
+/// scan sees the latest writes.
 #[test]
 fn a_scan_of_a_queue_visits_few_keys_however_many_jobs_have_ended() {
     for (change, is_backward) in

@@ -26,7 +26,8 @@ const ROUND: Duration = Duration::from_secs(1);
 /// Objects of the first size are in the index, and those of the second have chunks.
 const SIZES: [usize; 2] = [12_000, 24_000];
 const MEASURES: [&str; 4] = ["CPU for an item, µs", "memory, MB", "open files", "disk, MB"];
-/// Factor by which the last five minutes may exceed the five after the history has filled. A steady rise from 0 would give 1.6.
+/// Maximum growth of a measure, from the first five minutes with a full history to the last five minutes. A measure
+/// that rises steadily from 0 would grow by a factor of 1.6.
 const MAX_GROWTH: f64 = 1.3;
 
 fn cpu_us(node: &Server) -> f64 {
