@@ -124,6 +124,11 @@ pub trait StateStore: Send + Sync {
     /// Returns the value of `key`.
     fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, ReadError>;
 
+    /// Returns the value of each key, and may wait for the disk. Many ascending keys are read faster than one by one.
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        keys.iter().map(|key| self.get(key, ReadTier::Disk)).collect()
+    }
+
     /// Returns the keys with `from <= key < to` and their values, in ascending order. If `to` is `None`, the range has
     /// no end. The iterator sees the state at the time of the call; later writes do not affect it. After an error, the
     /// iterator ends.

@@ -116,15 +116,24 @@ impl Footprint {
         Ok(())
     }
 
-    /// Reads the written keys of which this node has a replica.
-    fn read_written_keys(&self, node: &LocalNode, tier: ReadTier) -> Result<(), ReadError> {
+    /// Returns whether this node's replicas can read the written keys without the disk.
+    fn are_written_keys_cached(&self, node: &LocalNode) -> bool {
         let map = node.replica.map();
-        self.changes.writes.in_memory(&[]).try_for_each(|(key, _)| {
-            match node.replica_of(map.of_key(key, u64::MAX).id) {
-                Some(replica) => replica.get(&current_key(key), tier).map(drop),
-                None => Ok(()),
-            }
+        self.changes.writes.in_memory(&[]).all(|(key, _)| {
+            let replica = node.replica_of(map.of_key(key, u64::MAX).id);
+            replica.is_none_or(|replica| replica.get(&current_key(key), ReadTier::Memory).is_ok())
         })
+    }
+
+    /// Reads the written keys of which this node has a replica.
+    fn read_written_keys(&self, node: &LocalNode) -> Result<(), ReadError> {
+        for range in self.ranges(&node.replica.map(), u64::MAX) {
+            let Some(replica) = node.replica_of(range.id) else { continue };
+            let written =
+                self.changes.writes.in_memory(&range.start).take_while(|(key, _)| range.contains(key));
+            replica.get_many(&Vec::from_iter(written.map(|(key, _)| current_key(key))))?;
+        }
+        Ok(())
     }
 }
 
@@ -284,13 +293,13 @@ impl<'a> Committer<'a> {
             return;
         }
         if self.footprint.changes.writes.count_in_memory() > MAX_PROBED_KEYS
-            || self.footprint.read_written_keys(node, ReadTier::Memory).is_err()
+            || !self.footprint.are_written_keys_cached(node)
         {
             let store = node.replica.store();
             let node = node.clone();
             let footprint = self.footprint.clone();
             // After a failure, the entry reads the versions itself.
-            let _ = read_blocking(&store, move |_| footprint.read_written_keys(&node, ReadTier::Disk)).await;
+            let _ = read_blocking(&store, move |_| footprint.read_written_keys(&node)).await;
         }
     }
 

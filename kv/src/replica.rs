@@ -54,6 +54,9 @@ use crate::{
 /// Number of changes after which a search of the window releases its read lock, so that entries can be applied.
 const CHANGES_PER_LOCK: usize = 1_024;
 
+/// Number of keys from which reading them together is faster.
+const MANY_KEYS: usize = if cfg!(test) { 2 } else { 32 };
+
 /// The effect of one entry. Readers see all of it or none.
 #[derive(Default)]
 pub(crate) struct Update {
@@ -403,6 +406,19 @@ impl Replica {
         let store = state.store.clone();
         drop(state);
         store.get(key, tier)
+    }
+
+    /// Returns the record of each key, and may wait for the disk. Many keys should ascend.
+    pub(crate) fn get_many(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        if keys.len() < MANY_KEYS {
+            return keys.iter().map(|key| self.get(key, ReadTier::Disk)).collect();
+        }
+        let state = self.read();
+        let unwritten = Vec::from_iter(keys.iter().map(|key| state.unwritten.get(key).cloned()));
+        let store = state.store.clone();
+        drop(state);
+        let stored = store.get_many(&Vec::from_iter(keys.iter().map(Vec::as_slice)))?;
+        Ok(unwritten.into_iter().zip(stored).map(|(newer, stored)| newer.unwrap_or(stored)).collect())
     }
 
     /// Returns the records with `from <= key < to`. After an error, the caller must not read on.

@@ -206,6 +206,17 @@ impl StateStore for LsmStateStore {
         decode_overwrite(value).map_err(|error| ReadError::Failed(error.into()))
     }
 
+    fn get_many(&self, keys: &[&[u8]]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        if self.snapshot.is_some() {
+            return keys.iter().map(|key| self.get(key, ReadTier::Disk)).collect();
+        }
+        let keys = Vec::from_iter(keys.iter().map(|key| StateChanges::prefixed(key)));
+        let values = self.lsm.get_many(self.tree, &keys).map_err(|error| read_error(&self.damaged, error))?;
+        self.check()?;
+        let decoded = values.into_iter().map(|value| value.map_or(Ok(None), decode_overwrite));
+        decoded.collect::<Result<_, _>>().map_err(|error| ReadError::Failed(error.into()))
+    }
+
     fn scan_in(
         &self,
         direction: ScanDirection,

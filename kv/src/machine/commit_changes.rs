@@ -35,10 +35,12 @@ pub(crate) fn plan_commit(
         .as_ref()
         .map(|writes| Vec::from_iter(writes.iter().map(|(key, value)| (&key[..], value.as_deref()))));
     let mut changes = Vec::with_capacity(commit.writes.len());
-    for &(key, value) in filled.as_ref().unwrap_or(&commit.writes) {
-        let record_key = current_key(key);
+    let writes = filled.as_ref().unwrap_or(&commit.writes);
+    let record_keys = Vec::from_iter(writes.iter().map(|(key, _)| current_key(key)));
+    let records = replica.get_many(&record_keys)?;
+    for ((&(key, value), record_key), current) in writes.iter().zip(record_keys).zip(records) {
         let mut has_replaced = false;
-        if let Some(current) = replica.get(&record_key, ReadTier::Disk)?
+        if let Some(current) = current
             && Version::decode(current.clone())?.value.is_some()
         {
             debug_assert!(

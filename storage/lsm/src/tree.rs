@@ -55,6 +55,7 @@ mod memtable;
 mod memtable_key;
 mod memtable_reclaim;
 mod merge_operator;
+mod multi_get;
 mod overwrite;
 mod range_tombstones;
 mod read;

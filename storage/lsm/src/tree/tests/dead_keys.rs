@@ -217,3 +217,19 @@ fn a_tree_is_swept_for_space_when_many_keys_are_deleted() {
         assert_eq!(files.len(), tree.stored().1.len() + 1, "only the manifest and its SSTs stay");
     }
 }
+
+#[test]
+fn many_keys_have_the_same_values_as_each_one() {
+    let mut tree = Tree::with_levels();
+    tree.write((0..2_000).step_by(7), Change::Tombstone);
+    tree.write((0..2_500).step_by(5), Change::Deletion);
+    let entropy = Entropy::seeded(1);
+    for gap in [1, 3, 9, 50] {
+        let mut keys = Vec::from_iter((0..3_000).filter(|_| entropy.below(gap) == 0).map(key));
+        for _ in 0..2 {
+            let expected = Vec::from_iter(keys.iter().map(|key| tree.store.get(TREE, key).unwrap()));
+            assert_eq!(tree.store.get_many(TREE, &keys).unwrap(), expected);
+            keys.reverse();
+        }
+    }
+}
