@@ -20,11 +20,13 @@ use crate::{context::NodeContext, event_loop::Event};
 
 const FILE: &str = "ERASED";
 const MAX_FILE_BYTES: u64 = 64;
-/// Age at which an incomplete round is given up and begins again. Running sweeps may finish first.
-const RETRY_TIME: Duration = Duration::from_hours(12);
+/// Age before which an incomplete round is not replaced by the next one, even if the interval is shorter.
+const MIN_ROUND_TIME: Duration = Duration::from_hours(12);
 
 struct Round {
     began: Duration,
+    /// The time at which the sweeps were last requested.
+    swept_at: Duration,
     /// Id of the last segment that the WAL must drop.
     last_segment: u64,
     /// An LSN after all records of `last_segment`. `None` until the WAL has begun the next segment.
@@ -66,6 +68,7 @@ impl Erasure {
         if self.round.is_none() && now.abs_diff(self.erased_at) >= interval {
             let round = Round {
                 began: now,
+                swept_at: now,
                 last_segment: stats.active_segment,
                 floor: None,
                 are_batches_erased: Arc::default(),
@@ -82,11 +85,18 @@ impl Erasure {
                 self.round = None;
                 self.record(began);
             }
-            Some(_) if now.abs_diff(began) >= RETRY_TIME => {
+            Some(_) if now.abs_diff(began) >= interval.max(MIN_ROUND_TIME) => {
                 tracing::warn!(
                     "could not erase all deleted data, will try again. The disk may be full or damaged"
                 );
                 self.round = None;
+            }
+            Some(false) if now.abs_diff(round.swept_at) >= interval.min(MIN_ROUND_TIME) => {
+                tracing::warn!(
+                    "could not erase the deleted data of all LSM trees, will try again. The disk may be full or damaged"
+                );
+                round.swept_at = now;
+                lsm.repeat_failed_sweeps();
             }
             _ if stats.active_segment == round.last_segment => log.end_segment(round.last_segment),
             _ => return has_old_segment.then(|| *round.floor.get_or_insert(stats.next_lsn)),

@@ -14,6 +14,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::{
     settings::TreeSettings,
     sst_reader::{SstMeta, SstReader, overlapping},
@@ -22,6 +24,9 @@ use super::{
 /// Maximum size of level 0 as a multiple of `base_level_bytes`. Most of level 0 is not compressed, and typical data
 /// takes half the space once it is merged into level 1.
 const FRESH_FACTOR: u64 = 2;
+
+/// Number of the next level's SSTs that one piece of a divided SST overlaps.
+const OVERLAPS_PER_PIECE: usize = 10;
 
 /// Deepest level. With a base level of 256 MiB and a multiplier of 10, the levels above it hold 2.7 TiB.
 pub(crate) const MAX_LEVEL: u8 = 6;
@@ -196,6 +201,13 @@ pub(crate) fn with_overlapping_files(
     }
     inputs.retain(|files| !files.is_empty());
     CompactionPick { inputs, level, is_short_lived: false }
+}
+
+/// Returns the keys at which to divide an SST of `level`, so that each piece overlaps few SSTs of the next level.
+pub(crate) fn piece_bounds(runs: &[SortedRun], level: u8, file: &SstReader) -> Vec<Bytes> {
+    let next = runs.iter().filter(|run| run.level == level + 1);
+    let below = next.flat_map(|run| overlapping(&run.files, &file.meta.from, file.meta.to.as_deref()));
+    below.step_by(OVERLAPS_PER_PIECE).skip(1).map(|other| other.meta.from.clone()).collect()
 }
 
 fn overlapping_bytes(runs: &[SortedRun], level: u8, file: &SstReader) -> u64 {

@@ -6,6 +6,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::{
     settings::TreeSettings,
     sst_builder::SstBuilder,
@@ -26,7 +28,9 @@ const MAX_SMALL_FILES: usize = 8;
 pub(crate) struct FileEnds {
     /// The inputs that become a part of the output unchanged, in ascending order.
     pub(crate) kept: Vec<Arc<SstReader>>,
-    /// Number of the SSTs in `kept` that lie before the job's current key.
+    /// No output spans one of these ascending keys.
+    pub(crate) cuts: Vec<Bytes>,
+    /// Number of the `cuts` that lie before the job's current key.
     passed: usize,
     /// The size of a large SST, if the job separates kinds.
     large_bytes: Option<u64>,
@@ -50,15 +54,21 @@ impl FileEnds {
         let mut kept = Vec::from_iter(runs.iter_mut().flat_map(|run| run.extract_if(.., is_kept)));
         kept.sort_by(|a, b| a.meta.from.cmp(&b.meta.from));
         FileEnds {
+            cuts: kept.iter().map(|file| file.meta.from.clone()).collect(),
             kept,
             large_bytes: (input_bytes >= MIN_INPUT_FILES * large_bytes).then_some(large_bytes),
             ..FileEnds::default()
         }
     }
 
+    /// Plans a job that keeps no input, and begins a new SST at each of the `cuts`.
+    pub(crate) fn at(cuts: Vec<Bytes>) -> FileEnds {
+        FileEnds { cuts, ..FileEnds::default() }
+    }
+
     /// Returns whether the `open` SST must end before the job's next key. No SST may span a kept one.
     pub(crate) fn ends_before(&mut self, open: Option<&SstBuilder>, key: &[u8]) -> bool {
-        let passed = self.kept[self.passed..].iter().take_while(|file| file.meta.from < key).count();
+        let passed = self.cuts[self.passed..].iter().take_while(|cut| **cut <= key).count();
         self.passed += passed;
         match open.zip(self.large_bytes) {
             Some((open, large_bytes))

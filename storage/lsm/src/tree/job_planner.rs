@@ -12,7 +12,7 @@ use bytes::Bytes;
 use super::{
     GcHorizon, TreeError, TreeId,
     background_job::{JobPlan, OverlappingSource, ReplacedInputs},
-    compaction_picker::CompactionPick,
+    compaction_picker::{CompactionPick, piece_bounds},
     cursor::AccessMode,
     file_ends::FileEnds,
     iterator::{InternalIterator, MemtableIterator, MergingIterator, RunIterator},
@@ -104,6 +104,12 @@ impl Inner {
         let input_bytes = inputs.iter().map(|file| file.meta.bytes).sum();
         let file_ends = (pick.is_short_lived && super_version.merge_operator.newest_replaces_all())
             .then(|| FileEnds::new(&mut pick.inputs, input_bytes, &self.settings));
+        let file_ends = match &inputs[..] {
+            [file] if pick.level > 0 => {
+                Some(FileEnds::at(piece_bounds(&super_version.runs, pick.level, file)))
+            }
+            _ => file_ends,
+        };
         for files in pick.inputs {
             sources.push(Box::new(RunIterator::new(
                 files,

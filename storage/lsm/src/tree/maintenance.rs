@@ -202,6 +202,11 @@ impl LsmStore {
         self.inner.maintenance().sweeps.begin_round(&self.inner, self.trees());
     }
 
+    /// Requests those sweeps of the last [`LsmStore::sweep_all`] again that have not succeeded.
+    pub fn repeat_failed_sweeps(&self) {
+        self.inner.maintenance().sweeps.continue_round(&self.inner);
+    }
+
     /// Returns whether the sweeps of [`LsmStore::sweep_all`] have succeeded, and no reader holds a replaced SST.
     /// Returns `None` while a sweep is running.
     pub fn sweep_outcome(&self) -> Option<bool> {
@@ -461,7 +466,7 @@ impl MaintenanceState {
         let job = slot(self).as_mut().expect("the caller has started this job");
         let tree = job.plan.tree;
         let stepped = job.step(&mut next_file, budget_bytes);
-        let is_copy = !job.has_removed && job.plan.level > 0;
+        let is_copy = !job.has_removed && job.plan.level > 0 && job.plan.file_ends.cuts.is_empty();
         self.manifest.next_file = next_file;
         let ended = match stepped {
             Ok(false) => return Ok(()),

@@ -263,7 +263,9 @@ impl Scan {
     pub(super) fn continue_from(&mut self, bound: Bytes) -> Result<(), TreeError> {
         let (from, to) = self.bounds.clone();
         let (from, to) = if self.is_backward { (from, Some(bound)) } else { (bound, to) };
-        *self = self.view.clone().scan(from, to, self.is_backward, self.tier)?;
+        let rest = self.view.clone().scan(from, to, self.is_backward, self.tier)?;
+        // The first pin stays. The writer reads the slots one by one, and could miss a pin that changes its slot.
+        self.view = std::mem::replace(self, rest).view;
         Ok(())
     }
 

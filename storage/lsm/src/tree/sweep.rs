@@ -13,9 +13,10 @@ use bytes::Bytes;
 
 use super::{
     TreeId,
-    compaction_picker::{CompactionPick, SortedRun, with_overlapping_files},
+    compaction_picker::{CompactionPick, SortedRun, piece_bounds, with_overlapping_files},
     job_planner::CompactionChoice,
     lsm_store::Inner,
+    sst_reader::SstMeta,
     state::SuperVersion,
     tombstone_compaction::hides_below,
 };
@@ -27,6 +28,8 @@ const VALUES_PER_TOMBSTONE: (u64, u64) = (2, 16);
 const SMALL_TREE_DIVISOR: u64 = 16;
 /// Limits the average rate at which sweeps for space rewrite one tree, in bytes per second.
 const BYTES_PER_SECOND: u64 = 4 << 20;
+/// Divides that rate after a sweep that has freed almost nothing. Tombstones of short-lived keys hide no older values.
+const USELESS_SWEEP_DIVISOR: u64 = 8;
 
 /// The progress of one tree's sweep.
 #[derive(Default)]
@@ -38,6 +41,8 @@ struct Sweep {
     level: u8,
     /// The key in `level` at which the sweep continues.
     from: Bytes,
+    /// The level of the SST that the sweep has divided last, and the id of its first piece. No piece is divided again.
+    pieces: (u8, u64),
 }
 
 impl Sweep {
@@ -55,6 +60,17 @@ impl Sweep {
             }
             let mut rest = run.files.iter().filter(|file| file.meta.overlaps(&self.from, None));
             let file = rest.find(|file| file.meta.id < first_new_file || hides_below(version, run, file));
+            // One SST with scattered keys would otherwise be merged with the whole next level at once.
+            if let Some(file) = file.filter(|file| run.level != self.pieces.0 || file.meta.id < self.pieces.1)
+                && piece_bounds(runs, run.level, file).len() > 1
+            {
+                self.pieces = (run.level, next_file);
+                return Some(CompactionPick {
+                    inputs: vec![vec![file.clone()]],
+                    level: run.level,
+                    is_short_lived: false,
+                });
+            }
             match file.and_then(|file| file.meta.to.clone()) {
                 Some(end) => self.from = end,
                 None => (self.level, self.from) = (run.level + 1, Bytes::new()),
@@ -70,11 +86,23 @@ impl Sweep {
     }
 }
 
+/// Estimates the size of a compaction's output. Each tombstone removes one value of average size.
+fn output_bytes(pick: &CompactionPick) -> u64 {
+    let sum =
+        |part: fn(&SstMeta) -> u64| pick.inputs.iter().flatten().map(|file| part(&file.meta)).sum::<u64>();
+    let tombstones = sum(|file| file.droppable.tombstones);
+    let values = sum(|file| file.entries).saturating_sub(tombstones);
+    sum(|file| file.bytes) / values.max(1) * values.saturating_sub(tombstones)
+}
+
 /// What the last search for wasted space has found in a tree.
 #[derive(Clone, Copy, Default)]
 struct LastSearch {
     tombstones: u64,
-    swept_at: Option<Duration>,
+    /// The size of the tree before the running sweep.
+    bytes_before: Option<u64>,
+    /// No sweep begins before this time since boot.
+    paused_until: Duration,
 }
 
 /// The sweeps of a store. They exist only in memory.
@@ -96,8 +124,13 @@ impl Sweeps {
     }
 
     pub(crate) fn begin_round(&mut self, inner: &Inner, trees: Vec<TreeId>) {
-        self.unswept = trees.iter().copied().collect();
-        self.begin(inner, trees);
+        self.unswept = trees.into_iter().collect();
+        self.continue_round(inner);
+    }
+
+    /// Begins the sweeps that the round still needs.
+    pub(crate) fn continue_round(&mut self, inner: &Inner) {
+        self.begin(inner, self.unswept.iter().copied().collect());
     }
 
     /// Returns whether all sweeps of the last round have succeeded, or `None` while one is running.
@@ -120,8 +153,8 @@ impl Sweeps {
         let oldest_snapshot = inner.snapshot_sequences().first().copied().unwrap_or(u64::MAX);
         let state = inner.state();
         loop {
-            let (&tree, sweep) =
-                self.running.iter_mut().find(|(_, sweep)| sweep.sequence <= oldest_snapshot)?;
+            let oldest = self.running.iter_mut().min_by_key(|(_, sweep)| sweep.sequence);
+            let (&tree, sweep) = oldest.filter(|(_, sweep)| sweep.sequence <= oldest_snapshot)?;
             let found = state.trees.get(&tree);
             if let Some(super_version) =
                 found.filter(|it| !it.is_unreadable).map(|it| it.super_version.clone())
@@ -129,9 +162,12 @@ impl Sweeps {
             {
                 // Data is compressed when it leaves level 0.
                 let moves = pick.level > 1 && pick.is_move(&super_version.runs);
-                return Some(CompactionChoice { tree, super_version, pick, moves });
-            }
-            if found.is_none_or(|it| !it.is_unreadable) {
+                // The WAL and flushes need the other half of the free space.
+                if moves || !inner.disk.space().is_ok_and(|space| output_bytes(&pick) > space.free_bytes / 2)
+                {
+                    return Some(CompactionChoice { tree, super_version, pick, moves });
+                }
+            } else if found.is_none_or(|it| !it.is_unreadable) {
                 self.unswept.remove(&tree);
             }
             self.running.remove(&tree);
@@ -155,16 +191,20 @@ impl Sweeps {
                 .sum();
             let bytes = runs.iter().map(SortedRun::bytes).sum::<u64>();
             let mut last = earlier.get(id).copied().unwrap_or_default();
+            if let Some(before) = last.bytes_before.take_if(|_| !self.running.contains_key(id)) {
+                let divisor = if bytes > before - before / 32 { USELESS_SWEEP_DIVISOR } else { 1 };
+                last.paused_until = now + Duration::from_secs(bytes * divisor / BYTES_PER_SECOND);
+            }
             let factor =
                 if tombstones == last.tombstones { VALUES_PER_TOMBSTONE.1 } else { VALUES_PER_TOMBSTONE.0 };
             if tombstones * factor > values
                 && bytes >= inner.settings.file_bytes / SMALL_TREE_DIVISOR
-                && last.swept_at.is_none_or(|at| now >= at + Duration::from_secs(bytes / BYTES_PER_SECOND))
+                && now >= last.paused_until
                 && !tree.is_unreadable
                 && !self.running.contains_key(id)
             {
                 due.push(*id);
-                last.swept_at = Some(now);
+                last.bytes_before = Some(bytes);
             }
             self.searches.insert(*id, LastSearch { tombstones, ..last });
         }

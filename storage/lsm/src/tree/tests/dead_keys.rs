@@ -49,7 +49,11 @@ fn expected_keys(scan: Scan, until: u64) -> Vec<Bytes> {
 
 impl Tree {
     fn new(settings: TreeSettings) -> Tree {
-        let store = LsmStore::open(Disk::in_memory(), settings, Arc::new(|_| Arc::new(Overwrite))).unwrap();
+        Tree::on(Disk::in_memory(), settings)
+    }
+
+    fn on(disk: Disk, settings: TreeSettings) -> Tree {
+        let store = LsmStore::open(disk, settings, Arc::new(|_| Arc::new(Overwrite))).unwrap();
         Tree { store, now: 0 }
     }
 
@@ -232,4 +236,48 @@ fn many_keys_have_the_same_values_as_each_one() {
             keys.reverse();
         }
     }
+}
+
+#[test]
+fn a_jump_keeps_the_pin_of_its_scan_in_the_same_slot() {
+    let tree = Tree::with_levels();
+    let mut scan = tree.store.scan(TREE, Bytes::new(), None, false).unwrap();
+    let before = format!("{:?}", scan.view._pin);
+    scan.continue_from(key(9)).unwrap();
+    assert_eq!(format!("{:?}", scan.view._pin), before);
+}
+
+#[test]
+fn a_sweep_of_scattered_deletions_replaces_few_ssts_at_a_time() {
+    let mut tree = Tree::with_levels();
+    tree.store.sweep_all();
+    tree.maintain();
+    tree.write((0..2_000).step_by(133), Change::Tombstone);
+    tree.store.sweep_all();
+    let mut before = tree.stored().1;
+    assert!(before.len() > 30, "{}", before.len());
+    while tree.store.run_maintenance(1_000, &|_| None).unwrap() == WorkStatus::More {
+        let after = tree.stored().1;
+        assert!(before.iter().filter(|id| !after.contains(id)).count() <= 21);
+        before = after;
+    }
+    assert_eq!((tree.stored().0, tree.store.sweep_outcome()), (1_984, Some(true)));
+}
+
+#[test]
+fn a_sweep_on_a_nearly_full_disk_runs_only_if_its_output_is_small() {
+    let disk = Disk::in_memory_with_capacity(1 << 20);
+    let mut tree = Tree::on(disk.clone(), TreeSettings::default());
+    tree.write(0..5_000, Change::Value);
+    tree.store.request_flush(Lsn(tree.now));
+    tree.maintain();
+    let filler = vec![1; disk.space().unwrap().free_bytes as usize - (72 << 10)];
+    disk.replace_atomically("filler", &filler).unwrap();
+    tree.store.sweep_all();
+    tree.maintain();
+    assert_eq!(tree.store.sweep_outcome(), Some(false));
+    tree.write(10..5_000, Change::Tombstone);
+    tree.store.repeat_failed_sweeps();
+    tree.maintain();
+    assert_eq!((tree.stored().0, tree.store.sweep_outcome()), (10, Some(true)));
 }
