@@ -86,6 +86,19 @@ pub(crate) async fn read_back_writes(
     Ok(())
 }
 
+/// Removes the checks of keys that have spilled writes. Entries would merge them into ranges, which block other writers.
+pub(crate) async fn without_spilled_checks(
+    link: &GroupLink,
+    mut footprint: Arc<Footprint>,
+) -> Result<Arc<Footprint>, KvError> {
+    let remove = move |_: &dyn Fn() -> bool| {
+        let Footprint { changes, checks, .. } = Arc::make_mut(&mut footprint);
+        checks.remove_keys(|key| matches!(changes.writes.position_of(key, ReadTier::Disk), Ok(Some(_))));
+        footprint
+    };
+    Ok(read_blocking(&link.node.replica.store(), remove).await?)
+}
+
 fn check_filled_size(keys: usize, bytes: usize) -> Result<(), KvError> {
     if bytes > MAX_FILLED_BYTES || keys > MAX_FILLED_KEYS {
         return Err(KvError::TooLarge(format!(
@@ -178,6 +191,7 @@ impl<'a> Committer<'a> {
         let mut patience = None;
         let mut false_conflicts = 0;
         let mut was_blocked = false;
+        let mut load_pin = None;
         loop {
             if self.attempt.number > 0 {
                 self.footprint.check_cancel()?;
@@ -193,8 +207,8 @@ impl<'a> Committer<'a> {
             let map = node.replica.map();
             self.footprint.check_fields(&map, self.checked_at)?;
             if self.loaded.is_none() && self.needs_loads(&map) {
-                // The next validation needs the history of the time that the entries take.
-                let _pin = node.locks.pins.pin(self.checked_at);
+                // Until the commit ends, the pin keeps the loaded keys and the history of their time.
+                load_pin.replace(node.locks.pins.pin(self.checked_at));
                 self.loaded = Some(Box::pin(self.load_prefixes()).await?);
                 // The entries may have followed a split.
                 was_blocked = node.replica.has_splits();

@@ -28,7 +28,7 @@ use crate::{
     commit::{
         Committer,
         footprint::{Footprint, validate},
-        read_back_writes,
+        read_back_writes, without_spilled_checks,
     },
     error::KvError,
     formats::{
@@ -581,6 +581,8 @@ impl KvTransaction {
                 let link = &self.fetcher.link;
                 if self.footprint.changes.writes.has_runs() && !self.footprint.may_be_large(link) {
                     Box::pin(read_back_writes(link, &mut self.footprint)).await?;
+                } else if self.footprint.changes.writes.has_runs() {
+                    self.footprint = Box::pin(without_spilled_checks(link, self.footprint)).await?;
                 }
                 let footprint = &self.footprint;
                 let has_released = Committer::new(link, self.id, footprint, self.validated_at).commit().await;

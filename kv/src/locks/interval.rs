@@ -51,7 +51,11 @@ impl LockInterval {
     }
 
     pub(crate) fn conflicts_with(&self, other: &LockInterval) -> bool {
-        self.mode.conflicts_with(other.mode) && self.first <= other.last && other.first <= self.last
+        self.mode.conflicts_with(other.mode) && self.overlaps(other)
+    }
+
+    pub(crate) fn overlaps(&self, other: &LockInterval) -> bool {
+        self.first <= other.last && other.first <= self.last
     }
 
     /// Returns bounds with `from <= key < to` for all its keys.

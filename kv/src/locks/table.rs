@@ -146,8 +146,7 @@ impl LockTable {
                 continue;
             }
             // A request that does not wait ignores the queue if its session holds the key, because the queue may wait for it.
-            let ignores_queue =
-                !request.waits && self.holders_of(key).any(|(it, _)| session_of(it) == session_of(id));
+            let ignores_queue = !request.waits && self.is_held_by_session(&lock, id);
             let is_blocked = self.blockers(&lock, id, !ignores_queue).next().is_some();
             if is_blocked && request.waits {
                 match self.wait(id, Wait { number, lock, overtakes: false, wakeup: wakeup.cloned() }) {
@@ -169,6 +168,15 @@ impl LockTable {
 
     fn holds(&self, key: KeyHash, id: TransactionId, mode: LockMode) -> bool {
         self.holders.get(&(key, id)).is_some_and(|held| held.covers(mode))
+    }
+
+    /// Returns whether the session of `id` has any lock of this key, or an interval around it.
+    fn is_held_by_session(&self, lock: &Lock, id: TransactionId) -> bool {
+        let around = self.held_intervals.iter().filter(|(_, held)| held.overlaps(&lock.keys));
+        let of_key = self.holders_of(lock.key).map(|(holder, _)| holder);
+        of_key
+            .chain(around.map(|((_, holder), _)| *holder))
+            .any(|holder| session_of(holder) == session_of(id))
     }
 
     fn holders_of(&self, key: KeyHash) -> impl Iterator<Item = (TransactionId, Conflicts)> {

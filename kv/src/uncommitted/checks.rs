@@ -194,6 +194,11 @@ impl Checks {
         }
     }
 
+    /// Removes the checks of the single keys for which `is_written` is true. No undo may follow.
+    pub(crate) fn remove_keys(&mut self, is_written: impl Fn(&[u8]) -> bool) {
+        self.sets.iter_mut().for_each(|set| set.keys.retain(|key| !is_written(key)));
+    }
+
     /// Returns whether `change` violates a check.
     pub(crate) fn forbids(&self, change: KeyChange<'_>) -> bool {
         let [unchanged, not_deleted] = &self.sets;

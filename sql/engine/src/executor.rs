@@ -330,6 +330,8 @@ pub(crate) struct Effects {
     pub(crate) optional_locks: Vec<(Vec<u8>, LockMode)>,
     /// The changed rows that need locks, by the OID of their table.
     changed_rows: BTreeMap<u32, ChangedRows>,
+    /// The locks of tables that the statement takes first if its intervals have caused a deadlock.
+    pub(crate) deadlock_locks: Vec<(Vec<u8>, LockMode)>,
     /// The locks that replace all others if a schema change fails.
     pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,
     /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.

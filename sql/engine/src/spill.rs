@@ -44,6 +44,12 @@ impl SpillSpace {
         used_bytes > self.step_bytes || (used_bytes > MIN_STEP_BYTES && !self.memory.has_room(used_bytes))
     }
 
+    /// Works like [`SpillSpace::is_full`], for changes. They use more memory on a nearly full disk, so that `DELETE` can free it.
+    pub(crate) fn is_full_of_changes(&self, used_bytes: usize) -> bool {
+        self.is_full(used_bytes)
+            && (self.folder.has_spare(4 * self.step_bytes) || !self.memory.has_room(2 * self.step_bytes))
+    }
+
     /// Moves the content of `block` to the end of `file`, which it creates if necessary.
     fn append(&self, file: &mut Option<Arc<TemporaryFile>>, block: &mut Vec<u8>) -> SqlResult<Extent> {
         match file {

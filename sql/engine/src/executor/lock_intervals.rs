@@ -25,6 +25,10 @@ pub(super) struct ChangedRows {
 }
 
 impl ChangedRows {
+    fn locks(&self) -> impl Iterator<Item = (Vec<u8>, LockMode)> {
+        self.prefixes.iter().filter_map(|prefix| self.intervals.get(&prefix[..])).map(LockInterval::to_lock)
+    }
+
     fn cover(&mut self, key: &[u8], mode: LockMode) {
         if let Some(prefix) = key.first_chunk() {
             let own = LockInterval::of_key(key, mode);
@@ -51,8 +55,13 @@ impl Executor<'_> {
                 let indexes = table.indexes.iter().filter_map(|index| index.storage);
                 changed.prefixes = [table.storage].into_iter().chain(indexes).map(storage_prefix).collect();
                 let prefix = table_prefix(table.storage);
-                let replaced = locks
-                    .extract_if(.., |(key, mode)| key.starts_with(&prefix) && *mode != LockMode::Presence);
+                let is_replaced = |(key, mode): &(Vec<u8>, LockMode)| {
+                    key.starts_with(&prefix) && *mode != LockMode::Presence
+                };
+                // The first lock stays. It marks the place of the intervals among the other locks.
+                let first = locks.iter().position(is_replaced);
+                first.into_iter().for_each(|at| changed.cover(&locks[at].0, locks[at].1));
+                let replaced = locks.extract_if(first.map_or(0, |at| at + 1).., |lock| is_replaced(lock));
                 replaced.for_each(|(key, mode)| changed.cover(&key, mode));
                 late_reads.held_counts = [0; 3];
             }
@@ -70,11 +79,7 @@ impl Executor<'_> {
     /// These are usually intervals. If writes outside the intervals could restart the statement again and again, the
     /// statement locks whole tables instead.
     pub(super) fn large_locks(&self, effects: &Effects) -> Vec<(Vec<u8>, LockMode)> {
-        let large = || effects.changed_rows.iter().filter(|(_, changed)| !changed.prefixes.is_empty());
-        let intervals = large().flat_map(|(_, changed)| {
-            changed.prefixes.iter().filter_map(|prefix| changed.intervals.get(&prefix[..]))
-        });
-        let locks = Vec::from_iter(intervals.map(LockInterval::to_lock));
+        let locks = Vec::from_iter(effects.changed_rows.values().flat_map(ChangedRows::locks));
         let is_protected = || {
             effects.late_reads.reads.is_empty()
                 && locks.iter().all(|(key, mode)| self.transaction().holds(key, *mode))
@@ -83,14 +88,29 @@ impl Executor<'_> {
         if locks.is_empty() || (are_enough() && self.transaction().can_lock_intervals()) {
             return locks;
         }
-        large().map(|(oid, _)| (self.definition_key(*oid), LockMode::Exclusive)).collect()
+        self.table_locks(effects)
+    }
+
+    /// Returns exclusive locks of the tables with very many changed rows.
+    fn table_locks(&self, effects: &Effects) -> Vec<(Vec<u8>, LockMode)> {
+        let large = effects.changed_rows.iter().filter(|(_, changed)| !changed.prefixes.is_empty());
+        large.map(|(oid, _)| (self.definition_key(*oid), LockMode::Exclusive)).collect()
     }
 
     /// Adds the [`Executor::large_locks`] to the locks of a run that has ended.
     pub(super) fn add_large_locks(&self, effects: &mut Effects) {
-        for lock in self.large_locks(effects) {
+        let tables = self.table_locks(effects);
+        if self.large_locks(effects) == tables {
             // The statement must not wait for the stronger lock of a table while it has the weaker one.
-            effects.locks.insert(if lock.1.is_of_table() { 0 } else { effects.locks.len() }, lock);
+            effects.locks.splice(..0, tables);
+            return;
         }
+        for changed in effects.changed_rows.values() {
+            let is_own =
+                |(key, _): &(Vec<u8>, _)| changed.prefixes.iter().any(|prefix| key.starts_with(prefix));
+            let first = effects.locks.iter().position(is_own).unwrap_or(effects.locks.len());
+            effects.locks.splice(first..first, changed.locks());
+        }
+        effects.deadlock_locks = tables;
     }
 }

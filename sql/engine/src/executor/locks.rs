@@ -199,9 +199,15 @@ impl Executor<'_> {
 
     /// Waits, or ends this run so that the session can wait. Returns `false` if a lock is refused.
     pub(super) fn wait(&self, wait: Wait) -> RunResult<bool> {
-        self.memory.borrow_mut().add(128)?;
         let is_granted = (self.host)(&self.transaction(), &wait)?;
-        self.attempts.record(wait, is_granted);
+        // `SKIP LOCKED` may pass all rows of another statement's interval. The next run can try them again.
+        if is_granted
+            || !matches!(wait, Wait::RowLock(..))
+            || self.attempts.skipped.borrow().len() < MAX_ROW_LOCKS
+        {
+            self.attempts.record(wait, is_granted);
+            self.memory.borrow_mut().add(128)?;
+        }
         Ok(is_granted)
     }
 }

@@ -87,7 +87,7 @@ impl<'s> PendingChanges<'s> {
         old.chain(&change.new).chain([&change.others]).try_for_each(|row| self.memory.add_row(row))?;
         self.first.push(change);
         // The factor leaves room for `seen`, and for the transaction's own copy of the changes.
-        if self.space.is_full(2 * self.memory.used_bytes()) {
+        if self.space.is_full_of_changes(2 * self.memory.used_bytes()) {
             self.further = Some(RowWriter::new(self.space));
         }
         Ok(())

@@ -96,7 +96,9 @@ impl Executor<'_> {
         let space = &self.services.spill;
         // Rows with a placeholder for the commit timestamp must not be spilled, because the commit reads them from
         // memory.
-        if space.is_full(self.transaction().bytes_since_spill()) && self.writer().pending_rows.is_empty() {
+        if space.is_full_of_changes(self.transaction().bytes_since_spill())
+            && self.writer().pending_rows.is_empty()
+        {
             count_long_work()?;
             self.transaction_mut().spill(|| SortedFileWriter::for_transaction(space))?;
         }

@@ -7,7 +7,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kv::{KvError, KvSavepoint, KvTransaction, LockMode};
 use sql_syntax::ast::{QualifiedName, TableLockMode};
-use sql_types::SqlResult;
+use sql_types::{SqlResult, SqlState};
 
 use super::{SqlSession, StatementOutcome, run::lost_error};
 use crate::{
@@ -121,7 +121,20 @@ impl SqlSession {
         if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
             return Err(lock_not_available("row"));
         }
-        self.wait_for_locks(&effects.locks, effects.lock_timeout).await.map(|()| true)
+        match self.wait_for_locks(&effects.locks, effects.lock_timeout).await {
+            // An interval also has rows that the statement does not change, so no order of the clients could avoid this.
+            Err(error)
+                if error.code == SqlState::DEADLOCK_DETECTED
+                    && !effects.deadlock_locks.is_empty()
+                    && earlier.may_release() =>
+            {
+                self.release_earlier(earlier)?;
+                Box::pin(self.wait_for_locks(&effects.deadlock_locks, effects.lock_timeout))
+                    .await
+                    .map(|()| false)
+            }
+            outcome => outcome.map(|()| true),
+        }
     }
 
     /// Takes locks, and waits for the statement's `timeout` or else for that of the session.

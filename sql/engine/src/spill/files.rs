@@ -59,6 +59,10 @@ impl TemporaryFolder {
         TemporaryFolder { disk, entropy, exists: AtomicBool::new(false) }
     }
 
+    pub(super) fn has_spare(&self, bytes: usize) -> bool {
+        self.disk.space().is_ok_and(|space| space.spare_bytes() >= bytes as u64)
+    }
+
     pub(super) fn create_file(&self, quota: &FileQuota) -> SqlResult<Arc<TemporaryFile>> {
         count_long_work()?;
         let _descriptor = quota.files.try_reserve(1).ok_or_else(|| {

@@ -34,7 +34,7 @@ impl<T: Clone + PartialEq> RowQueue<T> {
     pub(crate) fn push(&mut self, space: &SpillSpace, task: T, row: StoredRow) -> SqlResult<()> {
         let memory = self.memory.get_or_insert_with(|| space.memory.reservation());
         // A statement may have several queues beside its changes.
-        if self.tasks.is_empty() && !space.is_full(4 * memory.used_bytes()) {
+        if self.tasks.is_empty() && !space.is_full_of_changes(4 * memory.used_bytes()) {
             memory.add_row(&row.values)?;
             self.front.push_back((task, row));
             return Ok(());

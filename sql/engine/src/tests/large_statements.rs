@@ -16,9 +16,18 @@ async fn many_rows() -> (TestEngine, SqlSession, SqlSession) {
 }
 
 /// Polls a statement until it waits for a lock.
-async fn until_blocked(engine: &TestEngine, mut statement: impl Future<Output = String> + Unpin) {
+async fn until_blocked(engine: &TestEngine, statement: impl Future<Output = String> + Unpin) {
+    until_waiting(engine, 1, statement).await;
+}
+
+/// Polls a statement until this number of sessions wait for a lock.
+async fn until_waiting(
+    engine: &TestEngine,
+    sessions: usize,
+    mut statement: impl Future<Output = String> + Unpin,
+) {
     let mut watcher = engine.session().await;
-    while ask(&mut watcher, "SELECT 1 FROM pg_locks WHERE NOT granted").await.is_empty() {
+    while ask(&mut watcher, "SELECT count(*) FROM pg_locks WHERE NOT granted").await != sessions.to_string() {
         assert_eq!(timeout(Duration::from_millis(10), &mut statement).await, None);
     }
 }
@@ -166,4 +175,50 @@ async fn a_large_deletion_locks_rows_before_unique_entries() {
     until_blocked(&engine, &mut large).await;
     run(&mut b, "DELETE FROM t WHERE id = 100; COMMIT").await;
     assert_eq!(large.await, "DELETE 499");
+}
+
+#[tokio::test]
+async fn changes_use_more_memory_on_a_full_disk() {
+    let settings = Settings { query_memory_bytes: 8 << 20, ..Settings::default() };
+    let engine = TestEngine::on(Disk::in_memory_with_capacity(1 << 20), settings);
+    let mut session = engine.session().await;
+    run(&mut session, "CREATE TABLE t (v text)").await;
+    run(&mut session, &"INSERT INTO t SELECT repeat('a', 10000) FROM generate_series(1, 50);".repeat(3))
+        .await;
+    assert_eq!(ask(&mut session, "DELETE FROM t").await, "DELETE 150");
+}
+
+#[tokio::test]
+async fn an_interval_keeps_the_place_of_its_rows_in_the_order_of_locks() {
+    let (engine, mut a, mut b) = many_rows().await;
+    run(&mut b, "CREATE TABLE total AS SELECT 0 n").await;
+    run(&mut b, "BEGIN; UPDATE t SET n = 1 WHERE id = 100").await;
+    let mut large = pin!(ask(&mut a, "DO 'BEGIN UPDATE t SET n = 2; UPDATE total SET n = 2; END'"));
+    until_blocked(&engine, &mut large).await;
+    run(&mut b, "UPDATE total SET n = 1; COMMIT").await;
+    assert_eq!(large.await, "DO");
+}
+
+#[tokio::test]
+async fn a_statement_locks_the_table_if_its_interval_would_cause_a_deadlock() {
+    let (engine, mut a, mut b) = many_rows().await;
+    let mut first = engine.session().await;
+    run(&mut first, "CREATE TABLE total AS SELECT 0 n").await;
+    run(&mut first, "BEGIN; SELECT FROM total FOR UPDATE").await;
+    run(&mut b, "BEGIN; INSERT INTO t VALUES (101)").await;
+    let mut large = pin!(ask(&mut a, "DO 'BEGIN UPDATE total SET n = 2; UPDATE t SET n = 2; END'"));
+    until_blocked(&engine, &mut large).await;
+    let mut small = pin!(ask(&mut b, "UPDATE total SET n = 1; COMMIT"));
+    until_waiting(&engine, 2, &mut small).await;
+    run(&mut first, "COMMIT").await;
+    assert_eq!(tokio::join!(large, small), ("DO".into(), "COMMIT".into()));
+}
+
+#[tokio::test]
+async fn a_transaction_does_not_skip_the_rows_of_its_own_interval() {
+    let (engine, mut a, mut b) = many_rows().await;
+    run(&mut a, "BEGIN; UPDATE t SET n = 1").await;
+    let mut second = pin!(ask(&mut b, "UPDATE t SET n = 2"));
+    until_blocked(&engine, &mut second).await;
+    assert_eq!(ask(&mut a, "SELECT id FROM t WHERE id = 100 FOR UPDATE SKIP LOCKED").await, "100");
 }
