@@ -9,6 +9,7 @@ The module with the name of a protocol has a class `Probe`:
     delete(number)           deletes the oldest item. No write may have failed. `outbox` lacks this method
     read()                   yields (number, value) for all items
     close()
+    store_and_drop(value)    optional: stores a value in further tables or the like, yields, and then drops or empties them
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
     LIMIT_FACTOR             optional: multiplies the time that a write may take beside an attack, if it has many requests
 

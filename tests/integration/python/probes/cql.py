@@ -33,6 +33,19 @@ class Probe:
     def delete(self, number):
         self.session.execute(f"DELETE FROM probe.{MARKER} WHERE number = %s", (number,))
 
+    def store_and_drop(self, value):
+        execute = self.session.execute
+        replication = {"class": "SimpleStrategy", "replication_factor": len(self.cluster.metadata.all_hosts())}
+        execute(f"CREATE KEYSPACE dropped WITH replication = {replication}")
+        for table in "dropped.items", "probe.dropped", "probe.truncated":
+            execute(f"CREATE TABLE {table} (key text PRIMARY KEY, value text)")
+            execute(f"CREATE INDEX ON {table} (value)")
+            execute(f"INSERT INTO {table} (key, value) VALUES (%s, %s)", (value[:100], value[:100]))
+        execute("INSERT INTO dropped.items (key) VALUES (%s) IF NOT EXISTS", (value[:99],))
+        yield
+        for statement in "DROP KEYSPACE dropped", "DROP TABLE probe.dropped", "TRUNCATE probe.truncated":
+            execute(statement)
+
     def read(self):
         return self.session.execute(f"SELECT number, value FROM probe.{MARKER}")
 

@@ -57,6 +57,12 @@ class Probe:
     def delete(self, number):
         self.call(lambda hdfs: hdfs.delete(f"{ITEMS}/{number}"))
 
+    def store_and_drop(self, value):
+        for size in 100, len(value):
+            hdfs_checks.write(self.hdfs, f"/{BUCKET}/dropped/{value[:100]}/{size}", value[:size].encode())
+        yield
+        self.hdfs.delete(f"/{BUCKET}/dropped", recursive=True)
+
     def read(self):
         for name in self.call(lambda hdfs: hdfs_checks.names(hdfs, ITEMS)):
             yield int(name), self.call(lambda hdfs: hdfs_checks.read(hdfs, f"{ITEMS}/{name}")).decode()

@@ -54,6 +54,14 @@ class Probe:
         for deleted in self.admin.delete_records([start]).values():
             deleted.result()
 
+    def store_and_drop(self, value):
+        admin = kafka_checks.admin(**self.options)
+        kafka_checks.create(admin, "dropped")
+        self.producer.produce("dropped", value)
+        expect(self.producer.flush(), 0)
+        yield
+        kafka_checks.result(admin.delete_topics(["dropped"]))
+
     def read(self):
         consumer = kafka_checks.consumer("probe", fetch_wait_max_ms=10, **self.options)
         try:

@@ -4,6 +4,7 @@ Every third item is also a key of etcd."""
 
 from psycopg.sql import SQL
 
+from helpers import kafka_checks
 from helpers.checks import expect
 from probes import MARKER, kafka, postgresql
 
@@ -26,6 +27,13 @@ class Probe:
 
     def rows(self):
         return {number for (number,) in self.database.execute(f"TABLE {NAME}")}
+
+    def store_and_drop(self, value):
+        admin = kafka_checks.admin(**self.topic.options)
+        kafka_checks.create(admin, "sent")
+        self.database.execute("INSERT INTO kafka.sent VALUES ('key', %s)", (value,))
+        yield
+        kafka_checks.result(admin.delete_topics(["sent"]))
 
     def read(self):
         earlier_rows, items = self.rows(), list(self.topic.read())

@@ -63,6 +63,20 @@ class Probe:
         for table in f"{MARKER}_numbers", MARKER:
             self.execute(f"DELETE FROM {table} WHERE number = %s", (number,))
 
+    def store_and_drop(self, value):
+        def fill(db, table):
+            db.execute(f"CREATE TABLE {table} AS SELECT '{value[:100]}' || n AS value FROM generate_series(1, 60) n")
+            db.execute(f"CREATE INDEX ON {table} (value); ANALYZE {table}")
+
+        self.execute("CREATE DATABASE dropped")
+        with psycopg.connect(**self.options | {"dbname": "dropped"}) as other:
+            fill(other, "items")
+        fill(self, "dropped")
+        fill(self, "truncated")
+        yield
+        self.execute("DROP DATABASE dropped")
+        self.execute("DROP TABLE dropped; TRUNCATE truncated")
+
     def read(self):
         return self.db.cursor().stream(f"SELECT * FROM {MARKER}_view ORDER BY value")
 

@@ -26,6 +26,14 @@ class Probe(BalancedProbe):
     def delete(self, number):
         self.call(lambda s3: s3.delete_object(Bucket=BUCKET, Key=f"{MARKER}/{number}"))
 
+    def store_and_drop(self, value):
+        s3, upload = self.clients[0], {"Bucket": BUCKET, "Key": "aborted"}
+        upload["UploadId"] = s3.create_multipart_upload(**upload, Metadata={"note": value[:100]})["UploadId"]
+        for number, part in enumerate([value, value[:100]], 1):
+            s3.upload_part(**upload, PartNumber=number, Body=part)
+        yield
+        s3.abort_multipart_upload(**upload)
+
     def read(self):
         for key in self.call(lambda s3: s3_checks.keys(s3, BUCKET)):
             yield int(key.split("/")[1]), self.call(lambda s3: s3_checks.read(s3, BUCKET, key)).decode()

@@ -48,7 +48,11 @@ class Probe(BalancedProbe):
     connect = Client
 
     def create(self):
-        text = f"CREATE TABLE IF NOT EXISTS {TABLE} (number bigint PRIMARY KEY, value text, written_at spanner.commit_timestamp)"
+        self.define(
+            f"CREATE TABLE IF NOT EXISTS {TABLE} (number bigint PRIMARY KEY, value text, written_at spanner.commit_timestamp)"
+        )
+
+    def define(self, text):
         self.call(
             lambda client: client.call(client.admin.update_database_ddl, database=DATABASE, statements=[text]).result()
         )
@@ -68,6 +72,14 @@ class Probe(BalancedProbe):
 
     def delete(self, number):
         self.commit({"delete": {"table": TABLE, "key_set": {"keys": [[str(number)]]}}})
+
+    def store_and_drop(self, value):
+        self.define("CREATE TABLE spanner_dropped (key text PRIMARY KEY, value text)")
+        self.commit(
+            {"insert": {"table": "spanner_dropped", "columns": ["key", "value"], "values": [[value[:100], value]]}}
+        )
+        yield
+        self.define("DROP TABLE spanner_dropped")
 
     def read(self):
         request = {"table": TABLE, "columns": ["number", "value"], "key_set": {"all_": True}, "timeout": 6 * TIMEOUT_S}

@@ -98,6 +98,17 @@ class ProbeRunner:
             self.acknowledged.remove(number)
             self.probe.delete(number)
 
+    def store_for_erasure(self, sizes):
+        """Writes items, and stores the value of the first one in everything that the probe can drop."""
+        if hasattr(self.probe, "delete"):
+            self.write_items(sizes)
+        store = getattr(self.probe, "store_and_drop", lambda _: iter([]))
+        self.dropping = store(value_of(0, LARGE_BYTES))
+        next(self.dropping, None)
+
+    def drop(self):
+        next(self.dropping, None)
+
     def turn_over(self, count, size):
         """Replaces the oldest items by new ones, and then reads all."""
         # etcd keeps its history for an hour, which is longer than any test.

@@ -10,7 +10,7 @@ use crate::{
         Server, ServerOptions,
         cluster::LIMIT,
         eventually, http,
-        probes::{Probes, SMALL, selected_protocols},
+        probes::{Probes, SMALL, selected_protocols, with_outbox},
     },
     need_python,
 };
@@ -32,11 +32,12 @@ fn with_short_histories(options: ServerOptions) -> ServerOptions {
     options.flags(&SHORT_HISTORIES.map(|setting| ["--set", setting]).concat())
 }
 
-/// Deletes a small and a large item of each probe, and keeps a larger one in the same files.
+/// Deletes a small and a large item of each probe, and keeps a larger one in the same files. Also drops tables,
+/// topics and the like.
 fn check_erasure(nodes: &[Server]) {
-    let mut probes = Probes::start(&selected_protocols(), nodes, None);
+    let mut probes = Probes::start(&with_outbox(&selected_protocols()), nodes, None);
     probes.write_megabytes(0);
-    probes.run(json!(["write_items", [SMALL, 30_000, 100_000]]));
+    probes.run(json!(["store_for_erasure", [SMALL, 30_000, 100_000]]));
     let files = || {
         String::from_iter(
             nodes.iter().flat_map(|node| FIRST_VALUES.map(|value| files_with(value, node.data()))),
@@ -54,6 +55,7 @@ fn check_erasure(nodes: &[Server]) {
     await_files("the values move from the WAL to other files", |files| !files.contains("/log/"));
     assert_ne!(files(), "");
     probes.run(json!(["delete_oldest", 2]));
+    probes.run(json!(["drop"]));
     await_files("no file has the deleted values", str::is_empty);
     probes.check();
     assert_eq!(files(), "");
