@@ -5,6 +5,7 @@ use runtime::{Disk, DiskError, File};
 
 use crate::{
     batch_file::{self, CHECKSUM, FOLDER, StoredPartition},
+    first_run,
     run::{MAX_RUN_BYTES, Place, Run},
 };
 
@@ -13,13 +14,24 @@ const PIECE_BYTES: usize = 512 << 10;
 
 /// Writes the file `number` durably, and changes the runs of `partitions` to those in the file. Runs of other files are
 /// copied. After an error, the file does not exist.
-pub(crate) fn write(disk: &Disk, number: u64, partitions: &mut [StoredPartition]) -> Result<(), DiskError> {
+///
+/// With `cut_batch_bytes`, the copies lose their removed records. The number is the limit for [`first_run::cut`].
+pub(crate) fn write(
+    disk: &Disk,
+    number: u64,
+    partitions: &mut [StoredPartition],
+    cut_batch_bytes: Option<usize>,
+) -> Result<(), DiskError> {
     disk.make_folder(FOLDER)?;
     let path = batch_file::path(number);
-    let runs = partitions.iter().flat_map(|partition| &partition.runs);
+    // The file must end with its directory, so it gets no space in advance for runs that may shrink.
+    let runs = partitions.iter().flat_map(|partition| {
+        let start = partition.state.offsets.start;
+        partition.runs.iter().filter(move |run| cut_batch_bytes.is_none() || run.first_offset >= start)
+    });
     let file = disk.create(&path, runs.map(|run| run.bytes as u64).sum())?;
     let writer = FileWriter { disk, file, number, written_bytes: 0, buffer: Vec::new() };
-    writer.write_all(partitions).inspect_err(|_| {
+    writer.write_all(partitions, cut_batch_bytes).inspect_err(|_| {
         // A file that remains is removed at the next start.
         let _ = disk.remove(&path);
     })
@@ -34,13 +46,24 @@ struct FileWriter<'a> {
 }
 
 impl FileWriter<'_> {
-    fn write_all(mut self, partitions: &mut [StoredPartition]) -> Result<(), DiskError> {
+    fn write_all(
+        mut self,
+        partitions: &mut [StoredPartition],
+        cut_batch_bytes: Option<usize>,
+    ) -> Result<(), DiskError> {
         for partition in partitions.iter_mut() {
+            let start = partition.state.offsets.start;
             let mut stored = Vec::new();
             let mut rest = &partition.runs[..];
             while !rest.is_empty() {
                 let (joined, later) = rest.split_at(count_joined(rest));
-                stored.push(self.write_run(joined)?);
+                let cut = match (joined, cut_batch_bytes) {
+                    ([run], Some(limit)) if run.first_offset < start => {
+                        first_run::cut(self.disk, run, start, limit)
+                    }
+                    _ => None,
+                };
+                stored.push(self.write_run(cut.as_ref().map_or(joined, std::slice::from_ref))?);
                 rest = later;
             }
             partition.runs = stored;

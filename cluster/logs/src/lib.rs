@@ -13,6 +13,7 @@
 //! - `compaction_state` says how far the replicas may compact, and `compaction_pass` removes the records.
 //! - `message` defines what nodes tell each other apart from Raft: leaders, and batches for followers that are behind.
 //! - `batch_file` defines the files, and `file_writer` writes them. `reader` reads whole runs, or their `run_sections`.
+//! - `first_run` erases the records before the start of a partition.
 //! - `wal_stream` defines the records in the WAL, and [`RecoveredLogs`] reads everything at the start.
 //!
 //! ADRs 31 to 34 in `docs/adr` have the reasons.
@@ -24,6 +25,7 @@ mod compaction_state;
 mod context;
 mod entry;
 mod file_writer;
+mod first_run;
 mod handle;
 mod message;
 mod partition_log;

@@ -141,7 +141,7 @@ impl Partitions {
         self.files.floor = floor;
     }
 
-    /// Begins to replace all batch files that have obsolete runs, and sets `is_done` afterwards.
+    /// Begins to replace all batch files that have removed records, and sets `is_done` afterwards.
     pub fn erase_removed_records(&mut self, is_done: Arc<AtomicBool>) {
         self.files.request_cleaning();
         match self.files.wants_cleaning {
@@ -206,9 +206,12 @@ impl Partitions {
             if let Some(file) = partition.state_file.and_then(|number| uses.get_mut(&number)) {
                 file.has_state = true;
             }
-            for run in partition.log.lock().runs() {
+            let log = partition.log.lock();
+            for run in log.runs() {
                 if let Some(file) = run.file().and_then(|number| uses.get_mut(&number)) {
-                    file.live_bytes += run.bytes as u64;
+                    // The size of the removed records in a run is unknown. One byte makes an erasure copy the run.
+                    file.live_bytes +=
+                        run.bytes as u64 - u64::from(run.first_offset < log.state.offsets.start);
                 }
             }
         }
@@ -265,6 +268,7 @@ impl Partitions {
         files.step = Step::Writing { covered, replaced };
         let context = self.context.clone();
         let number = files.last_number;
+        let cut_batch_bytes = files.erasure.is_some().then(|| context.settings.max_batch_bytes());
         self.context.read_pool.submit(Box::new(move |ready| {
             let not_begun = |cause: core_types::Error| DiskError::Failed {
                 op: "write",
@@ -273,7 +277,7 @@ impl Partitions {
             };
             let result = ready
                 .map_err(not_begun)
-                .and_then(|()| file_writer::write(&context.env.disk, number, &mut content));
+                .and_then(|()| file_writer::write(&context.env.disk, number, &mut content, cut_batch_bytes));
             context.post(Event::FileWritten(content, result));
         }));
     }

@@ -1,9 +1,12 @@
 //! Tests the compaction of a partition on one node: what remains, also after a power cut, and the space that is freed.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use api::CompactionPolicy;
 use record_batch::{compression, records};
 
 use super::*;
+use crate::event_loop::Event;
 
 /// Compacts everything, and removes tombstones as soon as that is allowed.
 pub(crate) const EAGER: CompactionPolicy = CompactionPolicy {
@@ -138,4 +141,37 @@ fn a_tombstone_stays_while_an_earlier_batch_is_too_large_to_be_compacted() {
     node.compact(group);
     let later = node.read(group, BatchSelection::From { offset: 1, max_bytes: 1000, is_stable: true });
     assert_eq!(keyed_records(later.unwrap()), [(1, None)]);
+}
+
+#[test]
+fn an_erasure_cuts_the_removed_records_out_of_the_first_run() {
+    const REMOVED: i64 = 0x0123_4567_89ab_cdef;
+    let disk = Disk::simulated(1).0;
+    let mut node = TestNode::start(&disk).unwrap();
+    let group = node.fill(1, 0);
+    let store = node.0.store().clone();
+    node.put(group, (0, Some(REMOVED)));
+    let pair =
+        [(0, REMOVED), (1, 2)].map(|(delta, key)| records::encode(delta, Some(&key.to_be_bytes()), None));
+    let header =
+        RecordBatchHeader { producer_id: -1, last_offset_delta: 1, records: 2, ..Default::default() };
+    let bytes = &header.encode(&pair.concat());
+    let writer = permit(&store, Action::Write, Resource::StateMachine(group));
+    node.ask(|_, done| store.logs.append(writer, group, NewBatch { bytes, follows_first: false }, done))
+        .unwrap();
+    (3..300).for_each(|key| node.put(group, (key, None)));
+    node.ask(|node, done| node.trim(group, Retention::FromOffset(2), done)).unwrap();
+    let is_stored = || {
+        let mut contents = files(&disk).into_iter().map(|path| disk.read(&path, 1 << 20).unwrap());
+        contents.any(|content| content.windows(8).any(|window| window == REMOVED.to_be_bytes()))
+    };
+    assert!(is_stored());
+    let is_done = Arc::new(AtomicBool::new(false));
+    node.0.shared().post(Event::EraseRemovedRecords(is_done.clone()));
+    node.0.run_until_idle().unwrap();
+    assert!(is_done.load(Ordering::Acquire) && !is_stored());
+    drop((store, node));
+    let all = BatchSelection::From { offset: 2, max_bytes: 1 << 20, is_stable: true };
+    let found = TestNode::start(&disk).unwrap().read(group, all).unwrap();
+    assert_eq!(keyed_records(found), Vec::from_iter((2..300).map(|key| (key, None))));
 }
