@@ -17,7 +17,7 @@ use std::{
 use bytes::Bytes;
 use core_types::{ColumnId, Error, ErrorKind, GroupId, KeyspaceId, NodeId, TableId, Token};
 use serde::{Deserialize, Serialize};
-use tokio::sync::broadcast;
+use tokio::sync::{broadcast, watch};
 
 use crate::{AccessChange, AccessRules, Completion, Consistency, Permit, Ring};
 
@@ -726,6 +726,11 @@ pub trait Catalog: Send + Sync {
     fn events(&self) -> broadcast::Receiver<SchemaEvent>;
     /// Subscribes to all changes of [`Catalog::cluster`] from now on. Each message is the cluster after a change.
     fn cluster_changes(&self) -> broadcast::Receiver<Arc<Cluster>>;
+    /// Subscribes to the ends of this node's rounds of erasure (ADR 77), from the start of the node on. A protocol then
+    /// deletes its own copies of deleted values. In a store without rounds, the channel is closed.
+    fn erasure_rounds(&self) -> watch::Receiver<()> {
+        watch::channel(()).1
+    }
 
     /// Sends a request to the node `to`, whose [`PeerHandler`] answers it. Protocols use this to read data that is only
     /// in the memory of another node. Needs a `Read` permit on the cluster.

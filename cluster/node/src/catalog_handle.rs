@@ -11,7 +11,7 @@ use catalog::{CatalogCommand, CommandProposer, Growth};
 use core_types::{Error, NodeId};
 use rpc::ServiceId;
 use tables::schema_agreement::answer_after_agreement;
-use tokio::sync::broadcast;
+use tokio::sync::{broadcast, watch};
 
 use crate::{
     census::report::Reporter, context::NodeContext, membership::change, protocol_service::ProtocolService,
@@ -64,6 +64,10 @@ impl api::Catalog for CatalogHandle {
 
     fn cluster(&self) -> Arc<Cluster> {
         self.context.published.cluster()
+    }
+
+    fn erasure_rounds(&self) -> watch::Receiver<()> {
+        self.context.erasure_rounds.1.clone()
     }
 
     fn change_schema(

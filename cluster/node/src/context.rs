@@ -18,6 +18,7 @@ use runtime::{
     sync::{Mutex, RwLock},
 };
 use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
+use tokio::sync::watch;
 use transport::Transport;
 
 use crate::{
@@ -63,6 +64,8 @@ pub(crate) struct NodeContext {
     pub(crate) was_rejected: AtomicBool,
     /// True while a restore point needs the manifest unchanged.
     pub(crate) is_maintenance_paused: AtomicBool,
+    /// Announces the end of each round of erasure. The receiver has seen none, so that its clones miss none.
+    pub(crate) erasure_rounds: (watch::Sender<()>, watch::Receiver<()>),
     /// Memory of the batches that no file contains yet.
     partitions_bytes: AtomicUsize,
     groups: RwLock<BTreeMap<GroupId, Arc<ReplicaShared>>>,
@@ -126,6 +129,7 @@ impl NodeContext {
             is_flush_blocked: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
             is_maintenance_paused: AtomicBool::new(false),
+            erasure_rounds: watch::channel(()),
             partitions_bytes: AtomicUsize::new(0),
             groups: RwLock::default(),
         }

@@ -84,6 +84,7 @@ impl Erasure {
             Some(true) if !has_old_segment && round.are_batches_erased.load(Ordering::Acquire) => {
                 self.round = None;
                 self.record(began);
+                context.erasure_rounds.0.send_replace(());
             }
             Some(_) if now.abs_diff(began) >= interval.max(MIN_ROUND_TIME) => {
                 tracing::warn!(

@@ -67,9 +67,22 @@ impl ProtocolServer for CqlProtocol {
         Some(self.server(host))
     }
 
-    /// Builds new indexes for the rows of this node.
+    /// Builds new indexes for the rows of this node, and cleans the indexes after each round of erasure.
     fn run_background(self: Arc<Self>, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {
-        Box::pin(executor::build_indexes(host.store, shutdown))
+        let build = executor::build_indexes(host.store.clone(), shutdown);
+        let clean: BoxFuture<()> = Box::pin(async move {
+            let mut rounds = host.store.catalog.erasure_rounds();
+            while rounds.changed().await.is_ok() {
+                executor::clean_indexes(&self.server(host.clone()).executor).await;
+            }
+            std::future::pending::<()>().await;
+        });
+        Box::pin(async move {
+            runtime::select! {
+                () = build => {}
+                () = clean => {}
+            }
+        })
     }
 
     fn serve(self: Arc<Self>, listener: Listener, host: ProtocolHost, shutdown: Shutdown) -> BoxFuture<()> {

@@ -16,10 +16,12 @@
 //!
 //! A query may have read the row from a node that has missed a change. So before an entry is removed, the row is read
 //! again, from all nodes that store it.
+//!
+//! An entry contains its value, which no query may ever search again. So [`clean_indexes`] checks all entries.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use api::{Consistency, ReadRequest, Row, Selection, future_of};
+use api::{Consistency, ReadRequest, Row, Selection, Slice, future_of};
 use bytes::Bytes;
 use core_types::{Cell, Element, Error, ErrorKind, Mutation, PartitionChange, TableId};
 use runtime::sync::MutexGuard;
@@ -28,6 +30,8 @@ use super::{
     Executor,
     batch::write_together,
     index_entries::{HINT, entries_key},
+    index_key,
+    read::{STEP_BYTES, STEP_ROWS},
     row_projection::cell,
 };
 use crate::{
@@ -41,6 +45,8 @@ const HINT_MICROS: i64 = 3_600 * MICROS_PER_SECOND;
 /// Time after which all index searches that were running on other nodes have ended. A search reads entries for at most
 /// 10 s ([`COLLECTION_LIMIT`](super::index_read::COLLECTION_LIMIT)), and its last read takes at most 5 s.
 const SEARCH_ELSEWHERE: Duration = Duration::from_secs(20);
+/// Pause between two pages of [`clean_indexes`], which leaves time for clients.
+const PAGE_PAUSE: Duration = Duration::from_millis(50);
 
 /// An entry that seems to be outdated.
 pub(super) struct OutdatedEntry {
@@ -118,15 +124,79 @@ fn cleaned_indexes(executor: &Executor) -> MutexGuard<'_, BTreeSet<TableId>> {
     executor.cleaned_indexes.lock()
 }
 
+/// Removes the outdated entries of all indexes. Only the first node of each keyspace does this, for all of its nodes.
+pub(crate) async fn clean_indexes(executor: &Executor) {
+    let schema = executor.store.catalog.schema();
+    let local = executor.store.catalog.cluster().local;
+    let ids: Vec<TableId> = {
+        let own =
+            schema.keyspaces.values().filter(|keyspace| keyspace.ring.regions.keys().min() == Some(&local));
+        let tables = own.flat_map(|keyspace| keyspace.tables.values());
+        tables.filter(|table| !table.indexes.is_empty()).map(|table| table.id).collect()
+    };
+    for id in ids {
+        let Ok(Some(metadata)) = executor.metadata_cache.find(&executor.store.catalog.schema(), id) else {
+            continue;
+        };
+        for index in &metadata.indexes {
+            match clean_index(executor, &metadata, index).await {
+                Ok(()) | Err(Error { kind: ErrorKind::NotFound, .. }) => {}
+                Err(cause) => tracing::warn!("deleted values may remain in an index of {metadata}: {cause}"),
+            }
+        }
+    }
+}
+
+async fn clean_index(
+    executor: &Executor,
+    metadata: &TableMetadata,
+    index: &IndexMetadata,
+) -> Result<(), Error> {
+    let partition =
+        |key: Bytes, slice: Slice| Selection::Partition { key, slices: vec![slice], reversed: false };
+    let with_source = |entry: Row| {
+        let (key, clustering) = index_key::row_at(index_key::split_entry_key(&entry.clustering)?.1)?;
+        let slice = if index.column < metadata.partition_len { Slice::all() } else { Slice::row(clustering) };
+        Some(OutdatedEntry { entry, source: partition(key, slice) })
+    };
+    let mut after = None;
+    let mut outcome = Ok(());
+    loop {
+        let read = ReadRequest {
+            table: index.id,
+            selection: partition(entries_key(), Slice::all()),
+            after,
+            columns: None,
+            limit_rows: STEP_ROWS,
+            limit_bytes: STEP_BYTES,
+            now_seconds: executor.now_seconds(),
+            consistency: if is_only_here(executor, metadata) { Consistency::One } else { Consistency::All },
+        };
+        let page = executor.read_page(read, metadata, &Caller::node()).await?;
+        let entries =
+            page.partitions.into_iter().flat_map(|found| found.rows).filter_map(with_source).collect();
+        // A page that fails must not keep the later ones from being cleaned.
+        outcome = remove(executor, metadata, index, entries).await.and(outcome);
+        after = page.resume_from;
+        if after.is_none() {
+            return outcome;
+        }
+        runtime::time::sleep(PAGE_PAUSE).await;
+    }
+}
+
+fn is_only_here(executor: &Executor, metadata: &TableMetadata) -> bool {
+    let (schema, local) = (executor.store.catalog.schema(), executor.store.catalog.cluster().local);
+    schema.keyspaces.get(&*metadata.keyspace).is_some_and(|keyspace| keyspace.ring.has_only(local))
+}
+
 async fn remove(
     executor: &Executor,
     metadata: &TableMetadata,
     index: &IndexMetadata,
     outdated: Vec<OutdatedEntry>,
 ) -> Result<(), Error> {
-    let (schema, local) = (executor.store.catalog.schema(), executor.store.catalog.cluster().local);
-    let keyspace = schema.keyspaces.get(&*metadata.keyspace);
-    let is_only_here = keyspace.is_some_and(|keyspace| keyspace.ring.has_only(local));
+    let is_only_here = is_only_here(executor, metadata);
     // The client whose query has found the entries may not be allowed to write.
     let caller = Caller::node();
     let mut changes = Vec::new();

@@ -57,7 +57,9 @@ use runtime::{
 pub(crate) use self::access_list::resource_path;
 pub(crate) use self::describe::{create_text, user_types_in_order};
 use self::in_flight::OperationsInFlight;
-pub(crate) use self::{index_builder::build_indexes, index_entries::index_entry_builder};
+pub(crate) use self::{
+    index_builder::build_indexes, index_cleanup::clean_indexes, index_entries::index_entry_builder,
+};
 use crate::{
     cql_error::{CqlError, StoreOperation},
     planner::{self, BindScope, BoundStatement, EvaluationContext, StatementPlan},

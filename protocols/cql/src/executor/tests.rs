@@ -8,6 +8,7 @@ mod concurrent_changes;
 mod describe;
 mod fault_injector;
 mod filters;
+mod index_cleanup;
 mod keyspace_restore;
 mod like;
 mod model;

@@ -42,7 +42,11 @@ class Probe:
             execute(f"CREATE INDEX ON {table} (value)")
             execute(f"INSERT INTO {table} (key, value) VALUES (%s, %s)", (value[:100], value[:100]))
         execute("INSERT INTO dropped.items (key) VALUES (%s) IF NOT EXISTS", (value[:99],))
+        execute("CREATE TABLE probe.emptied (key int PRIMARY KEY, value text)")
+        execute("CREATE INDEX ON probe.emptied (value)")
+        execute("INSERT INTO probe.emptied (key, value) VALUES (1, %s)", (value[:100],))
         yield
+        execute("DELETE FROM probe.emptied WHERE key = 1")
         for statement in "DROP KEYSPACE dropped", "DROP TABLE probe.dropped", "TRUNCATE probe.truncated":
             execute(statement)
 
