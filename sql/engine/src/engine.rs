@@ -159,6 +159,7 @@ impl SqlEngine {
     /// Every node must run it.
     pub async fn run_background(&self, store: &Store, group: GroupId, is_stopped: impl Fn() -> bool + Send) {
         let (client, node) = (self.client(store, group), store.catalog.cluster().local);
+        let catalog = &*store.catalog;
         let (queues, store, clock) = (client.queues(), store.clone(), self.clock.clone());
         let deliverer = Deliverer { queues, store, clock, injected_bug: None };
         runtime::select! {
@@ -167,6 +168,7 @@ impl SqlEngine {
             () = self.listeners.run_background(&client) => {}
             () = self.advisory_locks.run_background(&client, node) => {}
             () = self.statistics.run_background(&client, &self.threads, &self.entropy) => {}
+            () = self.statistics.run_erasure(catalog, &client, &self.threads, &self.entropy) => {}
         }
     }
 

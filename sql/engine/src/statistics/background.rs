@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use api::Catalog;
 use core_types::ReadTier;
 use kv::{KvClient, KvTransaction};
 use runtime::{Entropy, compute::ComputeQueue, time::sleep};
@@ -13,7 +14,7 @@ use crate::{
     keys::{definition_key, summary_key},
     limits::{Canceller, CloseOnDrop},
     schema::{Database, DatabaseSchema, StorageId},
-    schema_store::load_schema,
+    schema_store::{databases, load_schema},
 };
 
 /// Time for which changes are collected before their tables are read.
@@ -38,10 +39,48 @@ impl Statistics {
                 let storages =
                     due.extract_if(.., |(_, other)| *other == database).map(|(storage, _)| storage).collect();
                 // After a failure, the next change or plan makes the tables due again.
-                let _ = self.renew(client, threads, entropy, database, storages).await;
+                let _ = self.renew(client, threads, entropy, database, storages, false).await;
             }
             sleep((self.clock.time_since_boot() - began).min(60 * DELAY) * PAUSE_FACTOR).await;
         }
+    }
+
+    /// Renews all stored summaries after each round of erasure, if this is the first live node. Runs for ever.
+    pub(crate) async fn run_erasure(
+        self: &Arc<Self>,
+        catalog: &dyn Catalog,
+        client: &KvClient,
+        threads: &ComputeQueue,
+        entropy: &Entropy,
+    ) {
+        let mut rounds = catalog.erasure_rounds();
+        while rounds.changed().await.is_ok() {
+            let cluster = catalog.cluster();
+            let is_first = cluster.live_nodes.keys().all(|node| cluster.local <= *node);
+            if is_first && let Err(error) = Box::pin(self.renew_stored(client, threads, entropy)).await {
+                tracing::warn!("deleted values may remain in the statistics of SQL: {error}");
+            }
+        }
+        std::future::pending::<()>().await;
+    }
+
+    /// Renews all stored summaries, because their samples may have values of deleted rows.
+    pub(crate) async fn renew_stored(
+        self: &Arc<Self>,
+        client: &KvClient,
+        threads: &ComputeQueue,
+        entropy: &Entropy,
+    ) -> SqlResult<()> {
+        let transaction = client.begin().await.map_err(sql_error)?;
+        let job = move || summarized_tables(&transaction).map_err(Interruption::into_error);
+        let tables = threads.run(None, job).await.transpose()?.unwrap_or_default();
+        let mut outcome = Ok(());
+        for (database, storage) in tables {
+            let began = self.clock.time_since_boot();
+            outcome = self.renew(client, threads, entropy, database, vec![storage], true).await.and(outcome);
+            sleep((self.clock.time_since_boot() - began).min(60 * DELAY) * PAUSE_FACTOR).await;
+        }
+        outcome
     }
 
     async fn renew(
@@ -51,6 +90,7 @@ impl Statistics {
         entropy: &Entropy,
         database: Database,
         storages: Vec<StorageId>,
+        is_forced: bool,
     ) -> SqlResult<()> {
         let mut transaction = client.begin().await.map_err(sql_error)?;
         let guard = CloseOnDrop(Canceller::default());
@@ -60,7 +100,11 @@ impl Statistics {
                 let schema = load_schema(&transaction, &database, ReadTier::Disk)?;
                 for storage in storages {
                     // A table that cannot be read must not keep the others from their summaries.
-                    let _ = statistics.write_summary(&mut transaction, &schema, storage, &entropy);
+                    let written =
+                        statistics.write_summary(&mut transaction, &schema, storage, &entropy, is_forced);
+                    if is_forced {
+                        written?;
+                    }
                 }
                 Ok(())
             };
@@ -76,13 +120,14 @@ impl Statistics {
         }
     }
 
-    /// Renews the summary of a table if it is outdated, and writes it unless it is stored already.
+    /// Renews the summary of a table if it is outdated or `is_forced`, and writes it unless it is stored already.
     fn write_summary(
         &self,
         transaction: &mut KvTransaction,
         schema: &DatabaseSchema,
         storage: StorageId,
         entropy: &Entropy,
+        is_forced: bool,
     ) -> RunResult<()> {
         // The table may be dropped, or not committed yet. Its commit makes it due again.
         let Some(table) = schema.tables.values().find(|table| table.storage == storage) else {
@@ -96,7 +141,7 @@ impl Statistics {
             (entry.is_outdated(now_us, self.started_us), std::mem::take(&mut entry.is_unstored));
         let (mut summary, before) = (entry.summary.clone().filter(|_| is_unstored), entry.changes);
         drop(tables);
-        if is_outdated {
+        if is_outdated || is_forced {
             let gathered = Arc::new(TableSummary::gather(transaction, schema, table, entropy, now_us)?);
             let after = self.tables.lock().entry(storage).changes;
             self.keep_if_newer(storage, summary.insert(gathered).clone());
@@ -108,11 +153,30 @@ impl Statistics {
             });
         }
         let key = summary_key(storage);
-        let is_stored = transaction.get(&key, ReadTier::Disk)?.is_some();
-        if let Some(summary) = summary.filter(|summary| is_stored || summary.rows >= FEW_ROWS) {
+        let stored = transaction.get(&key, ReadTier::Disk)?;
+        // A summary that is only forced is not written again with the same values.
+        if !(is_outdated || is_unstored)
+            && let Some(old) = stored.as_deref().and_then(TableSummary::decode)
+        {
+            summary = summary.filter(|new| new.columns != old.columns);
+        }
+        if let Some(summary) = summary.filter(|summary| stored.is_some() || summary.rows >= FEW_ROWS) {
             transaction.check_key(&definition_key(schema.database.oid, table.oid));
             transaction.put(key, summary.encode())?;
         }
         Ok(())
     }
+}
+
+/// Returns the tables of all databases that have a stored summary. Waits for the disk.
+fn summarized_tables(transaction: &KvTransaction) -> RunResult<Vec<(Database, StorageId)>> {
+    let mut tables = Vec::new();
+    for database in databases(transaction, ReadTier::Disk)? {
+        for table in load_schema(transaction, &database, ReadTier::Disk)?.tables.values() {
+            if transaction.get(&summary_key(table.storage), ReadTier::Disk)?.is_some() {
+                tables.push((database.clone(), table.storage));
+            }
+        }
+    }
+    Ok(tables)
 }

@@ -32,7 +32,7 @@ pub(crate) struct TableSummary {
     pub(crate) columns: Vec<ColumnSummary>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, PartialEq)]
 pub(crate) struct ColumnSummary {
     /// The share of the rows that have NULL, from 0 to 1.
     pub(crate) null_share: f64,

@@ -92,6 +92,12 @@ async fn a_summary_is_made_after_many_changes_and_stored_for_other_nodes() {
             }
         }
         assert_eq!(words(&mut session, "due > 100").await, "Seq");
+        // One deletion is too few for a new summary, but a round of erasure removes its value.
+        run(&mut session, "DELETE FROM jobs WHERE id = 1").await;
+        engine.statistics.renew_stored(&client, &engine.threads, &engine.entropy).await.unwrap();
+        let transaction = client.begin().await.unwrap();
+        let stored = Statistics::new(engine.clock.clone()).of(&transaction, table, ReadTier::Disk).unwrap();
+        assert_eq!(stored.unwrap().summary.unwrap().columns[0].quantiles[0], Datum::Int(2));
         assert_eq!(ask(&mut session, "DROP TABLE jobs").await, "DROP TABLE");
     };
     runtime::select! {

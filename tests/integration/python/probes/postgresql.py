@@ -73,7 +73,10 @@ class Probe:
             fill(other, "items")
         fill(self, "dropped")
         fill(self, "truncated")
+        self.execute("CREATE TABLE sampled AS SELECT n::text AS value FROM generate_series(1, 60) n")
+        self.execute(f"INSERT INTO sampled VALUES ('{value[:100]}'); ANALYZE sampled")
         yield
+        self.execute("DELETE FROM sampled WHERE length(value) > 2")
         self.execute("DROP DATABASE dropped")
         self.execute("DROP TABLE dropped; TRUNCATE truncated")
 
