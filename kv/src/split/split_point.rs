@@ -19,7 +19,7 @@ const SLICES: u64 = 16;
 /// Limits how much one job reads, in bytes.
 const SEARCH_BYTES: u64 = 4 << 20;
 
-/// The prefixes whose keys are not in use, in ascending order, each with `true` if a transaction is loading it.
+/// Lists the prefixes that are dropped (`false`) or still being loaded (`true`), in ascending order.
 type UnusedPrefixes = Arc<[(Bytes, bool)]>;
 
 /// Summarizes consecutive keys of a range, from `start` on.
@@ -37,10 +37,12 @@ struct Slice {
 struct LastSearch {
     /// The lowest size of the range since that search.
     bytes: u64,
+    /// The range must grow by more than this before the next search, in bytes.
+    room_bytes: u64,
     unused: UnusedPrefixes,
 }
 
-/// Searches for the key of a split, unless the range has hardly changed since a search without a result.
+/// Searches for the key of a split, unless an earlier search shows that the range still has room.
 #[derive(Default)]
 pub(crate) struct SplitPoints(Option<LastSearch>);
 
@@ -59,12 +61,13 @@ impl SplitPoints {
             let has_loaded =
                 last.unused.iter().any(|prefix| prefix.1 && unused.binary_search(prefix).is_err());
             let has_collected = unused.is_empty() && !last.unused.is_empty();
-            if !has_loaded && !has_collected && bytes <= last.bytes + settings.range_bytes / SLICES {
+            if !has_loaded && !has_collected && bytes <= last.bytes + last.room_bytes {
                 return Ok(None);
             }
         }
-        let key = search(replica, settings, &unused).await?;
-        self.0 = key.is_none().then_some(LastSearch { bytes, unused });
+        let (key, used_bytes) = search(replica, settings, &unused).await?;
+        let room_bytes = settings.range_bytes.saturating_sub(used_bytes).max(settings.range_bytes / SLICES);
+        self.0 = key.is_none().then_some(LastSearch { bytes, room_bytes, unused });
         Ok(key)
     }
 }
@@ -81,12 +84,15 @@ fn unused_prefixes(replica: &Replica) -> Result<UnusedPrefixes, KvError> {
     prefixes.collect()
 }
 
+/// Returns the key of a split, and the size of the keys in use that it has measured.
 async fn search(
     replica: &Arc<Replica>,
     settings: &SplitSettings,
     unused: &UnusedPrefixes,
-) -> Result<Option<Bytes>, KvError> {
-    let Some(mut rest) = replica.bounds() else { return Ok(None) };
+) -> Result<(Option<Bytes>, u64), KvError> {
+    let Some(mut rest) = replica.bounds() else {
+        return Err(KvError::Unavailable("the range is not in use".into()));
+    };
     rest.start = rest.start.max(settings.lowest_split.clone().into());
     let slice_bytes = settings.range_bytes / SLICES + 1;
     let mut slices = Vec::new();
@@ -101,7 +107,7 @@ async fn search(
             read_blocking(&replica.store(), move |_| measure_end(&source, &part, &unused, max_bytes))
                 .await??;
         if measured.start.is_empty() {
-            return Ok(None);
+            return Ok((None, bytes));
         }
         (bytes, rest.end) = (bytes + measured.bytes, measured.start.clone());
         slice = Slice {
@@ -121,14 +127,15 @@ async fn search(
         moved += slice.bytes;
         moved > wanted
     });
-    Ok(last.map(|slice| slice.start).filter(|key| rest.start < key))
+    Ok((last.map(|slice| slice.start).filter(|key| rest.start < key), bytes))
 }
 
-/// Returns whether the keys in the upper half were written in ascending order. `slices` begin with the highest keys.
+/// Returns whether the keys in the upper half were written in ascending order, and the range still grows there.
+/// `slices` begin with the highest keys.
 fn are_ascending(slices: &[Slice]) -> bool {
-    let upper = slices.get(..SLICES as usize / 2).unwrap_or_default();
-    let times = Vec::from_iter(upper.iter().rev().map(|slice| slice.timestamps / u128::from(slice.bytes)));
-    times.is_sorted() && times.first() < times.last()
+    let times = Vec::from_iter(slices.iter().map(|slice| slice.timestamps / u128::from(slice.bytes)));
+    let upper = times.get(..SLICES as usize / 2).unwrap_or_default();
+    upper.iter().rev().is_sorted() && upper.first() > upper.last() && upper.first() == times.iter().max()
 }
 
 /// Reads about `max_bytes` of the highest keys of `range`. The result has an empty `start` if there are none.

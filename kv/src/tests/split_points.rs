@@ -26,10 +26,11 @@ async fn find(cluster: &TestCluster, points: &mut SplitPoints) -> (Option<String
 
 #[tokio::test]
 async fn a_split_moves_half_of_random_keys_and_few_ascending_ones() {
-    for (stride, expected) in [(1, "k152"), (71, "k075")] {
+    // In the last case, the range grows below its ascending keys.
+    for (first, stride, expected) in [(0, 1, "k152"), (0, 71, "k075"), (40, 1, "k075")] {
         let cluster = TestCluster::new();
         for row in 0..163 {
-            cluster.write(&[(&format!("k{:03}", row * stride % 163), &value())]).await;
+            cluster.write(&[(&format!("k{:03}", (first + row * stride) % 163), &value())]).await;
         }
         assert_eq!(find(&cluster, &mut SplitPoints::default()).await.0.unwrap(), expected);
     }
@@ -37,23 +38,31 @@ async fn a_split_moves_half_of_random_keys_and_few_ascending_ones() {
 
 #[tokio::test]
 async fn a_range_with_unused_keys_is_measured_again_only_after_growth_or_a_load() {
-    let (cluster, points, value) = (TestCluster::new(), &mut SplitPoints::default(), value());
-    let keys = Vec::from_iter((0..200).map(|row| format!("l{row:03}")));
-    let new_keys = keys.iter().map(|key| (key.as_bytes(), value.as_bytes())).collect();
-    let load = Load { transaction: 1, time_us: 1, checked_at: 0, prefix: b"l", part: 0, new_keys };
-    cluster.group().append(Entry::Load(load).encode().into());
-    for letter in ["a", "z"] {
-        let mut transaction = cluster.begin(0).await;
-        (0..20).for_each(|row| set(&mut transaction, &format!("{letter}{row:03}"), &value));
-        transaction.commit().await.unwrap();
+    for commits_load in [true, false] {
+        let (cluster, points, value) = (TestCluster::new(), &mut SplitPoints::default(), value());
+        let keys = Vec::from_iter((0..200).map(|row| format!("l{row:03}")));
+        let new_keys = keys.iter().map(|key| (key.as_bytes(), value.as_bytes())).collect();
+        let load = Load { transaction: 1, time_us: 1, checked_at: 0, prefix: b"l", part: 0, new_keys };
+        cluster.group().append(Entry::Load(load).encode().into());
+        let grow = async |letter: &str, rows: u32| {
+            let mut transaction = cluster.begin(0).await;
+            (0..rows).for_each(|row| set(&mut transaction, &format!("{letter}{row:03}"), &value));
+            transaction.commit().await.unwrap();
+        };
+        grow("a", 20).await;
         assert!(matches!(find(&cluster, points).await, (None, 2..)));
+        grow("y", 100).await;
         assert_eq!(find(&cluster, points).await, (None, 1), "only the prefixes are read");
+        let commit = Commit {
+            attempt: AttemptId { transaction: 1, number: 1 },
+            created: vec![(b"l", 1)],
+            ..Commit::default()
+        };
+        if commits_load {
+            cluster.group().append(Entry::Commit(commit).encode().into());
+        } else {
+            grow("z", 45).await;
+        }
+        assert!(find(&cluster, points).await.0.is_some());
     }
-    let commit = Commit {
-        attempt: AttemptId { transaction: 1, number: 1 },
-        created: vec![(b"l", 1)],
-        ..Commit::default()
-    };
-    cluster.group().append(Entry::Commit(commit).encode().into());
-    assert!(find(&cluster, points).await.0.is_some());
 }
