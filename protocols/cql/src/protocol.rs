@@ -28,7 +28,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
     configure: |section, _| Ok(Box::new(Settings::read(section)?)),
 };
 
-/// Holds what a node needs to serve CQL. A node creates a [`CqlServer`] only if it has a CQL listener.
+/// Holds what a node needs to serve CQL. A node creates a [`CqlServer`] only for a listener, or to clean indexes.
 struct CqlProtocol {
     settings: Settings,
     clock: Clock,
