@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
+    ops::Bound,
     sync::Arc,
 };
 
@@ -167,8 +168,8 @@ impl StateStore for MemoryState {
         let mut inner = self.lock();
         inner.reads.1 += 1;
         inner.check(from, tier)?;
-        let within =
-            inner.records.iter().filter(|(key, _)| ***key >= *from && to.is_none_or(|to| &***key < to));
+        let end = to.map_or(Bound::Unbounded, |to| Bound::Excluded(to.max(from)));
+        let within = inner.records.range::<[u8], _>((Bound::Included(from), end));
         let mut found: Vec<_> =
             direction.arrange(within).map(|(key, value)| Ok((key.clone(), value.clone()))).collect();
         if matches!(inner.cache, Cache::Random(..))

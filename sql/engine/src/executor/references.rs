@@ -71,6 +71,12 @@ fn key_for(table: &Table, index: &Index, own: &[usize], other: &[usize], row: &[
     (values.len() == own.len() && index.is_plain()).then(|| index_prefix(table, index, values))
 }
 
+/// Returns an index that finds the children of a parent's row, and the prefix of their entries.
+fn children_index<'t>(child: &'t Table, key: &ForeignKey, parent: &[Datum]) -> Option<(&'t Index, Vec<u8>)> {
+    let usable = |index| Some((index, key_for(child, index, &key.columns, &key.parent_columns, parent)?));
+    child.indexes.iter().filter(|index| index.is_readable()).find_map(usable)
+}
+
 /// Returns the parent's unique key that has the values of `columns` in `row`. A partitioned table stores nothing there.
 fn parent_key(parent: &Table, key: &ForeignKey, columns: &[usize], row: &[Datum]) -> SqlResult<Vec<u8>> {
     let found = parent
@@ -253,7 +259,9 @@ impl Executor<'_> {
                     };
                     match action {
                         ForeignKeyAction::NoAction if is_deferred => {
+                            // Without an index, each try would read all children.
                             if !self.tries_checks_early()
+                                || children_index(child, key, &row.values).is_none()
                                 || self.find_orphan(child, key, parent, &row.values, true)?.is_some()
                             {
                                 self.defer_reference(child, key, &row.values, DeferredCause::Removal)?;
@@ -512,9 +520,7 @@ impl Executor<'_> {
         parent: &[Datum],
         mut visit: impl FnMut(StoredRow) -> SqlResult<Flow>,
     ) -> RunResult<Flow> {
-        let usable = |index| Some((index, key_for(child, index, &key.columns, &key.parent_columns, parent)?));
-        let (index, prefix) =
-            child.indexes.iter().filter(|index| index.is_readable()).find_map(usable).unzip();
+        let (index, prefix) = children_index(child, key, parent).unzip();
         let range = prefix_range(prefix.unwrap_or_else(|| storage_prefix(child.storage)));
         self.visit_rows(child, index, range, &mut |row_key, stored| {
             let row = StoredRow::decode(&self.state.schema, child, row_key, &stored)?;

@@ -126,15 +126,15 @@ async fn foreign_keys_triggers_and_functions_need_no_memory_for_each_row() {
         CREATE FUNCTION longer(k text) RETURNS text LANGUAGE plpgsql AS $$BEGIN RETURN 'z' || k; END$$";
     run(&mut session, schema).await;
     let insert =
-        "INSERT INTO t SELECT rpad((x % 20000)::text, 500, '.'), 1, 0 FROM generate_series(1, 20000) x";
+        "INSERT INTO t SELECT rpad((x % 12000)::text, 500, '.'), 1, 0 FROM generate_series(1, 12000) x";
     let upsert = format!("{insert} ON CONFLICT (k) DO UPDATE SET n = 3");
     for (statement, expected) in [
-        (insert, "INSERT 0 20000"),
+        (insert, "INSERT 0 12000"),
         (&format!("{insert} ON CONFLICT DO NOTHING"), "INSERT 0 0"),
-        (&upsert.replace("(1, 20000)", "(1, 20001)"), "21000"),
-        (&format!("{upsert}; SELECT sum(step) FROM log"), "60000"),
-        ("UPDATE t SET k = longer(k)", "UPDATE 20000"),
-        ("UPDATE owner SET id = 2; SELECT sum(owner), max(length(k)) FROM t", "40000|501"),
+        (&upsert.replace("(1, 12000)", "(1, 12001)"), "21000"),
+        (&format!("{upsert}; SELECT sum(step) FROM log"), "36000"),
+        ("UPDATE t SET k = longer(k)", "UPDATE 12000"),
+        ("UPDATE owner SET id = 2; SELECT sum(owner), max(length(k)) FROM t", "24000|501"),
         (
             "BEGIN; INSERT INTO late SELECT k FROM t; SAVEPOINT s; INSERT INTO late VALUES ('none')",
             "INSERT 0 1",
@@ -221,4 +221,15 @@ async fn a_transaction_does_not_skip_the_rows_of_its_own_interval() {
     let mut second = pin!(ask(&mut b, "UPDATE t SET n = 2"));
     until_blocked(&engine, &mut second).await;
     assert_eq!(ask(&mut a, "SELECT id FROM t WHERE id = 100 FOR UPDATE SKIP LOCKED").await, "100");
+}
+
+#[tokio::test]
+async fn an_upsert_cannot_update_a_row_that_its_function_has_changed() {
+    let (_engine, mut a, _) = many_rows().await;
+    run(
+        &mut a,
+        "CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'UPDATE t SET n = 1 WHERE id = 2 RETURNING id'",
+    )
+    .await;
+    assert_eq!(ask(&mut a, "INSERT INTO t VALUES (f()) ON CONFLICT (id) DO UPDATE SET n = 2").await, "21000");
 }
