@@ -114,7 +114,7 @@ async fn statements_change_ten_times_as_much_as_the_memory_holds() {
 }
 
 #[tokio::test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long models"]
 async fn foreign_keys_triggers_and_functions_need_no_memory_for_each_row() {
     let engine = TestEngine::new(Settings { query_memory_bytes: 8 << 20, ..Settings::default() });
     let mut session = engine.session().await;
