@@ -370,12 +370,8 @@ fn start_threads(
     let context = &node_core.context;
     context.read_pool.start()?;
     context.tables.start_write_throttle()?;
-    let maintenance_worker =
-        MaintenanceWorker::new(context.clone(), node_core.log.clone(), env.clock.clone());
-    Ok(vec![
-        maintenance::start(maintenance_worker, env.disk.clone())?,
-        event_loop::runner::start(context, event_loop)?,
-    ])
+    let maintenance_worker = MaintenanceWorker::new(context.clone(), node_core.log.clone(), env);
+    Ok(vec![maintenance::start(maintenance_worker)?, event_loop::runner::start(context, event_loop)?])
 }
 
 impl Drop for Node {
@@ -416,7 +412,7 @@ impl ManualNode {
         let (node_core, event_loop, log) =
             assemble(env, settings, machines, bootstrap_config, |log| Ok(LogWriter::manual(log)))?;
         let maintenance_worker =
-            MaintenanceWorker::new(node_core.context.clone(), node_core.log.clone(), env.clock.clone());
+            MaintenanceWorker::new(node_core.context.clone(), node_core.log.clone(), env);
         let mut node = ManualNode { node_core, event_loop, log, maintenance_worker };
         if !node.event_loop.is_alone() {
             drop(node.node_core.register(node.node_core.describe(addresses)));
@@ -468,6 +464,13 @@ impl ManualNode {
     /// Writes and syncs one WAL batch. Returns `false` if no record was waiting.
     pub fn step_log(&mut self) -> Result<bool, Error> {
         Ok(self.log.step()? > 0)
+    }
+
+    /// Begins or continues the removal of deleted data, if that is due. Returns whether a round of erasure has ever
+    /// ended since the start.
+    pub fn remove_deleted(&mut self) -> bool {
+        self.maintenance_worker.remove_deleted();
+        self.node_core.context.erasure_rounds.1.has_changed().unwrap_or(false)
     }
 
     /// Runs one maintenance step. Returns whether there may be more to do.

@@ -27,7 +27,7 @@ use lsm::{
     tree::{Corruption, GcHorizon, TreeError, TreeId, WorkStatus},
 };
 use multi_raft::{settings::InjectedBug, wal_records};
-use runtime::{Clock, Disk};
+use runtime::{Clock, Disk, Env};
 use tables::table_info::data_table;
 use wal::LogWriter;
 
@@ -64,10 +64,15 @@ pub(crate) struct MaintenanceWorker {
     floor: Lsn,
     /// New value for `floor`.
     wanted_floor: Option<Lsn>,
+    disk: Disk,
+    /// Loaded by the first check, so that the start of a node does not wait for it.
+    erasure: Option<Erasure>,
+    /// The time since boot of the next check whether deleted data must be removed.
+    next_check: Duration,
 }
 
 impl MaintenanceWorker {
-    pub(crate) fn new(context: Arc<NodeContext>, log: LogWriter, clock: Clock) -> MaintenanceWorker {
+    pub(crate) fn new(context: Arc<NodeContext>, log: LogWriter, env: &Env) -> MaintenanceWorker {
         let stats = log.stats();
         let settings = &context.settings;
         let retained_segments = settings.log_retained_bytes / settings.log.segment_bytes + 2;
@@ -78,7 +83,10 @@ impl MaintenanceWorker {
             wanted_floor: (stats.segments > retained_segments).then_some(stats.next_lsn),
             context,
             log,
-            clock,
+            clock: env.clock.clone(),
+            disk: env.disk.clone(),
+            erasure: None,
+            next_check: Duration::ZERO,
             trimmed: Lsn(0),
             groups: BTreeMap::new(),
             floor: Lsn(0),
@@ -118,17 +126,21 @@ impl MaintenanceWorker {
         result
     }
 
-    /// Requests the work that removes deleted data. Later steps do it.
-    fn remove_deleted(&mut self, erasure: &mut Erasure) {
-        self.context.tables.store.lsm().sweep_for_space(self.clock.time_since_boot());
-        if let Some(floor) = erasure.advance(&self.context, &self.log, self.wall_time()) {
+    /// Requests the work that removes deleted data, if a check is due. Later steps do that work.
+    pub(crate) fn remove_deleted(&mut self) {
+        let now = self.clock.time_since_boot();
+        if now < self.next_check {
+            return;
+        }
+        self.next_check =
+            now + CHECK_INTERVAL.min(self.context.settings.erasure_interval / CHECKS_PER_ERASURE);
+        self.context.tables.store.lsm().sweep_for_space(now);
+        let wall_time = Duration::from_micros(self.clock.wall_micros());
+        let erasure = self.erasure.get_or_insert_with(|| Erasure::load(self.disk.clone(), wall_time));
+        if let Some(floor) = erasure.advance(&self.context, &self.log, wall_time) {
             self.floor = self.floor.max(floor);
             self.context.post(Event::RewriteRecordsBefore { floor: self.floor });
         }
-    }
-
-    fn wall_time(&self) -> Duration {
-        Duration::from_micros(self.clock.wall_micros())
     }
 
     /// Reports damage in a state machine's tree to the Raft group, which can replace the state by a snapshot from
@@ -259,25 +271,18 @@ impl MaintenanceWorker {
 /// Starts the maintenance thread, which runs until [`WakeSignal::stop`](crate::wake_signal::WakeSignal::stop) is called.
 pub(crate) fn start(
     mut maintenance_worker: MaintenanceWorker,
-    disk: Disk,
 ) -> std::io::Result<std::thread::JoinHandle<()>> {
     runtime::task::spawn_thread("holdfast-lsm", move || {
         let context = maintenance_worker.context.clone();
         // `true` if there may be new sorted runs, which are merged during a pause between writes.
         let mut may_have_new_runs = true;
-        let clock = maintenance_worker.clock.clone();
-        let interval = CHECK_INTERVAL.min(context.settings.erasure_interval / CHECKS_PER_ERASURE);
-        let mut erasure = Erasure::load(disk, maintenance_worker.wall_time());
-        let mut next_check = Duration::ZERO;
         loop {
-            if clock.time_since_boot() >= next_check {
-                maintenance_worker.remove_deleted(&mut erasure);
-                next_check = clock.time_since_boot() + interval;
-            }
+            maintenance_worker.remove_deleted();
             let result = maintenance_worker.step();
             let lsm = context.tables.store.lsm();
             let quiet_bytes = lsm.compaction_debt().memtable_bytes + QUIET_BYTES;
-            match context.maintenance.wait(result, may_have_new_runs, clock.time_until(next_check)) {
+            let until_check = maintenance_worker.clock.time_until(maintenance_worker.next_check);
+            match context.maintenance.wait(result, may_have_new_runs, until_check) {
                 WakeReason::Wanted => may_have_new_runs = true,
                 // The node is not quiet: a few large writes can arrive without waking this thread.
                 WakeReason::Quiet if lsm.compaction_debt().memtable_bytes > quiet_bytes => {}

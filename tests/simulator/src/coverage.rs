@@ -39,6 +39,7 @@ probes! {
     StartFailed = "a fault interrupted the start of a node",
     NodeEnded = "a node stopped because its disk had failed",
     KilledAfterVote = "a node was killed just after it voted",
+    Erased = "maintenance took a step after a complete round of erasure",
     AllAtOnce = "all nodes lost power at once",
     DiskFull = "an operation was rejected because a disk was full",
     FsyncStalled = "a WAL waited for a stalled fsync",

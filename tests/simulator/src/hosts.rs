@@ -406,6 +406,11 @@ impl<N: SimulatedNode> Simulation<N> {
             return;
         }
         self.hosts[host].upkeep_due = false;
+        if self.plan.erases
+            && let Some(node) = &mut self.hosts[host].node
+        {
+            self.probes.sometimes(CoveragePoint::Erased, node.remove_deleted());
+        }
         let more = self.step(host, "upkeep", N::step_upkeep);
         self.schedule_event_loop(host);
         if more {

@@ -220,7 +220,7 @@ impl Bug {
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
         };
-        let random = Scenario::of(seed, nodes);
+        let random = Scenario { erases: false, ..Scenario::of(seed, nodes) };
         if self.is_about_restores() {
             return Scenario {
                 faults: faults.iter().copied().collect(),

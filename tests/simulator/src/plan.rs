@@ -21,6 +21,8 @@ const PURGE_INTERVAL: Duration = Duration::from_secs(1);
 const RING_STEP_PAUSE: Duration = Duration::from_millis(200);
 /// Duration of the fault phase in runs whose rows move, in microseconds.
 pub(crate) const MOVING_STORM_US: u64 = 30_000_000;
+/// Time between two rounds of erasure, so that several of them meet faults.
+const ERASURE_INTERVAL: Duration = Duration::from_secs(3);
 /// Option `gc_grace_seconds` of the tables, in runs that purge.
 pub(crate) const GC_GRACE_SECONDS: u32 = 1;
 
@@ -209,6 +211,8 @@ pub struct Scenario {
     pub makes_points: bool,
     /// True if the nodes encrypt their files.
     pub is_encrypted: bool,
+    /// True if the nodes sweep their trees and run rounds of erasure.
+    pub erases: bool,
     /// Number of clients that use registers. Each performs one operation at a time. About half as many use rows.
     pub clients: u32,
     /// Number of registers that the clients read and write.
@@ -283,6 +287,7 @@ impl Scenario {
             purges: nodes > 1 && workload.has_rows() && of_rows.below(4) == 0,
             makes_points: false,
             is_encrypted: false,
+            erases: seed % 3 == 2,
             limits: match entropy.below(4) {
                 0 => LimitProfile::Small,
                 _ => LimitProfile::Tiny,
@@ -446,7 +451,7 @@ impl Scenario {
     }
 
     pub fn settings(&self) -> Settings {
-        let mut settings = Settings::default();
+        let mut settings = Settings { erasure_interval: ERASURE_INTERVAL, ..Settings::default() };
         settings.repair.ring_step_pause = self.moves_rows().then_some(RING_STEP_PAUSE);
         settings.groups.support_ms = self.support_ms;
         if self.workload.has_rows() {
@@ -539,6 +544,9 @@ impl fmt::Display for Scenario {
         }
         if self.moves_rows() {
             write!(f, "rows that move to other nodes, ")?;
+        }
+        if self.erases {
+            write!(f, "rounds of erasure, ")?;
         }
         if self.makes_points {
             write!(f, "restore points of {} files, ", if self.is_encrypted { "encrypted" } else { "plain" })?;

@@ -60,6 +60,10 @@ pub(crate) trait SimulatedNode: Sized {
     fn step_log(&mut self) -> Result<bool, Error>;
     /// Lets maintenance take a step. Returns true if there may be more to do.
     fn step_upkeep(&mut self) -> Result<bool, Error>;
+    /// Begins or continues the removal of deleted data. Returns true once a round of erasure has ended.
+    fn remove_deleted(&mut self) -> bool {
+        false
+    }
     /// Tells the node that one tick has passed.
     fn tick(&mut self) -> Result<(), Error>;
     fn propose(&mut self, entry: Bytes, completion: Completion<Bytes>);
@@ -167,6 +171,10 @@ impl SimulatedNode for ManualNode {
     fn step_upkeep(&mut self) -> Result<bool, Error> {
         let any = ManualNode::step_maintenance(self);
         check_running(self).map(|()| any)
+    }
+
+    fn remove_deleted(&mut self) -> bool {
+        ManualNode::remove_deleted(self)
     }
 
     fn tick(&mut self) -> Result<(), Error> {
