@@ -144,7 +144,8 @@ impl Footprint {
             let Some(replica) = node.replica_of(range.id) else { continue };
             let written =
                 self.changes.writes.in_memory(&range.start).take_while(|(key, _)| range.contains(key));
-            replica.get_many(&Vec::from_iter(written.map(|(key, _)| current_key(key))))?;
+            let keys = Vec::from_iter(written.map(|(key, _)| current_key(key)));
+            replica.store().get_many(&Vec::from_iter(keys.iter().map(Vec::as_slice)))?;
         }
         Ok(())
     }

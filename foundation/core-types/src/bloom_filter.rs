@@ -107,15 +107,20 @@ const SALT: [u64; 4] =
 /// combines both halves of the product (Wang Yi, wyhash, 2019). The result is part of the file format.
 #[inline]
 pub fn hash(key: &[u8]) -> u64 {
-    let mut hash = SALT[0];
+    let step = |hash: u64, number: u128| mix(number as u64 ^ SALT[1], (number >> 64) as u64 ^ hash);
     let (whole, rest) = key.as_chunks::<16>();
-    let mut last = [0; 16];
-    last[..rest.len()].copy_from_slice(rest);
-    for piece in whole.iter().chain([&last]) {
-        let number = u128::from_le_bytes(*piece);
-        hash = mix(number as u64 ^ SALT[1], (number >> 64) as u64 ^ hash);
+    let hash = whole.iter().map(|piece| u128::from_le_bytes(*piece)).fold(SALT[0], step);
+    mix(step(hash, little_endian(rest)) ^ SALT[2], key.len() as u64 ^ SALT[1])
+}
+
+/// Returns fewer than 16 bytes as a number. Copying them into a padded array would make the processor wait for that copy.
+#[inline]
+fn little_endian(bytes: &[u8]) -> u128 {
+    let number = |word: &[u8; 8]| u128::from(u64::from_le_bytes(*word));
+    match bytes.first_chunk().zip(bytes.last_chunk()) {
+        Some((first, last)) => number(first) | number(last) << (8 * (bytes.len() - 8)),
+        None => bytes.iter().rfold(0, |number: u64, byte| number << 8 | u64::from(*byte)).into(),
     }
-    mix(hash ^ SALT[2], key.len() as u64 ^ SALT[1])
 }
 
 #[inline]
@@ -132,6 +137,15 @@ mod tests {
 
     fn contains(pages: &[Vec<u8>], hash: u64) -> bool {
         may_hold(&pages[page_of(hash, pages.len() as u32) as usize], hash).unwrap()
+    }
+
+    #[test]
+    fn the_last_bytes_of_a_key_are_padded_with_zeros() {
+        let mut padded = [0; 16];
+        for len in 0..16 {
+            assert_eq!(little_endian(&padded[..len]), u128::from_le_bytes(padded));
+            padded[len] = 0x80 + len as u8;
+        }
     }
 
     /// Kinds of keys: text, a number, a number after a long common prefix, and a number before a common suffix.

@@ -270,11 +270,11 @@ impl BackgroundJob {
                 continue;
             }
             let sequence = group.last().expect("a group is not empty").0;
-            let values: Vec<Bytes> = group.iter().map(|version| version.1.clone()).collect();
+            let values = group.iter().map(|version| version.1.clone());
             #[cfg(test)]
-            let values = self.maybe_swapped(values);
-            let value = merge_versions(self.plan.merge_operator.as_ref(), values.into_iter())?
-                .expect("a group is not empty");
+            let values = self.maybe_swapped(values.collect()).into_iter();
+            let value =
+                merge_versions(self.plan.merge_operator.as_ref(), values)?.expect("a group is not empty");
             merged.push((sequence, value));
         }
         Ok(merged)

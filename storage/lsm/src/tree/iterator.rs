@@ -249,7 +249,9 @@ pub(crate) fn merge_versions(
     mut values: impl DoubleEndedIterator<Item = Bytes>,
 ) -> Result<Option<Bytes>, DecodeError> {
     let Some(mut merged) = values.next_back() else { return Ok(None) };
-    while let Some(older) = values.next_back() {
+    while let Some(older) = values.next_back()
+        && !rule.newest_replaces_all()
+    {
         merged = rule.merge(&older, &merged)?.into();
     }
     Ok(Some(merged))

@@ -31,10 +31,10 @@ pub(crate) trait AbbreviatedKey: fmt::Debug {
 /// Returns the first eight bytes of a key as a big-endian number. Missing bytes count as zeros. The numbers have the
 /// same order as the keys, but different keys may have the same number.
 pub(crate) fn abbreviate(key: &[u8]) -> u64 {
-    let mut head = [0; 8];
-    let len = key.len().min(8);
-    head[..len].copy_from_slice(&key[..len]);
-    u64::from_be_bytes(head)
+    match key.first_chunk() {
+        Some(head) => u64::from_be_bytes(*head),
+        None => key.iter().rfold(0, |number, byte| number >> 8 | u64::from(*byte) << 56),
+    }
 }
 
 /// Computes the abbreviations of the keys in a memtable. Abbreviations have the same order as the keys, but different
