@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::{
     harness::{
-        Server, ServerOptions,
+        Server, ServerOptions, http,
         probes::{Probes, SMALL, selected_protocols},
         root,
         users::text,
@@ -25,7 +25,8 @@ const ITEMS: usize = 10;
 const ROUND: Duration = Duration::from_secs(1);
 /// Objects of the first size are in the index, and those of the second have chunks.
 const SIZES: [usize; 2] = [12_000, 24_000];
-const MEASURES: [&str; 4] = ["CPU for an item, µs", "memory, MB", "open files", "disk, MB"];
+const MEASURES: [&str; 5] =
+    ["CPU for an item, µs", "memory, MB", "without caches, MB", "open files", "disk, MB"];
 /// Maximum growth of a measure, from the first five minutes with a full history to the last five minutes. A measure
 /// that rises steadily from 0 would grow by a factor of 1.6.
 const MAX_GROWTH: f64 = 1.3;
@@ -65,9 +66,15 @@ fn nothing_keeps_rising_while_all_protocols_write_and_delete() {
         }
         let cpu = (cpu_us(&node) - cpu_before) / (rounds * ITEMS * protocols.len()) as f64;
         let files = fs::read_dir(format!("/proc/{}/fd", node.pid())).unwrap().count();
-        [cpu, node.resident_bytes() as f64 / 1e6, files as f64, disk_megabytes(&node)]
+        let memory = node.resident_bytes() as f64;
+        // The block cache and the memtables grow until they reach their budgets.
+        let caches: f64 = ["cache", "memtables"]
+            .iter()
+            .map(|name| http::metric(node.http(), &format!("holdfast_memory_{name}_bytes")))
+            .sum();
+        [cpu, memory / 1e6, (memory - caches) / 1e6, files as f64, disk_megabytes(&node)]
     });
-    let series = [0, 1, 2, 3].map(|at| (MEASURES[at], minutes.map(|minute| minute[at])));
+    let series = [0, 1, 2, 3, 4].map(|at| (MEASURES[at], minutes.map(|minute| minute[at])));
     let plots = String::from_iter(series.iter().map(|(name, values)| plot(name, values)));
     fs::write(root().join("target/soak.txt"), &plots).unwrap();
     for (name, values) in series {
