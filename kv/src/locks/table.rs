@@ -110,6 +110,9 @@ pub(crate) struct LockTable {
     grants: usize,
     /// See `lock_fence.rs`. Counts from a random number, so that no other table has the same generation.
     generation: u64,
+    /// An injected bug: a request for an interval ignores the holders of rows.
+    #[cfg(test)]
+    ignores_rows: bool,
 }
 
 impl LockTable {
@@ -193,6 +196,8 @@ impl LockTable {
             .iter()
             .filter_map(|((_, holder), held)| held.conflicts_with(&lock.keys).then_some(*holder));
         let owners = (lock.mode == LockMode::Interval).then_some(&self.owners).into_iter().flatten();
+        #[cfg(test)]
+        let owners = owners.filter(|_| !self.ignores_rows);
         let of_rows = owners.filter_map(move |(holder, owner)| {
             (is_other(holder) && owner.grants.iter().any(|grant| grant.blocks(&lock.keys))).then_some(*holder)
         });
@@ -486,8 +491,19 @@ mod tests {
     #[test]
     #[ignore = "cargo xtask test --more"]
     fn random_requests_leave_no_conflict_and_no_endless_wait() {
+        run_random_requests(false);
+    }
+
+    #[test]
+    #[should_panic = "two holders conflict"]
+    fn an_interval_that_ignores_a_holder_is_noticed() {
+        run_random_requests(true);
+    }
+
+    fn run_random_requests(ignores_rows: bool) {
         for seed in 0..300 {
-            let (entropy, mut table) = (Entropy::seeded(seed), LockTable::default());
+            let (entropy, mut table) =
+                (Entropy::seeded(seed), LockTable { ignores_rows, ..LockTable::default() });
             let below = |limit: u64| entropy.u64() % limit;
             let interval = || LockInterval::of_key(&[below(3) as u8], LockMode::ALL[below(5) as usize]);
             for number in 0..200 {

@@ -44,7 +44,12 @@ struct LastSearch {
 
 /// Searches for the key of a split, unless an earlier search shows that the range still has room.
 #[derive(Default)]
-pub(crate) struct SplitPoints(Option<LastSearch>);
+pub(crate) struct SplitPoints {
+    last: Option<LastSearch>,
+    /// An injected bug: a committed load causes no new search.
+    #[cfg(test)]
+    pub(crate) ignores_loads: bool,
+}
 
 impl SplitPoints {
     /// Returns the lowest key that should move to a new range. Returns `None` if the keys in use are few enough.
@@ -56,18 +61,21 @@ impl SplitPoints {
         let bytes = replica.progress().bytes;
         let source = replica.clone();
         let unused = read_blocking(&replica.store(), move |_| unused_prefixes(&source)).await??;
-        if let Some(last) = &mut self.0 {
+        if let Some(last) = &mut self.last {
             last.bytes = last.bytes.min(bytes);
             let has_loaded =
                 last.unused.iter().any(|prefix| prefix.1 && unused.binary_search(prefix).is_err());
             let has_collected = unused.is_empty() && !last.unused.is_empty();
-            if !has_loaded && !has_collected && bytes <= last.bytes + last.room_bytes {
+            let has_changed = has_loaded || has_collected;
+            #[cfg(test)]
+            let has_changed = has_changed && !self.ignores_loads;
+            if !has_changed && bytes <= last.bytes + last.room_bytes {
                 return Ok(None);
             }
         }
         let (key, used_bytes) = search(replica, settings, &unused).await?;
         let room_bytes = settings.range_bytes.saturating_sub(used_bytes).max(settings.range_bytes / SLICES);
-        self.0 = key.is_none().then_some(LastSearch { bytes, room_bytes, unused });
+        self.last = key.is_none().then_some(LastSearch { bytes, room_bytes, unused });
         Ok(key)
     }
 }

@@ -38,8 +38,9 @@ async fn a_split_moves_half_of_random_keys_and_few_ascending_ones() {
 
 #[tokio::test]
 async fn a_range_with_unused_keys_is_measured_again_only_after_growth_or_a_load() {
-    for commits_load in [true, false] {
+    for (commits_load, has_bug) in [(true, false), (false, false), (true, true)] {
         let (cluster, points, value) = (TestCluster::new(), &mut SplitPoints::default(), value());
+        points.ignores_loads = has_bug;
         let keys = Vec::from_iter((0..200).map(|row| format!("l{row:03}")));
         let new_keys = keys.iter().map(|key| (key.as_bytes(), value.as_bytes())).collect();
         let load = Load { transaction: 1, time_us: 1, checked_at: 0, prefix: b"l", part: 0, new_keys };
@@ -63,6 +64,6 @@ async fn a_range_with_unused_keys_is_measured_again_only_after_growth_or_a_load(
         } else {
             grow("z", 45).await;
         }
-        assert!(find(&cluster, points).await.0.is_some());
+        assert_eq!(find(&cluster, points).await.0.is_none(), has_bug);
     }
 }

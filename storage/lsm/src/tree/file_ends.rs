@@ -53,6 +53,12 @@ impl FileEnds {
         };
         let mut kept = Vec::from_iter(runs.iter_mut().flat_map(|run| run.extract_if(.., is_kept)));
         kept.sort_by(|a, b| a.meta.from.cmp(&b.meta.from));
+        #[cfg(test)]
+        if settings.injected_bug == Some(super::settings::InjectedBug::OutputSpansKeptFile)
+            && !kept.is_empty()
+        {
+            return FileEnds { kept, ..FileEnds::default() };
+        }
         FileEnds {
             cuts: kept.iter().map(|file| file.meta.from.clone()).collect(),
             kept,

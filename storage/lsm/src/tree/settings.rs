@@ -103,6 +103,8 @@ pub(crate) enum InjectedBug {
     OldSnapshotJumps,
     /// A scan jumps over deletions that it does not see, or that it must return.
     OldTimestampJumps,
+    /// An output of a compaction spans an input that the compaction keeps.
+    OutputSpansKeptFile,
 }
 
 fn sound_level(compression: Compression) -> bool {

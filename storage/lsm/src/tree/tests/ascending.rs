@@ -6,11 +6,25 @@ use bytes::Bytes;
 use core_types::Lsn;
 use runtime::Disk;
 
-use crate::tree::{LsmStore, Overwrite, TreeId, TreeSettings, WorkStatus, WriteBatch, encode_overwrite};
+use crate::tree::{
+    LsmStore, Overwrite, TreeId, TreeSettings, WorkStatus, WriteBatch, encode_overwrite,
+    settings::InjectedBug,
+};
 
 #[test]
 fn merges_keep_the_ssts_of_ascending_keys_between_other_kinds_of_records() {
+    write_ascending_rows(None);
+}
+
+#[test]
+#[should_panic = "the SSTs of a run do not overlap"]
+fn an_output_that_spans_a_kept_sst_is_noticed() {
+    write_ascending_rows(Some(InjectedBug::OutputSpansKeptFile));
+}
+
+fn write_ascending_rows(injected_bug: Option<InjectedBug>) {
     let settings = TreeSettings {
+        injected_bug,
         block_bytes: 512,
         memtable_bytes: 32 << 10,
         file_bytes: 64 << 10,
