@@ -120,8 +120,9 @@ fn a_run_that_restores_a_point_is_repeatable() {
 #[ignore = "cargo xtask test --more"]
 fn seeds_that_once_found_a_bug_pass() {
     for regression in REGRESSION_SEEDS {
-        let report =
-            run_with::<ManualNode>(&Scenario::of(regression.seed, regression.nodes), Options::default());
+        // These seeds are older than the rounds of erasure, which would change their runs.
+        let scenario = Scenario { erases: false, ..Scenario::of(regression.seed, regression.nodes) };
+        let report = run_with::<ManualNode>(&scenario, Options::default());
         assert_eq!(report.violation, None, "seed {}: {}", regression.seed, regression.story);
     }
 }
