@@ -6,14 +6,14 @@
 
 use std::{
     collections::BTreeMap,
-    ops::Bound::{Excluded, Included, Unbounded},
+    ops::Bound::{self, Excluded, Included, Unbounded},
 };
 
 use bytes::Bytes;
 
 use super::sst_builder::successor;
 
-/// Maximum memory of one tree's intervals, in bytes. Above this limit, the least recently used half is dropped.
+/// Maximum memory of one tree's intervals, in bytes. See [`EmptyIntervals::shrink`].
 const MAX_BYTES: usize = if cfg!(test) { 16 << 10 } else { 256 << 10 };
 /// Approximate memory of an interval without its keys, in bytes.
 const INTERVAL_BYTES: usize = 192;
@@ -44,20 +44,24 @@ impl Interval {
         self.sequence <= point.sequence && self.dead_since.is_some_and(|since| since <= point.timestamp)
     }
 
-    /// Returns the union with the `next` interval, or `None` if the two must stay separate.
-    ///
-    /// Only scans that see the newest part can jump over a union. So that part must be at least half as old as the
-    /// oldest part, counted back from `sequence`. A queue then leaves a logarithmic number of intervals.
-    fn merged(&self, next: &Interval, sequence: u64) -> Option<Interval> {
+    /// Returns the union with the adjacent `next` interval, unless one of them is a candidate. Only scans that can
+    /// jump over both can jump over the union.
+    fn union(&self, next: &Interval) -> Option<Interval> {
+        Some(Interval {
+            dead_since: Some(self.dead_since?.max(next.dead_since?)),
+            to: next.to.clone(),
+            sequence: self.sequence.max(next.sequence),
+            first_sequence: self.first_sequence.min(next.first_sequence),
+            last_use: self.last_use.max(next.last_use),
+        })
+    }
+
+    /// Returns whether the newest part of the two is at least half as old as the oldest, counted back from `sequence`.
+    /// If only such neighbours merge, a queue with ascending keys leaves a logarithmic number of intervals.
+    fn has_similar_age(&self, next: &Interval, sequence: u64) -> bool {
         let newest = self.sequence.max(next.sequence);
         let oldest = self.first_sequence.min(next.first_sequence);
-        let dead_since = Some(self.dead_since?.max(next.dead_since?));
-        (sequence.checked_sub(newest)? >= newest - oldest).then(|| Interval {
-            sequence: newest,
-            first_sequence: oldest,
-            dead_since,
-            ..next.clone()
-        })
+        sequence.checked_sub(newest).is_some_and(|age| age >= newest - oldest)
     }
 }
 
@@ -79,7 +83,7 @@ impl EmptyIntervals {
             self.split_at(key);
             self.split_at(&successor(key));
             self.remove(key);
-            self.evict();
+            self.shrink();
         }
     }
 
@@ -116,39 +120,61 @@ impl EmptyIntervals {
                 self.split_at(bound);
             }
         }
-        let mut previous = None::<(Bytes, Interval)>;
-        for (mut start, mut interval) in self.overlapping(from, to) {
-            self.remove(&start);
+        let first = self.start_around(from);
+        let bounds = (Included(&first[..]), Excluded(to));
+        for (_, interval) in self.by_start.range_mut::<[u8], _>(bounds) {
             interval.last_use = self.uses;
-            if is_improved(&interval) {
+            if is_improved(interval) {
                 (interval.sequence, interval.first_sequence) = (point.sequence, point.sequence);
                 interval.dead_since = Some(point.timestamp);
             }
-            if let Some((earlier_start, earlier)) = previous
-                && let Some(merged) = earlier.merged(&interval, point.sequence)
-            {
-                self.remove(&earlier_start);
-                (start, interval) = (earlier_start, merged);
-            }
-            self.insert(start.clone(), interval.clone());
-            previous = Some((start, interval));
         }
-        self.evict();
+        self.merge(bounds, |earlier, next| earlier.has_similar_age(next, point.sequence));
+        self.shrink();
+    }
+
+    /// Merges the adjacent intervals that begin within `bounds`, if `is_wanted` selects them.
+    fn merge(
+        &mut self,
+        bounds: (Bound<&[u8]>, Bound<&[u8]>),
+        is_wanted: impl Fn(&Interval, &Interval) -> bool,
+    ) {
+        let mut previous = None::<&mut Interval>;
+        let mut merged = Vec::new();
+        for (start, interval) in self.by_start.range_mut::<[u8], _>(bounds) {
+            if let Some(earlier) = &mut previous
+                && is_wanted(earlier, interval)
+                && earlier.to == start
+                && let Some(union) = earlier.union(interval)
+            {
+                self.bytes = self.bytes + union.to.len() - earlier.to.len();
+                **earlier = union;
+                merged.push(start.clone());
+            } else {
+                previous = Some(interval);
+            }
+        }
+        merged.iter().for_each(|start| self.remove(start));
     }
 
     /// Adds candidates for the keys with `from <= key < to` that are in no interval yet.
     fn add_candidates(&mut self, from: &[u8], to: &[u8]) {
-        let known = self.overlapping(from, to).into_iter().map(|(start, interval)| (start, interval.to));
-        let mut start = Bytes::copy_from_slice(from);
-        let sequence = self.last_put;
-        for (to, next) in known.chain([(Bytes::copy_from_slice(to), Bytes::new())]) {
-            if start < to {
-                self.insert(
-                    start,
-                    Interval { to, sequence, first_sequence: sequence, dead_since: None, last_use: 0 },
-                );
+        let first = self.start_around(from);
+        let known = self.by_start.range::<[u8], _>((Included(&first[..]), Excluded(to)));
+        let mut gaps = Vec::new();
+        let mut start = from;
+        for (end, next) in known.map(|(start, interval)| (&start[..], &interval.to[..])).chain([(to, to)]) {
+            if start < end {
+                gaps.push([start, end].map(Bytes::copy_from_slice));
             }
             start = next;
+        }
+        let sequence = self.last_put;
+        for [start, to] in gaps {
+            self.insert(
+                start,
+                Interval { to, sequence, first_sequence: sequence, dead_since: None, last_use: 0 },
+            );
         }
     }
 
@@ -157,10 +183,9 @@ impl EmptyIntervals {
         before.filter(|(_, interval)| key < interval.to)
     }
 
-    fn overlapping(&self, from: &[u8], to: &[u8]) -> Vec<(Bytes, Interval)> {
-        let later = self.by_start.range::<[u8], _>((Excluded(from), Excluded(to)));
-        let all = self.containing(from).into_iter().chain(later);
-        all.map(|(start, interval)| (start.clone(), interval.clone())).collect()
+    /// Returns the start of the interval that has `key`, or else `key` itself.
+    fn start_around(&self, key: &[u8]) -> Bytes {
+        self.containing(key).map_or_else(|| Bytes::copy_from_slice(key), |(start, _)| start.clone())
     }
 
     fn split_at(&mut self, key: &[u8]) {
@@ -183,8 +208,18 @@ impl EmptyIntervals {
         self.bytes -= self.by_start.remove(start).map_or(0, |it| INTERVAL_BYTES + start.len() + it.to.len());
     }
 
-    fn evict(&mut self) {
-        while self.bytes > MAX_BYTES {
+    /// Frees at least a quarter of the memory once it exceeds the limit.
+    ///
+    /// Random keys leave new intervals between old ones, so all but the newest eighth first merge regardless of their
+    /// age. If that is not enough, the least recently used half is dropped.
+    fn shrink(&mut self) {
+        if self.bytes <= MAX_BYTES {
+            return;
+        }
+        let mut sequences = Vec::from_iter(self.by_start.values().map(|interval| interval.sequence));
+        let recent = *sequences.select_nth_unstable(self.by_start.len() * 7 / 8).1;
+        self.merge((Unbounded, Unbounded), |earlier, next| earlier.sequence.max(next.sequence) < recent);
+        while self.bytes > MAX_BYTES / 4 * 3 {
             let mut all =
                 Vec::from_iter(self.by_start.iter().map(|(start, it)| (it.last_use, start.clone())));
             all.sort_unstable();

@@ -183,6 +183,24 @@ fn a_scan_of_a_queue_visits_few_keys_however_many_jobs_have_ended() {
     }
 }
 
+/// Each job cuts an old interval in two, as in a table whose keys are UUIDs.
+#[test]
+fn a_scan_of_a_queue_with_random_keys_visits_few_keys() {
+    let (mut tree, entropy) = (Tree::new(TreeSettings::default()), Entropy::seeded(1));
+    for round in 0..1_000 {
+        let jobs = [entropy.u64(), entropy.u64()];
+        tree.write(jobs, Change::Value);
+        let until = tree.now - round % 2;
+        let scan = tree.store.scan(TREE, Bytes::new(), None, false).unwrap();
+        let mut scan = tree.store.live_scan(scan, deletions(until));
+        assert_eq!(live_keys(&mut scan, until).count(), 2);
+        let visited = scan.visited_dead_keys();
+        assert!(visited < 300, "round {round}: {visited} keys");
+        drop(scan);
+        tree.write(jobs, Change::Deletion);
+    }
+}
+
 #[test]
 fn a_sweep_waits_for_older_snapshots_and_then_leaves_only_current_values() {
     let mut tree = Tree::with_levels();
