@@ -35,6 +35,7 @@ mod cache;
 mod checkpoint;
 mod compaction_picker;
 mod cursor;
+mod deleted_share;
 mod empty_intervals;
 mod error;
 mod file_cache;

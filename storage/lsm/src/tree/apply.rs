@@ -149,7 +149,7 @@ impl Inner {
                     let cache_key = RowCacheKey { tree: *id, hash: bloom_filter::hash(&key), key: &key };
                     self.write_row(&cache_key, sequence, tree, deletes, &value);
                     if tree.merge_operator().newest_replaces_all() {
-                        self.track_dead_keys(tree, (&key, &value), sequence);
+                        self.cut_empty_interval(tree, (&key, &value), sequence);
                     }
                     let put = tree.active().put(tree.merge_operator().as_ref(), write_context, key, value);
                     put.map_err(TreeError::InvalidValue)?
@@ -175,11 +175,9 @@ impl Inner {
         Ok(self.debt.add(grown))
     }
 
-    /// Counts a tombstone, or takes a key that gets a value out of the tree's empty intervals.
-    fn track_dead_keys(&self, tree: &TreeState, (key, value): (&[u8], &[u8]), sequence: u64) {
-        if tree.merge_operator().lifetime(value).is_ok_and(|lifetime| lifetime.is_tombstone) {
-            tree.active().count_tombstone();
-        } else {
+    /// Takes a key that gets a value out of the tree's empty intervals.
+    fn cut_empty_interval(&self, tree: &TreeState, (key, value): (&[u8], &[u8]), sequence: u64) {
+        if !tree.merge_operator().lifetime(value).is_ok_and(|lifetime| lifetime.is_tombstone) {
             let mut intervals = tree.super_version.empty_intervals.lock();
             #[cfg(test)]
             if self.settings.injected_bug == Some(super::settings::InjectedBug::PutSparesCandidate)

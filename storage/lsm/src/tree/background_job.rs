@@ -265,7 +265,7 @@ impl BackgroundJob {
         let mut merged = VersionList::new();
         for group in version_list.chunk_by(|a, b| self.stripe(a.0) == self.stripe(b.0)) {
             let bytes: usize = group.iter().map(|version| version.1.len()).sum();
-            if bytes > MOST_FOLDED {
+            if bytes > MOST_FOLDED && !self.plan.merge_operator.newest_replaces_all() {
                 merged.extend(group.iter().cloned());
                 continue;
             }

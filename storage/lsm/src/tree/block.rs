@@ -441,6 +441,16 @@ impl BlockCursor {
         if self.entry.as_ref().is_some_and(|entry| entry.value.end == end) { Ok(()) } else { Err(BLOCK) }
     }
 
+    /// Moves to the entry that has the byte after this share of the block's entries, or else to the last entry.
+    pub(crate) fn seek_share(&mut self, share: f64) -> Result<(), DecodeError> {
+        let end = self.block.end.min((self.block.end as f64 * share) as usize + 1);
+        self.first()?;
+        while self.entry.as_ref().is_some_and(|entry| entry.value.end < end) {
+            self.next()?;
+        }
+        Ok(())
+    }
+
     /// Moves to the first entry at or after (`key`, `sequence`). Within a key, later sequence numbers come first.
     pub(crate) fn seek(&mut self, key: &[u8], sequence: u64) -> Result<(), DecodeError> {
         self.entry = None;

@@ -107,6 +107,29 @@ impl SstCursor {
         }
     }
 
+    /// Moves to the entry that follows about this share of the B-tree's bytes. The B-tree must be the first in its file.
+    /// Only another seek may follow.
+    pub(crate) fn seek_share(&mut self, share: f64) -> Result<(), TreeError> {
+        let Some(leaf_depth) = self.height().checked_sub(1) else { return Ok(()) };
+        // Each block of the index is written after all blocks below it.
+        let end_of = |handle: BlockHandle| handle.offset as f64 + f64::from(handle.len);
+        let mut handle = self.root.handle;
+        let offset = end_of(handle) * share;
+        for depth in 0..leaf_depth {
+            self.load(depth, handle)?;
+            self.go(depth, BlockCursor::first)?;
+            while let Some(below) = self.below(depth)? {
+                handle = below;
+                if offset < end_of(below) {
+                    break;
+                }
+                self.go(depth, BlockCursor::next)?;
+            }
+        }
+        self.load(leaf_depth, handle)?;
+        self.go(leaf_depth, |leaf| leaf.seek_share((offset - handle.offset as f64) / f64::from(handle.len)))
+    }
+
     pub(crate) fn next(&mut self) -> Result<(), TreeError> {
         self.step(true)
     }

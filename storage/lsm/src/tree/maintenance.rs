@@ -217,7 +217,7 @@ impl LsmStore {
             .map(|has_succeeded| has_succeeded && maintenance.obsolete.is_empty())
     }
 
-    /// Requests sweeps of the state machines whose SSTs have many deleted keys. Call this function every few seconds,
+    /// Requests sweeps of the trees whose SSTs have much deleted data. Call this function every few seconds,
     /// with the time since boot.
     pub fn sweep_for_space(&self, now: Duration) {
         self.inner.maintenance().sweeps.begin_for_space(&self.inner, now);

@@ -51,7 +51,6 @@ pub(crate) struct Memtable {
     /// True if `deletions` is not empty. If false, readers need not lock `deletions`.
     has_deletions: AtomicBool,
     bytes: AtomicUsize,
-    tombstones: AtomicU64,
     /// Lowest timestamp of a value; `i64::MAX` if there is none.
     oldest: AtomicI64,
     /// Lowest LSN of a change; `u64::MAX` if there is none.
@@ -116,7 +115,6 @@ impl Default for Memtable {
             deletions: RwLock::default(),
             has_deletions: AtomicBool::new(false),
             bytes: AtomicUsize::new(0),
-            tombstones: AtomicU64::new(0),
             oldest: AtomicI64::new(i64::MAX),
             first_position: AtomicU64::new(u64::MAX),
             last_position: AtomicU64::new(0),
@@ -321,15 +319,6 @@ impl Memtable {
     /// Returns the lowest timestamp of a value; `i64::MAX` if there is none.
     pub(crate) fn min_timestamp(&self) -> i64 {
         self.oldest.load(Acquire)
-    }
-
-    /// Counts a tombstone of a state machine. Only the writer may call this.
-    pub(crate) fn count_tombstone(&self) {
-        self.tombstones.store(self.tombstones() + 1, Release);
-    }
-
-    pub(crate) fn tombstones(&self) -> u64 {
-        self.tombstones.load(Acquire)
     }
 
     /// Returns the estimated memory of the memtable, in bytes.

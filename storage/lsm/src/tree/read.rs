@@ -61,7 +61,12 @@ impl ReadView {
     }
 
     /// Returns the merged value of a key, and the latest timestamp of a range deletion that covers the key.
-    fn find(&self, key: &[u8], hash: u64, tier: ReadTier) -> Result<(Option<Bytes>, i64), TreeError> {
+    pub(super) fn find(
+        &self,
+        key: &[u8],
+        hash: u64,
+        tier: ReadTier,
+    ) -> Result<(Option<Bytes>, i64), TreeError> {
         let newest_replaces_all = self.super_version.merge_operator.newest_replaces_all();
         let mut version_list = VersionList::new();
         let mut deleted_at = MIN_TIMESTAMP;

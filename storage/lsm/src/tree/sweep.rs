@@ -6,6 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::atomic::Ordering::SeqCst,
     time::Duration,
 };
 
@@ -21,14 +22,17 @@ use super::{
     tombstone_compaction::hides_below,
 };
 
-/// A tree is swept if it has fewer values per tombstone than this. The first number applies while deletions continue,
-/// and the second after they have stopped.
-const VALUES_PER_TOMBSTONE: (u64, u64) = (2, 16);
+/// A tree is swept if this share of it is deleted. The first number applies while it is busy, and the second otherwise.
+const DELETED_SHARES: (f64, f64) = (0.5, 0.1);
+/// A tree counts as busy if its size changes between two searches by more than that size divided by this number.
+const BUSY_DIVISOR: u64 = 256;
+/// Maximum number of trees whose deleted share one search estimates.
+const ESTIMATES_PER_SEARCH: usize = 8;
 /// A tree is swept to free space only if it has at least `file_bytes` divided by this number.
 const SMALL_TREE_DIVISOR: u64 = 16;
-/// Limits the average rate at which sweeps for space rewrite one tree, in bytes per second.
+/// Limits the average rate at which sweeps for space and their estimates read one tree, in bytes per second.
 const BYTES_PER_SECOND: u64 = 4 << 20;
-/// Divides that rate after a sweep that has freed almost nothing. Tombstones of short-lived keys hide no older values.
+/// Divides that rate after a sweep that has freed almost nothing. The disk may be too full for it.
 const USELESS_SWEEP_DIVISOR: u64 = 8;
 
 /// The progress of one tree's sweep.
@@ -98,10 +102,13 @@ fn output_bytes(pick: &CompactionPick) -> u64 {
 /// What the last search for wasted space has found in a tree.
 #[derive(Clone, Copy, Default)]
 struct LastSearch {
-    tombstones: u64,
+    /// The size of the SSTs and memtables.
+    all_bytes: u64,
+    /// The deleted share, and the tree's last LSN at the time of this estimate.
+    estimate: Option<(f64, u64)>,
     /// The size of the tree before the running sweep.
     bytes_before: Option<u64>,
-    /// No sweep begins before this time since boot.
+    /// No estimate is made before this time since boot.
     paused_until: Duration,
 }
 
@@ -174,42 +181,50 @@ impl Sweeps {
         }
     }
 
-    /// Begins to sweep the trees of state machines that have many tombstones. `now` is the time since boot.
+    /// Begins to sweep the trees that have much deleted data. `now` is the time since boot.
     pub(crate) fn begin_for_space(&mut self, inner: &Inner, now: Duration) {
         let earlier = std::mem::take(&mut self.searches);
-        let mut due = Vec::new();
-        for (id, tree) in
-            inner.state().trees.iter().filter(|(_, tree)| tree.merge_operator().newest_replaces_all())
-        {
-            let SuperVersion { runs, memtables, .. } = &*tree.super_version;
-            let files = || runs.iter().flat_map(|run| &run.files).map(|file| &file.meta);
-            let values: u64 =
-                files().map(|file| file.entries.saturating_sub(file.droppable.tombstones)).sum();
-            let tombstones = files()
-                .map(|file| file.droppable.tombstones)
-                .chain(memtables.iter().map(|it| it.tombstones()))
-                .sum();
-            let bytes = runs.iter().map(SortedRun::bytes).sum::<u64>();
-            let mut last = earlier.get(id).copied().unwrap_or_default();
-            if let Some(before) = last.bytes_before.take_if(|_| !self.running.contains_key(id)) {
+        let state = inner.state();
+        let readable = state.trees.iter().filter(|(_, tree)| !tree.is_unreadable);
+        let mut trees = Vec::from_iter(readable.map(|(id, tree)| {
+            (
+                *id,
+                tree.super_version.clone(),
+                tree.applied.load(SeqCst),
+                earlier.get(id).copied().unwrap_or_default(),
+            )
+        }));
+        drop(state);
+        trees.sort_by_key(|(.., last)| last.paused_until);
+        let pause_for = |bytes: u64| now + Duration::from_secs(bytes / BYTES_PER_SECOND);
+        let mut estimates = 0;
+        for (id, version, lsn, mut last) in trees {
+            let bytes = version.runs.iter().map(SortedRun::bytes).sum::<u64>();
+            let all_bytes = bytes + version.memtables.iter().map(|it| it.bytes() as u64).sum::<u64>();
+            let is_running = self.running.contains_key(&id);
+            if let Some(before) = last.bytes_before.take_if(|_| !is_running) {
                 let divisor = if bytes > before - before / 32 { USELESS_SWEEP_DIVISOR } else { 1 };
-                last.paused_until = now + Duration::from_secs(bytes * divisor / BYTES_PER_SECOND);
+                last.paused_until = pause_for(bytes * divisor);
             }
-            let factor =
-                if tombstones == last.tombstones { VALUES_PER_TOMBSTONE.1 } else { VALUES_PER_TOMBSTONE.0 };
-            if tombstones * factor > values
-                && bytes >= inner.settings.file_bytes / SMALL_TREE_DIVISOR
+            if is_running || bytes < inner.settings.file_bytes / SMALL_TREE_DIVISOR {
+                last.estimate = None;
+            } else if last.estimate.is_none_or(|(_, estimated_at)| estimated_at != lsn)
                 && now >= last.paused_until
-                && !tree.is_unreadable
-                && !self.running.contains_key(id)
+                && estimates < ESTIMATES_PER_SEARCH
             {
-                due.push(*id);
-                last.bytes_before = Some(bytes);
+                // A tree that cannot be read cannot be swept either. Reads and compactions report the error.
+                let found = inner.view_or_empty(id, None).deleted_share().unwrap_or_default();
+                last.estimate = Some((found.share, lsn));
+                last.paused_until = pause_for(found.read_bytes);
+                estimates += 1;
             }
-            self.searches.insert(*id, LastSearch { tombstones, ..last });
-        }
-        if !due.is_empty() {
-            self.begin(inner, due);
+            let is_busy = all_bytes.abs_diff(last.all_bytes) > all_bytes / BUSY_DIVISOR;
+            let min_share = if is_busy { DELETED_SHARES.0 } else { DELETED_SHARES.1 };
+            if last.estimate.take_if(|(share, _)| *share >= min_share).is_some() {
+                last.bytes_before = Some(bytes);
+                self.begin(inner, vec![id]);
+            }
+            self.searches.insert(id, LastSearch { all_bytes, ..last });
         }
     }
 }

@@ -16,6 +16,7 @@ const TREE: TreeId = TreeId(1);
 #[derive(Clone, Copy, Debug)]
 enum Change {
     Value,
+    LargeValue,
     /// A value that consists of its timestamp.
     Deletion,
     Tombstone,
@@ -61,6 +62,7 @@ impl Tree {
         self.now += 1;
         let value = match change {
             Change::Value => encode_overwrite(Some(b"v")),
+            Change::LargeValue => encode_overwrite(Some(&[7; 10_000])),
             Change::Deletion => encode_overwrite(Some(&self.now.to_be_bytes())),
             Change::Tombstone => encode_overwrite(None),
         };
@@ -221,7 +223,7 @@ fn a_sweep_waits_for_older_snapshots_and_then_leaves_only_current_values() {
 
 #[test]
 fn a_tree_is_swept_for_space_when_many_keys_are_deleted() {
-    for (deleted, expected) in [(20, [false, false]), (200, [false, true]), (1_200, [true, true])] {
+    for (deleted, expected) in [(20, [false, false]), (300, [false, true]), (1_200, [true, true])] {
         let mut tree =
             Tree::new(TreeSettings { block_bytes: 128, file_bytes: 4_096, ..TreeSettings::default() });
         tree.write(0..2_000, Change::Value);
@@ -237,6 +239,25 @@ fn a_tree_is_swept_for_space_when_many_keys_are_deleted() {
         assert_eq!(is_swept, expected);
         let files = tree.store.inner.disk.list(crate::tree::FOLDER).unwrap();
         assert_eq!(files.len(), tree.stored().1.len() + 1, "only the manifest and its SSTs stay");
+    }
+}
+
+#[test]
+fn a_tree_is_swept_for_space_when_a_few_large_values_are_deleted() {
+    let mut tree =
+        Tree::new(TreeSettings { block_bytes: 128, file_bytes: 256 << 10, ..TreeSettings::default() });
+    tree.write(0..2_000, Change::Value);
+    let large = || (0..2_000).step_by(200);
+    tree.write(large(), Change::LargeValue);
+    tree.store.request_flush(Lsn(tree.now));
+    tree.maintain();
+    tree.write(large(), Change::Tombstone);
+    tree.store.sweep_for_space(Duration::ZERO);
+    tree.maintain();
+    assert_eq!(tree.stored().0, 1_990);
+    for seconds in [100, 200] {
+        tree.store.sweep_for_space(Duration::from_secs(seconds));
+        assert_eq!(tree.store.run_maintenance(1, &|_| None).unwrap(), WorkStatus::Done);
     }
 }
 

@@ -86,6 +86,29 @@ fn deleted_values_leave_the_disks_of_all_nodes() {
     check_erasure(&super::three_nodes("promise-erasures", with_short_histories).nodes);
 }
 
+/// Returns the size of a node's SSTs.
+fn sst_bytes(node: &Server) -> u64 {
+    let files = fs::read_dir(node.data().join("tree")).unwrap();
+    files.filter_map(|file| file.ok()?.metadata().ok()).map(|metadata| metadata.len()).sum()
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clients"]
+fn large_deletions_free_the_space_of_ssts_without_a_round_of_erasure() {
+    const ITEMS: usize = 200;
+    const ITEM_BYTES: usize = 12_000;
+    need_python!();
+    let options = with_short_histories(ServerOptions::new("promise-space").small_files());
+    let node = options.flags(&["--set", "engine.erasure_interval_ms=86400000"]).start();
+    let mut probes = Probes::start(&selected_protocols(), slice::from_ref(&node), None);
+    probes.write_megabytes(0);
+    probes.run(json!(["write_items", vec![ITEM_BYTES; ITEMS]]));
+    let half_of_one_probe = (ITEMS * ITEM_BYTES / 2) as u64;
+    probes.run(json!(["delete_oldest", ITEMS - 1]));
+    eventually("the SSTs shrink", 2 * LIMIT, || (sst_bytes(&node) < half_of_one_probe).then_some(()));
+    probes.check();
+}
+
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn a_list_does_not_visit_what_was_deleted_before() {
