@@ -14,6 +14,7 @@ mod jump;
 mod needed_keys;
 mod ranges;
 mod records;
+mod replaced_versions;
 mod restoration;
 mod snapshot;
 mod state;

@@ -81,7 +81,7 @@ fn event(view: &View<'_>, revision: i64, change: Change, compacted: i64) -> Resu
 }
 
 /// Returns a version that was replaced. If it does not exist, a compaction has removed it since the history was read.
-fn earlier(view: &View<'_>, key: &[u8], revision: i64) -> Result<KeyValue, QueryError> {
+pub(super) fn earlier(view: &View<'_>, key: &[u8], revision: i64) -> Result<KeyValue, QueryError> {
     let (record, _) = view.get(&records::earlier(key, revision))?;
     let earlier = record.map(decode::<EarlierVersion>).transpose()?;
     earlier.and_then(|earlier| earlier.version).ok_or_else(|| COMPACTED.into())

@@ -541,3 +541,28 @@ fn a_decision_is_made_once_and_in_the_order_of_the_timestamps() {
     assert_eq!([decide(&replica, 40, 30, 1), decide(&replica, 30, 30, 0)], [(false, 2), (true, 2)]);
     assert_eq!(replica.keys.lock().counters.outcomes.len(), 2);
 }
+
+#[test]
+fn a_read_of_a_recent_revision_does_not_depend_on_the_length_of_the_history() {
+    let replica = Replica::new(Arc::default());
+    let [short, long] = [10, 100].map(|rounds| {
+        for _ in 0..rounds {
+            for key in [b"a", b"b", b"c"] {
+                replica.put(key, b"old");
+            }
+        }
+        replica.put(b"a", b"new");
+        replica.put(b"c", b"new");
+        let state = replica.keys.state.lock();
+        let (view, mut values) = (View::of_entry(&state), Vec::new());
+        let collect = |version: KeyValue| {
+            values.push(version.value);
+            true
+        };
+        view.visit(records::KeyRange::Many(b"a", None), Some(state.revisions().current - 2), collect)
+            .unwrap();
+        assert_eq!(values, ["old"; 3]);
+        view.work_bytes()
+    });
+    assert!(long < short + 1_000, "{short} and {long} bytes");
+}

@@ -13,6 +13,7 @@ use runtime::{request_memory, sync::Mutex};
 use super::{
     Revisions,
     records::{self, Bounds, Change, EarlierVersion, KeyRange, decode},
+    replaced_versions::replaced_versions,
     state::State,
 };
 use crate::{
@@ -225,7 +226,11 @@ impl<'a> View<'a> {
     }
 
     /// Like [`View::scan`], for records of the history that a read at the revision `at` needs.
-    fn scan_history(&self, bounds: Bounds, at: i64) -> Result<impl Iterator<Item = Record>, QueryError> {
+    pub(super) fn scan_history(
+        &self,
+        bounds: Bounds,
+        at: i64,
+    ) -> Result<impl Iterator<Item = Record>, QueryError> {
         let (records, now) = self.scan(bounds)?;
         // A compaction since the start of the read may have removed some of the records.
         if at < now.compacted { Err(COMPACTED.into()) } else { Ok(records) }
@@ -277,15 +282,9 @@ impl<'a> View<'a> {
         let current = current.filter_map(|version| {
             let valid =
                 |version: KeyValue| (version.mod_revision <= at).then(|| (version.key.clone(), version));
-            version.map(valid).transpose()
+            version.map(valid).map_err(QueryError::Store).transpose()
         });
-        let earlier = self.scan_history(records::all_earlier(from, to), at)?.filter_map(|record| {
-            let valid = |earlier: EarlierVersion| {
-                let is_valid = |version: &KeyValue| version.mod_revision <= at && at < earlier.until;
-                earlier.version.filter(is_valid).map(|version| (version.key.clone(), version))
-            };
-            record.and_then(|(_, value)| decode::<EarlierVersion>(value)).map(valid).transpose()
-        });
+        let earlier = replaced_versions(self, (from, to), at, now.current)?;
         for version in Merge::new(current, earlier) {
             if !visit(version?.1) {
                 break;
