@@ -16,11 +16,12 @@ mod large_writes;
 mod loads;
 mod parts;
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use api::{ReadError, ReadTier};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, is_injected};
+use futures_util::future::select;
 use replicated_state::read_blocking;
 use runtime::time;
 
@@ -61,6 +62,11 @@ const MAX_PROBED_KEYS: usize = 128;
 
 /// Maximum pause after an attempt that has met prepared locks, in microseconds.
 const MAX_RANDOM_PAUSE_US: u64 = 5_000;
+
+/// Age from which an unfinished decision probably belongs to a large commit, in microseconds.
+const LONG_FINISH_US: u64 = 2_000_000;
+/// Time between two checks for a cancel while a large commit is finished.
+const CANCEL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Age of the checks from which they are compared with a leader's commits first, in microseconds. Its entry then reads less history.
 const MAX_CHECK_AGE_US: u64 = 100_000;
@@ -193,6 +199,7 @@ impl<'a> Committer<'a> {
         let mut false_conflicts = 0;
         let mut was_blocked = false;
         let mut load_pin = None;
+        let mut waits_since = None;
         loop {
             if self.attempt.number > 0 {
                 self.footprint.check_cancel()?;
@@ -229,8 +236,11 @@ impl<'a> Committer<'a> {
                     continue;
                 }
                 Ok(Verdict::Aborted) => {
+                    let now = node.clock.time_since_boot();
+                    self.footprint.check_wait(Some(now - *waits_since.get_or_insert(now)))?;
                     // Two transactions that have blocked each other must not try again at the same time.
                     time::sleep(Duration::from_micros(node.entropy.below(MAX_RANDOM_PAUSE_US))).await;
+                    patience.iter_mut().filter(|_| self.may_wait_for_large()).for_each(Patience::renew);
                     Error::busy(
                         "a split, or a transaction whose commit is under way, has locked the same data",
                     )
@@ -246,7 +256,20 @@ impl<'a> Committer<'a> {
         }
     }
 
-    /// Runs the attempt of a large commit, and waits until its writes are applied. Only then may others take its row locks.
+    /// Returns whether another large commit is under way, which may take minutes. Others usually wait for its row
+    /// locks. But a restart, a new leader or a late cancel ends these locks before its intents.
+    fn may_wait_for_large(&self) -> bool {
+        let first = &self.link.node.replica;
+        // Two large commits that are not decided could wait for each other for ever.
+        let is_preparing = !self.is_large() && first.prepared().iter().any(|part| part.intents.is_some());
+        let long_ago_us = self.link.node.clock.wall_micros().saturating_sub(LONG_FINISH_US);
+        let finishing = first.decisions(|_, it| {
+            !it.is_pending && it.timestamp < long_ago_us && it.participants.contains(&RangeId::FIRST)
+        });
+        is_preparing || !finishing.is_empty()
+    }
+
+    /// Runs the attempt of a large commit, and waits until its writes are applied, or until it is cancelled.
     async fn run_large(&self, attempt: Attempt, ranges: &[Range]) -> Result<Result<Verdict, Error>, KvError> {
         let Committer { link, footprint, attempt: id, checked_at, part_bytes, .. } = *self;
         // The decision needs the history of the time that the entries take.
@@ -255,8 +278,13 @@ impl<'a> Committer<'a> {
         let writes = LargeWrites { link, footprint, attempt: id, checked_at, part_bytes, ranges };
         let result = attempt.run_with(link, writes.prepare(&participants)).await?;
         if let Some(decision) = link.node.replica.decision(id).filter(|_| result == Ok(Verdict::Done)) {
-            // After a failure, the leader of the first range still finishes.
-            link.finish(id, &decision).await;
+            let cancelled = async {
+                while footprint.check_cancel().is_ok() {
+                    time::sleep(CANCEL_INTERVAL).await;
+                }
+            };
+            // After a failure or a cancel, the leader of the first range still finishes.
+            select(pin!(cancelled), pin!(link.finish(id, &decision))).await;
         }
         Ok(result)
     }

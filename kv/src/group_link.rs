@@ -50,6 +50,11 @@ impl<'a> Patience<'a> {
         Patience { clock, deadline: clock.time_since_boot() + PATIENCE, paused: Duration::ZERO }
     }
 
+    /// Allows the whole time again. The pauses keep their length.
+    pub(crate) fn renew(&mut self) {
+        *self = Patience { paused: self.paused.min(PAUSES.1), ..Patience::new(self.clock) };
+    }
+
     /// Pauses before the next try. Returns `cause` instead if it is permanent, or if the time is over.
     pub(crate) async fn pause(&mut self, cause: Error) -> Result<(), Error> {
         if !is_temporary(&cause) || self.paused >= PATIENCE || self.clock.time_since_boot() >= self.deadline {

@@ -4,6 +4,7 @@
 mod cluster;
 mod collection;
 mod formats;
+mod large_commits;
 mod locks;
 mod model;
 mod outcomes;

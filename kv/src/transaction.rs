@@ -310,8 +310,11 @@ impl KvTransaction {
         Arc::make_mut(&mut self.footprint).changes.spill(from, new_writer)
     }
 
-    /// Lets a commit with several entries fail with `Cancelled`, if `is_cancelled` holds before its decision.
-    pub fn cancel_when(&mut self, is_cancelled: impl Fn() -> bool + Send + Sync + 'static) {
+    /// Lets a commit with several entries fail with `Cancelled`, if `is_cancelled` holds before its decision. After the
+    /// decision, the commit succeeds without waiting for its finish.
+    ///
+    /// While the commit waits for another commit, the argument is the time of that wait so far.
+    pub fn cancel_when(&mut self, is_cancelled: impl Fn(Option<Duration>) -> bool + Send + Sync + 'static) {
         if self.has_changes() {
             Arc::make_mut(&mut self.footprint).is_cancelled = Some(Arc::new(is_cancelled));
         }

@@ -1,6 +1,6 @@
 //! Compares the reads and writes of a transaction with the commits of others.
 
-use std::{cell::OnceCell, collections::BTreeMap, sync::Arc};
+use std::{cell::OnceCell, collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use core_types::is_injected;
@@ -33,6 +33,9 @@ use crate::{
 /// Approximate size of the keys that one query to a leader compares, in bytes.
 const QUERY_BYTES: usize = 1 << 20;
 
+/// See [`KvTransaction::cancel_when`](crate::KvTransaction::cancel_when).
+type CancelCheck = Arc<dyn Fn(Option<Duration>) -> bool + Send + Sync>;
+
 /// The write set and the checked read set of a transaction.
 #[derive(Clone, Default)]
 pub(crate) struct Footprint {
@@ -42,8 +45,7 @@ pub(crate) struct Footprint {
     pub(crate) request: Option<Bytes>,
     /// Pairs of a written key and a field that gets the commit timestamp, in ascending order.
     pub(crate) fields: Vec<(Vec<u8>, TimestampField)>,
-    /// See [`crate::KvTransaction::cancel_when`].
-    pub(crate) is_cancelled: Option<Arc<dyn Fn() -> bool + Send + Sync>>,
+    pub(crate) is_cancelled: Option<CancelCheck>,
 }
 
 impl AsRef<Changes> for Footprint {
@@ -58,7 +60,12 @@ impl Footprint {
     }
 
     pub(crate) fn check_cancel(&self) -> Result<(), KvError> {
-        if self.is_cancelled.as_ref().is_some_and(|is_cancelled| is_cancelled()) {
+        self.check_wait(None)
+    }
+
+    /// Fails if the commit is cancelled, or if it has `waited` too long for another commit.
+    pub(crate) fn check_wait(&self, waited: Option<Duration>) -> Result<(), KvError> {
+        if self.is_cancelled.as_ref().is_some_and(|is_cancelled| is_cancelled(waited)) {
             Err(KvError::Cancelled)
         } else {
             Ok(())

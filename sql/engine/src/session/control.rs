@@ -2,11 +2,11 @@
 //!
 //! Every statement runs in a transaction. Without `BEGIN`, that transaction is implicit, and ends at the next sync.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use core_types::MemoryReservation;
 use futures_util::future::BoxFuture;
-use kv::{KvSavepoint, KvTransaction, SnapshotPin};
+use kv::{KvError, KvSavepoint, KvTransaction, SnapshotPin};
 use sql_syntax::ast::{IsolationLevel, TransactionModes};
 use sql_types::{SqlError, SqlResult, SqlState};
 
@@ -20,6 +20,7 @@ use super::{
 use crate::{
     constraint_modes::ConstraintModes,
     executor::WriterState,
+    interruption::sql_error,
     kept_cursors::KeptCursors,
     schema_store::has_changed_schema,
     variables::{Isolation, Variables},
@@ -220,8 +221,7 @@ impl SqlSession {
             open.as_ref().is_some_and(|open| open.transaction.has_changes() || has_temporary_changes);
         let result = match open {
             Some(OpenTransaction { mut transaction, mut writer, .. }) => {
-                let canceller = self.services.canceller.clone();
-                transaction.cancel_when(move || canceller.is_cancelled());
+                transaction.cancel_when(self.commit_cancel_check());
                 let (summaries, changes) =
                     (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
                 let has_read_etcd = !writer.etcd_reads.get_mut().0.conditions.is_empty();
@@ -237,6 +237,14 @@ impl SqlSession {
                         RunningCommit::new(transaction.commit(), &self.services, writer).await.map(|()| None)
                     }
                 };
+                let result = result.map_err(|error| match error.code {
+                    SqlState::QUERY_CANCELED => self
+                        .supervisor()
+                        .check_stop()
+                        .err()
+                        .unwrap_or_else(|| sql_error(KvError::LockTimeout)),
+                    _ => error,
+                });
                 result.inspect(|_| {
                     self.services.statistics.add_commit(&self.state.schema.database, summaries, changes)
                 })
@@ -248,6 +256,21 @@ impl SqlSession {
         }
         self.end_block(result.is_ok());
         result
+    }
+
+    /// Returns the function that says whether a commit must stop. Timeouts end only its wait for another commit.
+    /// Its own work may belong to many statements, each of which has kept its time.
+    fn commit_cancel_check(&self) -> impl Fn(Option<Duration>) -> bool + use<> {
+        let (canceller, clock) = (self.services.canceller.clone(), self.services.clock.clone());
+        let (deadline, lock_timeout) = (self.deadline, self.state.variables.lock_timeout());
+        let ends_wait = move |waited| {
+            lock_timeout.is_some_and(|timeout| waited >= timeout)
+                || deadline.is_some_and(|deadline| clock.time_since_boot() >= deadline)
+        };
+        move |waited| {
+            canceller.is_cancelled()
+                || waited.is_some_and(|waited| ends_wait(waited) || canceller.check_open().is_err())
+        }
     }
 
     pub(super) fn end_block(&mut self, has_committed: bool) {
