@@ -106,7 +106,7 @@ impl Entry {
 #[derive(Default)]
 struct Tables {
     entries: BTreeMap<StorageId, Entry>,
-    /// Grows with each entry and each summary, until all are forgotten.
+    /// Memory of the entries and their summaries.
     bytes: usize,
     /// The tables that the background task must look at.
     due: BTreeMap<StorageId, Database>,
@@ -214,6 +214,15 @@ impl Statistics {
                 entry.changes.add(changes);
                 entry.all_changes.add(changes);
             });
+        }
+    }
+
+    /// Frees the memory for a storage that is being dropped. After a rollback, its stored summary is read again.
+    pub(crate) fn forget(&self, storage: StorageId) {
+        let mut tables = self.tables.lock();
+        if let Some(entry) = tables.entries.remove(&storage) {
+            let bytes = ENTRY_BYTES + entry.summary.map_or(0, |summary| summary.memory_bytes());
+            tables.bytes = tables.bytes.saturating_sub(bytes);
         }
     }
 
