@@ -162,7 +162,10 @@ impl Optimizer<'_> {
         };
         let ordered = sorted(self.best(input, Goal { order: &keys, ..goal })?);
         let wanted = goal.rows * LATE_ROWS;
-        Ok(if ordered.estimate.cost_of(wanted) < cheapest.estimate.cost_of(wanted) {
+        // Only `ordered` has considered that a filter may reject many rows first. Avoiding this is worth a lookup for each row.
+        let sorts = [&ordered, &cheapest].iter().any(|node| matches!(node.kind, NodeKind::Sort(_)));
+        let factor = if sorts { 1.0 } else { 1.0 + costs::LOOKUP };
+        Ok(if ordered.estimate.cost_of(wanted) < factor * cheapest.estimate.cost_of(wanted) {
             ordered
         } else {
             cheapest

@@ -19,6 +19,9 @@ use crate::{
 /// Reading a whole table costs at least as much as this many rows. Small tables grow, and in a serializable transaction
 /// such a read conflicts with every change of the table.
 const MIN_TABLE_ROWS: f64 = 200.0;
+/// Share of a path's rows that each filter is assumed to reject before the first match, if only the first rows are
+/// wanted. In a queue, all finished jobs come first, and the statistics may not know of them yet.
+const REJECTED_FIRST_SHARE: f64 = 0.1;
 /// Maximum product of the branches of an `OR` and the other conditions, up to which each branch also uses those.
 const MAX_COMBINATIONS: usize = 1_000;
 /// Maximum number of restrictions of one column among which the narrowest is chosen.
@@ -59,7 +62,7 @@ impl Optimizer<'_> {
         let rows = candidates.iter().map(|candidate| candidate.estimate.rows).fold(f64::INFINITY, f64::min);
         let rows =
             if rows <= 1.0 { 1.0 } else { rows.min(table_rows * self.estimator.selectivity(&all)).max(1.0) };
-        let ranks = candidates.iter_mut().map(|Candidate { paths, estimate, .. }| {
+        let ranks = candidates.iter_mut().map(|Candidate { paths, estimate, satisfied }| {
             let keys = match &mut paths[..] {
                 [path] if !goal.order.is_empty() => best_direction(&scan, path, goal.order),
                 _ => 0,
@@ -67,7 +70,9 @@ impl Optimizer<'_> {
             let sort_cost = if keys < goal.order.len() { KEEP * rows.min(goal.rows) } else { 0.0 };
             // Without an order, the wanted rows may all be at the end of the table.
             let wanted = if keys == 0 { f64::INFINITY } else { goal.rows };
-            (keys == 0, Estimate { rows, ..*estimate }.cost_of(wanted) + sort_cost)
+            let filters = if wanted < rows { all.len().saturating_sub(satisfied.len()) } else { 0 };
+            let rejected_cost = estimate.rows * (filters as f64 * REJECTED_FIRST_SHARE).min(1.0);
+            (keys == 0, Estimate { rows, ..*estimate }.cost_of(wanted) + sort_cost + rejected_cost)
         });
         let best = ranks
             .enumerate()
