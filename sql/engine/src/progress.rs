@@ -17,6 +17,8 @@ pub(crate) struct CommandProgress {
     pub(crate) total_rows: usize,
     pub(crate) rows: usize,
     pub(crate) bytes: usize,
+    /// `true` once all rows are read, and their keys are sorted and stored.
+    pub(crate) is_storing: bool,
 }
 
 /// The progress of one session. Clones share it.
@@ -28,6 +30,12 @@ impl Progress {
     pub fn add(&self, rows: usize, bytes: usize) {
         if let Some(command) = &mut *self.0.lock() {
             (command.rows, command.bytes) = (command.rows + rows, command.bytes + bytes);
+        }
+    }
+
+    pub(crate) fn begin_storing(&self) {
+        if let Some(command) = &mut *self.0.lock() {
+            command.is_storing = true;
         }
     }
 

@@ -142,7 +142,7 @@ impl Executor<'_> {
             index,
             total_rows,
             rows,
-            bytes: 0,
+            ..CommandProgress::default()
         }));
         Ok(())
     }

@@ -89,6 +89,7 @@ impl Executor<'_> {
         let row_ids = self.writer().row_ids;
         let mut loader = Loader { executor: self, table, ascending, others, row_ids, rows: 0 };
         fill(&mut loader)?;
+        self.services.progress.begin_storing();
         let Loader { ascending, others, row_ids, rows, .. } = loader;
         self.writer_mut().row_ids = row_ids;
         let mut others = others.finish()?;

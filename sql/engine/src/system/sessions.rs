@@ -77,7 +77,12 @@ pub(super) fn pg_stat_progress_copy(state: &SessionState, rows: &mut Rows) {
 pub(super) fn pg_stat_progress_create_index(state: &SessionState, rows: &mut Rows) {
     add_progress(state, rows, "CREATE INDEX", |row, progress| {
         let (done, total) = (progress.rows as i64, progress.total_rows.max(progress.rows) as i64);
-        row.set("index_relid", progress.index).set("phase", "building index");
+        let phase = if progress.is_storing {
+            "building index: loading tuples in tree"
+        } else {
+            "building index: scanning table"
+        };
+        row.set("index_relid", progress.index).set("phase", phase);
         // Monitoring queries often divide `blocks_done` by `blocks_total`, so each row is reported as one block.
         row.set("tuples_done", done)
             .set("tuples_total", total)

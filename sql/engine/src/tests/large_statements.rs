@@ -71,12 +71,14 @@ async fn a_large_statement_waits_for_holders_and_later_writers_wait_for_it() {
 #[tokio::test]
 async fn others_see_the_progress_of_an_index() {
     let (engine, mut a, mut b) = many_rows().await;
-    let progress =
-        "SELECT command, relid::regclass, tuples_done, tuples_total FROM pg_stat_progress_create_index";
+    let progress = "SELECT command, phase, relid::regclass, tuples_done, tuples_total FROM pg_stat_progress_create_index";
     run(&mut b, "BEGIN; SELECT FROM t WHERE id = 4002 FOR UPDATE").await;
     let mut build = pin!(ask(&mut a, "CREATE INDEX CONCURRENTLY ON t (n)"));
     until_blocked(&engine, &mut build).await;
-    assert_eq!(ask(&mut b, progress).await, "CREATE INDEX CONCURRENTLY|t|2000|2200");
+    assert_eq!(
+        ask(&mut b, progress).await,
+        "CREATE INDEX CONCURRENTLY|building index: scanning table|t|2000|2200"
+    );
     run(&mut b, "UPDATE t SET n = 7 WHERE id IN (2, 4002, 4400); COMMIT; SET enable_seqscan = off").await;
     assert_eq!(build.await, "CREATE INDEX");
     assert_eq!(ask(&mut b, progress).await, "");
@@ -232,4 +234,14 @@ async fn an_upsert_cannot_update_a_row_that_its_function_has_changed() {
     )
     .await;
     assert_eq!(ask(&mut a, "INSERT INTO t VALUES (f()) ON CONFLICT (id) DO UPDATE SET n = 2").await, "21000");
+}
+
+#[tokio::test]
+async fn a_queue_uses_its_index_although_the_statistics_know_only_waiting_jobs() {
+    let (_engine, mut session, _) = many_rows().await;
+    run(&mut session, "CREATE INDEX waiting ON t (n); ANALYZE t").await;
+    let plan =
+        ask(&mut session, "EXPLAIN SELECT * FROM t WHERE n = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED")
+            .await;
+    assert!(plan.contains("using waiting") && !plan.contains("Sort"), "{plan}");
 }
