@@ -118,14 +118,17 @@ impl PartitionChecker {
             let id @ (producer, number) = (header.producer_id as usize, header.base_timestamp);
             let mut is_right = RecordBatchHeader::checksum_of(&bytes) == header.checksum
                 && header.base_offset >= next
-                && (self.is_compacted
-                    || (header.base_offset == next && i64::from(header.records) == RECORDS));
+                && (self.is_compacted || header.base_offset == next);
+            let mut present = 0;
             let visited = records::visit(&header, &bytes[RecordBatchHeader::BYTES..], |record| {
                 let id = (producer, number * RECORDS + record.offset - header.base_offset);
                 let (key, value) = content(id);
                 is_right &= (record.key, record.value) == (Some(&key), value.as_deref());
                 read.extend((record.offset >= found.offsets.start).then_some(id));
+                present += i64::from(record.offset >= found.offsets.start);
             });
+            // An erasure may have cut the removed records out of the first batch.
+            is_right &= self.is_compacted || present == RECORDS.min(next + RECORDS - found.offsets.start);
             if visited.is_err() || !is_right {
                 return Err(format!("a read has returned a wrong batch for the offset {next}: {header:?}"));
             }
