@@ -65,6 +65,8 @@ const MAX_RANDOM_PAUSE_US: u64 = 5_000;
 
 /// Age from which an unfinished decision probably belongs to a large commit, in microseconds.
 const LONG_FINISH_US: u64 = 2_000_000;
+/// Maximum time for which a commit waits for a large one. That one may need a range that is unavailable.
+const MAX_LARGE_WAIT: Duration = Duration::from_mins(10);
 /// Time between two checks for a cancel while a large commit is finished.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -195,7 +197,7 @@ impl<'a> Committer<'a> {
     pub(crate) async fn commit(mut self) -> Result<bool, KvError> {
         let node = &*self.link.node;
         self.warm_cache().await;
-        let mut patience = None;
+        let mut patience = None::<Patience<'_>>;
         let mut false_conflicts = 0;
         let mut was_blocked = false;
         let mut load_pin = None;
@@ -237,10 +239,18 @@ impl<'a> Committer<'a> {
                 }
                 Ok(Verdict::Aborted) => {
                     let now = node.clock.time_since_boot();
-                    self.footprint.check_wait(Some(now - *waits_since.get_or_insert(now)))?;
+                    // The first refusal may only mean that the ranges or the metadata have changed.
+                    let waited = waits_since.map(|since| now - since);
+                    waits_since.get_or_insert(now);
+                    self.footprint.check_wait(waited)?;
                     // Two transactions that have blocked each other must not try again at the same time.
                     time::sleep(Duration::from_micros(node.entropy.below(MAX_RANDOM_PAUSE_US))).await;
-                    patience.iter_mut().filter(|_| self.may_wait_for_large()).for_each(Patience::renew);
+                    if let Some(patience) = &mut patience
+                        && waited < Some(MAX_LARGE_WAIT)
+                        && self.may_wait_for_large()
+                    {
+                        patience.renew();
+                    }
                     Error::busy(
                         "a split, or a transaction whose commit is under way, has locked the same data",
                     )
@@ -266,7 +276,8 @@ impl<'a> Committer<'a> {
         let finishing = first.decisions(|_, it| {
             !it.is_pending && it.timestamp < long_ago_us && it.participants.contains(&RangeId::FIRST)
         });
-        is_preparing || !finishing.is_empty()
+        // Only a wait that the caller can end may be long.
+        self.footprint.is_cancelled.is_some() && (is_preparing || !finishing.is_empty())
     }
 
     /// Runs the attempt of a large commit, and waits until its writes are applied, or until it is cancelled.

@@ -232,7 +232,7 @@ impl KvMachine {
             self.node.metadata_changed_at.fetch_max(timestamp, SeqCst);
         }
         self.replica.publish(update);
-        // Otherwise the coordinator releases the locks, when it knows the outcome and the keys are free.
+        // Otherwise the coordinator releases the locks, when it knows the outcome.
         if own.is_none() {
             self.node.locks.on_commit(commit.attempt.transaction);
         }

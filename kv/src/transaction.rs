@@ -310,7 +310,7 @@ impl KvTransaction {
         Arc::make_mut(&mut self.footprint).changes.spill(from, new_writer)
     }
 
-    /// Lets a commit with several entries fail with `Cancelled`, if `is_cancelled` holds before its decision. After the
+    /// Lets a long or blocked commit fail with `Cancelled`, if `is_cancelled` holds before its decision. After the
     /// decision, the commit succeeds without waiting for its finish.
     ///
     /// While the commit waits for another commit, the argument is the time of that wait so far.

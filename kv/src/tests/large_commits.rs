@@ -28,11 +28,15 @@ async fn a_late_cancel_lets_the_commit_succeed_and_other_writers_wait_for_its_fi
     impatient.cancel_when(|waited| waited.is_some());
     assert!(matches!(impatient.commit().await, Err(KvError::Cancelled)));
 
-    let mut commit = writing(&["b"], "3").await.commit();
-    let entries = cluster.group().log.len();
-    while cluster.group().log.len() < entries + 4 {
-        let outcome = timeout(Duration::from_millis(5), &mut commit).await;
-        assert!(outcome.is_none(), "{outcome:?}");
+    let mut patient = writing(&["b"], "3").await;
+    patient.cancel_when(|_| false);
+    let mut commit = patient.commit();
+    for _ in 0..4 {
+        let entries = cluster.group().log.len();
+        while cluster.group().log.len() == entries {
+            let outcome = timeout(Duration::from_millis(5), &mut commit).await;
+            assert!(outcome.is_none(), "{outcome:?}");
+        }
         cluster.clock.advance(Duration::from_secs(30));
     }
     let (attempt, decision) = link.node.replica.decisions(|_, _| true).remove(0);
