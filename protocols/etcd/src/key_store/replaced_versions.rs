@@ -29,6 +29,7 @@ pub(super) fn replaced_versions(
 ) -> Result<impl Iterator<Item = Result<(Bytes, KeyValue), QueryError>>, QueryError> {
     let mut all = view.scan_history(records::all_earlier(from, to), at)?;
     let mut useless = 0;
+    let mut switch_at = (current - at) as usize;
     let mut last_key = None::<Bytes>;
     let mut changed = None;
     let mut next = move || -> Result<Option<KeyValue>, QueryError> {
@@ -41,10 +42,12 @@ pub(super) fn replaced_versions(
                 return Ok(Some(version));
             }
             useless += 1;
-            if useless == current - at {
+            if useless == switch_at {
+                // One revision may have very many changes. Then the search tries again later.
+                switch_at *= 2;
                 let is_left =
                     |key: &Bytes| KeyRange::Many(from, to).contains(key) && Some(key) > last_key.as_ref();
-                changed = changed_keys(view, at, is_left)?;
+                changed = changed_keys(view, at, switch_at, is_left)?;
             }
         }
         let first = changed.as_mut().and_then(BTreeMap::pop_first);
@@ -54,21 +57,22 @@ pub(super) fn replaced_versions(
 }
 
 /// Returns the wanted keys that existed at the revision `at` and have changed since, each with the revision of its
-/// version at that time. Returns `None` if they are too many.
+/// version at that time. Returns `None` if they are too many, or if the store has more than `max_changes` since.
 fn changed_keys(
     view: &View<'_>,
     at: i64,
+    max_changes: usize,
     is_wanted: impl Fn(&Bytes) -> bool,
 ) -> Result<Option<BTreeMap<Bytes, i64>>, QueryError> {
     let mut keys = BTreeMap::new();
     let mut bytes = 0;
-    for record in view.scan_history(records::changes(at + 1, i64::MAX), at)? {
+    for (number, record) in view.scan_history(records::changes(at + 1, i64::MAX), at)?.enumerate() {
+        if number == max_changes || bytes > MAX_CHANGED_BYTES {
+            return Ok(None);
+        }
         let Change { key, previous, .. } = decode(record?.1)?;
         if (1..=at).contains(&previous) && is_wanted(&key) {
             bytes += KEY_BYTES + key.len();
-            if bytes > MAX_CHANGED_BYTES {
-                return Ok(None);
-            }
             // The decoded key would keep its whole block in memory.
             keys.insert(Bytes::copy_from_slice(&key), previous);
         }
