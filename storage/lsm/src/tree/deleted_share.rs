@@ -21,7 +21,7 @@ pub(super) struct DeletedShare {
 impl ReadView {
     /// Estimates the share of the bytes in SSTs that later deletions have made useless. Waits for the disk.
     ///
-    /// Values that were only replaced do not count, because the writes that replace them also cause compactions.
+    /// A replaced value counts only if the new one is much smaller. Otherwise the new values cause compactions anyway.
     pub(super) fn deleted_share(&self) -> Result<DeletedShare, TreeError> {
         let files = || self.super_version.runs.iter().flat_map(|run| &run.files);
         let distance = files().map(|file| file.meta.bytes).sum::<u64>().div_ceil(SAMPLES);

@@ -26,11 +26,14 @@ use super::{
 const DELETED_SHARES: (f64, f64) = (0.5, 0.1);
 /// A tree counts as busy if its size changes between two searches by more than that size divided by this number.
 const BUSY_DIVISOR: u64 = 256;
+/// A change of size that makes even the largest tree count as busy.
+const BUSY_BYTES: u64 = 4 << 20;
 /// Maximum number of trees whose deleted share one search estimates.
 const ESTIMATES_PER_SEARCH: usize = 8;
 /// A tree is swept to free space only if it has at least `file_bytes` divided by this number.
 const SMALL_TREE_DIVISOR: u64 = 16;
-/// Limits the average rate at which sweeps for space and their estimates read one tree, in bytes per second.
+/// Limits the average rate at which sweeps for space rewrite one tree, in bytes per second. Estimates that read large
+/// values keep this rate too.
 const BYTES_PER_SECOND: u64 = 4 << 20;
 /// Divides that rate after a sweep that has freed almost nothing. The disk may be too full for it.
 const USELESS_SWEEP_DIVISOR: u64 = 8;
@@ -184,6 +187,8 @@ impl Sweeps {
     /// Begins to sweep the trees that have much deleted data. `now` is the time since boot.
     pub(crate) fn begin_for_space(&mut self, inner: &Inner, now: Duration) {
         let earlier = std::mem::take(&mut self.searches);
+        // Under this lock, all changes up to a tree's LSN are visible.
+        let writer = inner.writer.lock();
         let state = inner.state();
         let readable = state.trees.iter().filter(|(_, tree)| !tree.is_unreadable);
         let mut trees = Vec::from_iter(readable.map(|(id, tree)| {
@@ -194,7 +199,7 @@ impl Sweeps {
                 earlier.get(id).copied().unwrap_or_default(),
             )
         }));
-        drop(state);
+        drop((state, writer));
         trees.sort_by_key(|(.., last)| last.paused_until);
         let pause_for = |bytes: u64| now + Duration::from_secs(bytes / BYTES_PER_SECOND);
         let mut estimates = 0;
@@ -218,7 +223,7 @@ impl Sweeps {
                 last.paused_until = pause_for(found.read_bytes);
                 estimates += 1;
             }
-            let is_busy = all_bytes.abs_diff(last.all_bytes) > all_bytes / BUSY_DIVISOR;
+            let is_busy = all_bytes.abs_diff(last.all_bytes) > BUSY_BYTES.min(all_bytes / BUSY_DIVISOR);
             let min_share = if is_busy { DELETED_SHARES.0 } else { DELETED_SHARES.1 };
             if last.estimate.take_if(|(share, _)| *share >= min_share).is_some() {
                 last.bytes_before = Some(bytes);
