@@ -4,7 +4,7 @@ use sql_types::{SqlResult, count_steps, is_key_readable};
 
 use super::{
     Goal, Optimizer,
-    costs::{ENTRY, KEEP, LOOKUP, RANGE},
+    costs::{DISABLED, ENTRY, KEEP, LOOKUP, RANGE},
     order::best_direction,
     restrictions::{Restriction, Test, restriction},
 };
@@ -19,9 +19,6 @@ use crate::{
 /// Reading a whole table costs at least as much as this many rows. Small tables grow, and in a serializable transaction
 /// such a read conflicts with every change of the table.
 const MIN_TABLE_ROWS: f64 = 200.0;
-/// Share of a path's rows that each filter is assumed to reject before the first match, if only the first rows are
-/// wanted. In a queue, all finished jobs come first, and the statistics may not know of them yet.
-const REJECTED_FIRST_SHARE: f64 = 0.1;
 /// Maximum product of the branches of an `OR` and the other conditions, up to which each branch also uses those.
 const MAX_COMBINATIONS: usize = 1_000;
 /// Maximum number of restrictions of one column among which the narrowest is chosen.
@@ -62,7 +59,7 @@ impl Optimizer<'_> {
         let rows = candidates.iter().map(|candidate| candidate.estimate.rows).fold(f64::INFINITY, f64::min);
         let rows =
             if rows <= 1.0 { 1.0 } else { rows.min(table_rows * self.estimator.selectivity(&all)).max(1.0) };
-        let ranks = candidates.iter_mut().map(|Candidate { paths, estimate, satisfied }| {
+        let ranks = candidates.iter_mut().map(|Candidate { paths, estimate, .. }| {
             let keys = match &mut paths[..] {
                 [path] if !goal.order.is_empty() => best_direction(&scan, path, goal.order),
                 _ => 0,
@@ -70,15 +67,11 @@ impl Optimizer<'_> {
             let sort_cost = if keys < goal.order.len() { KEEP * rows.min(goal.rows) } else { 0.0 };
             // Without an order, the wanted rows may all be at the end of the table.
             let wanted = if keys == 0 { f64::INFINITY } else { goal.rows };
-            let filters = if wanted < rows { all.len().saturating_sub(satisfied.len()) } else { 0 };
-            let rejected_cost = estimate.rows * (filters as f64 * REJECTED_FIRST_SHARE).min(1.0);
-            (keys == 0, Estimate { rows, ..*estimate }.cost_of(wanted) + sort_cost + rejected_cost)
+            (keys, Estimate { rows, ..*estimate }.cost_of(wanted) + sort_cost)
         });
-        let best = ranks
-            .enumerate()
-            .min_by(|(_, one), (_, other)| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
-        let Candidate { paths, satisfied, estimate } =
-            candidates.swap_remove(best.map_or(0, |(position, _)| position));
+        let ranks = Vec::from_iter(ranks);
+        let best = best_candidate(&candidates, &ranks, goal.rows < rows);
+        let Candidate { paths, satisfied, estimate } = candidates.swap_remove(best);
         let is_open: Vec<bool> = all.iter().map(|condition| !contains(&satisfied, condition)).collect();
         let open = conditions
             .into_iter()
@@ -252,6 +245,28 @@ impl Optimizer<'_> {
         }
         Ok(Some(union))
     }
+}
+
+/// Returns the position of the best candidate. `ranks` has the number of ordered keys and the cost of each.
+fn best_candidate(candidates: &[Candidate<'_>], ranks: &[(usize, f64)], is_limited: bool) -> usize {
+    let cheapest = |is_wanted: &dyn Fn(usize) -> bool| {
+        (0..ranks.len())
+            .filter(|at| is_wanted(*at))
+            .min_by(|one, other| ranks[*one].1.total_cmp(&ranks[*other].1))
+    };
+    let Some(best) = cheapest(&|at| ranks[at].0 > 0) else { return cheapest(&|_| true).unwrap_or(0) };
+    // A filter may reject far more rows before the first match than the statistics say, such as all finished jobs of a
+    // queue. So a path with the same order wins if it satisfies further conditions.
+    let own = &candidates[best].satisfied;
+    let is_narrower = |at: usize| {
+        let other = &candidates[at].satisfied;
+        is_limited
+            && ranks[at].0 >= ranks[best].0
+            && ranks[at].1 < DISABLED
+            && other.len() > own.len()
+            && own.iter().all(|condition| contains(other, condition))
+    };
+    cheapest(&is_narrower).unwrap_or(best)
 }
 
 /// Returns whether the list has this very condition, and not just an equal one.
