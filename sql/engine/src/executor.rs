@@ -165,6 +165,8 @@ pub(crate) struct WriterState {
     created: BTreeSet<StorageId>,
     /// Counts the changed rows of each table for the statistics, also those that a rollback to a savepoint has undone.
     pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
+    /// The storages whose statistics the commit frees.
+    pub(crate) dropped: BTreeSet<StorageId>,
     /// The summaries that `ANALYZE` has made. Others get them after the commit.
     pub(crate) summaries: BTreeMap<StorageId, Arc<TableSummary>>,
     /// The reads of `etcd.kv`, and their memory.
@@ -189,6 +191,7 @@ impl WriterState {
             row_ids: RowIds::new(id),
             created: BTreeSet::new(),
             row_changes: BTreeMap::new(),
+            dropped: BTreeSet::new(),
             summaries: BTreeMap::new(),
             pending_rows: BTreeMap::new(),
             locks_reads: false,

@@ -217,7 +217,7 @@ impl Statistics {
         }
     }
 
-    /// Frees the memory for a storage that is being dropped. After a rollback, its stored summary is read again.
+    /// Frees the memory for a dropped storage.
     pub(crate) fn forget(&self, storage: StorageId) {
         let mut tables = self.tables.lock();
         if let Some(entry) = tables.entries.remove(&storage) {

@@ -65,10 +65,7 @@ impl Executor<'_> {
         if !is_temporary(storage.owner) {
             self.transaction_mut().drop_prefix(summary_key(storage));
         }
-        self.services.statistics.forget(storage);
-        let mut writer = self.writer_mut();
-        writer.summaries.remove(&storage);
-        writer.row_changes.remove(&storage);
+        self.writer_mut().dropped.insert(storage);
     }
 
     /// Locks a key of a table or of one of its indexes, unless only this transaction can see the table.

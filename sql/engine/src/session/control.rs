@@ -224,6 +224,7 @@ impl SqlSession {
                 transaction.cancel_when(self.commit_cancel_check());
                 let (summaries, changes) =
                     (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
+                let dropped = std::mem::take(&mut writer.dropped);
                 let has_read_etcd = !writer.etcd_reads.get_mut().0.conditions.is_empty();
                 let result = match prepared.ok().flatten() {
                     _ if has_read_etcd => {
@@ -246,7 +247,8 @@ impl SqlSession {
                     _ => error,
                 });
                 result.inspect(|_| {
-                    self.services.statistics.add_commit(&self.state.schema.database, summaries, changes)
+                    self.services.statistics.add_commit(&self.state.schema.database, summaries, changes);
+                    dropped.into_iter().for_each(|storage| self.services.statistics.forget(storage));
                 })
             }
             None => prepared.map(|_| None),
