@@ -63,9 +63,9 @@ const MAX_PROBED_KEYS: usize = 128;
 /// Maximum pause after an attempt that has met prepared locks, in microseconds.
 const MAX_RANDOM_PAUSE_US: u64 = 5_000;
 
-/// Age from which an unfinished decision probably belongs to a large commit, in microseconds.
+/// A decided commit counts as large if its writes are not all applied after this many microseconds.
 const LONG_FINISH_US: u64 = 2_000_000;
-/// Maximum time for which a commit waits for a large one. That one may need a range that is unavailable.
+/// Limits the wait for a large commit, which cannot finish while one of its ranges is unavailable.
 const MAX_LARGE_WAIT: Duration = Duration::from_mins(10);
 /// Time between two checks for a cancel while a large commit is finished.
 const CANCEL_INTERVAL: Duration = Duration::from_millis(100);

@@ -50,7 +50,7 @@ impl<'a> Patience<'a> {
         Patience { clock, deadline: clock.time_since_boot() + PATIENCE, paused: Duration::ZERO }
     }
 
-    /// Allows the whole time again. The pauses keep their length.
+    /// Restarts the timeout for retries, but keeps the current backoff.
     pub(crate) fn renew(&mut self) {
         *self = Patience { paused: self.paused.min(PAUSES.1), ..Patience::new(self.clock) };
     }

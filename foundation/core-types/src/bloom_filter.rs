@@ -113,7 +113,7 @@ pub fn hash(key: &[u8]) -> u64 {
     mix(step(hash, little_endian(rest)) ^ SALT[2], key.len() as u64 ^ SALT[1])
 }
 
-/// Returns fewer than 16 bytes as a number. Copying them into a padded array would make the processor wait for that copy.
+/// Reads up to 15 bytes as a little-endian integer, without copying them into a padded array.
 #[inline]
 fn little_endian(bytes: &[u8]) -> u128 {
     let number = |word: &[u8; 8]| u128::from(u64::from_le_bytes(*word));

@@ -165,7 +165,7 @@ pub(crate) struct WriterState {
     created: BTreeSet<StorageId>,
     /// Counts the changed rows of each table for the statistics, also those that a rollback to a savepoint has undone.
     pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
-    /// The storages whose statistics the commit frees.
+    /// Lists the dropped storages of tables and indexes. The commit removes their statistics from memory.
     pub(crate) dropped: BTreeSet<StorageId>,
     /// The summaries that `ANALYZE` has made. Others get them after the commit.
     pub(crate) summaries: BTreeMap<StorageId, Arc<TableSummary>>,

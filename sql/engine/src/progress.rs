@@ -17,7 +17,7 @@ pub(crate) struct CommandProgress {
     pub(crate) total_rows: usize,
     pub(crate) rows: usize,
     pub(crate) bytes: usize,
-    /// `true` once all rows are read, and their keys are sorted and stored.
+    /// `true` after the table scan, while the command sorts and stores the keys.
     pub(crate) is_storing: bool,
 }
 

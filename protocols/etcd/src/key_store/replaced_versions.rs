@@ -20,7 +20,7 @@ const MAX_CHANGED_BYTES: usize = 1 << 20;
 /// Approximate memory of a changed key without its bytes.
 const KEY_BYTES: usize = 64;
 
-/// Returns these versions with their keys, in ascending order. `current` is a revision after `at`.
+/// Returns the replaced versions that were valid at the revision `at`, by ascending key. `current` is a revision after `at`.
 pub(super) fn replaced_versions(
     view: &View<'_>,
     (from, to): (&[u8], Option<&[u8]>),

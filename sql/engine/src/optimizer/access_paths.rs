@@ -247,7 +247,7 @@ impl Optimizer<'_> {
     }
 }
 
-/// Returns the position of the best candidate. `ranks` has the number of ordered keys and the cost of each.
+/// Chooses an access path, and returns its position. `ranks` gives the number of sort keys that each provides, and its cost.
 fn best_candidate(candidates: &[Candidate<'_>], ranks: &[(usize, f64)], is_limited: bool) -> usize {
     let cheapest = |is_wanted: &dyn Fn(usize) -> bool| {
         (0..ranks.len())

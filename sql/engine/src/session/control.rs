@@ -261,7 +261,7 @@ impl SqlSession {
     }
 
     /// Returns the function that says whether a commit must stop. Timeouts end only its wait for another commit.
-    /// Its own work may belong to many statements, each of which has kept its time.
+    /// They do not limit its own writes, which may come from many statements that each met the timeout.
     fn commit_cancel_check(&self) -> impl Fn(Option<Duration>) -> bool + use<> {
         let (canceller, clock) = (self.services.canceller.clone(), self.services.clock.clone());
         let (deadline, lock_timeout) = (self.deadline, self.state.variables.lock_timeout());

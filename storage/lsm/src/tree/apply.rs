@@ -175,7 +175,7 @@ impl Inner {
         Ok(self.debt.add(grown))
     }
 
-    /// Takes a key that gets a value out of the tree's empty intervals.
+    /// Removes a written key from the tree's empty intervals, unless the write is a tombstone.
     fn cut_empty_interval(&self, tree: &TreeState, (key, value): (&[u8], &[u8]), sequence: u64) {
         if !tree.merge_operator().lifetime(value).is_ok_and(|lifetime| lifetime.is_tombstone) {
             let mut intervals = tree.super_version.empty_intervals.lock();

@@ -441,7 +441,7 @@ impl BlockCursor {
         if self.entry.as_ref().is_some_and(|entry| entry.value.end == end) { Ok(()) } else { Err(BLOCK) }
     }
 
-    /// Moves to the entry that has the byte after this share of the block's entries, or else to the last entry.
+    /// Moves to the entry at a relative byte position in the block: 0 is the first entry, and 1 the last.
     pub(crate) fn seek_share(&mut self, share: f64) -> Result<(), DecodeError> {
         let end = self.block.end.min((self.block.end as f64 * share) as usize + 1);
         self.first()?;

@@ -107,7 +107,7 @@ impl SstCursor {
         }
     }
 
-    /// Moves to the entry that follows about this share of the B-tree's bytes. The B-tree must be the first in its file.
+    /// Moves to an entry near a relative byte position, from 0 to 1. The B-tree must be the first in its file.
     /// Only another seek may follow.
     pub(crate) fn seek_share(&mut self, share: f64) -> Result<(), TreeError> {
         let Some(leaf_depth) = self.height().checked_sub(1) else { return Ok(()) };

@@ -1,6 +1,6 @@
-//! Estimates which share of a tree's SSTs belongs to deleted data, from a few entries at even distances.
+//! Estimates which share of a tree's SSTs belongs to deleted data, by sampling evenly spaced entries.
 //!
-//! Counts of tombstones cannot say this. One tombstone may hide a large value, a whole partition, or nothing.
+//! Counting tombstones would not give this share: one tombstone may hide a large value, a whole partition, or nothing.
 
 use core_types::bloom_filter;
 

@@ -56,7 +56,7 @@ impl Interval {
         })
     }
 
-    /// Returns whether the newest part of the two is at least half as old as the oldest, counted back from `sequence`.
+    /// Returns whether the ages of both intervals, in sequence numbers before `sequence`, are within a factor of two.
     /// If only such neighbours merge, a queue with ascending keys leaves a logarithmic number of intervals.
     fn has_similar_age(&self, next: &Interval, sequence: u64) -> bool {
         let newest = self.sequence.max(next.sequence);

@@ -26,7 +26,7 @@ use super::{
 const DELETED_SHARES: (f64, f64) = (0.5, 0.1);
 /// A tree counts as busy if its size changes between two searches by more than that size divided by this number.
 const BUSY_DIVISOR: u64 = 256;
-/// A change of size that makes even the largest tree count as busy.
+/// Any tree counts as busy if its size changes by more than this many bytes between two searches.
 const BUSY_BYTES: u64 = 4 << 20;
 /// Maximum number of trees whose deleted share one search estimates.
 const ESTIMATES_PER_SEARCH: usize = 8;
