@@ -177,7 +177,7 @@ impl Inner {
 
     /// Removes a written key from the tree's empty intervals, unless the write is a tombstone.
     fn cut_empty_interval(&self, tree: &TreeState, (key, value): (&[u8], &[u8]), sequence: u64) {
-        if !tree.merge_operator().lifetime(value).is_ok_and(|lifetime| lifetime.is_tombstone) {
+        if !tree.merge_operator().is_tombstone(value) {
             let mut intervals = tree.super_version.empty_intervals.lock();
             #[cfg(test)]
             if self.settings.injected_bug == Some(super::settings::InjectedBug::PutSparesCandidate)

@@ -48,8 +48,7 @@ impl ReadView {
         let (current, _) = self.find(key, bloom_filter::hash(key), ReadTier::Disk)?;
         Ok(current.is_none_or(|current| {
             // The tombstones of tables stay until their own horizon has passed.
-            let is_purgeable =
-                rule.newest_replaces_all() && rule.lifetime(&current).is_ok_and(|it| it.is_tombstone);
+            let is_purgeable = rule.newest_replaces_all() && rule.is_tombstone(&current);
             is_purgeable || 2 * current.len() < stored.len()
         }))
     }

@@ -52,6 +52,11 @@ pub trait MergeOperator: Send + Sync + fmt::Debug {
         Ok(Lifetime { max_timestamp: i64::MAX, expires_at: None, is_tombstone: false })
     }
 
+    /// Returns whether `value` has only tombstones. A value that cannot be decoded counts as live.
+    fn is_tombstone(&self, value: &[u8]) -> bool {
+        self.lifetime(value).is_ok_and(|lifetime| lifetime.is_tombstone)
+    }
+
     /// Returns true if a newer value always replaces all older ones, so that timestamps have no meaning.
     ///
     /// The condition of law 3 then applies only to older values. Tombstones may be purged without a GC horizon, as soon

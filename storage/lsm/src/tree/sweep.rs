@@ -15,6 +15,7 @@ use bytes::Bytes;
 use super::{
     TreeId,
     compaction_picker::{CompactionPick, SortedRun, piece_bounds, with_overlapping_files},
+    deleted_share::DeletedShare,
     job_planner::CompactionChoice,
     lsm_store::Inner,
     sst_reader::SstMeta,
@@ -115,6 +116,42 @@ struct LastSearch {
     paused_until: Duration,
 }
 
+impl LastSearch {
+    fn pause_for(&mut self, bytes: u64, now: Duration) {
+        self.paused_until = now + Duration::from_secs(bytes / BYTES_PER_SECOND);
+    }
+
+    /// Pauses the estimates if a sweep has ended since the last search. `bytes` is the size of the SSTs that it has left.
+    fn pause_after_sweep(&mut self, bytes: u64, now: Duration) {
+        if let Some(before) = self.bytes_before.take() {
+            let divisor = if bytes > before - before / 32 { USELESS_SWEEP_DIVISOR } else { 1 };
+            self.pause_for(bytes * divisor, now);
+        }
+    }
+
+    fn needs_estimate(&self, lsn: u64, now: Duration) -> bool {
+        self.estimate.is_none_or(|(_, estimated_at)| estimated_at != lsn) && now >= self.paused_until
+    }
+
+    /// Keeps the result of an estimate, which is `None` after a failed read.
+    fn note_estimate(&mut self, found: Option<DeletedShare>, lsn: u64, now: Duration) {
+        self.estimate = found.as_ref().map(|found| (found.share, lsn));
+        self.pause_for(found.map_or(0, |found| found.read_bytes), now);
+    }
+
+    /// Notes the size of the SSTs and the size with the memtables, and returns whether a sweep must begin.
+    fn decide(&mut self, bytes: u64, all_bytes: u64) -> bool {
+        let is_busy = all_bytes.abs_diff(self.all_bytes) > BUSY_BYTES.min(all_bytes / BUSY_DIVISOR);
+        let min_share = if is_busy { DELETED_SHARES.0 } else { DELETED_SHARES.1 };
+        let is_due = self.estimate.take_if(|(share, _)| *share >= min_share).is_some();
+        self.all_bytes = all_bytes;
+        if is_due {
+            self.bytes_before = Some(bytes);
+        }
+        is_due
+    }
+}
+
 /// The sweeps of a store. They exist only in memory.
 #[derive(Default)]
 pub(crate) struct Sweeps {
@@ -201,35 +238,25 @@ impl Sweeps {
         }));
         drop((state, writer));
         trees.sort_by_key(|(.., last)| last.paused_until);
-        let pause_for = |bytes: u64| now + Duration::from_secs(bytes / BYTES_PER_SECOND);
         let mut estimates = 0;
         for (id, version, lsn, mut last) in trees {
             let bytes = version.runs.iter().map(SortedRun::bytes).sum::<u64>();
             let all_bytes = bytes + version.memtables.iter().map(|it| it.bytes() as u64).sum::<u64>();
             let is_running = self.running.contains_key(&id);
-            if let Some(before) = last.bytes_before.take_if(|_| !is_running) {
-                let divisor = if bytes > before - before / 32 { USELESS_SWEEP_DIVISOR } else { 1 };
-                last.paused_until = pause_for(bytes * divisor);
+            if !is_running {
+                last.pause_after_sweep(bytes, now);
             }
             if is_running || bytes < inner.settings.file_bytes / SMALL_TREE_DIVISOR {
                 last.estimate = None;
-            } else if last.estimate.is_none_or(|(_, estimated_at)| estimated_at != lsn)
-                && now >= last.paused_until
-                && estimates < ESTIMATES_PER_SEARCH
-            {
-                // A tree that cannot be read cannot be swept either. Reads and compactions report the error.
-                let found = inner.view_or_empty(id, None).deleted_share().unwrap_or_default();
-                last.estimate = Some((found.share, lsn));
-                last.paused_until = pause_for(found.read_bytes);
+            } else if last.needs_estimate(lsn, now) && estimates < ESTIMATES_PER_SEARCH {
                 estimates += 1;
+                // Reads and compactions report an error. The next search tries again.
+                last.note_estimate(inner.view_or_empty(id, None).deleted_share().ok(), lsn, now);
             }
-            let is_busy = all_bytes.abs_diff(last.all_bytes) > BUSY_BYTES.min(all_bytes / BUSY_DIVISOR);
-            let min_share = if is_busy { DELETED_SHARES.0 } else { DELETED_SHARES.1 };
-            if last.estimate.take_if(|(share, _)| *share >= min_share).is_some() {
-                last.bytes_before = Some(bytes);
+            if last.decide(bytes, all_bytes) {
                 self.begin(inner, vec![id]);
             }
-            self.searches.insert(id, LastSearch { all_bytes, ..last });
+            self.searches.insert(id, last);
         }
     }
 }
