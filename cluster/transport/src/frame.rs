@@ -43,6 +43,10 @@ pub(crate) enum FrameKind {
     RequestPart,
     /// Response to a one-shot request.
     Response,
+    /// Asks for a [relayed connection](crate::relay), instead of a hello: the id of the target as u64, and then a hello.
+    Relay,
+    /// Says that all further bytes come from the target of a [`FrameKind::Relay`].
+    RelayAccepted,
     /// Asks the other side for a pong, to check that it is alive.
     Ping,
     /// Response to a ping.
@@ -69,6 +73,8 @@ impl FrameKind {
             FrameKind::Ping => 6,
             FrameKind::Pong => 7,
             FrameKind::RequestPart => 8,
+            FrameKind::Relay => 9,
+            FrameKind::RelayAccepted => 10,
             FrameKind::Credit(class) => 0x10 | class as u8,
             FrameKind::Part { class, last: false } => 0x20 | class as u8,
             FrameKind::Part { class, last: true } => 0x30 | class as u8,
@@ -86,6 +92,8 @@ impl FrameKind {
             6 => FrameKind::Ping,
             7 => FrameKind::Pong,
             8 => FrameKind::RequestPart,
+            9 => FrameKind::Relay,
+            10 => FrameKind::RelayAccepted,
             0x10..0x20 => FrameKind::Credit(class()?),
             0x20..0x30 => FrameKind::Part { class: class()?, last: false },
             0x30..0x40 => FrameKind::Part { class: class()?, last: true },

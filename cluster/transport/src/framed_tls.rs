@@ -10,7 +10,7 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 use core_types::DecodeError;
-use runtime::net::{ReadHalf, Stream, WriteHalf, next_read_size};
+use runtime::net::{ReadHalf, WriteHalf, next_read_size};
 use tls::{Channel, TlsError, TlsSide};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, Interest};
 
@@ -43,6 +43,13 @@ pub(crate) enum DisconnectReason {
     TimedOut,
     /// A newer connection of the same peer has replaced this one.
     Replaced,
+}
+
+impl DisconnectReason {
+    /// Returns the rejection that the other side has sent as the payload of a [`FrameKind::Rejected`].
+    pub(crate) fn rejected_by_peer(why: &[u8]) -> DisconnectReason {
+        DisconnectReason::RejectedByPeer(String::from_utf8_lossy(why).into_owned())
+    }
 }
 
 impl fmt::Display for DisconnectReason {
@@ -105,8 +112,7 @@ pub(crate) struct FrameWriter<S> {
 }
 
 impl<S: TlsSide> FramedTls<S> {
-    pub(crate) fn new(stream: Stream, channel: Channel<S>) -> FramedTls<S> {
-        let (reader, writer) = stream.into_split();
+    pub(crate) fn new((reader, writer): (ReadHalf, WriteHalf), channel: Channel<S>) -> FramedTls<S> {
         FramedTls {
             reader: FrameReader { socket: reader, input: BytesMut::new(), read_size: *READ.start() },
             writer: FrameWriter {
@@ -116,6 +122,11 @@ impl<S: TlsSide> FramedTls<S> {
                 sealed: 0,
             },
         }
+    }
+
+    /// Ends the use of TLS without telling the other side, and returns the socket. No bytes may be on their way.
+    pub(crate) fn into_socket(self) -> (ReadHalf, WriteHalf) {
+        (self.reader.socket, self.writer.socket)
     }
 
     /// Completes the TLS handshake. Each side checks the certificate of the other.

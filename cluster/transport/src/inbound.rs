@@ -15,6 +15,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use crate::{
     Hello, MessageClass, OneShotResponder,
+    context::{StopSignal, TransportContext},
     frame::{
         self, ANSWER_MAX, ASK_MAX, CERTIFIED_ASK_MAX, ConnectRequest, ConnectResponse, ConnectionType,
         FORMAT, FrameKind, HELLO_MAX,
@@ -23,7 +24,7 @@ use crate::{
     inbound_registry::InboundSlot,
     keepalive::{Keepalive, KeepaliveAction},
     reassembly::Reassembly,
-    tcp_transport::{StopSignal, TransportContext},
+    relay,
 };
 
 /// Time limit for answering a one-shot request. The limit is long, because the cluster may have to agree on the answer
@@ -41,6 +42,8 @@ pub(crate) struct InboundPeer {
 enum InboundPurpose {
     /// A node sends messages.
     Node { connection_type: ConnectionType, theirs: Hello },
+    /// A node wants a connection to another one through this node.
+    Relay { target: NodeId },
     /// A client with a certificate sends a one-shot request.
     Request(Bytes),
     /// A client without a certificate sends a one-shot request.
@@ -75,10 +78,9 @@ impl InboundPeer {
         // Frames are already collected into batches, so Nagle's algorithm would only delay them.
         stream.set_nodelay(true)?;
         let channel = ServerChannel::new(self.context.certificates.server_config(), BytesMut::new())?;
-        let mut framed_tls = FramedTls::new(stream, channel);
-        let limit = Duration::from_millis(self.context.settings.handshake_timeout_ms);
-        let purpose = runtime::time::timeout(limit, shake_hands(&self.context, &mut framed_tls)).await;
-        match purpose.unwrap_or(Err(DisconnectReason::TimedOut))? {
+        let mut framed_tls = FramedTls::new(stream.into_split(), channel);
+        match self.context.within_handshake_limit(shake_hands(&self.context, &mut framed_tls)).await? {
+            InboundPurpose::Relay { target } => relay::serve(&self.context, framed_tls, target).await,
             InboundPurpose::Node { connection_type, theirs } => {
                 self.receive_messages(&mut framed_tls, connection_type, theirs.node).await
             }
@@ -162,20 +164,34 @@ async fn shake_hands(
             return Err(framed_tls.reject("a node must show a certificate".into()).await);
         }
         FrameKind::Hello if bytes.len() <= HELLO_MAX => {}
+        FrameKind::Relay if bytes.len() <= HELLO_MAX => {
+            let (target, hello) = relay::decode_request(&bytes)?;
+            return authorize(context, framed_tls, hello).await.map(|_| InboundPurpose::Relay { target });
+        }
         _ => return Err(DecodeError("hello").into()),
     }
     let connect_request = ConnectRequest::decode(&bytes)?;
     if connect_request.format < FORMAT {
         return Err(framed_tls.reject(format!("frame format {} is too old", connect_request.format)).await);
     }
-    let theirs = Hello::decode(connect_request.hello)?;
+    let theirs = authorize(context, framed_tls, connect_request.hello).await?;
+    Ok(InboundPurpose::Node { connection_type: connect_request.connection_type, theirs })
+}
+
+/// Decodes the hello of another node. Rejects the connection unless the authorizer accepts that node.
+async fn authorize(
+    context: &TransportContext,
+    framed_tls: &mut FramedTls<UnbufferedServerConnection>,
+    hello: &[u8],
+) -> Result<Hello, DisconnectReason> {
+    let theirs = Hello::decode(hello)?;
     let decision = if theirs.node == context.authorizer.hello().node {
         Err(format!("node {} connected to itself", theirs.node))
     } else {
         context.authorizer.authorize(&theirs).map_err(|rejection| rejection.0)
     };
     match decision {
-        Ok(()) => Ok(InboundPurpose::Node { connection_type: connect_request.connection_type, theirs }),
+        Ok(()) => Ok(theirs),
         Err(why) => Err(framed_tls.reject(why).await),
     }
 }
@@ -241,9 +257,7 @@ impl InboundStream<'_> {
                 }
                 FrameKind::Ping => frame::put(&mut framed_tls.writer.out, FrameKind::Pong, &[]),
                 FrameKind::Rejected => {
-                    return Err(DisconnectReason::RejectedByPeer(
-                        String::from_utf8_lossy(&bytes).into_owned(),
-                    ));
+                    return Err(DisconnectReason::rejected_by_peer(&bytes));
                 }
                 _ => return Err(DecodeError("frame on an inbound connection").into()),
             }

@@ -9,8 +9,10 @@
 //!
 //! [`TcpTransport`] implements the traits over TCP and TLS (ADR 9). Each node sends over connections that it opened
 //! itself, three to each other node. It receives over connections that the other nodes opened. A connection begins with
-//! a [`Hello`] from each side, which the [`PeerAuthorizer`] of the other side accepts or rejects.
+//! a [`Hello`] from each side, which the [`PeerAuthorizer`] of the other side accepts or rejects. If the link
+//! between two nodes fails, a third node relays their connections (ADR 80).
 
+mod context;
 mod counters;
 mod flow_control;
 mod frame;
@@ -27,6 +29,7 @@ mod one_shot;
 mod outbound;
 mod peer_sender;
 mod reassembly;
+mod relay;
 mod send_queue;
 mod settings;
 mod tcp_transport;

@@ -44,6 +44,11 @@ pub trait Transport: Send + Sync {
     /// # Errors
     /// The reason why the message was not accepted.
     fn send(&self, to: NodeId, class: MessageClass, message: Bytes) -> Result<(), SendError>;
+
+    /// Returns the node that relays a connection to `node`, if the direct link has failed.
+    fn relay_to(&self, _node: NodeId) -> Option<NodeId> {
+        None
+    }
 }
 
 /// Transport and message handler of a node without peers.

@@ -10,7 +10,10 @@
 use std::{fmt, net::SocketAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use runtime::Clock;
+use runtime::{
+    Clock,
+    net::{ReadHalf, WriteHalf},
+};
 use rustls::ClientConfig;
 use tls::{AuthorityPublicKey, Certificates};
 use tokio::sync::oneshot;
@@ -100,9 +103,7 @@ async fn request_with(
                 connection.lingering_close().await;
                 Ok(response)
             }
-            (FrameKind::Rejected, why) => {
-                Err(DisconnectReason::RejectedByPeer(String::from_utf8_lossy(&why).into_owned()))
-            }
+            (FrameKind::Rejected, why) => Err(DisconnectReason::rejected_by_peer(&why)),
             _ => Err(DisconnectReason::Malformed(core_types::DecodeError("response"))),
         }
     };
@@ -131,9 +132,17 @@ pub(crate) async fn connect(
     address: SocketAddr,
     config: Arc<ClientConfig>,
 ) -> Result<FramedTls<rustls::client::UnbufferedClientConnection>, DisconnectReason> {
-    let stream = runtime::net::connect(address).await?;
+    begin_tls(runtime::net::connect(address).await?.into_split(), address, config).await
+}
+
+/// Completes the TLS handshake over a socket that leads to the node at `address`.
+pub(crate) async fn begin_tls(
+    socket: (ReadHalf, WriteHalf),
+    address: SocketAddr,
+    config: Arc<ClientConfig>,
+) -> Result<FramedTls<rustls::client::UnbufferedClientConnection>, DisconnectReason> {
     let channel = tls::ClientChannel::connect(config, address.ip().into())?;
-    let mut framed_tls = FramedTls::new(stream, channel);
+    let mut framed_tls = FramedTls::new(socket, channel);
     framed_tls.shake_hands().await?;
     Ok(framed_tls)
 }

@@ -5,6 +5,8 @@
 //!
 //! When a node that was down connects to this one, this node connects to it at once. Otherwise it could not answer the
 //! other node's requests until the next attempt.
+//!
+//! If a node cannot be reached, each attempt also asks another peer to [relay](crate::relay) the connection.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -13,20 +15,30 @@ use runtime::task;
 use rustls::client::UnbufferedClientConnection;
 
 use crate::{
-    Hello, MessageClass, counters,
+    Hello, MessageClass,
+    context::{StopSignal, TransportContext},
+    counters,
     frame::{self, ConnectRequest, ConnectResponse, ConnectionType, FORMAT, FrameKind, HELLO_MAX},
     framed_tls::{DisconnectReason, FrameReader, FrameWriter, FramedTls},
     keepalive::{Keepalive, KeepaliveAction},
-    one_shot::{client_config, connect},
-    peer_sender::PeerSender,
-    tcp_transport::{StopSignal, TransportContext},
+    one_shot::{begin_tls, client_config, connect},
+    peer_sender::{PeerSender, Route},
+    relay,
 };
 
 /// A connection that lasted this long counts as stable: the next one starts with the shortest reconnect delay.
 const STABLE: Duration = Duration::from_secs(1);
 
+/// Pause before a check of the direct link while a connection is relayed: after a success, and after a failure.
+const PROBE_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
+/// Number of successful checks in a row after which a relayed connection is replaced by a direct one.
+const PROBES: u32 = 2;
+
 /// Credit for each message class, in bytes.
 type Credits = [i64; MessageClass::ALL.len()];
+
+/// A connection after its handshake, with the hello and the first credits of the other node.
+type Connected = (FramedTls<UnbufferedClientConnection>, Hello, Credits);
 
 /// Maintains a connection of one type to one node.
 pub(crate) struct Dialer {
@@ -52,9 +64,10 @@ impl Dialer {
         let mut arrivals = slot.arrivals();
         let mut retry_ms = settings.reconnect_min_ms;
         let mut last_reason = String::new();
+        let mut last_relay = self.node;
         loop {
             let began = self.context.clock.time_since_boot();
-            let Err(reason) = self.connect_and_send().await;
+            let Err(reason) = self.connect_and_send(&mut last_relay).await;
             let reason = reason.to_string();
             let (node, address, connection_type) = (self.node, self.address, self.connection_type.name());
             if reason == last_reason {
@@ -76,23 +89,65 @@ impl Dialer {
         }
     }
 
-    /// Opens a connection and uses it until it ends.
-    async fn connect_and_send(&self) -> Result<Never, DisconnectReason> {
-        let limit = Duration::from_millis(self.context.settings.handshake_timeout_ms);
-        let connected = runtime::time::timeout(limit, self.shake_hands())
-            .await
-            .unwrap_or(Err(DisconnectReason::TimedOut));
-        let (connection, theirs, credits) =
-            connected.inspect_err(|reason| self.context.count_rejection(reason))?;
-        let _established = EstablishedConnection::new(self, &theirs, connection.writer, credits);
+    /// Opens a connection and uses it until it ends. If that needs a relay, takes the next one after `last_relay`.
+    async fn connect_and_send(&self, last_relay: &mut NodeId) -> Result<Never, DisconnectReason> {
+        let failure = match self.context.within_handshake_limit(self.shake_hands(None)).await {
+            Ok(connected) => return self.use_connection(connected, Route::Direct).await,
+            Err(reason) => reason,
+        };
+        self.context.count_rejection(&failure);
+        let is_unreachable = matches!(
+            failure,
+            DisconnectReason::Socket(_) | DisconnectReason::TimedOut | DisconnectReason::Closed
+        );
+        let Some((relay, address)) = self.next_relay(*last_relay).filter(|_| is_unreachable) else {
+            return Err(failure);
+        };
+        *last_relay = relay;
+        let Ok(connected) = self.context.within_handshake_limit(self.shake_hands(Some(address))).await else {
+            return Err(failure);
+        };
+        runtime::select! {
+            ended = self.use_connection(connected, Route::Relayed(relay)) => ended,
+            () = self.await_direct_link() => Err(DisconnectReason::Replaced),
+        }
+    }
+
+    fn next_relay(&self, last: NodeId) -> Option<(NodeId, SocketAddr)> {
+        let peers = self.context.direct_peers();
+        let others = peers.into_iter().filter(|(node, _)| *node != self.node);
+        others.min_by_key(|(node, _)| (*node <= last, *node))
+    }
+
+    /// Returns when the node answers directly again. The checks send no hello, which would replace the relayed connection.
+    async fn await_direct_link(&self) {
+        let mut successes = 0;
+        let mut pause = PROBE_PAUSES.0;
+        while successes < PROBES {
+            runtime::time::sleep(pause).await;
+            let probe = async { connect(self.address, client_config(&self.context.certificates)?).await };
+            (successes, pause) = match self.context.within_handshake_limit(probe).await {
+                Ok(_) => (successes + 1, PROBE_PAUSES.0),
+                Err(_) => (0, PROBE_PAUSES.1),
+            };
+        }
+    }
+
+    async fn use_connection(&self, connected: Connected, route: Route) -> Result<Never, DisconnectReason> {
+        let (connection, theirs, credits) = connected;
+        let _established = EstablishedConnection::new(self, &theirs, connection.writer, credits, route);
         self.send_messages(connection.reader).await
     }
 
-    /// Connects and exchanges hellos. Each side decides whether to accept the other.
-    async fn shake_hands(
-        &self,
-    ) -> Result<(FramedTls<UnbufferedClientConnection>, Hello, Credits), DisconnectReason> {
-        let mut connection = connect(self.address, client_config(&self.context.certificates)?).await?;
+    /// Connects, directly or through the node at `relay`, and exchanges hellos. Each side decides whether to accept the other.
+    async fn shake_hands(&self, relay: Option<SocketAddr>) -> Result<Connected, DisconnectReason> {
+        let config = client_config(&self.context.certificates)?;
+        let mut connection = match relay {
+            Some(relay) => {
+                begin_tls(relay::open(&self.context, relay, self.node).await?, self.address, config).await?
+            }
+            None => connect(self.address, config).await?,
+        };
         let ours = self.context.authorizer.hello().encode();
         let connect_request =
             ConnectRequest { format: FORMAT, connection_type: self.connection_type, hello: &ours };
@@ -101,7 +156,7 @@ impl Dialer {
         match kind {
             FrameKind::HelloAccepted => {}
             FrameKind::Rejected => {
-                return Err(DisconnectReason::RejectedByPeer(String::from_utf8_lossy(&bytes).into_owned()));
+                return Err(DisconnectReason::rejected_by_peer(&bytes));
             }
             _ => return Err(DecodeError("response to a hello").into()),
         }
@@ -176,9 +231,7 @@ impl Dialer {
                     }
                 }
                 FrameKind::Rejected => {
-                    return Err(DisconnectReason::RejectedByPeer(
-                        String::from_utf8_lossy(&bytes).into_owned(),
-                    ));
+                    return Err(DisconnectReason::rejected_by_peer(&bytes));
                 }
                 _ => return Err(DecodeError("frame on an outbound connection").into()),
             }
@@ -202,11 +255,18 @@ impl EstablishedConnection<'_> {
         theirs: &Hello,
         writer: FrameWriter<UnbufferedClientConnection>,
         credits: Credits,
+        route: Route,
     ) -> EstablishedConnection<'a> {
-        dialer.sender.open(writer, credits);
+        dialer.sender.open(writer, credits, route);
         if dialer.connection_type == ConnectionType::Urgent {
             dialer.context.transport_metrics.peers.increment(1.0);
-            tracing::info!(node = %dialer.node, address = %dialer.address, "connected to the node");
+            let Dialer { node, address, .. } = dialer;
+            match route {
+                Route::Direct => tracing::info!(%node, %address, "connected to the node"),
+                Route::Relayed(relay) => {
+                    tracing::warn!(%node, %address, %relay, "cannot reach the node directly, connected through another one");
+                }
+            }
             dialer.context.handler.on_connected(theirs.node, theirs.incarnation);
         }
         EstablishedConnection { dialer }

@@ -14,6 +14,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use core_types::NodeId;
 use runtime::{
     deferred_wakeups::{self, DeferredWakeup},
     sync::{Mutex, MutexGuard},
@@ -32,11 +33,21 @@ use crate::{
 /// Maximum size of the frames that are collected before they are encrypted and written together, in bytes.
 const GATHER: usize = 64 << 10;
 
+/// Says how a connection reaches its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Route {
+    Direct,
+    /// Through this third node.
+    Relayed(NodeId),
+}
+
 /// Queue and current connection for one peer and one type of connection.
 pub(crate) struct PeerSender {
     queue: SendQueue,
     /// Writing half of the current connection, if there is one.
     writer: Mutex<Option<FrameWriter<UnbufferedClientConnection>>>,
+    /// `None` without a connection.
+    route: Mutex<Option<Route>>,
     wake_task: Notify,
     transport_metrics: Arc<TransportMetrics>,
 }
@@ -46,6 +57,7 @@ impl PeerSender {
         PeerSender {
             queue: SendQueue::new(settings),
             writer: Mutex::default(),
+            route: Mutex::default(),
             wake_task: Notify::new(),
             transport_metrics,
         }
@@ -67,7 +79,9 @@ impl PeerSender {
         &self,
         writer: FrameWriter<UnbufferedClientConnection>,
         credits: [i64; MessageClass::ALL.len()],
+        route: Route,
     ) {
+        *self.route.lock() = Some(route);
         *self.lock() = Some(writer);
         self.queue.open(credits);
     }
@@ -76,6 +90,11 @@ impl PeerSender {
     pub(crate) fn close(&self) {
         self.queue.close();
         *self.lock() = None;
+        *self.route.lock() = None;
+    }
+
+    pub(crate) fn route(&self) -> Option<Route> {
+        *self.route.lock()
     }
 
     /// Adds credit that the receiver has granted. The caller must call [`PeerSender::send`] afterwards.

@@ -20,8 +20,8 @@ pub struct Settings {
     /// Limits for batches of topics. Default: window 4 MiB, queue 20 MiB. A batch occupies the window until the receiver
     /// has synced it, and more would delay the syncs of other protocols. The queue holds all uncommitted batches.
     pub batches: ClassLimits,
-    /// Limits for snapshots. Default: window 1 MiB, queue 4 MiB. The window is small, because a snapshot is not urgent,
-    /// and data that is already in the network delays all later data.
+    /// Limits for snapshots. Default: window 4 MiB, queue 8 MiB. A node has about 4 MiB of chunks in flight. The window
+    /// is no larger, because data that is already in the network delays all later data.
     pub bulk: ClassLimits,
     /// Limits for the chunks of objects. Default: window 8 MiB, queue 16 MiB. They are calls of the crate `rpc`, like rows.
     pub chunks: ClassLimits,
@@ -67,7 +67,7 @@ impl Default for Settings {
             log: ClassLimits { window_bytes: 8 << 20, queue_bytes: 16 << 20 },
             rows: ClassLimits { window_bytes: 8 << 20, queue_bytes: 16 << 20 },
             batches: ClassLimits { window_bytes: 4 << 20, queue_bytes: 20 << 20 },
-            bulk: ClassLimits { window_bytes: 1 << 20, queue_bytes: 4 << 20 },
+            bulk: ClassLimits { window_bytes: 4 << 20, queue_bytes: 8 << 20 },
             chunks: ClassLimits { window_bytes: 8 << 20, queue_bytes: 16 << 20 },
             handshake_timeout_ms: 3_000,
             keepalive_ms: 1_000,

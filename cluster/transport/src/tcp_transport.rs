@@ -12,70 +12,33 @@ use tls::Certificates;
 use tokio::sync::Semaphore;
 
 use crate::{
-    MessageClass, MessageHandler, PeerAuthorizer, SendError, Settings, Transport, counters::TransportMetrics,
-    frame::ConnectionType, framed_tls::DisconnectReason, inbound::InboundPeer,
-    inbound_registry::InboundRegistry, outbound::Dialer, peer_sender::PeerSender,
+    MessageClass, MessageHandler, PeerAuthorizer, SendError, Settings, Transport,
+    context::{OutboundPeer, PeerSenders, StopSignal, TransportContext},
+    counters::TransportMetrics,
+    frame::ConnectionType,
+    inbound::InboundPeer,
+    inbound_registry::InboundRegistry,
+    outbound::Dialer,
+    peer_sender::{PeerSender, Route},
 };
 
 /// Delay after a failed accept. Accepting fails when file descriptors run out, and an immediate retry would only use
 /// CPU time.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
+/// The number of inbound connections, divided by this number, limits those that a node relays.
+const RELAYED_DIVISOR: u32 = 8;
+
 /// Transport over TCP and TLS. Contains the other nodes and the connections to them.
 pub struct TcpTransport {
     settings: Settings,
     clock: Clock,
     entropy: Entropy,
-    peers: RwLock<BTreeMap<NodeId, OutboundPeer>>,
+    peers: Arc<RwLock<BTreeMap<NodeId, OutboundPeer>>>,
     /// Number of changes of `peers`.
     changed: watch::Sender<u64>,
     inbound: Arc<InboundRegistry>,
     transport_metrics: Arc<TransportMetrics>,
-}
-
-/// Another node.
-struct OutboundPeer {
-    address: SocketAddr,
-    senders: PeerSenders,
-}
-
-/// Senders to one node, one for each type of connection.
-type PeerSenders = [Arc<PeerSender>; ConnectionType::ALL.len()];
-
-/// Context that all connections share.
-pub(crate) struct TransportContext {
-    pub(crate) settings: Settings,
-    pub(crate) clock: Clock,
-    pub(crate) entropy: Entropy,
-    pub(crate) certificates: Arc<Certificates>,
-    pub(crate) authorizer: Arc<dyn PeerAuthorizer>,
-    pub(crate) handler: Arc<dyn MessageHandler>,
-    pub(crate) inbound: Arc<InboundRegistry>,
-    pub(crate) transport_metrics: Arc<TransportMetrics>,
-}
-
-impl TransportContext {
-    pub(crate) fn count_rejection(&self, disconnect_reason: &DisconnectReason) {
-        if matches!(
-            disconnect_reason,
-            DisconnectReason::RejectedByUs(_)
-                | DisconnectReason::RejectedByPeer(_)
-                | DisconnectReason::Tls(_)
-        ) {
-            self.transport_metrics.refused.increment(1);
-        }
-    }
-}
-
-/// Signal that ends a task. It is triggered when its sender is dropped.
-#[derive(Clone)]
-pub(crate) struct StopSignal(watch::Receiver<()>);
-
-impl StopSignal {
-    /// Waits for the signal. Cancel safe.
-    pub(crate) async fn triggered(&mut self) {
-        while self.0.changed().await.is_ok() {}
-    }
 }
 
 impl Transport for TcpTransport {
@@ -88,6 +51,13 @@ impl Transport for TcpTransport {
         }
         sent
     }
+
+    fn relay_to(&self, node: NodeId) -> Option<NodeId> {
+        self.peers.read().get(&node)?.senders.iter().find_map(|sender| match sender.route()? {
+            Route::Direct => None,
+            Route::Relayed(relay) => Some(relay),
+        })
+    }
 }
 
 impl TcpTransport {
@@ -97,7 +67,7 @@ impl TcpTransport {
             settings,
             clock,
             entropy,
-            peers: RwLock::default(),
+            peers: Arc::default(),
             changed: watch::Sender::new(0),
             inbound: Arc::default(),
             transport_metrics: Arc::new(TransportMetrics::new()),
@@ -141,6 +111,8 @@ impl TcpTransport {
             handler,
             inbound: self.inbound.clone(),
             transport_metrics: self.transport_metrics.clone(),
+            peers: self.peers.clone(),
+            relay_permits: Semaphore::new((self.settings.max_inbound_connections / RELAYED_DIVISOR) as usize),
         });
         let connection_permits = Arc::new(Semaphore::new(self.settings.max_inbound_connections as usize));
         let (stop_sender, stop) = watch::channel(());

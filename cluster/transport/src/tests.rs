@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod nodes;
+mod relays;
 mod untrusted_peers;
 
 use std::{

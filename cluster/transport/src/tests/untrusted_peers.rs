@@ -232,8 +232,10 @@ fn both_sides_close_a_connection_that_is_silent_for_too_long() {
         let counted = pings.clone();
         runtime::task::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                let connection =
-                    FramedTls::new(stream, tls::ServerChannel::new(config.clone(), BytesMut::new()).unwrap());
+                let connection = FramedTls::new(
+                    stream.into_split(),
+                    tls::ServerChannel::new(config.clone(), BytesMut::new()).unwrap(),
+                );
                 let pings = counted.clone();
                 runtime::task::spawn(async move { accept_and_stay_silent(connection, &pings).await });
             }
