@@ -46,6 +46,7 @@ pub(crate) mod fuzzing;
 mod ingest;
 mod iterator;
 mod job_planner;
+mod key_position;
 mod key_removal;
 mod last_write_wins;
 mod live_scan;

@@ -130,6 +130,11 @@ impl SstCursor {
         self.go(leaf_depth, |leaf| leaf.seek_share((offset - handle.offset as f64) / f64::from(handle.len)))
     }
 
+    /// Returns the position of the current leaf in the file, in bytes.
+    pub(crate) fn offset(&self) -> Option<u64> {
+        self.path.get(self.height().checked_sub(1)?).map(|level| level.handle.offset)
+    }
+
     pub(crate) fn next(&mut self) -> Result<(), TreeError> {
         self.step(true)
     }
