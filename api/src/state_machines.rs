@@ -53,6 +53,11 @@ pub trait StateMachine: Send {
         None
     }
 
+    /// Works like [`StateMachine::problem`], for a condition that leaves the cluster healthy.
+    fn warning(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the maker of the state machines of further ranges, if this one is the first range of its keys. At most one
     /// state machine of a node may return it.
     fn range_machines(&self) -> Option<RangeMachines> {

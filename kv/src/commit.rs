@@ -272,7 +272,11 @@ impl<'a> Committer<'a> {
         let first = &self.link.node.replica;
         // Two large commits that are not decided could wait for each other for ever.
         let is_preparing = !self.is_large() && first.prepared().iter().any(|part| part.intents.is_some());
-        let long_ago_us = self.link.node.clock.wall_micros().saturating_sub(LONG_FINISH_US);
+        let long_ago_us = match self.link.node.time_ahead() {
+            // The timestamps do not show the age of a decision then.
+            Some(_) => u64::MAX,
+            None => self.link.node.clock.wall_micros().saturating_sub(LONG_FINISH_US),
+        };
         let finishing = first.decisions(|_, it| {
             !it.is_pending && it.timestamp < long_ago_us && it.participants.contains(&RangeId::FIRST)
         });
@@ -393,7 +397,7 @@ impl<'a> Committer<'a> {
         let has_loads = |prefix: &&[u8]| loaded.binary_search_by_key(prefix, |keys| keys.prefix).is_ok();
         let mut commit = Commit {
             attempt: self.attempt,
-            time_us: self.link.node.clock.wall_micros(),
+            time_us: self.link.node.time_us(),
             checked_at: self.checked_at,
             unchanged: lists[0].spans(),
             not_deleted: lists[1].spans(),

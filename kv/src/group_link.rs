@@ -285,7 +285,9 @@ impl GroupLink {
         metadata: MetadataUse,
     ) -> Result<Verdict, Error> {
         let first = &self.node.replica;
-        if range == RangeId::FIRST && time_us.max(first.newest() + 1) > first.authority().bound {
+        // A node whose clock is not confirmed gets the time from the leader, if the leader issues timestamps.
+        let has_time = time_us > 0 || self.node.settings.splits.is_none();
+        if range == RangeId::FIRST && has_time && time_us.max(first.newest() + 1) > first.authority().bound {
             return self.propose(range, proposal).await;
         }
         let Proposal { entry, frees_memory, .. } = proposal;
@@ -307,7 +309,7 @@ impl GroupLink {
         attempt: AttemptId,
         checked_at: u64,
     ) -> Result<Verdict, Error> {
-        let time_us = self.node.clock.wall_micros();
+        let time_us = self.node.time_us();
         let proposal = Entry::Outcome { attempt, time_us, checked_at }.freeing();
         let ask = || async {
             match self.propose_timed(decider, time_us, proposal.clone(), MetadataUse::None).await? {

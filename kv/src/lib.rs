@@ -55,6 +55,7 @@ mod split;
 pub mod testing;
 #[cfg(test)]
 mod tests;
+mod timestamp_ages;
 mod transaction;
 mod uncommitted;
 

@@ -6,6 +6,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
+    time::Duration,
 };
 
 use runtime::{
@@ -19,6 +20,7 @@ use crate::{
     locks::{node_locks::NodeLocks, report::LockReport},
     replica::Replica,
     settings::Settings,
+    timestamp_ages::TimestampAges,
 };
 
 /// Maximum number of requests for locks in flight. The cluster allows a node 64 notifications, and releases
@@ -58,6 +60,7 @@ pub(crate) struct LocalNode {
     pub(crate) locks: Arc<NodeLocks>,
     pub(crate) lock_report: LockReport,
     pub(crate) lock_requests: Semaphore,
+    pub(crate) timestamp_ages: Mutex<TimestampAges>,
     process: u64,
     sessions: AtomicU64,
 }
@@ -80,6 +83,7 @@ impl LocalNode {
             metadata_changed_at: AtomicU64::new(0),
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
+            timestamp_ages: Mutex::default(),
             process,
             sessions: AtomicU64::new(0),
             entropy,
@@ -118,6 +122,18 @@ impl LocalNode {
     /// Returns the latest snapshot that this node knows of. Every commit that begins later gets a higher timestamp.
     pub(crate) fn latest(&self) -> u64 {
         self.replica.newest().max(self.latest_heard.load(Ordering::SeqCst))
+    }
+
+    /// Returns the time that this node proposes for a timestamp. It is 0 while the clock is not confirmed, because
+    /// timestamps never go back.
+    pub(crate) fn time_us(&self) -> u64 {
+        self.clock.confirmed_micros().unwrap_or(0)
+    }
+
+    /// Returns by how much the timestamps are ahead of the clock, if a wrong clock has moved them far ahead.
+    pub(crate) fn time_ahead(&self) -> Option<Duration> {
+        let ahead_us = self.latest().saturating_sub(self.clock.wall_micros());
+        (ahead_us > runtime::CLOCK_DIFFERENCE_MAX_US).then(|| Duration::from_micros(ahead_us))
     }
 
     pub(crate) fn hear_of(&self, timestamp: u64) {

@@ -480,6 +480,11 @@ impl StateMachine for KvMachine {
         })
     }
 
+    fn warning(&self) -> Option<String> {
+        let minutes = self.node.time_ahead().filter(|_| self.is_first)?.as_secs().div_ceil(60);
+        Some(format!("has timestamps from a wrong clock, which stay ahead for another {minutes} min"))
+    }
+
     fn on_role_change(&mut self, raft_role: RaftRole) {
         if self.is_first {
             self.node.locks.set_role(raft_role);

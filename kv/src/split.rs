@@ -238,7 +238,7 @@ impl RangeCopy<'_> {
         let checked_at = link.node.latest().max(self.replica.newest());
         let part = |imports, bytes| Commit {
             attempt,
-            time_us: link.node.clock.wall_micros(),
+            time_us: link.node.time_us(),
             checked_at,
             split: Some(Split { parent, child, key: &start, end: &end, imports, bytes }),
             ..Commit::default()

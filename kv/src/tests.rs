@@ -1,6 +1,7 @@
 //! Tests of transactions on a group of three replicas.
 #![allow(clippy::unwrap_used)]
 
+mod clocks;
 mod cluster;
 mod collection;
 mod formats;

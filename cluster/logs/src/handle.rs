@@ -239,7 +239,7 @@ impl Logs for LogsHandle {
                 let log = log.lock();
                 (
                     log.state.offsets.start,
-                    log.first_retained(retention, self.context.env.clock.wall_millis()),
+                    log.first_retained(retention, self.context.env.clock.expiry_millis()),
                     epoch,
                 )
             }

@@ -141,11 +141,13 @@ impl Index {
             Freshness::Current => self.kv.begin().await?,
             Freshness::Local => self.kv.begin_local(),
         };
-        let (start, now_us, state) = (kv.savepoint(), self.clock.wall_micros(), self.state.clone());
+        let start = kv.savepoint();
+        let times_us = (self.clock.wall_micros(), self.clock.expiry_micros());
+        let state = self.state.clone();
         let body = body.clone();
         let caller = self.caller.clone();
         let execute = move |kv: KvTransaction, tier| {
-            let mut transaction = IndexTransaction::new(kv, tier, now_us, state.clone(), caller.clone());
+            let mut transaction = IndexTransaction::new(kv, tier, times_us, state.clone(), caller.clone());
             (body(&mut transaction), transaction.kv)
         };
         let (mut output, mut kv) = execute(kv, ReadTier::Memory);

@@ -1,4 +1,8 @@
 //! Time: the wall clock, which may jump, and the boot clock, which never goes back.
+//!
+//! The wall clock of a node is its system clock, unless the cluster has found that clock wrong: see [`node_time`].
+
+mod node_time;
 
 use std::{
     sync::{
@@ -8,9 +12,16 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
+use self::node_time::NodeTime;
+pub use self::node_time::{CLOCK_DIFFERENCE_MAX_US, CLOCK_TOLERANCE_US, TimeSource};
+
 /// A clock, real or simulated. Clones show the same time.
 #[derive(Clone, Debug)]
-pub struct Clock(Kind);
+pub struct Clock {
+    kind: Kind,
+    /// `None` if the wall clock is always the system clock.
+    node_time: Option<Arc<NodeTime>>,
+}
 
 #[derive(Clone, Debug)]
 enum Kind {
@@ -36,12 +47,15 @@ struct Sim {
 impl Clock {
     /// Returns the real clock of this machine.
     pub fn real() -> Clock {
-        Clock(Kind::Real)
+        Clock { kind: Kind::Real, node_time: None }
     }
 
     /// Creates a clock that stands still until [`Clock::advance`] or [`Clock::set_wall_time`] changes it.
     pub fn simulated(wall_micros: u64) -> Clock {
-        Clock(Kind::Sim(Arc::new(Sim { wall_micros: wall_micros.into(), boot_micros: 0.into() })))
+        Clock {
+            kind: Kind::Sim(Arc::new(Sim { wall_micros: wall_micros.into(), boot_micros: 0.into() })),
+            node_time: None,
+        }
     }
 
     /// Returns [`Clock::wall_micros`] in milliseconds.
@@ -51,13 +65,67 @@ impl Clock {
 
     /// Returns the wall-clock time in microseconds since 1970. The clock may jump in either direction.
     pub fn wall_micros(&self) -> u64 {
-        match &self.0 {
+        let system_us = self.system_micros();
+        match self.node_time.as_ref().map(|time| time.source()) {
+            Some(TimeSource::Cluster { offset_us }) => {
+                node_time::correct(system_us, self.boot_micros() + offset_us)
+            }
+            _ => system_us,
+        }
+    }
+
+    /// Returns the time of the operating system in microseconds since 1970, even if it is known to be wrong.
+    pub fn system_micros(&self) -> u64 {
+        match &self.kind {
             Kind::Real => SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_micros() as u64),
             Kind::Sim(sim) => sim.wall_micros.load(Ordering::Relaxed),
             Kind::Run(run) => {
                 run.wall_micros.load(Ordering::Relaxed) + self.time_since_boot().as_micros() as u64
             }
         }
+    }
+
+    /// Returns this clock for one start of a node, which may correct it with [`Clock::set_source`].
+    pub fn for_node(self) -> Clock {
+        Clock { node_time: Some(Arc::default()), ..self }
+    }
+
+    /// Says where the wall clock comes from. Has no effect unless [`Clock::for_node`] has created this clock.
+    pub fn set_source(&self, source: TimeSource) {
+        if let Some(time) = &self.node_time {
+            time.set_source(source);
+        }
+    }
+
+    /// Returns the wall clock, unless the node has started and not compared its clock with the others yet.
+    pub fn confirmed_micros(&self) -> Option<u64> {
+        let is_confirmed =
+            self.node_time.as_ref().is_none_or(|time| time.source() != TimeSource::Unconfirmed);
+        is_confirmed.then(|| self.wall_micros())
+    }
+
+    /// Returns the time by which data is deleted for its age, in microseconds since 1970. It follows a jump of the wall
+    /// clock to the future only after an hour, and is 0 while the wall clock is not confirmed.
+    pub fn expiry_micros(&self) -> u64 {
+        let Some(wall_us) = self.confirmed_micros() else { return 0 };
+        self.node_time.as_ref().map_or(wall_us, |time| time.expiry(wall_us, self.boot_micros()))
+    }
+
+    /// Returns [`Clock::expiry_micros`] in milliseconds.
+    pub fn expiry_millis(&self) -> u64 {
+        self.expiry_micros() / 1000
+    }
+
+    /// Passes a value of [`Clock::expiry_micros`] from the node's last run. A start over a day later counts as a jump.
+    pub fn resume_expiry(&self, stored_us: u64) {
+        if let Some(time) = &self.node_time {
+            time.resume_expiry(stored_us, self.boot_micros());
+        }
+    }
+
+    /// Returns [`Clock::time_since_boot`] in microseconds.
+    pub fn boot_micros(&self) -> i64 {
+        self.time_since_boot().as_micros() as i64
     }
 
     /// Returns the time since a fixed point in the past. This time never goes back, and includes the time for which the
@@ -67,7 +135,7 @@ impl Clock {
     /// Raft leader that was suspended would still consider its lease valid, although another node may already hold the
     /// lease.
     pub fn time_since_boot(&self) -> Duration {
-        match &self.0 {
+        match &self.kind {
             Kind::Real => read_clock(libc::CLOCK_BOOTTIME),
             Kind::Sim(sim) => Duration::from_micros(sim.boot_micros.load(Ordering::Relaxed)),
             Kind::Run(run) => run.began.elapsed(),
@@ -82,7 +150,7 @@ impl Clock {
     /// Creates the clock of a host in [`crate::simulation`]. It advances with the simulated time.
     pub fn of_simulation(wall_micros: u64) -> Clock {
         let began = tokio::time::Instant::now();
-        Clock(Kind::Run(Arc::new(Run { began, wall_micros: wall_micros.into() })))
+        Clock { kind: Kind::Run(Arc::new(Run { began, wall_micros: wall_micros.into() })), node_time: None }
     }
 
     /// Advances a clock that [`Clock::simulated`] has created.
@@ -95,12 +163,12 @@ impl Clock {
         sim.boot_micros.fetch_add(by.as_micros() as u64, Ordering::Relaxed);
     }
 
-    /// Sets the wall-clock time of a simulated clock, as an operator or NTP would. The boot clock is not affected.
+    /// Sets the system clock of a simulated clock, as an operator or NTP would. The boot clock is not affected.
     ///
     /// # Panics
     /// If the clock is real.
     pub fn set_wall_time(&self, wall_micros: u64) {
-        if let Kind::Run(run) = &self.0 {
+        if let Kind::Run(run) = &self.kind {
             let passed = self.time_since_boot().as_micros() as u64;
             return run.wall_micros.store(wall_micros.saturating_sub(passed), Ordering::Relaxed);
         }
@@ -108,7 +176,7 @@ impl Clock {
     }
 
     fn sim(&self) -> &Sim {
-        match &self.0 {
+        match &self.kind {
             Kind::Sim(sim) => sim,
             _ => panic!("only a simulated clock can be set or advanced"),
         }

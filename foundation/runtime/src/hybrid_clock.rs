@@ -8,10 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use core_types::Hlc;
 
-use crate::Clock;
-
-/// Maximum difference between the clocks of two nodes that exchange rows, in microseconds.
-pub const CLOCK_DIFFERENCE_MAX_US: u64 = 10_000_000;
+use crate::clock::{CLOCK_DIFFERENCE_MAX_US, Clock};
 
 /// Hybrid logical clock of a node. Any thread may use it.
 #[derive(Debug)]

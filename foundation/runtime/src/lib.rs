@@ -43,14 +43,14 @@ pub mod watch {
 
 pub use allocator::{Allocator, configure_allocator, return_unused_memory};
 pub use buffer_pool::{BufferPool, PooledBuffer};
-pub use clock::Clock;
+pub use clock::{CLOCK_DIFFERENCE_MAX_US, CLOCK_TOLERANCE_US, Clock, TimeSource};
 pub use disk::{
     BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, DiskSpace,
     FaultEffect, FaultOccurrence, FaultParseError, File, FileId, KEY_FILES, LOCK_FILE, MasterKey,
     OperationFilter, PageWriter, SNAPSHOT_PREFIX, SimDisk,
 };
 pub use entropy::Entropy;
-pub use hybrid_clock::{CLOCK_DIFFERENCE_MAX_US, HybridClock};
+pub use hybrid_clock::HybridClock;
 
 /// Environment of a node: its clock, random numbers and disk.
 #[derive(Clone, Debug)]

@@ -79,15 +79,25 @@ pub(crate) async fn collect_garbage(link: &GroupLink) -> bool {
 async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
     let node = &link.node;
     let range = replica.id;
-    let now_us = node.clock.wall_micros();
     let history_ms = node.settings.history_ms;
-    let ago = |age_ms: u64| now_us.saturating_sub(age_ms.saturating_mul(1_000));
-    let unpinned =
-        |pinned: u64, age_ms: u64| pinned.clamp(ago(age_ms.saturating_mul(MAX_HISTORY_FACTOR)), ago(age_ms));
+    let load_patience_ms = history_ms.max(MIN_LOAD_PATIENCE_MS);
+    let now_us = node.clock.expiry_micros();
+    let now = node.clock.time_since_boot();
+    if node.latest() > now_us + runtime::CLOCK_DIFFERENCE_MAX_US {
+        let max_age = Duration::from_millis(load_patience_ms.saturating_mul(MAX_HISTORY_FACTOR));
+        node.timestamp_ages.lock().note(now, node.latest(), max_age);
+    }
+    let ago = |age_ms: u64| {
+        let noted = node.timestamp_ages.lock().older_than(Duration::from_millis(age_ms), now);
+        now_us.saturating_sub(age_ms.saturating_mul(1_000)).max(noted)
+    };
+    let unpinned = |pinned: u64, age_ms: u64| {
+        pinned.max(ago(age_ms.saturating_mul(MAX_HISTORY_FACTOR))).min(ago(age_ms))
+    };
     let collect_before = |pinned: u64| Collect {
         history_until: unpinned(pinned, history_ms),
         // A commit loads one range after the other. Its pinned snapshot keeps the earlier loads from being collected.
-        loads_until_us: unpinned(pinned, history_ms.max(MIN_LOAD_PATIENCE_MS)),
+        loads_until_us: unpinned(pinned, load_patience_ms),
         keys: STEP_KEYS,
     };
     let mut collect = collect_before(node.oldest_pin());

@@ -23,6 +23,11 @@ impl KvClient {
         self.link.node.latest()
     }
 
+    /// Returns whether a wrong clock has moved the timestamps far ahead. A read at a time of the clock then misses later commits.
+    pub fn is_ahead_of_clock(&self) -> bool {
+        self.link.node.time_ahead().is_some()
+    }
+
     /// Returns whether this node leads the first range.
     pub fn is_leader(&self) -> bool {
         self.link.node.replica.is_leader()
@@ -38,6 +43,16 @@ impl KvClient {
         let node = &*self.link.node;
         if node.latest() >= timestamp {
             return Ok(());
+        }
+        if self.is_ahead_of_clock() {
+            // The clock may need years to reach this timestamp.
+            link.learn_latest().await?;
+            let cause = "the time of the read is after the last commit, and far ahead of the clock";
+            return if node.latest() >= timestamp {
+                Ok(())
+            } else {
+                Err(KvError::Unavailable(cause.to_owned()))
+            };
         }
         while let Some(time_left_us @ 1..) = timestamp.checked_sub(node.clock.wall_micros()) {
             time::sleep(Duration::from_micros(time_left_us)).await;

@@ -96,7 +96,8 @@ impl<'a> Committer<'a> {
                 loaded.last_mut().filter(|keys| keys.prefix == prefix && range.contains(&keys.first));
             let entry = Entry::Load(Load {
                 transaction: self.attempt.transaction,
-                time_us: node.clock.wall_micros(),
+                // Garbage collection compares this time with timestamps, which may be ahead of the clock.
+                time_us: node.clock.wall_micros().max(node.latest() + 1),
                 checked_at: self.checked_at.max(node.latest()),
                 prefix,
                 part: earlier.as_ref().map_or(0, |keys| keys.entries),

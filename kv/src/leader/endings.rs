@@ -125,7 +125,7 @@ async fn resolve(link: &GroupLink, replica: &Replica, attempt: AttemptId, decisi
         let oldest = pending.iter().map(|(_, other)| other.timestamp).fold(decision.timestamp, u64::min);
         let has_committed =
             link.deciding_group.as_ref()?.decide(decision.timestamp, oldest, request).await.ok()?;
-        let time_us = link.node.clock.wall_micros();
+        let time_us = link.node.time_us();
         let proposal = Entry::Resolve { attempt, time_us, has_committed }.freeing();
         link.propose_timed(replica.id, time_us, proposal, MetadataUse::None).await.ok()
     };

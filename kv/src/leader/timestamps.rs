@@ -88,7 +88,7 @@ impl<'a> TimestampService<'a> {
     fn take(&self, count: u32, bound: u64, changes_metadata: bool) -> Result<Issued, u64> {
         let mut last = self.last.lock();
         let node = &self.leader.link.node;
-        let first = node.clock.wall_micros().max(last.1 + 1).max(node.replica.newest() + 1);
+        let first = node.time_us().max(last.1 + 1).max(node.replica.newest() + 1);
         let end = first + u64::from(count.max(1)) - 1;
         if end > bound {
             return Err(end);

@@ -232,7 +232,8 @@ impl TestCluster {
     }
 
     pub(super) fn with(settings: Settings, seed: u64) -> TestCluster {
-        let clock = Clock::simulated(0x0006_0000_0000_0000);
+        let clock = Clock::simulated(0x0006_0000_0000_0000).for_node();
+        clock.set_source(runtime::TimeSource::System);
         let mut group = Group {
             nodes: Vec::new(),
             leader: 0,

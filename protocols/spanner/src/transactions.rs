@@ -170,10 +170,14 @@ impl SessionCall {
                 "min_read_timestamp and max_staleness are only for single-use transactions",
             ));
         }
+        let has_staleness = bound.exact_staleness.is_some() || bound.max_staleness.is_some();
+        if has_staleness && records.is_ahead_of_clock() {
+            return Ok(None);
+        }
         // Without commits, the timestamp of the newest snapshot would stay in the past.
         let recent = bound.return_read_timestamp.then(|| now.saturating_sub(SHOWN_AGE_US));
         match exact.or(earliest).or(recent) {
-            Some(needed) if needed > now + MAX_WAIT_US => {
+            Some(needed) if needed > now.max(records.latest()) + MAX_WAIT_US => {
                 return Err(Failure::new(
                     Code::DeadlineExceeded,
                     "the timestamp of the read is more than an hour in the future",

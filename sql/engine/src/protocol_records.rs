@@ -102,6 +102,11 @@ impl ProtocolRecords {
         self.0.latest()
     }
 
+    /// Returns whether a wrong clock has moved the timestamps far ahead. A read at a time of the clock then misses later commits.
+    pub fn is_ahead_of_clock(&self) -> bool {
+        self.0.is_ahead_of_clock()
+    }
+
     /// Returns whether this node leads the first range. One node at a time does so, except around an election.
     pub fn is_leader(&self) -> bool {
         self.0.is_leader()

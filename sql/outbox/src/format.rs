@@ -56,10 +56,12 @@ pub(crate) fn rules_of(logs: &dyn Logs, topic: &Topic, now_ms: i64) -> TopicRule
     TopicRules { max_batch_bytes: rules.max_batch_bytes.min(logs.max_batch_bytes()), ..rules }
 }
 
-/// Returns a batch with one record for each of `values`, of which there must be at least one.
+/// Returns a batch with one record for each of `values`, of which there must be at least one. `now_ms` replaces a commit
+/// timestamp that a wrong clock has moved far ahead.
 pub(crate) fn encode_batch(
     values: &[(QueuePosition, Bytes)],
     rules: &TopicRules,
+    now_ms: i64,
 ) -> Result<Bytes, DecodeError> {
     let mut header = RecordBatchHeader {
         last_offset_delta: values.len() as i32 - 1,
@@ -72,8 +74,12 @@ pub(crate) fn encode_batch(
     let mut body = Encoder::new();
     for (offset_delta, (position, value)) in (0..).zip(values) {
         let mut reader = Decoder::new(value);
+        let committed_ms = (position.timestamp_us() / 1_000) as i64;
         let timestamp = match reader.i64("timestamp of a record")? {
-            COMMIT_TIME => (position.timestamp_us() / 1_000) as i64,
+            COMMIT_TIME if committed_ms > now_ms + (runtime::CLOCK_DIFFERENCE_MAX_US / 1_000) as i64 => {
+                now_ms
+            }
+            COMMIT_TIME => committed_ms,
             given => given,
         };
         if offset_delta == 0 {
@@ -125,7 +131,7 @@ mod tests {
     #[test]
     fn a_batch_follows_the_settings_of_its_topic() {
         let values = [queued(None, &[0; 500]), queued(Some(0), b""), queued(Some(9_000), b"x")];
-        let batch = |values, settings: &[_]| describe(&encode_batch(values, &rules(settings)).unwrap());
+        let batch = |values, settings: &[_]| describe(&encode_batch(values, &rules(settings), 77).unwrap());
         assert_eq!(batch(&values[..], &[]), (compression::NONE, vec![5_000, 0, 9_000]));
         let settings = [("compression.type", "zstd"), ("message.timestamp.type", "LogAppendTime")];
         assert_eq!(batch(&values[..], &settings), (compression::ZSTD, vec![77; 3]));
@@ -133,10 +139,17 @@ mod tests {
     }
 
     #[test]
+    fn a_commit_timestamp_far_ahead_of_the_clock_is_replaced() {
+        let values = [(QueuePosition(60_000_000 << 64), queued(None, b"").1)];
+        let timestamps = |now_ms| describe(&encode_batch(&values, &rules(&[]), now_ms).unwrap()).1;
+        assert_eq!([timestamps(55_000), timestamps(77)], [[60_000], [77]]);
+    }
+
+    #[test]
     fn the_size_of_a_batch_is_known_before_it_is_made() {
         for length in (0..100).chain(8_150..8_200) {
             let values = [queued(Some(0), &vec![0; length]), queued(Some(i64::MAX), &vec![0; length])];
-            let bytes = |values| encode_batch(values, &rules(&[])).unwrap().len();
+            let bytes = |values| encode_batch(values, &rules(&[]), 77).unwrap().len();
             assert_eq!(bytes(&values[..1]), single_batch_bytes(&values[0].1));
             assert!(bytes(&values[..]) < 2 * (QueueBounds::VALUE_BYTES + values[0].1.len()));
         }

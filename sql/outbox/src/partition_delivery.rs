@@ -27,6 +27,7 @@ pub enum InjectedOutboxBug {
 pub(crate) struct Destination {
     group: GroupId,
     pub(crate) rules: TopicRules,
+    now_ms: i64,
 }
 
 impl Destination {
@@ -35,7 +36,7 @@ impl Destination {
         let ((id, partition), topics) = (format::partition_of_queue(queue).ok()?, store.logs.topics());
         let topic = topics.with_id(id)?;
         let group = topic.partitions.get(partition)?.group;
-        Some(Destination { group, rules: format::rules_of(&*store.logs, topic, now_ms) })
+        Some(Destination { group, rules: format::rules_of(&*store.logs, topic, now_ms), now_ms })
     }
 }
 
@@ -55,13 +56,16 @@ impl Backlog {
     fn first_batch(
         &self,
         queues: &Queues,
-        rules: &TopicRules,
+        Destination { rules, now_ms, .. }: &Destination,
         tier: ReadTier,
     ) -> Result<Option<Delivery>, KvError> {
         let max_bytes = rules.max_batch_bytes.min(self.batch_bytes);
         let values = queues.read(&self.queue, self.positions.clone(), max_bytes, tier)?;
         let Some(((first, _), (last, _))) = values.first().zip(values.last()) else { return Ok(None) };
-        Ok(Some(Delivery { positions: first.0..=last.0, batch: format::encode_batch(&values, rules)? }))
+        Ok(Some(Delivery {
+            positions: first.0..=last.0,
+            batch: format::encode_batch(&values, rules, *now_ms)?,
+        }))
     }
 }
 
@@ -72,18 +76,21 @@ pub(crate) async fn deliver(
     store: &Store,
     memory: &MemoryPool,
     backlog: Backlog,
-    Destination { group, rules }: Destination,
+    destination: Destination,
     injected_bug: Option<InjectedOutboxBug>,
 ) -> Result<Option<QueuePosition>, KvError> {
+    let group = destination.group;
     if store.logs.leader(group).is_none_or(|leader| !store.catalog.cluster().is_live(leader.node)) {
         return Ok(None);
     }
     let (end, reserved_bytes) = (*backlog.positions.end(), backlog.batch_bytes);
-    let at_once =
-        (backlog.bytes <= SHORT_QUEUE_BYTES).then(|| backlog.first_batch(queues, &rules, ReadTier::Memory));
+    let at_once = (backlog.bytes <= SHORT_QUEUE_BYTES)
+        .then(|| backlog.first_batch(queues, &destination, ReadTier::Memory));
     let batch = match at_once {
         None | Some(Err(KvError::WouldBlock)) => {
-            queues.read_blocking(move |queues| backlog.first_batch(queues, &rules, ReadTier::Disk)).await?
+            queues
+                .read_blocking(move |queues| backlog.first_batch(queues, &destination, ReadTier::Disk))
+                .await?
         }
         Some(batch) => batch?,
     };

@@ -93,7 +93,8 @@ fn expired_versions(
     key: &[u8],
     entry: &Entry,
 ) -> IndexResult<Vec<Option<VersionId>>> {
-    let (newest, now_us) = (&entry.newest.version, transaction.now_us);
+    let newest = &entry.newest.version;
+    let now_us = transaction.expiry_us;
     let mut older = transaction.scan(&records::older_versions(key), &[])?.peekable();
     let is_old = is_due(now_us, newest.modified_us, rule.days)
         || rule.from_us.is_some_and(|from_us| from_us <= now_us);
@@ -138,7 +139,7 @@ fn expire_uploads(
             return Ok(None);
         }
         next = Some([&key[..], &[0]].concat());
-        if is_due(transaction.now_us, upload.created_us, rule.upload_days) {
+        if is_due(transaction.expiry_us, upload.created_us, rule.upload_days) {
             uploads::abort(transaction, bucket.root, &upload.key, upload.id)?;
             break;
         }

@@ -71,6 +71,8 @@ pub(crate) struct IndexTransaction {
     pub(super) caller: Arc<Caller>,
     /// Time at which the transaction began, in microseconds since 1970.
     pub(crate) now_us: u64,
+    /// Time by which versions, uploads and locks expire: see [`runtime::Clock::expiry_micros`].
+    pub(crate) expiry_us: u64,
 }
 
 /// Keys with their encoded values.
@@ -84,11 +86,11 @@ impl IndexTransaction {
     pub(super) fn new(
         kv: KvTransaction,
         tier: ReadTier,
-        now_us: u64,
+        (now_us, expiry_us): (u64, u64),
         state: Arc<IndexState>,
         caller: Arc<Caller>,
     ) -> IndexTransaction {
-        IndexTransaction { kv, tier, records: Cell::new(0), state, caller, now_us }
+        IndexTransaction { kv, tier, records: Cell::new(0), state, caller, now_us, expiry_us }
     }
 
     /// Returns a new id. It begins with the time, so that new records are close to each other.

@@ -264,14 +264,15 @@ fn check_deletion(
     stored: Option<&StoredVersion>,
     removes_version: bool,
 ) -> Result<(), ObjectError> {
-    let IndexTransaction { caller, now_us, .. } = transaction;
+    let IndexTransaction { caller, expiry_us, .. } = transaction;
     caller.allow(Permission::Write, name)?;
     if removes_version {
         caller.allow(Permission::Drop, name)?;
     }
     check(&deletion.conditions, stored)?;
     let lock = stored.filter(|_| removes_version).map(|it| it.version.description.lock).unwrap_or_default();
-    caller.check_lock(name, deletion.bypasses_governance, |bypasses| lock.allows_removal(*now_us, bypasses))
+    caller
+        .check_lock(name, deletion.bypasses_governance, |bypasses| lock.allows_removal(*expiry_us, bypasses))
 }
 
 pub(crate) fn rename(
@@ -317,7 +318,7 @@ pub(crate) fn change(
         // Attributes such as the encoding or a wrapped key decide what a reader gets from the bytes.
         transaction
             .caller
-            .check_lock(name, false, |bypasses| lock.allows_removal(transaction.now_us, bypasses))?;
+            .check_lock(name, false, |bypasses| lock.allows_removal(transaction.expiry_us, bypasses))?;
         stored.version.patches = Some((stored.version.metageneration(), transaction.now_us));
     }
     if !stored.version.is_delete_marker {
@@ -329,7 +330,7 @@ pub(crate) fn change(
             VersionChange::LegalHold(is_on) => description.lock.legal_hold = Some(is_on),
             VersionChange::Retention { retention, bypasses_governance } => {
                 transaction.caller.check_lock(name, bypasses_governance, |bypasses| {
-                    lock.allows_retention(retention, transaction.now_us, bypasses)
+                    lock.allows_retention(retention, transaction.expiry_us, bypasses)
                 })?;
                 description.lock.retention = retention;
             }

@@ -199,6 +199,8 @@ async fn remove(
     let is_only_here = is_only_here(executor, metadata);
     // The client whose query has found the entries may not be allowed to write.
     let caller = Caller::node();
+    // A row that has expired only by a wrong clock will return, and needs its entry then.
+    let now_micros = executor.clock.expiry_micros() as i64;
     let mut changes = Vec::new();
     for OutdatedEntry { entry, source } in outdated {
         let read = ReadRequest {
@@ -208,7 +210,7 @@ async fn remove(
             columns: None,
             limit_rows: 1,
             limit_bytes: usize::MAX,
-            now_seconds: executor.now_seconds(),
+            now_seconds: u32::try_from(now_micros / MICROS_PER_SECOND).unwrap_or(u32::MAX),
             // The replication factor may be higher than the number of nodes. ALL would then always fail.
             consistency: if is_only_here { Consistency::One } else { Consistency::All },
         };
@@ -221,7 +223,7 @@ async fn remove(
         let stored = page.partitions.first().and_then(|partition| partition.rows.first());
         // Without a row, the store may have reached its limit for one request.
         if stored.is_some() || page.resume_from.is_none() {
-            changes.extend(removal(&entry, stored, executor.clock.wall_micros() as i64));
+            changes.extend(removal(&entry, stored, now_micros));
         }
     }
     if changes.is_empty() {

@@ -63,7 +63,8 @@ const SCRIPTS: [(&str, &str); 20] = [
 ];
 
 fn runner(step_rows: usize) -> StatementRunner {
-    let clock = Clock::simulated(NOW_MICROS);
+    let clock = Clock::simulated(NOW_MICROS).for_node();
+    clock.set_source(runtime::TimeSource::System);
     StatementRunner::new(Model::store(step_rows, &clock), clock)
 }
 

@@ -429,7 +429,7 @@ impl GroupCoordinator {
 
     /// Forgets the transactional ids that have not been used for long.
     pub(crate) async fn remove_expired_transactions(&self) {
-        let now_ms = self.clock.wall_millis();
+        let now_ms = self.clock.expiry_millis();
         let expired =
             |(id, transaction): (&String, &Transaction)| transaction.has_expired(now_ms).then(|| id.clone());
         let ids: Vec<String> = self.store.lock().transactions.iter().filter_map(expired).collect();
@@ -447,7 +447,7 @@ impl GroupCoordinator {
 
     /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or their topic is gone.
     pub(crate) async fn remove_expired(&self, topics: &Topics, retention_ms: u64) {
-        let now_ms = self.clock.wall_millis();
+        let now_ms = self.clock.expiry_millis();
         let expiry = |(id, group): (&String, &StoredGroup)| {
             Some((id.clone(), expiry(group, topics, now_ms, retention_ms)?))
         };

@@ -128,14 +128,18 @@ impl SqlSession {
     }
 
     /// Returns a statement for each table with a row deletion policy, which deletes its expired rows.
+    ///
+    /// The statements do not ask for the current time, which may have jumped: see [`runtime::Clock::expiry_micros`].
     pub fn expiry_statements(&self) -> Vec<String> {
+        let now_us = self.services.clock.expiry_micros();
+        let seconds = now_us as f64 / 1e6;
         let schema = &self.state.schema;
         let (quote, is_googlesql) = if schema.database.is_googlesql {
             (quote_name as fn(&str) -> String, true)
         } else {
             (quote_identifier as _, false)
         };
-        let statements = schema.tables.values().filter_map(|table| {
+        let statements = schema.tables.values().filter(|_| now_us > 0).filter_map(|table| {
             let (policy, name) = (table.row_deletion?, quote(&table.name));
             let name = if is_googlesql && table.namespace == PUBLIC {
                 name
@@ -144,8 +148,8 @@ impl SqlSession {
             };
             let (column, hours) = (quote(&table.columns[policy.column].name), 24 * u64::from(policy.days));
             let limit = match is_googlesql {
-                true => format!("TIMESTAMP_SUB(CURRENT_TIMESTAMP(), INTERVAL {hours} HOUR)"),
-                false => format!("now() - interval '{hours} hours'"),
+                true => format!("TIMESTAMP_SUB(TIMESTAMP_MICROS({now_us}), INTERVAL {hours} HOUR)"),
+                false => format!("to_timestamp({seconds}) - interval '{hours} hours'"),
             };
             Some(format!("DELETE FROM {name} AS t WHERE t.{column} < {limit}"))
         });

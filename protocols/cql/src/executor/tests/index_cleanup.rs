@@ -54,3 +54,22 @@ DELETE FROM t WHERE a = 1 AND b = 1
         assert_eq!(page.partitions[0].rows.len(), 1, "{}", index.name);
     }
 }
+
+#[test]
+fn the_entry_of_a_row_that_has_expired_only_by_a_wrong_clock_remains() {
+    let mut runner = runner(usize::MAX);
+    runner.run_script(
+        "CREATE KEYSPACE test WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}
+CREATE TABLE test.t (a int, c int, PRIMARY KEY (a, c))
+CREATE INDEX ON test.t (c)
+INSERT INTO test.t (a, c) VALUES (77, 1) USING TTL 86400
+",
+    );
+    let clock = runner.executor().clock.clone();
+    let right_micros = clock.expiry_micros();
+    clock.set_wall_time(right_micros + 40 * 86_400_000_000);
+    runtime::task::runtime(1).unwrap().block_on(clean_indexes(runner.executor()));
+    clock.set_wall_time(right_micros);
+    let found = runner.run_script("SELECT a FROM test.t WHERE c = 1\n");
+    assert!(found.contains("77"), "{found}");
+}
