@@ -85,6 +85,10 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         section.read("name", &mut node.cluster_name, |name| !name.is_empty())?;
         section.read("region", &mut node.locality.region, is_name)?;
         section.read("zone", &mut node.locality.zone, is_name)?;
+        node.catch_up_bytes = section.get("catch_up_bytes", within(64 << 10, usize::MAX))?;
+        if let Some(rate) = section.get("snapshot_bytes_per_second", within(64 << 10, 1u64 << 40))? {
+            node.groups.snapshot_tick_bytes = (rate as f64 * node::TICK.as_secs_f64()) as usize;
+        }
         section.read("leases", &mut node.groups.leases_enabled, any_value)
     })?;
     read_section(all, "memory", |section| {

@@ -49,7 +49,7 @@ use crate::{
 
 /// Runs a node until a signal arrives. Returns after a clean stop.
 pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
-    let clock = Clock::real();
+    let clock = Clock::real().for_node();
     let began = clock.time_since_boot();
     let settings = Settings::read(options.config.as_deref(), &options.settings())?;
     logging::configure(settings.logging)?;

@@ -6,6 +6,7 @@
 //!
 //! - [`replica`]: consensus, proposals, linearizable reads, leases, membership changes.
 //! - [`snapshot`]: transfers the state of a state machine to another replica, in chunks.
+//! - [`catch_up_pool`]: limits the memory that leaders use for the entries of followers that lag behind.
 //! - [`state_store`]: the durable state of a state machine, in an LSM tree of its own.
 //! - [`raft_storage`]: keeps recent log entries in memory for the `raft` crate.
 //! - [`wal_records`]: the streams of the WAL, and the encoding of WAL records.
@@ -13,6 +14,7 @@
 //! - [`read_pool`]: threads for reads that must wait for the disk.
 //! - [`settings`]: limits of Raft groups, and the bugs that tests can inject.
 
+pub mod catch_up_pool;
 pub mod failure_detector;
 pub mod raft_storage;
 pub mod read_pool;

@@ -26,6 +26,8 @@ pub struct RaftStorage {
     entries: VecDeque<Entry>,
     /// Approximate size of the entries, in bytes.
     bytes: usize,
+    /// Approximate size of all entries that [`RaftStorage::compact`] has removed, in bytes.
+    pub(crate) compacted_bytes: u64,
     /// Snapshot that the `raft` crate may offer to followers that need removed entries. The snapshot contains no state,
     /// only the id of a held snapshot (see [`crate::snapshot`]).
     pub(crate) offer: Option<Snapshot>,
@@ -75,6 +77,7 @@ impl RaftStorage {
     pub fn compact(&mut self, index: u64, term: u64) {
         while let Some(entry) = self.entries.pop_front_if(|entry| entry.index <= index) {
             self.bytes -= weight(&entry);
+            self.compacted_bytes += weight(&entry) as u64;
         }
         debug_assert!(
             self.entries.front().is_none_or(|next| next.index == index + 1),
@@ -119,6 +122,11 @@ impl RaftStorage {
     /// Returns the number of entries in memory, and their approximate size in bytes.
     pub(crate) fn size(&self) -> (usize, usize) {
         (self.entries.len(), self.bytes)
+    }
+
+    /// Returns the approximate size of the entries up to `index`, in bytes. Visits the later entries.
+    pub(crate) fn bytes_up_to(&self, index: u64) -> usize {
+        self.bytes - self.entries_from(index + 1).map(weight).sum::<usize>()
     }
 
     /// Returns the index of the first entry in memory, or of the next entry if there are none in memory.

@@ -22,6 +22,7 @@
 //! - [`membership`]: describes the members and their changes.
 //! - `leader_notifications`: sends notifications to the leader's state machine, without log entries.
 //! - `log_truncation`: removes entries that are no longer needed from the WAL and from memory.
+//! - [`catch_up`]: keeps entries for followers that lag behind; `delayed_proposals`: lets writers wait for them.
 //! - `creation`: creates the group. `recovery`: rebuilds a replica from the WAL at startup.
 //! - `checkpoint`: runs a replica whose state is not in an LSM tree.
 //! - `owner_steps`: removes the replica of a range, or lets it continue alone.
@@ -39,8 +40,10 @@
 //! votes.
 
 pub mod apply;
+pub mod catch_up;
 mod checkpoint;
 mod creation;
+mod delayed_proposals;
 pub mod driver;
 mod entry_copies;
 pub(crate) mod forwarded_proposals;
@@ -89,6 +92,8 @@ pub use self::recovery::{EntryLocation, RecoveredReplica};
 pub use self::shared_status::ReplicaShared;
 use self::{
     apply::{AppliedBatch, MEMBERS_KEY},
+    catch_up::{CatchUp, LagStatus},
+    delayed_proposals::DelayedProposals,
     entry_copies::EntryCopies,
     forwarded_proposals::{DedupTable, ForwardedProposals},
     leader_notifications::LeaderNotifications,
@@ -152,22 +157,16 @@ pub struct ReplicaStatus {
     pub is_quiesced: bool,
     /// On the leader, the index of the last entry that each member is known to have. Empty on other replicas.
     pub match_indexes: Vec<(NodeId, u64)>,
+    /// On the leader, the members that are catching up.
+    pub lagging: Vec<LagStatus>,
     /// `true` if the state of this replica is corrupt. A snapshot from another replica will replace the state.
     pub is_corrupt: bool,
     /// Index of the entry before which this replica is halted.
     pub halted_before: Option<u64>,
     /// The [problem](StateMachine::problem) that the state machine reports.
     pub problem: Option<String>,
-}
-
-/// Limits for the entries that are kept in memory for followers.
-#[derive(Clone, Copy)]
-struct EntryRetention {
-    entries: usize,
-    bytes: usize,
-    /// Maximum size of the entries after a snapshot while a follower fetches this snapshot, in bytes. For these
-    /// entries, this limit replaces `entries` and `bytes`.
-    given_bytes: usize,
+    /// The [warning](StateMachine::warning) that the state machine reports.
+    pub warning: Option<String>,
 }
 
 /// A member of a Raft group, with its copy of the state machine.
@@ -234,8 +233,8 @@ pub struct RaftReplica {
     truncated_state_lsn: Lsn,
     /// `true` while a truncated state record is not durable yet.
     is_writing_truncated_state: bool,
-    entry_retention: EntryRetention,
-    lag_entries: u64,
+    catch_up: CatchUp,
+    delayed: DelayedProposals,
     settings: RaftSettings,
     snapshot_transfer: SnapshotTransfer,
     repair: StateRepair,
@@ -358,12 +357,8 @@ impl RaftReplica {
             written_truncated_state: truncated.0,
             truncated_state_lsn: base_at,
             is_writing_truncated_state: false,
-            entry_retention: EntryRetention {
-                entries: settings.retained_entries,
-                bytes: settings.retained_bytes,
-                given_bytes: settings.retained_bytes_during_snapshot,
-            },
-            lag_entries: settings.max_unapplied_entries,
+            catch_up: CatchUp::default(),
+            delayed: DelayedProposals::default(),
             settings,
             snapshot_transfer: SnapshotTransfer::new(replica.seed, &settings, next_generation),
             repair,
@@ -400,6 +395,11 @@ impl RaftReplica {
         others(&self.core.store().conf_state, self.node.0).into_iter().map(NodeId)
     }
 
+    /// Returns the voters. In a joint configuration, these are the new ones.
+    pub fn voters(&self) -> Vec<NodeId> {
+        self.core.store().conf_state.voters.iter().copied().map(NodeId).collect()
+    }
+
     /// Returns whether a node has a vote, in the old or the new members.
     pub fn is_voter(&self, node: NodeId) -> bool {
         self.core.raft.prs().conf().voters().contains(node.0)
@@ -429,9 +429,11 @@ impl RaftReplica {
             has_unsynced_members: self.members_in.is_some(),
             is_quiesced: self.tick_state.is_quiesced,
             match_indexes: matched,
+            lagging: self.lagging_members(),
             is_corrupt: self.repair.is_corrupt(),
             halted_before: self.halted_before(),
             problem: self.machine.problem(),
+            warning: self.machine.warning(),
         }
     }
 
@@ -569,6 +571,7 @@ impl RaftReplica {
     /// Called when this replica learns of a new leader, loses its leader, or becomes the leader itself.
     fn on_leader_change(&mut self) {
         self.notify_role_change();
+        self.reset_catch_up();
         if self.core.raft.state != StateRole::Leader {
             // The next leader may still commit these entries.
             for pending in self.pending.drain(..) {

@@ -3,15 +3,11 @@
 /// Settings of every Raft group on a node.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftSettings {
-    /// Maximum number of entries kept in memory for followers that lag behind. Above this limit, the oldest applied
-    /// entries are removed, and a follower that still needs them gets a snapshot. Default 4096.
+    /// Maximum number of applied entries that a replica keeps in memory, in case it becomes the leader of followers that
+    /// lack them. Leaders keep more, in the [catch-up pool](crate::catch_up_pool). Default 4096.
     pub retained_entries: usize,
-    /// Maximum size of the entries kept in memory for followers that lag behind, in bytes. Default 1 MiB.
+    /// Maximum size of these entries, in bytes. Default 1 MiB.
     pub retained_bytes: usize,
-    /// Maximum size of the entries kept in memory for a follower that fetches a snapshot, in bytes. The follower needs
-    /// the entries after the snapshot as soon as it has the snapshot. For these entries, this limit replaces
-    /// `retained_entries` and `retained_bytes`. Default 64 MiB.
-    pub retained_bytes_during_snapshot: usize,
     /// Maximum number of entries in a leader's log that the leader has not applied yet. Above this limit, the leader
     /// rejects proposals as busy, unless it is the only voter. Default 65,536.
     pub max_unapplied_entries: u64,
@@ -23,8 +19,8 @@ pub struct RaftSettings {
     pub message_bytes: u64,
     /// Maximum number of messages with entries that are in flight to one follower. Default 64.
     pub messages_in_flight: usize,
-    /// Size at which a snapshot chunk ends, in bytes. The record that reaches this size is still part of the chunk.
-    /// Default 256 KiB.
+    /// Size at which the first chunk of a snapshot ends, in bytes. The record that reaches this size is still part of the
+    /// chunk. Later chunks grow to 16 times this size. Default 256 KiB.
     pub snapshot_chunk_bytes: usize,
     /// Maximum average number of snapshot bytes that a replica requests per tick of 50 ms. Default 1.6 MB, which is 32
     /// MB per second.
@@ -46,7 +42,6 @@ impl Default for RaftSettings {
         RaftSettings {
             retained_entries: 4096,
             retained_bytes: 1 << 20,
-            retained_bytes_during_snapshot: 64 << 20,
             max_unapplied_entries: 65_536,
             max_uncommitted_bytes: 64 << 20,
             message_bytes: 128 << 10,
@@ -159,4 +154,10 @@ pub enum InjectedBug {
     ManifestChangeIgnored,
     /// The WAL resumes right after its own mark, while other nodes may not have reached theirs.
     ResumedAtMark,
+    /// A leader forgets the entries after a snapshot as soon as it has sent the last chunk.
+    EntriesDroppedWithLastChunk,
+    /// A transfer to a follower that has stopped still delays proposals.
+    StalledTransferDelays,
+    /// A heartbeat that arrives late counts as the reading of a slow clock.
+    LateHeartbeatSetsTime,
 }

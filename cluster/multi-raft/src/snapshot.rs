@@ -29,7 +29,9 @@ mod fetcher;
 mod held_snapshots;
 #[cfg(test)]
 mod tests;
+mod transfer;
 
 pub use codec::{ChunkRequest, SnapshotChunk, SnapshotMessage};
 pub use fetcher::{FetchAction, SnapshotFetcher};
 pub use held_snapshots::{HeldSnapshots, SnapshotOffer, SnapshotTree, read_chunk};
+pub(crate) use transfer::Transfer;

@@ -91,9 +91,9 @@ impl LsmStateStore {
         others_of(&self.lsm, self.group, self.generation).map(|(_, tree)| tree).collect()
     }
 
-    /// Takes a snapshot of the current state, for another replica.
-    pub(crate) fn snapshot_tree(&self) -> SnapshotTree {
-        SnapshotTree { snapshot: Arc::new(self.lsm.snapshot()), tree: self.tree }
+    /// Takes a snapshot of the current state, for another replica. `index` is that of the last applied entry.
+    pub(crate) fn snapshot_tree(&self, index: u64) -> SnapshotTree {
+        SnapshotTree { snapshot: Arc::new(self.lsm.snapshot()), tree: self.tree, index }
     }
 
     /// Starts to build the tree of another generation.

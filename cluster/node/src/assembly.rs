@@ -20,6 +20,7 @@ use crate::{
     BootstrapConfig, NodeCore, NodeStart, Settings,
     catalog_handle::CatalogHandle,
     census::report::Reporter,
+    cluster_time::ClusterTime,
     context::NodeContext,
     entry_skipping::EntrySkipper,
     event_loop::{EventLoop, Ranges, ReplicaStart, ReplicaStarter},
@@ -31,6 +32,7 @@ use crate::{
     },
     restore_points::Participant,
     state_machines::StateMachinesHandle,
+    stored_time,
 };
 
 /// Opens the disk, replays the log and creates the parts of the node. `run_log` starts the log. If this node is the
@@ -47,6 +49,7 @@ pub(crate) fn assemble<L>(
     let recovery = QuorumLossRecovery::load(&env.disk, &identity)?;
     let restoration = restoration::load(&env.disk, &identity, &recovery)?;
     let failed_entries = FailedEntries::load(env.disk.clone(), settings.build_id)?;
+    stored_time::resume(&env.disk, &env.clock);
     let nonce = env.entropy.u64();
     let starts = incarnations::record_incarnation(&env.disk, nonce)?;
     let start = starts.count;
@@ -84,7 +87,8 @@ pub(crate) fn assemble<L>(
     let raft_transport = transport.map(|transport| {
         let known = std::mem::take(&mut recovered.incarnations);
         let peers = context.tables.peers.clone();
-        RaftTransport::new(transport, node_start.clone(), identity.node, known, peers)
+        let time = ClusterTime::new(env.clock.clone(), identity.node, context.settings.injected_bug);
+        RaftTransport::new(transport, node_start.clone(), identity.node, known, peers, time)
     });
     let state_machines = Arc::new(StateMachinesHandle::new(context.clone()));
     let reporter = Reporter { context: context.clone(), log: log.clone(), disk: env.disk.clone() };
@@ -137,6 +141,8 @@ pub(crate) fn assemble<L>(
             "the log contains records of Raft group {group}, which this build does not know"
         )));
     }
+
+    event_loop.set_time();
 
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());

@@ -16,10 +16,13 @@ use metrics::gauge;
 use runtime::{Disk, DiskError};
 use wal::LogWriter;
 
-use crate::{context::NodeContext, event_loop::Event};
+use crate::{
+    context::NodeContext,
+    event_loop::Event,
+    stored_time::{read_seconds, write_seconds},
+};
 
 const FILE: &str = "ERASED";
-const MAX_FILE_BYTES: u64 = 64;
 /// Age before which an incomplete round is not replaced by the next one, even if the interval is shorter.
 const MIN_ROUND_TIME: Duration = Duration::from_hours(12);
 
@@ -44,9 +47,9 @@ pub(crate) struct Erasure {
 impl Erasure {
     /// Reads the time of the last round. Without the file, the first interval begins now. A damaged file makes a round due.
     pub(crate) fn load(disk: Disk, now: Duration) -> Erasure {
-        let stored = disk.read(FILE, MAX_FILE_BYTES);
-        let seconds = stored.as_ref().ok().and_then(|bytes| str::from_utf8(bytes).ok()?.trim().parse().ok());
-        let mut erasure = Erasure { disk, erased_at: Duration::from_secs(seconds.unwrap_or(0)), round: None };
+        let stored = read_seconds(&disk, FILE);
+        let erased_at = stored.as_ref().ok().copied().flatten().unwrap_or_default();
+        let mut erasure = Erasure { disk, erased_at, round: None };
         if matches!(stored, Err(DiskError::NotFound { .. })) {
             erasure.record(now);
         }
@@ -55,8 +58,7 @@ impl Erasure {
 
     fn record(&mut self, time: Duration) {
         self.erased_at = time;
-        // The error is ignored, because it only changes when the first round after a restart begins.
-        let _ = self.disk.replace_atomically(FILE, format!("{}\n", time.as_secs()).as_bytes());
+        write_seconds(&self.disk, FILE, time);
     }
 
     /// Begins, continues or ends a round. Returns the LSN before which the WAL must still drop its records.

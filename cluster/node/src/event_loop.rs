@@ -32,7 +32,7 @@ use bytes::Bytes;
 use core_types::{Error, GroupId, Lsn, MemoryReservation, NodeId};
 use logs::{LogsEvent, NodeRole, Partitions};
 use multi_raft::{
-    TICK,
+    TICK, catch_up_pool,
     failure_detector::PeerStatus,
     replica::{
         DurableEffect, EntryId, RaftReplica, ReplicaStatus, SkipStep,
@@ -45,6 +45,7 @@ use multi_raft::{
     wal_records,
 };
 use rpc::Rpc;
+use runtime::TimeSource;
 use tables::{PaxosDriver, TablesEvent};
 use transport::IncomingMessage;
 use wal::LogWriter;
@@ -88,8 +89,8 @@ pub(crate) enum Event {
     /// Batch files must lose the records that partitions have removed. The flag is set afterwards.
     EraseRemovedRecords(Arc<AtomicBool>),
     /// A chunk of a snapshot was read for the replica on the node `to`. `generation` is the generation of the tree from
-    /// which the chunk was read.
-    ChunkRead { group: GroupId, generation: u64, to: NodeId, chunk: Result<SnapshotChunk, Error> },
+    /// which the chunk was read. The chunk comes with the estimated share of the snapshot before it.
+    ChunkRead { group: GroupId, generation: u64, to: NodeId, chunk: Result<(SnapshotChunk, f64), Error> },
     /// A chunk of another replica's snapshot was written to disk, or could not be written.
     ChunkStaged { group: GroupId, staging_ticket: StagingTicket, outcome: Result<(), Error> },
     /// An event of the tables, such as a conditional write.
@@ -130,6 +131,8 @@ pub struct NodeStatus {
     pub ranges: Vec<ReplicaStatus>,
     /// Status of each other node, ordered by id.
     pub peers: Vec<PeerStatus>,
+    /// The nodes that this node reaches only through a third one, each with that relay.
+    pub relays: BTreeMap<NodeId, NodeId>,
 }
 
 impl NodeStatus {
@@ -167,6 +170,7 @@ impl EventLoop {
         ranges: Ranges,
         raft_transport: Option<RaftTransport>,
     ) -> EventLoop {
+        catch_up_pool::register_metrics();
         let inbox = Vec::new();
         EventLoop {
             context,
@@ -202,6 +206,14 @@ impl EventLoop {
         self.groups.values().all(RaftReplica::is_single)
     }
 
+    /// Sets the node time by the clocks of the catalog's voters.
+    pub(crate) fn set_time(&mut self) {
+        match (&mut self.raft_transport, self.groups.get(&CATALOG_GROUP)) {
+            (Some(raft_transport), Some(catalog)) => raft_transport.time.set_voters(catalog.voters()),
+            _ => self.context.clock.set_source(TimeSource::System),
+        }
+    }
+
     /// Returns the calls to other nodes.
     pub(crate) fn all_rpcs(&self) -> [Arc<Rpc>; 2] {
         self.context.all_rpcs()
@@ -219,6 +231,7 @@ impl EventLoop {
             groups,
             ranges,
             peers: self.raft_transport.as_ref().map(RaftTransport::status).unwrap_or_default(),
+            relays: self.raft_transport.as_ref().map(RaftTransport::relays).unwrap_or_default(),
         }
     }
 
@@ -314,12 +327,14 @@ impl EventLoop {
         for node in lost {
             self.groups.values_mut().for_each(|group| group.on_node_lost(node));
         }
+        self.set_time();
         let cluster = self.context.published.cluster();
         for id in self.driver.begin_tick() {
             let Some(group) = self.groups.get_mut(&id) else { continue };
             group.publish_cut_off(|node| cluster.is_live(node));
             self.driver.tick(group, |_| true);
         }
+        catch_up_pool::tick(&mut self.groups, self.context.settings.catch_up_bytes(), &mut self.driver);
         self.tick_ranges();
         self.pump_touched();
         self.partitions.tick(NodeRole {

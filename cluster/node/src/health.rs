@@ -3,6 +3,8 @@
 //! The cluster is healthy if every node has reported, all data has all its replicas, and no data has to move. An operator
 //! may then take away any one node, except for those in [`Health::warnings`]. Whatever no node has confirmed is a problem.
 
+mod catch_up;
+mod clocks;
 mod groups;
 mod halted;
 mod nodes;
@@ -69,6 +71,7 @@ fn judge(census: &Census) -> Health {
     let kinds = [
         halted::problems,
         nodes::problems,
+        clocks::problems,
         groups::problems,
         rows::problems,
         replica_sets::problems_of_partitions,
@@ -79,8 +82,9 @@ fn judge(census: &Census) -> Health {
     if problems.is_empty() && !census.is_catalog_current {
         problems.push("the leader of the catalog has not answered in time".to_owned());
     }
+    problems.extend(catch_up::progress(census));
     let mut warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
-    warnings.extend(nodes::warnings(census));
+    warnings.extend(nodes::warnings(census).chain(clocks::warnings(census)).chain(groups::warnings(census)));
     Health { problems, warnings, advice: nodes::advice(census), nodes: Vec::new() }
 }
 

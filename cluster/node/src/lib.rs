@@ -38,6 +38,7 @@
 //!   requests to a client protocol.
 //! - `assembly` creates the parts of a node from its disk. `identity`, `recovery` and `bootstrap` contain the steps of the start.
 //! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
+//! - `cluster_time` corrects a wrong system clock. `stored_time` lets a start notice that the clock has jumped.
 //! - `membership` adds and removes nodes.
 //! - `census` asks all nodes what they have, and `health` judges the answers.
 //! - `restore_points` captures the files of all nodes at one moment.
@@ -46,6 +47,7 @@ mod assembly;
 mod bootstrap;
 mod catalog_handle;
 mod census;
+mod cluster_time;
 mod collector;
 mod context;
 mod entry_skipping;
@@ -74,6 +76,7 @@ mod settings;
 mod simulator_access;
 mod state_machines;
 mod state_shares;
+mod stored_time;
 #[cfg(test)]
 mod tests;
 mod wake_signal;
@@ -109,6 +112,7 @@ pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};
 pub use manual_driver::ManualDriver;
 pub use membership::admin_commands::AdminCommand;
 pub use multi_raft::{
+    TICK,
     failure_detector::PeerStatus,
     replica::{ReplicaStatus, membership::Members},
     settings::{InjectedBug, RaftSettings},

@@ -35,6 +35,7 @@ use crate::{
     context::NodeContext,
     erasure::Erasure,
     event_loop::Event,
+    stored_time,
     wake_signal::{MaintenanceResult, WakeReason},
 };
 
@@ -69,6 +70,8 @@ pub(crate) struct MaintenanceWorker {
     erasure: Option<Erasure>,
     /// The time since boot of the next check whether deleted data must be removed.
     next_check: Duration,
+    /// The last time that this start has stored with [`stored_time::update`].
+    stored_time: Option<Duration>,
 }
 
 impl MaintenanceWorker {
@@ -87,6 +90,7 @@ impl MaintenanceWorker {
             disk: env.disk.clone(),
             erasure: None,
             next_check: Duration::ZERO,
+            stored_time: None,
             trimmed: Lsn(0),
             groups: BTreeMap::new(),
             floor: Lsn(0),
@@ -134,6 +138,7 @@ impl MaintenanceWorker {
         }
         self.next_check =
             now + CHECK_INTERVAL.min(self.context.settings.erasure_interval / CHECKS_PER_ERASURE);
+        stored_time::update(&self.disk, &self.clock, &mut self.stored_time);
         self.context.tables.store.lsm().sweep_for_space(now);
         let wall_time = Duration::from_micros(self.clock.wall_micros());
         let erasure = self.erasure.get_or_insert_with(|| Erasure::load(self.disk.clone(), wall_time));
@@ -194,7 +199,7 @@ impl MaintenanceWorker {
     /// matter there. The entries of an index need no floor, because queries check them.
     pub(crate) fn horizon(&self, tree: TreeId) -> Option<GcHorizon> {
         let table = TableStore::table_of(tree)?;
-        let now_micros = self.clock.wall_micros();
+        let now_micros = self.clock.expiry_micros();
         let now_seconds = u32::try_from(now_micros / 1_000_000).unwrap_or(u32::MAX);
         let data_table = data_table(table);
         let info = self.context.tables.table_info(data_table).ok()?;

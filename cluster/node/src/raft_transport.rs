@@ -29,7 +29,10 @@ use runtime::CLOCK_DIFFERENCE_MAX_US;
 use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
 use wal::LogWriter;
 
-use crate::{NodeStart, context::NodeContext, event_loop::Event, identity::add_advice, outages::Outages};
+use crate::{
+    NodeStart, cluster_time::ClusterTime, context::NodeContext, event_loop::Event, identity::add_advice,
+    outages::Outages,
+};
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
 const FRAME_BYTES: usize = 128 << 10;
@@ -51,6 +54,7 @@ pub(crate) struct RaftTransport {
     announced: BTreeMap<NodeId, LiveNode>,
     /// Nodes that exchange no rows with this one, because the clocks differ too much.
     wrong_clocks: BTreeSet<NodeId>,
+    pub(crate) time: ClusterTime,
     outages: Outages,
     ticks: u64,
     /// Number of appends that are not durable yet.
@@ -88,6 +92,7 @@ impl RaftTransport {
         node: NodeId,
         starts: (Vec<(NodeId, IncarnationId)>, Lsn),
         peer_table: Arc<PeerTable>,
+        time: ClusterTime,
     ) -> RaftTransport {
         let mut peers = FailureDetector::default();
         starts.0.into_iter().for_each(|(node, started)| peers.remember(node, started));
@@ -101,6 +106,7 @@ impl RaftTransport {
             peer_table,
             announced: BTreeMap::new(),
             wrong_clocks: BTreeSet::new(),
+            time,
             outages: Outages::default(),
             ticks: 0,
             unsynced: 0,
@@ -121,7 +127,8 @@ impl RaftTransport {
         self.peer_table.update(peers.map(|((node, start), status)| PeerEntry {
             node,
             incarnation: (start.number, start.nonce),
-            is_alive: status.alive && has_valid_clock(&status),
+            is_alive: status.alive,
+            has_close_clock: has_valid_clock(&status),
         }));
     }
 
@@ -135,6 +142,14 @@ impl RaftTransport {
 
     pub(crate) fn status(&self) -> Vec<PeerStatus> {
         self.peers.status()
+    }
+
+    /// Returns the nodes whose connections are relayed, each with its relay.
+    pub(crate) fn relays(&self) -> BTreeMap<NodeId, NodeId> {
+        self.peers
+            .incarnations()
+            .filter_map(|(node, _)| Some((node, self.transport.relay_to(node)?)))
+            .collect()
     }
 
     // Outgoing messages.
@@ -176,7 +191,7 @@ impl RaftTransport {
             serves_clients: context.serves_clients.load(Ordering::Relaxed),
             schema_version: context.published.schema().version,
             time: context.tables.timestamps.clock().now(),
-            wall_micros: context.clock.wall_micros(),
+            wall_micros: context.clock.system_micros(),
             oldest_batch: context.tables.unfinished_batches.oldest_of(self.node),
             lives: self.lives.clone(),
         });
@@ -212,7 +227,10 @@ impl RaftTransport {
             self.write_starts(context, log);
         }
         let down = self.peers.tick(self.ticks);
-        down.iter().for_each(|node| context.tables.unfinished_batches.set(*node, None));
+        for node in &down {
+            context.tables.unfinished_batches.set(*node, None);
+            self.time.forget(*node);
+        }
         if self.check_clocks(context) || !down.is_empty() {
             self.publish(context);
         }
@@ -296,6 +314,7 @@ impl RaftTransport {
                 ..
             } => {
                 self.peers.on_heartbeat(from, stalled, self.ticks);
+                self.time.on_heartbeat(from, wall_micros);
                 context.tables.unfinished_batches.set(from, oldest_batch);
                 let clock = context.tables.timestamps.clock();
                 let wall_clock_ahead_us = wall_micros.wrapping_sub(context.clock.wall_micros()).cast_signed();

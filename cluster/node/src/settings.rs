@@ -41,6 +41,9 @@ pub struct Settings {
     pub max_peers: Option<usize>,
     /// Limits of Raft groups.
     pub groups: RaftSettings,
+    /// Size of the [catch-up pool](multi_raft::catch_up_pool), in bytes. It is not part of the memory budget. Default
+    /// `None`, which stands for half of that budget.
+    pub catch_up_bytes: Option<usize>,
     /// `true` if clients of this node must log in, and may do only what was granted to their roles. Default `false`.
     pub requires_login: bool,
     /// Maximum age of rows that arrive from another node. The age counts from the time at which a client's write was
@@ -72,6 +75,7 @@ impl Default for Settings {
             version_range: VersionRange::BUILD,
             max_peers: None,
             groups: RaftSettings::default(),
+            catch_up_bytes: None,
             requires_login: false,
             row_age_max: Duration::from_secs(600),
             repair: RepairSettings::default(),
@@ -101,6 +105,10 @@ impl Settings {
             memtable_bytes: self.tree.memtable_bytes.min((eighth / 2).max(MEMTABLE_BYTES_MIN)),
             ..self.tree.clone()
         }
+    }
+
+    pub(crate) fn catch_up_bytes(&self) -> usize {
+        self.catch_up_bytes.unwrap_or(self.memory_budget_bytes / 2)
     }
 
     /// Returns the limits of tables that follow from these settings.

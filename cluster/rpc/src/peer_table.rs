@@ -18,6 +18,8 @@ pub struct PeerEntry {
     pub incarnation: IncarnationKey,
     /// `true` if the node has sent a frame recently and its disk responds.
     pub is_alive: bool,
+    /// `true` if the node's hybrid clock is close enough to this node's for an exchange of rows.
+    pub has_close_clock: bool,
 }
 
 /// Contains the current incarnation of every other node, and whether the node is alive. The event loop of the Raft
@@ -29,6 +31,11 @@ impl PeerTable {
     /// Returns whether a node is alive. Returns `false` for unknown nodes.
     pub fn is_alive(&self, node: NodeId) -> bool {
         self.read().get(&node).is_some_and(|peer| peer.is_alive)
+    }
+
+    /// Returns whether a node is alive, and has a clock that lets it exchange rows with this node.
+    pub fn exchanges_rows(&self, node: NodeId) -> bool {
+        self.read().get(&node).is_some_and(|peer| peer.is_alive && peer.has_close_clock)
     }
 
     /// Returns whether messages from this incarnation of a node are valid. They are not if the node has restarted
@@ -62,7 +69,12 @@ mod tests {
         let (peer_table, node) = (PeerTable::default(), NodeId(2));
         for (incarnation, is_alive) in [((1, 10), false), ((1, 10), true), ((2, 20), true), ((3, 30), false)]
         {
-            peer_table.update(std::iter::once(PeerEntry { node, incarnation, is_alive }));
+            peer_table.update(std::iter::once(PeerEntry {
+                node,
+                incarnation,
+                is_alive,
+                has_close_clock: true,
+            }));
             assert_eq!(peer_table.is_alive(node), is_alive);
             assert!(peer_table.accepts(node, incarnation) && !peer_table.accepts(node, (incarnation.0, 7)));
         }

@@ -140,7 +140,9 @@ impl Rpc {
         let is_current = is_for_this_incarnation && self.peer_table.accepts(from, sender);
         let is_far_ahead = is_current && !self.sender.hybrid_clock.advance(time);
         match content {
-            Content::Request { timeout_ms, .. } if is_far_ahead => {
+            Content::Request { service, timeout_ms }
+                if is_far_ahead && ServiceId::of(service).is_some_and(ServiceId::has_rows) =>
+            {
                 self.reject_for_its_clock(from, sender, call, timeout_ms);
             }
             Content::Request { service, timeout_ms } if is_current => {

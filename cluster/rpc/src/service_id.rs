@@ -28,6 +28,11 @@ pub enum ServiceId {
 }
 
 impl ServiceId {
+    /// Returns whether requests may contain timestamps of rows. Only these are refused because of the sender's clock.
+    pub(crate) fn has_rows(self) -> bool {
+        matches!(self, ServiceId::Writes | ServiceId::Reads | ServiceId::Paxos | ServiceId::Repair)
+    }
+
     pub(crate) fn of(code: u8) -> Option<ServiceId> {
         let all = [
             ServiceId::Writes,

@@ -105,7 +105,7 @@ impl Pair {
     fn introduce(&self, at: usize) {
         let other = 1 - at;
         let incarnation = incarnation(other, self.nodes[other].starts);
-        let entry = PeerEntry { node: IDS[other], incarnation, is_alive: true };
+        let entry = PeerEntry { node: IDS[other], incarnation, is_alive: true, has_close_clock: true };
         self.nodes[at].peers.update(std::iter::once(entry));
     }
 
@@ -281,7 +281,8 @@ fn without_an_answer_a_call_ends_when_its_time_has_passed_or_the_connection_brea
 fn calls_to_a_node_that_goes_down_end_at_the_next_tick() {
     let pair = Pair::new();
     pair.call(0, 1);
-    let entry = PeerEntry { node: IDS[1], incarnation: incarnation(1, 1), is_alive: false };
+    let entry =
+        PeerEntry { node: IDS[1], incarnation: incarnation(1, 1), is_alive: false, has_close_clock: true };
     pair.nodes[0].peers.update(std::iter::once(entry));
     pair.pass_time(TIMEOUT / 20);
     assert_eq!(pair.error_kind(1), UNCERTAIN);

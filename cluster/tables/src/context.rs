@@ -113,7 +113,7 @@ pub struct TablesContext {
 impl TablesContext {
     /// Returns whether a node is alive. The local node always counts as alive.
     pub fn is_alive(&self, node: NodeId) -> bool {
-        node == self.published.local || self.peers.is_alive(node)
+        node == self.published.local || self.peers.exchanges_rows(node)
     }
 
     /// Creates the state of a node that knows no tables until the catalog is published. `transport` is `None` if there
@@ -325,7 +325,7 @@ impl TablesContext {
     pub fn purged_before_seconds(&self, table: TableId) -> u32 {
         let purged_before = |info: &TableInfo| {
             let kept_micros = info.deletions_kept_seconds.saturating_mul(1_000_000);
-            let old_enough = self.clock.wall_micros().saturating_sub(kept_micros);
+            let old_enough = self.clock.expiry_micros().saturating_sub(kept_micros);
             let floor = self.purge_floors.lowest(table, info.ring.version);
             let ignores_batches =
                 is_injected!(self.settings.injected_bug, InjectedBug::UnfinishedBatchIgnored);

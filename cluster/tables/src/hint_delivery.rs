@@ -83,7 +83,8 @@ fn on_timer(context: &Arc<TablesContext>) {
     state.retain(|owner, table| needs_rows(context, owner, table));
     state.has_timer = !state.tables.is_empty();
     let owners = state.tables.keys().map(|(owner, _)| *owner);
-    let idle = owners.filter(|owner| context.peers.is_alive(*owner) && !state.receivers.contains(owner));
+    let idle =
+        owners.filter(|owner| context.peers.exchanges_rows(*owner) && !state.receivers.contains(owner));
     let idle: BTreeSet<NodeId> = idle.collect();
     state.receivers.extend(&idle);
     let needs_timer = state.has_timer;

@@ -162,7 +162,7 @@ impl TablesContext {
         region: &str,
     ) -> Result<(Replicas, Requirement), Error> {
         let request = self.range_request(RequestKind::Write, level, info, range, region);
-        Ok(request.plan(&[], |node| self.peers.is_alive(node))?)
+        Ok(request.plan(&[], |node| self.peers.exchanges_rows(node))?)
     }
 
     /// Returns the owners that may answer a read, without those that have `failed`, and how many of them must.
@@ -176,7 +176,7 @@ impl TablesContext {
     ) -> Result<(Replicas, Requirement), Error> {
         let kind = if info.needs_one(level) { RequestKind::SingleRead } else { RequestKind::QuorumRead };
         let request = self.range_request(kind, level, info, range, region);
-        Ok(request.plan(failed, |node| self.peers.is_alive(node))?)
+        Ok(request.plan(failed, |node| self.peers.exchanges_rows(node))?)
     }
 
     /// Returns which `replicas` must agree in each phase of a Paxos round. At the level `LOCAL_SERIAL`, only those in
@@ -206,7 +206,7 @@ impl TablesContext {
         let request = self.range_request(RequestKind::SingleRead, level, info, range, region);
         let is_local = matches!(level, Consistency::LocalOne | Consistency::LocalQuorum);
         let is_usable = |node| !is_local || request.is_near(node);
-        let replicas = request.replicas(is_usable, |node| self.peers.is_alive(node))?;
+        let replicas = request.replicas(is_usable, |node| self.peers.exchanges_rows(node))?;
         Ok((replicas, Requirement::of_all(&replicas, majority(replicas.len()) as u32)))
     }
 

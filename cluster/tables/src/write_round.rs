@@ -164,7 +164,7 @@ impl ReplicatedWrite {
     /// Sends `request`, which contains the write, to all owners except this node.
     pub(crate) fn send(self: &Arc<Self>, owners: &[NodeId], request: &Bytes) {
         for &owner in owners.iter().filter(|owner| **owner != self.local) {
-            if self.context.peers.is_alive(owner) {
+            if self.context.peers.exchanges_rows(owner) {
                 let completion: Completion<Bytes> = Completion::new(self.clone(), owner.0);
                 self.context.rpc.call(owner, ServiceId::Writes, request.clone(), WRITE_LIMIT, completion);
             } else {

@@ -160,7 +160,7 @@ impl Host {
             return;
         }
         let process = self.0.network.boot(self.address(), self.0.operator_files.clone());
-        state.clock = Clock::of_simulation(state.clock.wall_micros());
+        state.clock = Clock::of_simulation(state.clock.system_micros()).for_node();
         let stop = Arc::new(Notify::new());
         state.server = Some(RunningServer {
             process: process.clone(),
@@ -342,7 +342,7 @@ impl Host {
     /// Changes the wall clock.
     pub(crate) fn jump(&self, by_us: i64) {
         let state = self.lock();
-        state.clock.set_wall_time(state.clock.wall_micros().saturating_add_signed(by_us));
+        state.clock.set_wall_time(state.clock.system_micros().saturating_add_signed(by_us));
     }
 }
 

@@ -277,7 +277,8 @@ impl ServerScenario {
         if self.protocol != ClientProtocol::ZooKeeper {
             scenario.limits = LimitProfile::Small;
         }
-        let node::Settings { mut groups, mut log, log_retained_bytes, tree, .. } = scenario.settings();
+        let node::Settings { mut groups, catch_up_bytes, mut log, log_retained_bytes, tree, .. } =
+            scenario.settings();
         if self.protocol != ClientProtocol::ZooKeeper {
             groups.retained_entries = RETAINED_ENTRIES;
         }
@@ -286,7 +287,15 @@ impl ServerScenario {
             (log.max_record_bytes, log.segment_bytes, log.queue_bytes) = (64 << 10, 256 << 10, 256 << 10);
         }
         let injected_bug = self.bug.and_then(Bug::as_injected_bug);
-        *node = node::Settings { groups, log, log_retained_bytes, tree, injected_bug, ..node.clone() };
+        *node = node::Settings {
+            groups,
+            catch_up_bytes,
+            log,
+            log_retained_bytes,
+            tree,
+            injected_bug,
+            ..node.clone()
+        };
         let objects = node.objects.get_or_insert_default();
         objects.release_delay = RELEASE_DELAY;
         match self.protocol_bug {

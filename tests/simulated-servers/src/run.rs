@@ -233,7 +233,7 @@ impl ServerSimulation {
 
         self.tell(|| "all faults have ended".to_owned());
         if self.plan.protocol.has_objects() && self.plan.faults.contains(&ServerFault::ClockJump) {
-            // Servers whose clocks differ do not call each other for chunks.
+            // Chunks that were released while a clock was ahead stay until that time.
             self.hosts.iter().for_each(Host::agree_on_time);
         }
         self.relent(None);

@@ -74,7 +74,7 @@ impl CompletionQueue<()> for BarrierRead {
 impl<N: SimulatedNode> Simulation<N> {
     /// Lets a client start its next operation.
     pub(crate) fn ask(&mut self, client: usize) {
-        if !matches!(self.phase, Phase::Storm | Phase::Quorum { .. })
+        if !matches!(self.phase, Phase::Storm | Phase::Quorum { .. } | Phase::CatchUp { .. })
             || self.clients[client].current.is_some()
         {
             return;

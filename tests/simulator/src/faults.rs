@@ -242,7 +242,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let by = self.between(0, 2 * most_us);
         self.touch(host);
         let clock = &self.hosts[host].clock;
-        clock.set_wall_time(clock.wall_micros() + by - most_us);
+        clock.set_wall_time(clock.system_micros() + by - most_us);
         self.probes.sometimes(CoveragePoint::ClockJumped, true);
         self.trace.note(self.now_us, "jump", &[host as u64, by], || {
             let by_ms = (by as i64 - most_us as i64) / 1_000;

@@ -236,7 +236,7 @@ impl<N: SimulatedNode> Simulation<N> {
             Phase::Setup if host_state.id == 1 => vec![NodeId(1)],
             _ => Vec::new(),
         };
-        host_state.clock = Clock::simulated(host_state.clock.wall_micros());
+        host_state.clock = Clock::simulated(host_state.clock.system_micros()).for_node();
         host_state.shared_registers = SharedRegisters::default();
         let machine = if self.plan.workload.has_transactions() {
             self.create_kv_machine(host)

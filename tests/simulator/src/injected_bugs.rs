@@ -163,6 +163,18 @@ pub const BUGS_WITH_OWN_TEST: &[(&str, &str)] = &[
         "a follower of a partition acknowledges a fetched state before it is durable",
         "topics::a_fetched_state_counts_only_when_a_file_contains_it",
     ),
+    (
+        "a leader forgets the entries after a snapshot as soon as it has sent the last chunk",
+        "catch_up::a_new_member_catches_up_with_one_snapshot_while_clients_write",
+    ),
+    (
+        "a transfer to a follower that has stopped still delays proposals",
+        "catch_up::a_follower_that_dies_during_its_transfer_delays_writes_for_five_seconds",
+    ),
+    (
+        "a heartbeat that arrives late counts as the reading of a slow clock",
+        "clocks::heartbeats_that_wait_for_a_paused_node_do_not_set_its_time",
+    ),
 ];
 
 impl Bug {

@@ -23,6 +23,8 @@ const RING_STEP_PAUSE: Duration = Duration::from_millis(200);
 pub(crate) const MOVING_STORM_US: u64 = 30_000_000;
 /// Time between two rounds of erasure, so that several of them meet faults.
 const ERASURE_INTERVAL: Duration = Duration::from_secs(3);
+/// Sizes of the catch-up pool, of which the seed chooses one. Most are so small that followers often need snapshots.
+const CATCH_UP_BYTES: [usize; 4] = [2_000, 2_000, 4_000, 20_000];
 /// Option `gc_grace_seconds` of the tables, in runs that purge.
 pub(crate) const GC_GRACE_SECONDS: u32 = 1;
 
@@ -472,7 +474,7 @@ impl Scenario {
         }
         settings.repair.file_load_bytes = 1;
         settings.groups.retained_entries = 10;
-        settings.groups.retained_bytes_during_snapshot = 100_000;
+        settings.catch_up_bytes = Some(CATCH_UP_BYTES[self.seed as usize % CATCH_UP_BYTES.len()]);
         settings.groups.snapshot_chunk_bytes = 200;
         settings.groups.snapshot_tick_bytes = 2_000;
         if self.workload.has_tasks() {

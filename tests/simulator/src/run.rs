@@ -1,4 +1,4 @@
-//! Runs one seed: implements the scheduler and the three phases of a run.
+//! Runs one seed: implements the scheduler and the phases of a run.
 //!
 //! Everything that happens is an event in a queue ordered by simulated time. Handling an event can add further events,
 //! with delays drawn from the seed. Nothing else influences what happens next.
@@ -45,6 +45,8 @@ const MOVING_ROWS_BOUND_US: u64 = 600_000_000;
 /// Minimum duration of [`Phase::Quorum`] in runs that purge. If nodes are shut down in this phase, the others must keep
 /// their deletions for them.
 const PURGE_PHASE_US: u64 = 10_000_000;
+/// Time by which a replica may lag behind and still count as current.
+const MAX_LAG_US: u64 = 1_000_000;
 /// Interval at which the scheduler checks whether a phase is over.
 const PHASE_CHECK_US: u64 = 100_000;
 
@@ -131,6 +133,9 @@ pub(crate) enum Phase {
     /// A quorum was repaired at `since_us`. Each of its hosts must answer a read and a write among the operations from
     /// `first_op` on.
     Quorum { since_us: u64, first_op: OpId },
+    /// All nodes were repaired at `since_us`, and the clients of registers go on. Each replica must soon apply the entry
+    /// `goal`, which was the last one at `goal_at_us`.
+    CatchUp { since_us: u64, goal: u64, goal_at_us: u64 },
     /// All nodes were repaired at `since_us`, and clients have stopped.
     All { since_us: u64 },
     /// The run is over.
@@ -444,6 +449,7 @@ impl<N: SimulatedNode> Simulation<N> {
                     self.repair_all();
                 }
             }
+            Phase::CatchUp { since_us, goal, goal_at_us } => self.check_catch_up(since_us, goal, goal_at_us),
             Phase::All { since_us } => {
                 if self.plan.workload.has_tasks() || self.all_equal() {
                     self.check_settlement(since_us);
@@ -458,6 +464,22 @@ impl<N: SimulatedNode> Simulation<N> {
                 }
             }
             Phase::Storm | Phase::Done => {}
+        }
+    }
+
+    /// Stops the clients as soon as all replicas keep up with them.
+    fn check_catch_up(&mut self, since_us: u64, goal: u64, goal_at_us: u64) {
+        match self.hosts.iter().find(|host| host.shared_registers.lock().index < goal) {
+            None => self.phase = Phase::All { since_us: self.now_us },
+            Some(host) if self.now_us > since_us + 2 * BOUND_US => {
+                let bound_s = 2 * BOUND_US / 1_000_000;
+                self.violated(format!("node {} has not caught up with the clients in {bound_s} s", host.id));
+            }
+            Some(_) if self.now_us > goal_at_us + MAX_LAG_US => {
+                self.phase =
+                    Phase::CatchUp { since_us, goal: self.safety_checker.last(), goal_at_us: self.now_us };
+            }
+            Some(_) => {}
         }
     }
 
@@ -514,9 +536,12 @@ impl<N: SimulatedNode> Simulation<N> {
     }
 
     fn repair_all(&mut self) {
-        self.trace
-            .note(self.now_us, "all", &[], || "All other nodes come back, and the clients stop.".to_owned());
-        self.phase = Phase::All { since_us: self.now_us };
+        self.trace.note(self.now_us, "all", &[], || "All other nodes come back.".to_owned());
+        let since_us = self.now_us;
+        self.phase = match self.plan.workload.has_registers() {
+            true => Phase::CatchUp { since_us, goal: self.safety_checker.last(), goal_at_us: since_us },
+            false => Phase::All { since_us },
+        };
         self.correct_clocks();
         for host in 0..self.hosts.len() {
             self.bring_back(host);

@@ -41,7 +41,7 @@ use runtime::{Entropy, sync::Mutex};
 use crate::{
     coverage::CoveragePoint,
     disk_faults::DiskHealth,
-    hosts::{EPOCH_US, Host},
+    hosts::Host,
     injected_bugs::Bug,
     plan::Workload,
     run::{Event, Phase, Simulation},
@@ -59,8 +59,8 @@ pub(crate) use tasks::{TaskId, Tasks};
 /// Maximum time until a task that was woken runs, in microseconds.
 pub(crate) const WAKE_US: u64 = 200;
 
-/// Time by which all wall clocks jump at the end of a run, so that all garbage is old enough, in microseconds.
-const FINAL_JUMP_US: u64 = 30 * 24 * 3_600_000_000;
+/// Time for which all hosts sleep at the end of a run, so that all garbage is old enough.
+const FINAL_SLEEP: std::time::Duration = std::time::Duration::from_hours(30 * 24);
 
 /// First byte of the record of `kv` with the bounds of a range.
 const BOUNDS_RECORD: u8 = 12;
@@ -306,7 +306,7 @@ impl<N: SimulatedNode> Simulation<N> {
         if mem::replace(&mut journal.borrow_mut().stage, Stage::Auditing) != Stage::Auditing {
             for host in 0..self.hosts.len() {
                 self.touch(host);
-                self.hosts[host].clock.set_wall_time(EPOCH_US + FINAL_JUMP_US);
+                self.hosts[host].clock.advance(FINAL_SLEEP);
             }
         }
         self.compare_replicas().and_then(|()| self.delivered_records()).err()

@@ -178,7 +178,7 @@ impl RaftReplica {
 
     /// Limits the applied entries that stay in memory for followers, in bytes.
     pub fn limit_retained_bytes(&mut self, bytes: usize) {
-        self.entry_retention.bytes = bytes;
+        self.settings.retained_bytes = bytes;
         self.trim_memory(self.truncated_state.1);
     }
 

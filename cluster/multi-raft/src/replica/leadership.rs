@@ -177,7 +177,9 @@ impl RaftReplica {
             && self.leader_notifications.is_empty()
             && self.pending_changes.is_empty()
             && self.persisting == 0
-            && self.index_being_sent().is_none()
+            && self.snapshot_transfer.held_snapshots.offered().next().is_none()
+            && !self.has_transfers()
+            && self.delayed.is_empty()
             && !membership::is_joint(&self.core.store().conf_state)
             && self.live_members_have(self.core.store().last(), is_live);
         if !idle {

@@ -1,7 +1,7 @@
 //! Removes entries that are no longer needed, from the WAL and from memory.
 //!
 //! The WAL can drop entries when SSTs contain their changes and a truncated state record says so. Entries are removed
-//! from memory when all members have them, or when the entries kept for followers that lag behind exceed a limit.
+//! from memory when all members have them, or when they exceed a limit. A leader keeps those that [followers need](super::catch_up).
 
 use core_types::{Lsn, is_injected};
 
@@ -90,8 +90,7 @@ impl RaftReplica {
         Lsn(first.0 - 1)
     }
 
-    /// Removes applied entries from memory: entries that all members have, and the oldest entries while a limit is
-    /// exceeded.
+    /// Removes applied entries from memory: entries that all members have, and old entries that no follower waits for.
     pub(super) fn trim_memory(&mut self, applied_term: u64) {
         let applied = self.applied;
         if self.is_single() {
@@ -108,19 +107,20 @@ impl RaftReplica {
             let all_have = raft.prs().iter().map(|(_, progress)| progress.matched).min().unwrap_or(applied);
             self.core.mut_store().forget(all_have.min(applied));
         }
-        // A follower that fetches a snapshot needs the entries after the snapshot. If these were removed, the follower
-        // would need another snapshot, and so on without end.
-        let snapshot_index = self.index_being_sent();
-        let retention = self.entry_retention;
-        let store = self.core.mut_store();
-        while store.first() <= applied
-            && (store.size().0 > retention.entries || store.size().1 > retention.bytes)
-        {
-            if snapshot_index.is_some_and(|index| store.first() > index)
-                && store.size().1 <= retention.given_bytes
-            {
-                break;
-            }
+        if self.exceeds_retention() {
+            self.forget_old_entries(self.needed_after(|_| true));
+        }
+    }
+
+    pub(super) fn exceeds_retention(&self) -> bool {
+        let (entries, bytes) = self.core.store().size();
+        entries > self.settings.retained_entries || bytes > self.settings.retained_bytes
+    }
+
+    /// Removes the oldest applied entries while they exceed a limit, but none after the index `needed_after`.
+    pub(super) fn forget_old_entries(&mut self, needed_after: u64) {
+        while self.exceeds_retention() && self.core.store().first() <= needed_after.min(self.applied) {
+            let store = self.core.mut_store();
             store.forget(store.first());
         }
     }

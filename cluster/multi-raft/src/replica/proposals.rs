@@ -10,6 +10,7 @@ use raft::{StateRole, eraftpb::Entry};
 
 use super::{
     RaftReplica,
+    delayed_proposals::Proposal,
     forwarded_proposals::{ProposalId, SequenceCheck},
     message::GroupMessage,
 };
@@ -69,22 +70,37 @@ impl RaftReplica {
             return completion
                 .complete(Err(Error::busy("too many entries of the group are not applied yet")));
         }
-        if let Err(error) = self.core.propose(Vec::new(), Vec::from(entry)) {
-            return completion
-                .complete(Err(Error::busy(format!("the group does not accept proposals now: {error}"))));
+        self.append_or_delay(Proposal::Own { entry, completion, reservation });
+    }
+
+    /// As the leader, appends a proposal to the log.
+    pub(super) fn append_proposal(&mut self, proposal: Proposal) {
+        match proposal {
+            Proposal::Own { entry, completion, reservation } => {
+                if let Err(error) = self.core.propose(Vec::new(), Vec::from(entry)) {
+                    return completion.complete(Err(Error::busy(format!(
+                        "the group does not accept proposals now: {error}"
+                    ))));
+                }
+                let raft = &self.core.raft;
+                self.pending.push_back(PendingProposal {
+                    index: raft.raft_log.last_index(),
+                    term: raft.term,
+                    completion,
+                    _room: reservation,
+                });
+            }
+            Proposal::Forwarded { id, entry } => {
+                if self.core.propose(id.context(), Vec::from(entry)).is_err() {
+                    self.proposed.clear();
+                }
+            }
         }
-        let raft = &self.core.raft;
-        self.pending.push_back(PendingProposal {
-            index: raft.raft_log.last_index(),
-            term: raft.term,
-            completion,
-            _room: reservation,
-        });
     }
 
     /// Returns whether too many entries in the log are not applied yet.
     fn lags(&self) -> bool {
-        self.core.raft.raft_log.last_index() - self.applied > self.lag_entries
+        self.core.raft.raft_log.last_index() - self.applied > self.settings.max_unapplied_entries
     }
 
     /// Sends forwarded proposals to the leader, until the limit for proposals in flight is reached.
@@ -114,9 +130,7 @@ impl RaftReplica {
         {
             return;
         }
-        if self.core.propose(id.context(), Vec::from(entry)).is_err() {
-            self.proposed.clear();
-        }
+        self.append_or_delay(Proposal::Forwarded { id, entry });
     }
 
     /// Notifies the caller that `entry` is about to be applied, if this replica has proposed the entry.

@@ -89,7 +89,7 @@ struct PendingInstall {
 
 /// The snapshots that a replica sends and receives.
 pub(super) struct SnapshotTransfer {
-    held_snapshots: HeldSnapshots,
+    pub(super) held_snapshots: HeldSnapshots,
     pub(super) snapshot_fetcher: SnapshotFetcher,
     staged_generation: Option<StagedGeneration>,
     /// State of a snapshot that the `raft` crate has accepted, but for which it has not returned the `Ready` yet.
@@ -99,7 +99,6 @@ pub(super) struct SnapshotTransfer {
     /// LSN up to which the WAL can drop records of the group, until the driver has told the WAL.
     pub(super) trims: Option<Lsn>,
     next_generation: u64,
-    chunk_bytes: usize,
     pub(super) tasks: Vec<SnapshotTask>,
 }
 
@@ -113,7 +112,6 @@ impl SnapshotTransfer {
             installs: VecDeque::new(),
             trims: None,
             next_generation,
-            chunk_bytes: settings.snapshot_chunk_bytes,
             tasks: Vec::new(),
         }
     }
@@ -153,12 +151,12 @@ impl RaftReplica {
     fn hold_snapshot(&mut self) -> Result<Option<SnapshotOffer>, Error> {
         let applied = self.applied;
         let Ok(term) = self.core.raft.raft_log.term(applied) else { return Ok(None) };
-        let snapshot = self.tree().snapshot_tree();
+        let snapshot = self.tree().snapshot_tree(applied);
         if self.tree().applied()? != applied {
             return Ok(None);
         }
         let members = self.core.store().conf_state.clone();
-        Ok(Some(self.snapshot_transfer.held_snapshots.hold(snapshot, applied, term, members)))
+        Ok(Some(self.snapshot_transfer.held_snapshots.hold(snapshot, term, members)))
     }
 
     /// Handles a message about a snapshot.
@@ -168,7 +166,7 @@ impl RaftReplica {
             SnapshotMessage::RequestChunk(request) => {
                 match self.snapshot_transfer.held_snapshots.serve(from, request.snapshot) {
                     Some(cut) => {
-                        let bytes = self.snapshot_transfer.chunk_bytes;
+                        let bytes = self.on_chunk_request(from, &request, cut.index);
                         self.snapshot_transfer.tasks.push(SnapshotTask::ReadChunk {
                             to: from,
                             cut,
@@ -195,10 +193,14 @@ impl RaftReplica {
     }
 
     /// Sends a chunk to the replica on node `to`. The chunk was read from the tree of `generation`. If reading has
-    /// failed, nothing is sent, and the other replica will request the chunk again.
-    pub fn on_chunk_read(&mut self, generation: u64, to: NodeId, chunk: Result<SnapshotChunk, Error>) {
+    /// failed, nothing is sent, and the other replica will request the chunk again. Each chunk comes with the estimated
+    /// share of the snapshot before it.
+    pub fn on_chunk_read(&mut self, generation: u64, to: NodeId, chunk: Result<(SnapshotChunk, f64), Error>) {
         match chunk {
-            Ok(chunk) => self.send_snapshot_message(to, SnapshotMessage::Chunk(chunk)),
+            Ok((chunk, share_before)) => {
+                self.on_chunk_sent(to, &chunk, share_before);
+                self.send_snapshot_message(to, SnapshotMessage::Chunk(chunk));
+            }
             Err(error) => {
                 tracing::warn!("a snapshot of Raft group {} cannot be read: {error}", self.id);
                 if error.kind == ErrorKind::Corrupt {
@@ -231,11 +233,6 @@ impl RaftReplica {
         if self.snapshot_transfer.held_snapshots.find(first, &self.core.store().conf_state).is_none() {
             self.core.mut_store().offer = None;
         }
-    }
-
-    /// Returns the index of the oldest snapshot that other replicas are fetching from this one, if there is any.
-    pub(super) fn index_being_sent(&self) -> Option<u64> {
-        self.snapshot_transfer.held_snapshots.oldest_in_use()
     }
 
     /// Releases all held snapshots, and cancels the fetch of a snapshot.

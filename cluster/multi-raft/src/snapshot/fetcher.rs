@@ -12,13 +12,17 @@ use raft::eraftpb::Message;
 
 use super::codec::{ChunkRequest, SnapshotChunk};
 
-/// Number of ticks after which an unanswered chunk request is repeated: 500 ms.
-const REPEAT_TICKS: u32 = 10;
+/// Minimum and maximum number of ticks after which an unanswered chunk request is repeated: 500 ms and 4 s.
+const REPEAT_TICKS: (u32, u32) = (10, 80);
+/// Within these limits, a request is repeated after this multiple of the last chunk's time. The next chunk may be twice as large.
+const REPEAT_FACTOR: u32 = 4;
 /// Number of ticks without an answer after which the fetch is cancelled: 15 s. By then, the leader has released the
 /// snapshot.
 const GIVE_UP_TICKS: u32 = 300;
 /// Limit for the burst after a pause: the fetcher may request the bytes of at most this many ticks at once.
 const BURST_TICKS: i64 = 4;
+/// Maximum number of ticks for which a large chunk delays the next request: 2 s. The leader would give up after a longer pause.
+const MAX_PAUSE_TICKS: i64 = 40;
 
 /// An action that the caller of the fetcher has to execute.
 #[derive(Debug, PartialEq)]
@@ -69,6 +73,7 @@ struct Fetch {
     next: Option<(Bytes, u64)>,
     phase: Phase,
     silent_ticks: u32,
+    repeat_ticks: u32,
 }
 
 /// Fetches snapshots for one replica, one after the other.
@@ -112,7 +117,17 @@ impl SnapshotFetcher {
         let chunk_request = ChunkRequest { snapshot, number: 0, chain: 0, from: Bytes::new() };
         let ticket = self.tickets;
         let phase = Phase::Waiting;
-        self.fetch = Some(Fetch { ticket, from, offer, chunk_request, next: None, phase, silent_ticks: 0 });
+        let repeat_ticks = REPEAT_TICKS.0;
+        self.fetch = Some(Fetch {
+            ticket,
+            from,
+            offer,
+            chunk_request,
+            next: None,
+            phase,
+            silent_ticks: 0,
+            repeat_ticks,
+        });
         actions.extend(self.request_chunk());
         actions
     }
@@ -124,8 +139,10 @@ impl SnapshotFetcher {
             // A duplicate, late or damaged chunk. The request is repeated after a timeout.
             return Vec::new();
         }
-        fetch.silent_ticks = 0;
-        self.credit -= i64::try_from(chunk.records.len()).unwrap_or(i64::MAX / 2);
+        let ticks = std::mem::take(&mut fetch.silent_ticks);
+        fetch.repeat_ticks = (REPEAT_FACTOR * ticks).clamp(REPEAT_TICKS.0, REPEAT_TICKS.1);
+        let bytes = i64::try_from(chunk.records.len()).unwrap_or(i64::MAX / 2);
+        self.credit = (self.credit - bytes).max(self.bytes_per_tick.saturating_mul(-MAX_PAUSE_TICKS));
         let entries = match chunk.entries() {
             Ok(entries) if chunk.last || !entries.is_empty() => entries,
             // The chunk is intact, but no correct replica would send such a chunk.
@@ -187,7 +204,7 @@ impl SnapshotFetcher {
                 fetch.silent_ticks += 1;
                 if fetch.silent_ticks >= GIVE_UP_TICKS {
                     self.cancel()
-                } else if fetch.silent_ticks.is_multiple_of(REPEAT_TICKS) {
+                } else if fetch.silent_ticks.is_multiple_of(fetch.repeat_ticks) {
                     self.request_chunk().into_iter().collect()
                 } else {
                     Vec::new()

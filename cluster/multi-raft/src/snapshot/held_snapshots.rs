@@ -3,7 +3,7 @@
 //! A held snapshot is not a copy. SSTs never change, and the LSM store keeps all data that a snapshot refers to. This
 //! costs disk space, because compaction cannot remove such data. A group therefore holds only few snapshots, and one
 //! snapshot serves all followers that can continue with the entries after it. A snapshot is released when no follower
-//! has requested a chunk for [`IDLE_TICKS`], and at the latest after [`LIFE_TICKS`].
+//! has requested a chunk for [`IDLE_TICKS`].
 
 use std::sync::Arc;
 
@@ -20,8 +20,6 @@ use crate::wal_records::others;
 const SNAPSHOTS_MAX: usize = 2;
 /// Number of ticks without a chunk request after which a snapshot is released: 10 s.
 const IDLE_TICKS: u32 = 200;
-/// Number of ticks after which a snapshot is released even if followers still request chunks: 10 min.
-const LIFE_TICKS: u32 = 12_000;
 /// Number of ticks without a chunk request after which a snapshot is offered to a follower again: 2 s.
 const SILENCE_TICKS: u32 = 40;
 
@@ -45,13 +43,15 @@ pub struct SnapshotTree {
     pub snapshot: Arc<Snapshot>,
     /// Id of the state machine's tree.
     pub tree: TreeId,
+    /// Index of the last entry that the snapshot contains.
+    pub index: u64,
 }
 
 struct HeldSnapshot {
     offer: SnapshotOffer,
     tree: SnapshotTree,
     idle_ticks: u32,
-    age_ticks: u32,
+    is_fetched: bool,
 }
 
 /// The held snapshots of one group.
@@ -80,21 +80,15 @@ impl HeldSnapshots {
         self.held.iter().filter(fits).map(|held| &held.offer).next_back()
     }
 
-    /// Holds a snapshot of the state after entry `index`. If too many snapshots are held then, the oldest one is
+    /// Holds a snapshot whose last entry has this `term`. If too many snapshots are held then, the oldest one is
     /// released.
-    pub(crate) fn hold(
-        &mut self,
-        tree: SnapshotTree,
-        index: u64,
-        term: u64,
-        members: ConfState,
-    ) -> SnapshotOffer {
-        let offer = SnapshotOffer { snapshot: self.next, index, term, members };
+    pub(crate) fn hold(&mut self, tree: SnapshotTree, term: u64, members: ConfState) -> SnapshotOffer {
+        let offer = SnapshotOffer { snapshot: self.next, index: tree.index, term, members };
         self.next = self.next.wrapping_add(1);
         if self.held.len() == SNAPSHOTS_MAX {
             self.held.remove(0);
         }
-        self.held.push(HeldSnapshot { offer: offer.clone(), tree, idle_ticks: 0, age_ticks: 0 });
+        self.held.push(HeldSnapshot { offer: offer.clone(), tree, idle_ticks: 0, is_fetched: false });
         offer
     }
 
@@ -106,6 +100,7 @@ impl HeldSnapshots {
         }
         let held = self.held.iter_mut().find(|held| held.offer.snapshot == snapshot)?;
         held.idle_ticks = 0;
+        held.is_fetched = true;
         Some(held.tree.clone())
     }
 
@@ -113,21 +108,22 @@ impl HeldSnapshots {
     /// Returns the followers among them that have not requested a chunk for too long. The offer to these followers may
     /// have been lost.
     pub(crate) fn tick(&mut self, behind: impl Iterator<Item = NodeId>) -> Vec<NodeId> {
-        for held in &mut self.held {
-            held.idle_ticks += 1;
-            held.age_ticks += 1;
-        }
-        self.held.retain(|held| held.idle_ticks < IDLE_TICKS && held.age_ticks < LIFE_TICKS);
+        self.held.iter_mut().for_each(|held| held.idle_ticks += 1);
+        self.held.retain(|held| held.idle_ticks < IDLE_TICKS);
         let before = std::mem::take(&mut self.followers);
         let ticks = |node| before.iter().find(|follower| follower.0 == node).map_or(0, |found| found.1 + 1);
         self.followers = behind.map(|node| (node, ticks(node))).collect();
         self.followers.extract_if(.., |follower| follower.1 >= SILENCE_TICKS).map(|silent| silent.0).collect()
     }
 
-    /// Returns the index of the oldest snapshot that is in use: it was taken, or a chunk of it was requested, in the
-    /// last 2 s.
-    pub(crate) fn oldest_in_use(&self) -> Option<u64> {
-        self.held.iter().find(|held| held.idle_ticks < SILENCE_TICKS).map(|held| held.offer.index)
+    /// Returns the indexes of the snapshots that were taken in the last 2 s, and that no follower has begun to fetch.
+    pub(crate) fn offered(&self) -> impl Iterator<Item = u64> {
+        let is_new = |held: &&HeldSnapshot| !held.is_fetched && held.idle_ticks < SILENCE_TICKS;
+        self.held.iter().filter(is_new).map(|held| held.offer.index)
+    }
+
+    pub(crate) fn release(&mut self, snapshot: u64) {
+        self.held.retain(|held| held.offer.snapshot != snapshot);
     }
 
     pub(crate) fn release_all(&mut self) {

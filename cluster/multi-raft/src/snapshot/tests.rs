@@ -9,7 +9,7 @@ use bytes::Bytes;
 use core_types::{GroupId, Lsn, NodeId};
 use lsm::{
     TableStore,
-    tree::{StagedTree, TreeId, TreeSettings, WriteBatch, encode_overwrite},
+    tree::{Compression, StagedTree, TreeId, TreeSettings, WriteBatch, encode_overwrite},
 };
 use raft::eraftpb::{ConfState, Message, Snapshot, SnapshotMetadata};
 use runtime::Disk;
@@ -29,6 +29,7 @@ fn table_store(disk: Disk) -> TableStore {
         level0_merge_runs: 2,
         base_level_bytes: 4_000,
         cache_bytes: 4_000,
+        compression: Compression::None,
         ..TreeSettings::default()
     };
     TableStore::open(disk, settings).unwrap()
@@ -48,10 +49,11 @@ fn records(tables: &TableStore, tree: TreeId) -> BTreeMap<Bytes, Bytes> {
     scan.filter(|(_, value)| *value != tombstone).collect()
 }
 
-fn current_state(tables: &TableStore) -> SnapshotTree {
+fn current_state(tables: &TableStore, index: u64) -> SnapshotTree {
     SnapshotTree {
         snapshot: Arc::new(tables.lsm().snapshot()),
         tree: TableStore::state_machine_tree(GROUP, 0),
+        index,
     }
 }
 
@@ -197,8 +199,7 @@ fn a_snapshot_arrives_complete_over_an_unreliable_connection() {
                     offers += 1;
                     expected = records(&transfer.leader, TableStore::state_machine_tree(GROUP, 0));
                     let held = transfer.held_snapshots.hold(
-                        current_state(&transfer.leader),
-                        index,
+                        current_state(&transfer.leader, index),
                         1,
                         ConfState::default(),
                     );
@@ -225,7 +226,7 @@ fn a_snapshot_arrives_complete_over_an_unreliable_connection() {
 #[test]
 fn a_follower_keeps_to_its_limit_of_bytes_per_tick() {
     let mut transfer = Transfer::new(1);
-    let held = transfer.held_snapshots.hold(current_state(&transfer.leader), 1, 1, ConfState::default());
+    let held = transfer.held_snapshots.hold(current_state(&transfer.leader, 1), 1, ConfState::default());
     let actions = transfer.snapshot_fetcher.offered(LEADER, held.snapshot, offer(1, 1));
     transfer.execute(actions);
     let (mut ticks, mut bytes) = (0, 0);
@@ -282,12 +283,12 @@ fn an_older_offer_does_not_replace_a_newer_one() {
 }
 
 #[test]
-fn held_snapshots_are_limited_in_number_and_time() {
+fn a_snapshot_is_held_as_long_as_it_is_fetched() {
     let table_store = table_store(Disk::in_memory());
     write(&table_store, 1, 1, Some(1));
     let mut held_snapshots = HeldSnapshots::new(u64::MAX);
     let hold = |snapshots: &mut HeldSnapshots, index| {
-        snapshots.hold(current_state(&table_store), index, 1, ConfState::default())
+        snapshots.hold(current_state(&table_store, index), 1, ConfState::default())
     };
     let (first, second) = (hold(&mut held_snapshots, 10), hold(&mut held_snapshots, 20));
     let no_members = ConfState::default();
@@ -302,16 +303,12 @@ fn held_snapshots_are_limited_in_number_and_time() {
     hold(&mut held_snapshots, 30);
     assert!(held_snapshots.serve(NodeId(2), first.snapshot).is_none(), "the oldest snapshot was released");
     // A snapshot stays held while its chunks are requested. The other snapshot is released.
-    for _ in 0..300 {
+    for _ in 0..20_000 {
         assert!(held_snapshots.serve(NodeId(2), second.snapshot).is_some());
         held_snapshots.tick(std::iter::empty());
     }
     assert_eq!(held_snapshots.len(), 1);
-    let ticks = (0..).take_while(|_| {
-        held_snapshots.tick(std::iter::empty());
-        held_snapshots.serve(NodeId(2), second.snapshot).is_some()
-    });
-    assert_eq!(ticks.count(), 11_699, "the maximum time, although chunks are still requested");
+    (0..200).for_each(|_| _ = held_snapshots.tick(std::iter::empty()));
     assert_eq!(held_snapshots.len(), 0);
 }
 
@@ -319,7 +316,7 @@ fn held_snapshots_are_limited_in_number_and_time() {
 fn a_follower_that_requests_nothing_is_reported() {
     let table_store = table_store(Disk::in_memory());
     let mut held_snapshots = HeldSnapshots::new(0);
-    let held = held_snapshots.hold(current_state(&table_store), 1, 1, ConfState::default());
+    let held = held_snapshots.hold(current_state(&table_store, 1), 1, ConfState::default());
     let mut reported = Vec::new();
     for tick in 0..100 {
         if tick < 30 {
@@ -328,4 +325,18 @@ fn a_follower_that_requests_nothing_is_reported() {
         reported.extend(held_snapshots.tick([NodeId(2)].into_iter()).into_iter().map(|node| (tick, node)));
     }
     assert_eq!(reported, [(68, NodeId(2))]);
+}
+
+#[test]
+fn the_share_before_a_key_follows_the_bytes_of_the_ssts() {
+    let table_store = table_store(Disk::in_memory());
+    for key in 0..400 {
+        write(&table_store, key + 1, key, Some(key));
+        table_store.lsm().run_maintenance(u64::MAX, &|_| None).unwrap();
+    }
+    let SnapshotTree { snapshot, tree, .. } = current_state(&table_store, 1);
+    for key in [0u64, 100, 200, 300, 400] {
+        let share = snapshot.share_before(tree, &key.to_be_bytes()).unwrap();
+        assert!((share - key as f64 / 400.0).abs() < 0.05, "{share} before the key {key}");
+    }
 }

@@ -9,6 +9,7 @@ use std::{
 use api::{Cluster, Completion, Placement, ReplicaSet, on_completion};
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsEvent, ReplicaFault};
+use multi_raft::replica::catch_up::LagStatus;
 use rpc::{Responder, Service};
 use runtime::Disk;
 use serde::{Deserialize, Serialize};
@@ -47,6 +48,18 @@ pub(crate) struct NodeReport {
     /// See [`crate::Settings::max_peers`].
     #[serde(default)]
     pub(crate) max_peers: Option<usize>,
+    /// The followers that are catching up, in the state machines and ranges that this node leads.
+    #[serde(default)]
+    pub(crate) lagging: Vec<(GroupId, LagStatus)>,
+    /// Time by which the system clock is ahead of the node time, in microseconds.
+    #[serde(default)]
+    pub(crate) system_clock_ahead_us: i64,
+    /// `true` if no majority of the catalog's voters has agreed on the time since the start of this node.
+    #[serde(default)]
+    pub(crate) is_time_unconfirmed: bool,
+    /// See [`NodeStatus::relays`].
+    #[serde(default)]
+    pub(crate) relays: BTreeMap<NodeId, NodeId>,
 }
 
 /// The size of the device with a node's data directory: see [`runtime::DiskSpace`].
@@ -73,6 +86,8 @@ pub(crate) struct ReplicaReport {
     pub(crate) halted_before: Option<u64>,
     #[serde(default)]
     pub(crate) problem: Option<String>,
+    #[serde(default)]
+    pub(crate) warning: Option<String>,
     pub(crate) applied_index: u64,
     pub(crate) members: Placement,
     pub(crate) outgoing_voters: Vec<NodeId>,
@@ -165,6 +180,7 @@ impl Reporter {
                 is_corrupt,
                 halted_before,
                 problem,
+                warning,
                 applied_index,
                 outgoing_voters,
                 has_unsynced_members,
@@ -180,6 +196,7 @@ impl Reporter {
                     is_corrupt,
                     halted_before,
                     problem,
+                    warning,
                     applied_index,
                     members,
                     outgoing_voters,
@@ -191,9 +208,15 @@ impl Reporter {
             (peer.node, ClockDifference { hybrid_us: peer.clock_ahead_us, wall_us: peer.wall_clock_ahead_us })
         };
         let is_led = |replica: &&ReplicaStatus| replica.leader == Some(self.context.published.local);
+        let all = status.groups.iter().chain(&status.ranges);
+        let clock = &self.context.clock;
         NodeReport {
+            system_clock_ahead_us: clock.system_micros().wrapping_sub(clock.wall_micros()).cast_signed(),
+            is_time_unconfirmed: clock.confirmed_micros().is_none(),
+            lagging: all.flat_map(|it| it.lagging.iter().map(|lag| (it.group, *lag))).collect(),
             leaders: status.groups.iter().chain(&status.ranges).filter(is_led).count(),
             disk: None,
+            relays: status.relays.clone(),
             max_peers: self.context.settings.max_peers,
             is_disk_full: self.context.lacks_space(&self.log),
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),

@@ -19,7 +19,11 @@ pub(crate) fn run(context: &Arc<NodeContext>, group: GroupId, snapshot_task: Sna
         SnapshotTask::ReadChunk { to, cut: snapshot_tree, chunk_request, bytes } => {
             context.read_pool.submit(Box::new(move |turn| {
                 let snapshot_tree = with_injected_bug(&own, snapshot_tree);
-                let chunk = turn.and_then(|()| snapshot::read_chunk(&snapshot_tree, &chunk_request, bytes));
+                let chunk = turn.and_then(|()| {
+                    let share_before =
+                        snapshot_tree.snapshot.share_before(snapshot_tree.tree, &chunk_request.from)?;
+                    Ok((snapshot::read_chunk(&snapshot_tree, &chunk_request, bytes)?, share_before))
+                });
                 let generation =
                     TableStore::state_machine_of(snapshot_tree.tree).map_or(0, |(_, generation)| generation);
                 own.post(Event::ChunkRead { group, generation, to, chunk });

@@ -29,6 +29,14 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     census.group_names().into_iter().filter_map(problem).collect()
 }
 
+/// Returns the warnings of the state machines themselves.
+pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
+    census.group_names().into_iter().filter_map(|(group, name)| {
+        let reported = census.replicas(group).find_map(|replica| replica.warning.as_ref())?;
+        Some(format!("the Raft group {name} {reported}"))
+    })
+}
+
 /// Returns the worst problem among the reported replicas of a group.
 fn problem_of_replicas(census: &Census, group: GroupId, name: &str, wanted: &Placement) -> Option<String> {
     let missing = ReplicaReport::default();

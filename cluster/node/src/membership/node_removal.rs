@@ -167,7 +167,7 @@ mod tests {
             is_leader: true,
             ..ReplicaStatus::default()
         };
-        NodeStatus { ranges: Vec::new(), groups: vec![group], peers: (2..=3).map(peer).collect() }
+        NodeStatus { groups: vec![group], peers: (2..=3).map(peer).collect(), ..NodeStatus::default() }
     }
 
     fn set(id: u64, state: NodeState) -> Result<Option<CatalogCommand>, Error> {

@@ -134,6 +134,12 @@ impl RunningAttempt<'_> {
             let cause = Error::busy("too few nodes can take part: a restored cluster would have no majority");
             return Err(PointFailure { node: None, cause });
         }
+        if context.clock.confirmed_micros().is_none() {
+            return Err(PointFailure {
+                node: None,
+                cause: Error::busy("the clocks of the nodes do not agree"),
+            });
+        }
         self.step(Step::Prepare, PREPARE_LIMIT).await?;
         self.step(Step::Mark, PAUSE_LIMIT).await?;
         let time_ms = context.clock.wall_millis();

@@ -6,6 +6,8 @@
 //! calls between nodes, corruption, full and copied disks, the loss of a majority, changes of the nodes, new groups, roles,
 //! and tables and topics that several nodes store.
 
+mod catch_up;
+mod clocks;
 mod copied_node;
 mod damage;
 mod dropped_tables;
@@ -73,6 +75,9 @@ use crate::{
     Settings, save_identity,
 };
 use multi_raft::TICK;
+
+/// The time of all clocks at the start of a test, in microseconds since 1970.
+const EPOCH_US: u64 = 1_700_000_000_000_000;
 
 type QueuedMessage = (NodeId, MessageClass, Bytes);
 
@@ -166,11 +171,8 @@ impl Cluster {
         };
         for id in 1..=size {
             let (disk, sim) = Disk::simulated(seed * 100 + id);
-            let env = Env {
-                clock: Clock::simulated(1_700_000_000_000_000),
-                entropy: Entropy::seeded(seed * 1_000 + id),
-                disk,
-            };
+            let env =
+                Env { clock: Clock::simulated(EPOCH_US), entropy: Entropy::seeded(seed * 1_000 + id), disk };
             let identity = NodeIdentity { cluster: 1, node: NodeId(id), host_uuid: u128::from(id) };
             save_identity(&env.disk, identity).unwrap();
             cluster.members.push(Member {
@@ -191,6 +193,7 @@ impl Cluster {
             Arc::new(SimulatedTransport { node: NodeId(id), network: self.network.clone() });
         let bootstrap_config = BootstrapConfig { transport: Some(transport), initial_members };
         let member = &mut self.members[id as usize - 1];
+        member.env.clock = member.env.clock.clone().for_node();
         let state_machine = ObservedStateMachine {
             recorder: RecordingStateMachine::default(),
             view: member.view.clone(),

@@ -191,7 +191,7 @@ impl PaxosDriver {
         // A proposer that stores no rows of the partition cannot send them to the other owners later.
         let (local, owners) = (self.local, &info.ring.range_of(token_of(&partition.1)).owners);
         if let Some(value) = committed.filter(|_| !owners.contains(&proposer)) {
-            let is_down = |owner: &&NodeId| **owner != local && !context.peers.is_alive(**owner);
+            let is_down = |owner: &&NodeId| **owner != local && !context.peers.exchanges_rows(**owner);
             for owner in owners.iter().filter(is_down) {
                 self.on_commit_missed(context, &partition, *owner, &value);
             }

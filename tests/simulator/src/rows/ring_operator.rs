@@ -79,7 +79,7 @@ impl<N: SimulatedNode> Simulation<N> {
         };
         if newest.epoch > self.rows.schema.epoch {
             let has_moved = is_changing(&self.rows.schema) && !is_changing(&newest);
-            let has_clients = !matches!(self.phase, Phase::All { .. });
+            let has_clients = !matches!(self.phase, Phase::CatchUp { .. } | Phase::All { .. });
             self.probes.sometimes(CoveragePoint::RowsMoved, has_moved && has_clients);
             self.rows.schema = newest;
         }

@@ -13,6 +13,7 @@ fn a_table_that_was_removed_while_a_node_was_down_frees_its_space_there_too() {
     let (mut cluster, table) = Cluster::with_table(1, 3, 3);
     // A node that has missed more entries gets the catalog as a snapshot.
     cluster.settings.groups.retained_entries = 3;
+    cluster.settings.catch_up_bytes = Some(0);
     restart_all(&mut cluster);
     write_number(&mut cluster, 1, table, 1);
     assert!(cluster.node(3).shared().tables.store.tables().contains(&table));

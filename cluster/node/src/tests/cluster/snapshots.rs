@@ -23,6 +23,7 @@ pub(super) fn with_short_log(
 ) -> Cluster {
     let mut settings = Settings { injected_bug, ..tiny() };
     settings.groups.retained_entries = 3;
+    settings.catch_up_bytes = Some(8_000);
     settings.groups.snapshot_chunk_bytes = 120;
     settings.groups.snapshot_tick_bytes = 300;
     settings.groups.message_bytes = 200;
@@ -36,7 +37,7 @@ type Contents = Vec<(Bytes, Bytes)>;
 
 impl Cluster {
     /// Returns the generation, the applied index and the content of a node's test state machine.
-    fn stored_state(&mut self, id: u64) -> (u64, u64, Contents) {
+    pub(super) fn stored_state(&mut self, id: u64) -> (u64, u64, Contents) {
         self.node(id).event_loop().group(TALLY_GROUP).state_contents()
     }
 

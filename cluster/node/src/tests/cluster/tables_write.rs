@@ -252,17 +252,18 @@ fn counters_are_exact_on_all_owners() {
     assert!(owners.iter().all(|id| counter(&mut cluster, *id, table) == 42));
 }
 
-/// Sets the wall clock of a node forward, or back if `seconds` is negative.
+/// Sets the system clock of a node forward, or back if `seconds` is negative.
 pub(super) fn shift_clock(cluster: &mut Cluster, id: u64, seconds: i64) {
     let clock = &cluster.members[id as usize - 1].env.clock;
-    clock.set_wall_time(clock.wall_micros().saturating_add_signed(seconds * 1_000_000));
+    clock.set_wall_time(clock.system_micros().saturating_add_signed(seconds * 1_000_000));
 }
 
 #[test]
 fn a_write_after_the_answer_to_another_one_has_the_later_timestamp() {
     let (mut cluster, table) = Cluster::with_table(6, 3, 3);
-    shift_clock(&mut cluster, 1, -4);
-    shift_clock(&mut cluster, 3, 5);
+    // Larger differences would be corrected.
+    shift_clock(&mut cluster, 1, -1);
+    shift_clock(&mut cluster, 3, 1);
     let mut last = 0;
     for number in 0..30 {
         let id = 1 + number % 3;
@@ -271,48 +272,4 @@ fn a_write_after_the_answer_to_another_one_has_the_later_timestamp() {
         last = timestamp;
         assert_eq!(write(&mut cluster, id, row(table, number), Consistency::Quorum), Ok(()));
     }
-}
-
-#[test]
-fn a_node_whose_clock_is_wrong_cannot_write_until_it_is_set_right() {
-    let (mut cluster, table) = Cluster::with_table(7, 3, 3);
-    for seconds in [3_600, -60] {
-        shift_clock(&mut cluster, 3, seconds);
-        cluster.run_ticks(ANSWER_TICKS);
-        let unavailable = ErrorKind::Unavailable { required: 2, alive: 1 };
-        assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::Quorum), Err(unavailable));
-        assert_eq!(write(&mut cluster, 1, row(table, 2), Consistency::Quorum), Ok(()));
-        let peers = cluster.node(3).status().peers;
-        let ahead: Vec<i64> = peers.iter().map(|peer| peer.clock_ahead_us / 1_000_000).collect();
-        assert_eq!(ahead, [-seconds; 2]);
-
-        // The node has issued no timestamps that are far ahead, so the others accept it at once.
-        let timestamp = cluster.node(3).store().tables.next_timestamp();
-        shift_clock(&mut cluster, 3, -seconds);
-        cluster.run_ticks(ANSWER_TICKS);
-        assert_eq!(timestamp > cluster.node(3).store().tables.next_timestamp(), seconds > 0);
-        assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::Quorum), Ok(()));
-    }
-}
-
-#[test]
-fn a_node_that_has_issued_times_with_a_clock_that_was_ahead_returns_when_the_others_have_caught_up() {
-    const AHEAD_S: i64 = 60;
-    let (mut cluster, table) = Cluster::with_table(7, 3, 3);
-    shift_clock(&mut cluster, 3, AHEAD_S);
-    // No heartbeat has told the node yet that its clock is wrong.
-    cluster.node(3).store().tables.next_timestamp();
-    cluster.run_ticks(ANSWER_TICKS);
-    shift_clock(&mut cluster, 3, -AHEAD_S);
-    cluster.run_ticks(ANSWER_TICKS);
-    let unavailable = ErrorKind::Unavailable { required: 2, alive: 1 };
-    assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::Quorum), Err(unavailable));
-    let peers = cluster.node(1).status().peers;
-    let status = peers.iter().find(|peer| peer.node == NodeId(3)).unwrap();
-    assert!(status.clock_ahead_us > AHEAD_S * 500_000, "{status:?}");
-    assert!(status.wall_clock_ahead_us.abs() < 1_000_000, "{status:?}");
-
-    (1..=3).for_each(|id| shift_clock(&mut cluster, id, AHEAD_S));
-    cluster.run_ticks(ANSWER_TICKS);
-    assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::Quorum), Ok(()));
 }
