@@ -1,4 +1,4 @@
-// Tests share groups with Kafka's share consumer. The argument is the address of one of three nodes. The program prints the
+// Tests share groups with Kafka's share consumer. The argument has the addresses of three nodes. The program prints the
 // id of the broker that must be killed, and waits for a line of input.
 
 import java.time.Duration;

@@ -165,7 +165,8 @@ fn share_consumers_split_a_partition_and_get_unfinished_records_again() {
     let (mut cluster, mut command) =
         (Cluster::start("kafka-share-groups", &["a", "b", "c"]), java::java(&jars));
     command.arg(root().join("tests/integration/java/KafkaShareGroups.java"));
-    command.arg(cluster.nodes[0].address("kafka").to_string());
+    // A member that has not polled before the kill knows only these addresses.
+    command.arg(Vec::from_iter(cluster.nodes.iter().map(|node| node.address("kafka").to_string())).join(","));
     let mut program = Program::start_command("kafka-share-groups", command);
     let leader: usize = program.expect("leader ", 3 * LIMIT).trim_start_matches("leader ").parse().unwrap();
     cluster.nodes[leader - 1].kill();
