@@ -50,6 +50,7 @@ class Probe(BalancedProbe):
     def create(self):
         self.define(
             f"CREATE TABLE IF NOT EXISTS {TABLE} (number bigint PRIMARY KEY, value text, written_at spanner.commit_timestamp)"
+            " TTL INTERVAL '30 days' ON written_at"
         )
 
     def define(self, text):
@@ -81,8 +82,11 @@ class Probe(BalancedProbe):
         yield
         self.define("DROP TABLE spanner_dropped")
 
-    def read(self):
-        request = {"table": TABLE, "columns": ["number", "value"], "key_set": {"all_": True}, "timeout": 6 * TIMEOUT_S}
+    def read_stale(self, staleness):
+        return self.read(transaction={"single_use": {"read_only": {"exact_staleness": staleness}}})
+
+    def read(self, **request):
+        request |= {"table": TABLE, "columns": ["number", "value"], "key_set": {"all_": True}, "timeout": 6 * TIMEOUT_S}
         # No item is large enough to be split into chunks.
         values = self.call(
             lambda client: [value for part in client.in_session("streaming_read", **request) for value in part.values]

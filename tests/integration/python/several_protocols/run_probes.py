@@ -4,6 +4,7 @@ Each line of the input is a JSON array: a method of `ProbeRunner`, and its argum
 at the same time, and the program then prints `done`."""
 
 import contextlib
+import datetime
 import itertools
 import json
 import os
@@ -146,6 +147,11 @@ class ProbeRunner:
         remainders = lambda: {number % 3 for number in range(first, len(self.sizes)) if number in self.acknowledged}
         soon("further writes are acknowledged", lambda: len(remainders()) == 3, limit_s)
 
+    def write_unless_signed(self, size):
+        """Writes an item while the clock of the server is far off. S3 refuses the time in its signatures then."""
+        if self.protocol != "s3":
+            patiently(lambda: self.write(size))
+
     def forget_delays(self):
         self.slowest_s, self.earlier_errors = 0, len(self.errors)
 
@@ -188,6 +194,13 @@ class ProbeRunner:
                 [],
                 "changed items",
             )
+
+    def check_stale(self):
+        """Checks that a read with a staleness finds the items that are older."""
+        if hasattr(self.probe, "read_stale"):
+            time.sleep(0.2)
+            found = {number for number, _ in self.probe.read_stale(datetime.timedelta(seconds=0.1))}
+            expect(sorted(self.acknowledged - found), [], "acknowledged items that a stale read misses")
 
     def lock(self, limit_s):
         if hasattr(self.probe, "try_lock"):

@@ -20,6 +20,7 @@ pub(crate) mod raw_cql;
 pub(crate) mod raw_zookeeper;
 pub(crate) mod s3;
 pub(crate) mod server;
+mod shifted_clock;
 pub(crate) mod test_dir;
 pub(crate) mod users;
 

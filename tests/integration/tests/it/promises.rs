@@ -5,6 +5,7 @@
 
 mod deletions;
 mod operator;
+mod partial_faults;
 mod soak;
 
 use std::{

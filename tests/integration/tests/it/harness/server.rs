@@ -32,7 +32,7 @@ pub(crate) struct ServerOptions {
     /// Arguments that replace `start` at the first start.
     fork: Option<Vec<String>>,
     flags: Vec<String>,
-    environment: BTreeMap<&'static str, &'static str>,
+    environment: BTreeMap<&'static str, String>,
     listen: BTreeMap<String, String>,
     in_memory: bool,
     data: PathBuf,
@@ -54,7 +54,7 @@ impl ServerOptions {
             fork: None,
             flags: Vec::new(),
             // A test must notice every panic, also one that would close only a connection.
-            environment: BTreeMap::from([("HOLDFAST_PANIC", "abort")]),
+            environment: BTreeMap::from([("HOLDFAST_PANIC", "abort".to_owned())]),
             listen,
             in_memory: false,
             data,
@@ -71,8 +71,8 @@ impl ServerOptions {
     }
 
     /// Adds environment variables.
-    pub(crate) fn environment(mut self, variables: &[(&'static str, &'static str)]) -> ServerOptions {
-        self.environment.extend(variables.iter().copied());
+    pub(crate) fn environment(mut self, variables: &[(&'static str, &str)]) -> ServerOptions {
+        self.environment.extend(variables.iter().map(|(name, value)| (*name, (*value).to_owned())));
         self
     }
 
@@ -319,8 +319,10 @@ impl Server {
     }
 
     /// Sets environment variables for the following starts.
-    pub(crate) fn set_environment(&mut self, variables: &[(&'static str, &'static str)]) {
-        self.server_options.environment.extend(variables.iter().copied());
+    pub(crate) fn set_environment(&mut self, variables: &[(&'static str, &str)]) {
+        self.server_options
+            .environment
+            .extend(variables.iter().map(|(name, value)| (*name, (*value).to_owned())));
     }
 
     /// Removes `flag` and its value from the following starts.

@@ -104,6 +104,7 @@ fn large_deletions_free_the_space_of_ssts_without_a_round_of_erasure() {
     probes.write_megabytes(0);
     probes.run(json!(["write_items", vec![ITEM_BYTES; ITEMS]]));
     let half_of_one_probe = (ITEMS * ITEM_BYTES / 2) as u64;
+    assert!(sst_bytes(&node) > 2 * half_of_one_probe, "the items have not reached SSTs");
     probes.run(json!(["delete_oldest", ITEMS - 1]));
     eventually("the SSTs shrink", 2 * LIMIT, || (sst_bytes(&node) < half_of_one_probe).then_some(()));
     probes.check();
