@@ -27,6 +27,7 @@ struct Writers {
     waiting: Vec<CompletionFuture<Bytes>>,
     /// Number of the acknowledged proposals through each node.
     acknowledged: [u64; 2],
+    failures: u64,
 }
 
 impl Writers {
@@ -36,10 +37,11 @@ impl Writers {
             nodes,
             waiting: (0..WRITERS).map(|at| cluster.propose(nodes[at % 2], 0)).collect(),
             acknowledged: [0; 2],
+            failures: 0,
         }
     }
 
-    /// Runs some ticks, in which node 4 syncs only once. Returns the number of answers, of which none may be an error.
+    /// Runs some ticks, in which node 4 syncs only once. Returns the number of acknowledged proposals.
     fn run(&mut self, cluster: &mut Cluster, ticks: u32) -> u64 {
         let before: u64 = self.acknowledged.iter().sum();
         for tick in 0..ticks {
@@ -52,8 +54,8 @@ impl Writers {
                 if let Poll::Ready(result) =
                     Pin::new(&mut *answer).poll(&mut Context::from_waker(Waker::noop()))
                 {
-                    result.unwrap();
-                    self.acknowledged[at % 2] += 1;
+                    self.acknowledged[at % 2] += u64::from(result.is_ok());
+                    self.failures += u64::from(result.is_err());
                     *answer = cluster.propose(self.nodes[at % 2], 0);
                 }
             }
@@ -147,6 +149,7 @@ fn a_new_member_catches_up_with_one_snapshot_while_clients_write() {
     assert_eq!(finish_transfer(&mut cluster, &mut writers).overflows, 0);
     assert_eq!((cluster.lag_of_newcomer(), cluster.stored_state(4).0), (None, 1));
     assert_eq!(writers.run(&mut cluster, 2), 2 * WRITERS as u64, "the delays have ended");
+    assert_eq!(writers.failures, 0);
 
     let (mut cluster, mut writers) = join_under_load(Some(InjectedBug::EntriesDroppedWithLastChunk));
     finish_transfer(&mut cluster, &mut writers);
