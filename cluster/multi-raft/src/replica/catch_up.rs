@@ -34,7 +34,7 @@ pub struct LagStatus {
     pub delays_writes: bool,
 }
 
-/// What a leader has seen of its followers in the current term.
+/// Tracks the progress of the followers during one term of a leader.
 #[derive(Default)]
 pub(super) struct CatchUp {
     term: u64,
@@ -62,6 +62,11 @@ impl Follower {
     fn is_advancing(&self) -> bool {
         self.idle_ticks < STALLED_TICKS
     }
+
+    /// Returns the index of the last entry that the follower has, or gets with its snapshot. It has confirmed `matched`.
+    fn last_entry(&self, matched: u64) -> u64 {
+        matched.max(self.transfer.as_ref().map_or(0, Transfer::index))
+    }
 }
 
 /// Limits the proposals of a group during one tick.
@@ -69,7 +74,7 @@ impl Follower {
 pub(crate) struct Allowance {
     /// Memory of the pool that the group may still fill until its snapshots are copied, in bytes.
     pub(crate) room_bytes: u64,
-    /// Number of bytes that the group may append in any case.
+    /// Number of bytes that the group may append in this tick even if no transfer makes progress.
     pub(crate) min_bytes: u64,
 }
 
@@ -88,14 +93,15 @@ impl RaftReplica {
         }
     }
 
-    /// Returns the index after which the selected followers, and snapshots that were just offered, need all entries.
+    /// Returns the highest index up to which the leader may forget its entries. The selected followers need the later ones,
+    /// and so do those that were just offered a snapshot.
     pub(super) fn needed_after(&self, is_selected: impl Fn(&Follower) -> bool) -> u64 {
         let unseen = Follower::default();
         let members = self.core.raft.prs().iter().filter(|_| self.keeps_entries());
         let needs = members.filter(|(id, _)| **id != self.node.0).filter_map(|(id, progress)| {
             let follower = self.catch_up.followers.get(&NodeId(*id)).unwrap_or(&unseen);
             let known = if progress.matched == 0 { self.catch_up.inherited_after } else { progress.matched };
-            is_selected(follower).then(|| known.max(follower.transfer.as_ref().map_or(0, Transfer::index)))
+            is_selected(follower).then(|| follower.last_entry(known))
         });
         // A follower that needs a removed entry gains nothing from the later ones.
         let first = self.core.store().first();
@@ -114,7 +120,9 @@ impl RaftReplica {
             tracing::info!("node {from} begins to copy the state of Raft group {}", self.id);
             metrics::counter!("holdfast_raft_snapshots_sent_total").increment(1);
             // A follower that only ever begins again makes no progress.
-            follower.idle_ticks *= u32::from(follower.transfer.is_some());
+            if follower.transfer.is_none() {
+                follower.idle_ticks = 0;
+            }
             follower.transfer = Some(Transfer::new(request, index, follower.transfer.as_ref()));
         }
         let transfer = follower.transfer.as_mut().expect("it exists now");
@@ -142,7 +150,7 @@ impl RaftReplica {
     pub(super) fn lagging_members(&self) -> Vec<LagStatus> {
         let describe = |(node, follower): (&NodeId, &Follower)| {
             let transfer = follower.transfer.as_ref();
-            let has = follower.matched.max(transfer.map_or(0, Transfer::index));
+            let has = follower.last_entry(follower.matched);
             let status = LagStatus {
                 node: *node,
                 copied_percent: transfer.filter(|it| !it.is_sent()).map(Transfer::percent),
@@ -224,8 +232,9 @@ impl RaftReplica {
     fn restart_useless_transfers(&mut self) {
         let first = self.core.store().first();
         for (node, follower) in &mut self.catch_up.followers {
+            let lacks_entries = follower.last_entry(follower.matched) + 1 < first;
             let Some(transfer) = &mut follower.transfer else { continue };
-            if follower.matched.max(transfer.index()) + 1 < first && transfer.on_overflow() {
+            if lacks_entries && transfer.on_overflow() {
                 metrics::counter!("holdfast_raft_catch_up_overflows_total").increment(1);
                 tracing::warn!(
                     "node {node} must copy the state of Raft group {} again, because the entries since its snapshot exceed \

@@ -25,7 +25,7 @@ pub(crate) struct Transfer {
     /// Estimated share of the snapshot that the follower has, from 0 to 1.
     copied: f64,
     /// The value of `copied` at the last call of [`Transfer::take_progress`].
-    counted: f64,
+    copied_before: f64,
     is_sent: bool,
     has_overflowed: bool,
     earlier_overflows: u32,
@@ -42,7 +42,7 @@ impl Transfer {
             chunk_factor: 1,
             max_chunk_factor: 1,
             copied: 0.0,
-            counted: 0.0,
+            copied_before: 0.0,
             is_sent: false,
             has_overflowed: false,
             earlier_overflows: earlier.map_or(0, Transfer::overflows),
@@ -111,7 +111,7 @@ impl Transfer {
 
     /// Returns the share that was copied since the last call, relative to what was left then.
     pub(crate) fn take_progress(&mut self) -> f64 {
-        let before = std::mem::replace(&mut self.counted, self.copied);
+        let before = std::mem::replace(&mut self.copied_before, self.copied);
         if self.copied > before { (self.copied - before) / (1.0 - before) } else { 0.0 }
     }
 }
