@@ -40,6 +40,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The disk of {{ $labels.instance }} is full, so the node rejects writes. Enlarge the disk.
+      - alert: HoldfastFileDamaged
+        expr: holdfast_damaged_files > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has damaged files that it has not repaired. See `holdfast status`, and check the disk.'
       - alert: HoldfastDiskAlmostFull
         expr: holdfast_disk_free_bytes / holdfast_disk_size_bytes < 0.15
         for: 10m

@@ -13,6 +13,7 @@ tests:
       - { series: 'holdfast_protocol_request_duration_seconds_bucket{le="+Inf"}', values: 0+100x120 }
       - { series: 'holdfast_replication_lag_entries{node="3"}', values: 50x59 20000x60 }
       - { series: 'holdfast_disk_full', values: 0x59 1x60 }
+      - { series: 'holdfast_damaged_files', values: 0x59 1x60 }
       - { series: 'holdfast_disk_free_bytes', values: 20x59 10x60 }
       - { series: 'holdfast_disk_size_bytes', values: 100x120 }
       - { series: 'process_open_fds{job="holdfast"}', values: 70x59 90x60 }
@@ -31,6 +32,7 @@ tests:
           - { labels: '{alertname="HoldfastRequestsSlow"}', value: 1 }
           - { labels: '{alertname="HoldfastReplicationLags"}', value: 1 }
           - { labels: '{alertname="HoldfastDiskFull"}', value: 1 }
+          - { labels: '{alertname="HoldfastFileDamaged"}', value: 1 }
           - { labels: '{alertname="HoldfastDiskAlmostFull"}', value: 1 }
           - { labels: '{alertname="HoldfastFileDescriptorsScarce"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupsFail"}', value: 1 }

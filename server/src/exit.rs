@@ -8,13 +8,15 @@ use runtime::DiskError;
 /// Reason for a non-zero exit code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExitReason {
-    /// 1: `check tables` has found replicas that differ, or `check sql` has found faults.
+    /// 1: `check tables` has found replicas that differ, `check sql` has found faults, or `check files` leaves damage.
     Different,
     /// 2: the command line is invalid.
     Usage,
-    /// 65: the data directory cannot be used, because it has another disk format, corruption, or files of another
+    /// 65: the data directory cannot be used, because it has another disk format, or files of another
     /// program. Also used if `verify` has found faults, or if a node has rejected a command.
     Data,
+    /// 65: a file of the data directory is damaged or missing.
+    Damaged,
     /// 65: this node was removed from its cluster.
     Removed,
     /// 69: another node did not respond, or could not complete a command. Also used by `status` if the cluster is not
@@ -42,7 +44,7 @@ impl ExitReason {
         match self {
             ExitReason::Different => 1,
             ExitReason::Usage => 2,
-            ExitReason::Data | ExitReason::Removed => 65,
+            ExitReason::Data | ExitReason::Damaged | ExitReason::Removed => 65,
             ExitReason::Unanswered => 69,
             ExitReason::Bug => 70,
             ExitReason::System => 71,
@@ -78,6 +80,7 @@ impl From<Error> for ExitError {
         let exit = match error.kind {
             ErrorKind::Bug => ExitReason::Bug,
             ErrorKind::Busy => ExitReason::System,
+            ErrorKind::Corrupt => ExitReason::Damaged,
             _ => ExitReason::Data,
         };
         ExitError::new(exit, error.to_string())
@@ -94,6 +97,7 @@ pub(crate) fn unusable(error: DiskError) -> ExitError {
             ExitError::new(ExitReason::InUse, format!("{error}; is another holdfast process running?"))
         }
         DiskError::WrongMasterKey { .. } => ExitError::new(ExitReason::Settings, error.to_string()),
+        DiskError::Corrupt { .. } => ExitError::new(ExitReason::Damaged, error.to_string()),
         _ => ExitError::new(ExitReason::Data, error.to_string()),
     }
 }

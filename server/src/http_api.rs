@@ -298,7 +298,7 @@ impl HttpContext {
         authorizer.check(principal, Permission::Alter, &ResourceName::Cluster)?;
         let is_recorded = match &command {
             // The audit log contains changes. A check changes nothing, and may consist of many requests.
-            AdminRequest::CheckTable(..) | AdminRequest::CheckSql => false,
+            AdminRequest::CheckTable(..) | AdminRequest::CheckSql | AdminRequest::CheckFiles(_) => false,
             // A restoration takes many requests, of which only the first is recorded.
             AdminRequest::RestoreEtcd(step) => step.number == 0,
             AdminRequest::RestoreKeyspace { step, .. } => cql::KeyspaceStep::is_begin(step),

@@ -47,6 +47,15 @@ use crate::{
     settings::Settings,
 };
 
+/// Tells the operator what to do if damage prevents the start.
+fn with_next_step(mut error: ExitError) -> ExitError {
+    if error.exit == ExitReason::Damaged {
+        error.message += ". Move this data directory away. If the cluster has other nodes, start this node with an empty \
+                          data directory and --join: it then replaces itself. Otherwise, run `holdfast restore`";
+    }
+    error
+}
+
 /// Runs a node until a signal arrives. Returns after a clean stop.
 pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     let clock = Clock::real().for_node();
@@ -82,7 +91,8 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         false => Disk::real(&options.data_dir).map_err(unusable),
     };
     let prepared = prepare::prepare(&options, &settings, components, (clock.clone(), Entropy::real()), disk);
-    let PreparedNode { mut parts, open, node_config, _lock } = runtime.block_on(prepared)?;
+    let PreparedNode { mut parts, open, node_config, _lock } =
+        runtime.block_on(prepared).map_err(with_next_step)?;
     let env = parts.env.clone();
     let started = Node::start_in_cluster(
         &env,
@@ -90,8 +100,8 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         node_config.state_machines,
         node_config.addresses,
         node_config.bootstrap_config,
-    )?;
-    let node = Arc::new(started);
+    );
+    let node = Arc::new(started.map_err(|cause| with_next_step(cause.into()))?);
     // The operator's token must exist before `listen.json` tells scripts that the node is running.
     let client_access = ClientAccess::new(&node, &env, parts.audit_bytes)?;
 

@@ -44,7 +44,7 @@ pub(crate) struct StoredPartition {
 }
 
 /// Returns the path of a file, relative to the data directory.
-pub(crate) fn path(number: u64) -> String {
+pub fn path(number: u64) -> String {
     format!("{FOLDER}/{number:010}.batches")
 }
 

@@ -21,6 +21,7 @@ use crate::{
     batch_arena::BatchArena,
     batch_file::StoredPartition,
     compaction_pass::CompactionPass,
+    file_writer::WrittenFile,
     partition_log::SharedLog,
     partition_state::ReplicaId,
     run::Run,
@@ -66,6 +67,9 @@ pub trait LogsHost: Send + Sync {
 
     /// Called when a batch file has replaced records of the WAL, so that older ones of others should be removed too.
     fn wake_maintenance(&self);
+
+    /// Called when the batch file with this number seems to be damaged.
+    fn report_damage(&self, file: u64);
 
     /// Returns the entries of a partition that this node must not apply.
     fn halting_entries(&self, group: GroupId) -> Vec<EntryId>;
@@ -129,6 +133,8 @@ pub(crate) enum Event {
     Send(NodeId, GroupId, GroupMessage),
     /// A run in a file has a wrong checksum.
     Damaged(GroupId, Run),
+    /// The file with this number is damaged, but its runs that partitions still have are not.
+    ReplaceFile(u64),
     MoveLeaders(Completion<bool>),
     FindFaults(Completion<Vec<(GroupId, ReplicaFault)>>),
     ListLeaders(Completion<Vec<ReplicaStatus>>),
@@ -138,7 +144,7 @@ pub(crate) enum Event {
     AwaitPartitions(Completion<()>),
     FreeSpace,
     /// A batch file with this content is durable, or could not be written.
-    FileWritten(Vec<StoredPartition>, Result<(), DiskError>),
+    FileWritten(Vec<StoredPartition>, Result<WrittenFile, DiskError>),
     ManifestDurable(Lsn),
 }
 
@@ -201,11 +207,10 @@ impl LogsContext {
         })
     }
 
-    /// Returns the paths of complete batch files. They include all files that the last durable manifest names. A file
+    /// Returns the numbers of complete batch files. They include all files that the last durable manifest names. A file
     /// is deleted only after it has left this list.
-    pub fn batch_files(&self) -> Vec<String> {
-        let numbers = self.files.read();
-        numbers.iter().copied().map(crate::batch_file::path).collect()
+    pub fn batch_files(&self) -> Vec<u64> {
+        self.files.read().clone()
     }
 
     pub(crate) fn publish_files(&self, sizes: &BTreeMap<u64, u64>) {
@@ -226,6 +231,10 @@ impl LogsContext {
 
     pub(crate) fn replica(&self, group: GroupId) -> Option<SharedLog> {
         self.replicas.read().get(&group).cloned()
+    }
+
+    pub(crate) fn replicas(&self) -> BTreeMap<GroupId, SharedLog> {
+        self.replicas.read().clone()
     }
 
     pub(crate) fn replicas_mut(&self) -> RwLockWriteGuard<'_, BTreeMap<GroupId, SharedLog>> {
@@ -266,7 +275,8 @@ impl LogsContext {
     /// Returns the bytes of a run. If they are damaged, also asks for the run's repair.
     pub(crate) fn read_run(&self, group: GroupId, run: &Run) -> Result<Bytes, DiskError> {
         crate::batch_file::read_run(&self.env.disk, run).inspect_err(|error| {
-            if matches!(error, DiskError::Corrupt { .. }) {
+            if let (DiskError::Corrupt { .. }, Some(file)) = (error, run.file()) {
+                self.host.report_damage(file);
                 self.post(Event::Damaged(group, run.clone()));
             }
         })

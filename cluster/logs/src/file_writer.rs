@@ -12,6 +12,14 @@ use crate::{
 /// Number of bytes that the disk gets at once. Longer writes would delay the syncs of the WAL.
 const PIECE_BYTES: usize = 512 << 10;
 
+/// The condition of a new file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WrittenFile {
+    Intact,
+    /// A run that was copied from another file has a wrong checksum.
+    WithDamagedRun,
+}
+
 /// Writes the file `number` durably, and changes the runs of `partitions` to those in the file. Runs of other files are
 /// copied. After an error, the file does not exist.
 ///
@@ -21,7 +29,7 @@ pub(crate) fn write(
     number: u64,
     partitions: &mut [StoredPartition],
     cut_batch_bytes: Option<usize>,
-) -> Result<(), DiskError> {
+) -> Result<WrittenFile, DiskError> {
     disk.make_folder(FOLDER)?;
     let path = batch_file::path(number);
     // The file must end with its directory, so it gets no space in advance for runs that may shrink.
@@ -30,7 +38,14 @@ pub(crate) fn write(
         partition.runs.iter().filter(move |run| cut_batch_bytes.is_none() || run.first_offset >= start)
     });
     let file = disk.create(&path, runs.map(|run| run.bytes as u64).sum())?;
-    let writer = FileWriter { disk, file, number, written_bytes: 0, buffer: Vec::new() };
+    let writer = FileWriter {
+        disk,
+        file,
+        number,
+        written_bytes: 0,
+        buffer: Vec::new(),
+        condition: WrittenFile::Intact,
+    };
     writer.write_all(partitions, cut_batch_bytes).inspect_err(|_| {
         // A file that remains is removed at the next start.
         let _ = disk.remove(&path);
@@ -43,6 +58,7 @@ struct FileWriter<'a> {
     number: u64,
     written_bytes: u64,
     buffer: Vec<u8>,
+    condition: WrittenFile,
 }
 
 impl FileWriter<'_> {
@@ -50,7 +66,7 @@ impl FileWriter<'_> {
         mut self,
         partitions: &mut [StoredPartition],
         cut_batch_bytes: Option<usize>,
-    ) -> Result<(), DiskError> {
+    ) -> Result<WrittenFile, DiskError> {
         for partition in partitions.iter_mut() {
             let start = partition.state.offsets.start;
             let mut stored = Vec::new();
@@ -71,7 +87,7 @@ impl FileWriter<'_> {
         self.buffer.extend(batch_file::encode_directory(self.number, partitions));
         self.write_buffer()?;
         self.file.sync_data()?;
-        self.disk.sync_folder(FOLDER)
+        self.disk.sync_folder(FOLDER).map(|()| self.condition)
     }
 
     /// Writes consecutive runs as one, and returns it.
@@ -92,10 +108,14 @@ impl FileWriter<'_> {
             }
         }
         // A copied run keeps its checksum, so that damaged bytes stay recognizable and do not stop the copying.
+        let actual = digest.finalize() as u32;
         let checksum = match run.place {
             Place::File { checksum, .. } => checksum,
-            Place::Memory(_) => digest.finalize() as u32,
+            Place::Memory(_) => actual,
         };
+        if checksum != actual {
+            self.condition = WrittenFile::WithDamagedRun;
+        }
         Ok(Run { place: Place::File { number: self.number, position, checksum }, ..run })
     }
 

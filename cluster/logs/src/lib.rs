@@ -40,7 +40,7 @@ mod transactions;
 mod verify;
 mod wal_stream;
 
-pub use batch_file::FOLDER;
+pub use batch_file::{FOLDER, path as batch_file_name};
 pub use context::{LogsContext, LogsEvent, LogsHost, LogsSettings, ReplicaFault};
 pub use handle::LogsHandle;
 pub use partitions::{NodeRole, Partitions};

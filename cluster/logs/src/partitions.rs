@@ -220,6 +220,7 @@ impl Partitions {
             }
             Event::Send(to, group, message) => self.messages.push((to, group, message)),
             Event::Damaged(group, run) => self.begin_run_repair(group, run),
+            Event::ReplaceFile(number) => self.files.request_replacement(number),
             Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
             Event::FindFaults(completion) => completion.complete(Ok(self.find_faults())),
             Event::ListLeaders(completion) => {

@@ -1,11 +1,12 @@
-//! Checks all batch files of a data directory, and changes nothing.
+//! Checks batch files, and begins the repair of damaged ones.
 
 use core_types::GroupId;
 use runtime::Disk;
 
 use crate::{
     batch_file,
-    run::Place,
+    context::{Event, LogsContext},
+    run::{Place, Run},
     wal_stream::{self, Manifest, StreamRecord},
 };
 
@@ -36,29 +37,58 @@ impl BatchFileVerifier {
 
     /// Reads the files, and reports their faults. Returns the number of files, and the bytes of their runs.
     pub fn verify(self, disk: &Disk, report: &mut dyn FnMut(BatchFileFault)) -> (u64, u64) {
-        let mut bytes = 0;
-        for &number in &self.manifest.files {
-            let fault = |offset, partition, why| BatchFileFault {
-                file: batch_file::path(number),
-                offset,
-                partition,
-                why,
-            };
-            let partitions = batch_file::read_directory(disk, number).unwrap_or_else(|error| {
-                report(fault(0, None, error.message.into_owned()));
-                Vec::new()
-            });
-            for (group, run) in
-                partitions.iter().flat_map(|stored| stored.runs.iter().map(|run| (stored.id.group, run)))
+        let bytes = self.manifest.files.iter().map(|number| verify_file(disk, *number, report)).sum();
+        (self.manifest.files.len() as u64, bytes)
+    }
+}
+
+/// Reads one file, and reports its faults. Returns the bytes of its runs.
+fn verify_file(disk: &Disk, number: u64, report: &mut dyn FnMut(BatchFileFault)) -> u64 {
+    let fault =
+        |offset, partition, why| BatchFileFault { file: batch_file::path(number), offset, partition, why };
+    let partitions = batch_file::read_directory(disk, number).unwrap_or_else(|error| {
+        report(fault(0, None, error.message.into_owned()));
+        Vec::new()
+    });
+    let mut bytes = 0;
+    for (group, run) in
+        partitions.iter().flat_map(|stored| stored.runs.iter().map(|run| (stored.id.group, run)))
+    {
+        bytes += run.bytes as u64;
+        if let (Err(error), Place::File { position, .. }) = (batch_file::read_run(disk, run), &run.place) {
+            report(fault(*position, Some(group), error.to_string()));
+        }
+    }
+    bytes
+}
+
+impl LogsContext {
+    /// Reads a whole batch file, and returns the bytes of its runs.
+    ///
+    /// # Errors
+    /// The first fault of the file.
+    pub fn check_file(&self, number: u64) -> Result<u64, BatchFileFault> {
+        let mut first = None;
+        let bytes = verify_file(&self.env.disk, number, &mut |fault| _ = first.get_or_insert(fault));
+        first.map_or(Ok(bytes), Err)
+    }
+
+    /// Begins to replace a damaged file. Returns the partitions that must first get runs from other replicas.
+    /// Waits for the disk.
+    pub fn repair_file(&self, number: u64) -> Vec<GroupId> {
+        let mut damaged = Vec::new();
+        for (group, log) in self.replicas() {
+            let runs: Vec<Run> =
+                log.lock().runs().filter(|run| run.file() == Some(number)).cloned().collect();
+            if let Some(run) = runs.into_iter().find(|run| batch_file::read_run(&self.env.disk, run).is_err())
             {
-                bytes += run.bytes as u64;
-                if let (Err(error), Place::File { position, .. }) =
-                    (batch_file::read_run(disk, run), &run.place)
-                {
-                    report(fault(*position, Some(group), error.to_string()));
-                }
+                self.post(Event::Damaged(group, run));
+                damaged.push(group);
             }
         }
-        (self.manifest.files.len() as u64, bytes)
+        if damaged.is_empty() {
+            self.post(Event::ReplaceFile(number));
+        }
+        damaged
     }
 }

@@ -160,4 +160,10 @@ pub enum InjectedBug {
     StalledTransferDelays,
     /// A heartbeat that arrives late counts as the reading of a slow clock.
     LateHeartbeatSetsTime,
+    /// A node copies its damaged rows from only one of the other owners.
+    DamagedRowsFromOneOwner,
+    /// A node copies its damaged rows although earlier writes may still be on their way to the other owners.
+    DamagedRowsCopiedEarly,
+    /// After a restart, a node answers reads of the rows that it was repairing.
+    WithheldRowsForgotten,
 }

@@ -24,13 +24,14 @@ use crate::{
     context::NodeContext,
     entry_skipping::EntrySkipper,
     event_loop::{EventLoop, Ranges, ReplicaStart, ReplicaStarter},
-    identity::{add_advice, incarnations, load_or_create_identity},
+    identity::{incarnations, load_or_create_identity},
     logs_host::NodeLogsHost,
     raft_transport::RaftTransport,
     recovery::{
         failed_entries::FailedEntries, quorum_loss::QuorumLossRecovery, replay::ReplayResult, restoration,
     },
     restore_points::Participant,
+    scrubber::service::{RequestedCheck, ScrubService},
     state_machines::StateMachinesHandle,
     stored_time,
 };
@@ -55,14 +56,14 @@ pub(crate) fn assemble<L>(
     let start = starts.count;
     let tables = TableStore::open(env.disk.clone(), settings.tree_settings())?;
     let mut recovered = ReplayResult::new(&settings);
-    let log = Log::open(env.disk.clone(), settings.log.clone(), &env.entropy, &mut |lsn, stream, payload| {
-        recovered.visit(&tables, lsn, stream, payload)
-    });
+    let log =
+        Log::open(env.disk.clone(), settings.log.clone(), &env.entropy, &mut |lsn, stream, payload| {
+            recovered.visit(&tables, lsn, stream, payload)
+        })?;
     let other_nodes: Vec<NodeId> = match bootstrap_config.transport {
         Some(_) => recovered.incarnations.0.iter().map(|(node, _)| *node).collect(),
         None => Vec::new(),
     };
-    let log = log.map_err(|cause| add_advice(cause.into(), !other_nodes.is_empty()))?;
     recovered.logs.read_files(&env.disk)?;
     let found_at = log.next_lsn().0 - 1;
     let (log, log_handle) = run_log(log)?;
@@ -148,12 +149,15 @@ pub(crate) fn assemble<L>(
     let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
     context.rpc.register(ServiceId::Census, Arc::new(reporter));
     context.rpc.register(ServiceId::SkipEntry, Arc::new(EntrySkipper(context.clone())));
+    let requested_check = Arc::<RequestedCheck>::default();
+    let scrub_service = ScrubService { list: context.damage.clone(), requested: requested_check.clone() };
+    context.rpc.register(ServiceId::Scrubber, Arc::new(scrub_service));
     let mut store = Store {
         authorizer: Arc::new(create_authorizer(&context)),
         catalog: catalog.clone(),
         tables: tables.clone(),
         state_machines,
-        logs: Arc::new(LogsHandle::new(logs)),
+        logs: Arc::new(LogsHandle::new(logs.clone())),
         objects: None,
         deciding_keys: None,
     };
@@ -174,7 +178,9 @@ pub(crate) fn assemble<L>(
         context,
         catalog,
         tables,
+        logs,
         repairer,
+        requested_check,
         log,
         identity,
         start: node_start,

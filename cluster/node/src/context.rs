@@ -4,7 +4,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -22,6 +22,7 @@ use tokio::sync::watch;
 use transport::Transport;
 
 use crate::{
+    damage_list::{DamageList, DataFile},
     event_loop::{Event, runner::EventLoopRunner},
     recovery::failed_entries::FailedEntries,
     replica_ids::find_replica,
@@ -41,6 +42,9 @@ pub(crate) struct NodeContext {
     pub(crate) state_shares: StateShares,
     pub(crate) runner: Arc<EventLoopRunner>,
     pub(crate) maintenance: Arc<WakeSignal>,
+    /// LSN before which the log must drop its records, because one of its segments is damaged.
+    pub(crate) wanted_log_floor: AtomicU64,
+    pub(crate) damage: Arc<DamageList>,
     pub(crate) read_pool: Arc<ReadPool>,
     /// Calls to other nodes.
     pub(crate) rpc: Arc<Rpc>,
@@ -108,9 +112,19 @@ impl NodeContext {
         let tables =
             TablesContext::new(env, settings.tables_settings(), recovered, published.clone(), host, network);
         let tables = Arc::new(tables);
+        let damage = Arc::<DamageList>::default();
+        let of_ssts = damage.clone();
+        tables.store.lsm().observe_damage(move |id| of_ssts.add(DataFile::Sst(id)));
+        let of_chunks = damage.clone();
+        let report_chunk = move |chunk| of_chunks.add(DataFile::Chunk(chunk));
         NodeContext {
+            damage,
+            wanted_log_floor: AtomicU64::new(0),
             state_shares: StateShares::new(&settings, tables.clone()),
-            objects: settings.objects.clone().map(|it| Arc::new(objects::LocalObjects::new(env, it))),
+            objects: settings
+                .objects
+                .clone()
+                .map(|it| Arc::new(objects::LocalObjects::new(env, it, report_chunk))),
             settings,
             clock: env.clock.clone(),
             published,

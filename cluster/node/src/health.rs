@@ -5,6 +5,7 @@
 
 mod catch_up;
 mod clocks;
+pub(crate) mod damage;
 mod groups;
 mod halted;
 mod nodes;
@@ -70,6 +71,7 @@ fn usage(census: &Census, logs: &dyn api::Logs) -> Vec<NodeUsage> {
 fn judge(census: &Census) -> Health {
     let kinds = [
         halted::problems,
+        damage::problems,
         nodes::problems,
         clocks::problems,
         groups::problems,
@@ -85,7 +87,8 @@ fn judge(census: &Census) -> Health {
     problems.extend(catch_up::progress(census));
     let mut warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
     warnings.extend(nodes::warnings(census).chain(clocks::warnings(census)).chain(groups::warnings(census)));
-    Health { problems, warnings, advice: nodes::advice(census), nodes: Vec::new() }
+    let advice = nodes::advice(census).into_iter().chain(damage::advice(census)).collect();
+    Health { problems, warnings, advice, nodes: Vec::new() }
 }
 
 fn warnings(census: &Census) -> Vec<String> {

@@ -24,7 +24,7 @@ pub(crate) mod incarnations;
 pub(crate) mod saved_peers;
 
 use catalog::{FIRST_NODE, NodeIdentity};
-use core_types::{Error, ErrorKind, NodeId};
+use core_types::{Error, NodeId};
 use runtime::{Disk, DiskError, Entropy};
 
 /// Version of all file formats in a data directory. Holdfast 0.1 writes format 21. A build with a newer format must
@@ -201,6 +201,7 @@ pub(crate) fn damaged() -> Error {
 pub(crate) fn unusable(error: DiskError) -> Error {
     match error {
         DiskError::Full { .. } => Error::busy(error.to_string()),
+        DiskError::Corrupt { .. } => Error::corrupt(error.to_string()),
         _ => Error::invalid(error.to_string()),
     }
 }
@@ -216,12 +217,9 @@ pub(crate) fn with_checksum(body: String) -> String {
 const ADVICE: &str =
     "start this node with an empty data directory and --join: it then replaces itself, under a new id";
 
-/// Adds advice to the error of a damaged disk, if the cluster has other nodes.
-pub(crate) fn add_advice(error: Error, has_others: bool) -> Error {
-    if !has_others || error.kind != ErrorKind::Corrupt {
-        return error;
-    }
-    Error::corrupt(format!("{}; {ADVICE}", error.message))
+/// Returns the error of a node that its cluster rejects, because its disk has lost data.
+pub(crate) fn outdated_disk(reason: &str) -> Error {
+    Error::corrupt(format!("{reason}; {ADVICE}"))
 }
 
 #[cfg(test)]

@@ -38,6 +38,7 @@
 //!   requests to a client protocol.
 //! - `assembly` creates the parts of a node from its disk. `identity`, `recovery` and `bootstrap` contain the steps of the start.
 //! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
+//! - `scrubber` checks all files, and repairs those in `damage_list`.
 //! - `cluster_time` corrects a wrong system clock. `stored_time` lets a start notice that the clock has jumped.
 //! - `membership` adds and removes nodes.
 //! - `census` asks all nodes what they have, and `health` judges the answers.
@@ -50,6 +51,7 @@ mod census;
 mod cluster_time;
 mod collector;
 mod context;
+mod damage_list;
 mod entry_skipping;
 mod erasure;
 mod event_loop;
@@ -71,6 +73,7 @@ mod record_calls;
 mod recovery;
 mod replica_ids;
 mod restore_points;
+mod scrubber;
 mod second_process;
 mod settings;
 mod simulator_access;
@@ -102,6 +105,7 @@ pub use catalog::{
     ring_status,
 };
 pub use chunks::{ChunkFolder, FOLDER as CHUNK_FOLDER};
+pub use damage_list::DamagedFile;
 pub use explain::{explain, grants_vote};
 pub use health::{Health, NodeUsage};
 pub use identity::cluster_secret::{load_secret, save_secret};
@@ -131,6 +135,7 @@ pub use restore_points::{
     CapturedFile, CapturedPoint, POINT_FOLDERS, PointCoordinator, PointDescription, PointFailure,
     PointReceiver, UploadFailure, UploadStatus, has_majority_of_voters, is_point_file,
 };
+pub use scrubber::service::{FileCheck, FileChecks};
 pub use settings::Settings;
 pub use wal::FOLDER as LOG_FOLDER;
 
@@ -143,6 +148,7 @@ use crate::{
     context::NodeContext,
     event_loop::{Event, EventLoop},
     maintenance::MaintenanceWorker,
+    scrubber::{Scrubber, service::RequestedCheck},
     wake_signal::MaintenanceResult,
 };
 
@@ -160,7 +166,9 @@ struct NodeCore {
     context: Arc<NodeContext>,
     catalog: Arc<CatalogHandle>,
     tables: Arc<TablesHandle>,
+    logs: Arc<logs::LogsContext>,
     repairer: Arc<Repairer>,
+    requested_check: Arc<RequestedCheck>,
     log: LogWriter,
     identity: NodeIdentity,
     start: NodeStart,
@@ -328,6 +336,7 @@ impl Node {
             ("holdfast_lsm_pending_compaction_bytes", debt.pending_compaction_bytes as f64),
             ("holdfast_wal_segments", self.node_core.log.stats().segments as f64),
             ("holdfast_disk_full", f64::from(u8::from(self.is_disk_full()))),
+            ("holdfast_damaged_files", context.damage.files().len() as f64),
             ("holdfast_hinted_partitions", hinted_partitions as f64),
             ("holdfast_tables_to_repair", tables_to_repair as f64),
             ("holdfast_oldest_batch_age_seconds", batch_age_us as f64 / 1e6),
@@ -355,6 +364,7 @@ impl Node {
         context.read_pool.stop();
         context.runner.stop();
         context.maintenance.stop();
+        context.damage.signal.stop();
         for thread in threads {
             thread.join().map_err(|_| Error::bug("a thread of the node panicked"))?;
         }
@@ -375,7 +385,12 @@ fn start_threads(
     context.read_pool.start()?;
     context.tables.start_write_throttle()?;
     let maintenance_worker = MaintenanceWorker::new(context.clone(), node_core.log.clone(), env);
-    Ok(vec![maintenance::start(maintenance_worker)?, event_loop::runner::start(context, event_loop)?])
+    let scrubber = scrubber::start(Scrubber::new(node_core))?;
+    Ok(vec![
+        scrubber,
+        maintenance::start(maintenance_worker)?,
+        event_loop::runner::start(context, event_loop)?,
+    ])
 }
 
 impl Drop for Node {
@@ -392,6 +407,8 @@ pub struct ManualNode {
     event_loop: EventLoop,
     log: LogWorker,
     maintenance_worker: MaintenanceWorker,
+    /// Created by its first step, so that tests without a scrubber see no reads of it.
+    scrubber: Option<Scrubber>,
 }
 
 impl ManualNode {
@@ -417,7 +434,7 @@ impl ManualNode {
             assemble(env, settings, machines, bootstrap_config, |log| Ok(LogWriter::manual(log)))?;
         let maintenance_worker =
             MaintenanceWorker::new(node_core.context.clone(), node_core.log.clone(), env);
-        let mut node = ManualNode { node_core, event_loop, log, maintenance_worker };
+        let mut node = ManualNode { node_core, event_loop, log, maintenance_worker, scrubber: None };
         if !node.event_loop.is_alone() {
             drop(node.node_core.register(node.node_core.describe(addresses)));
             return Ok(node);
@@ -480,6 +497,11 @@ impl ManualNode {
     /// Runs one maintenance step. Returns whether there may be more to do.
     pub fn step_maintenance(&mut self) -> bool {
         self.maintenance_worker.step() == MaintenanceResult::More
+    }
+
+    /// Runs one step of the scrubber. Returns whether another one is due at once.
+    pub fn step_scrubber(&mut self) -> bool {
+        self.scrubber.get_or_insert_with(|| Scrubber::new(&self.node_core)).step().is_zero()
     }
 
     /// Retries appends that the log has rejected for lack of space. In a [`Node`], the event loop's own thread does so

@@ -6,7 +6,7 @@ use core_types::{Error, GroupId, Lsn};
 use logs::{LogsEvent, LogsHost};
 use multi_raft::replica::EntryId;
 
-use crate::{context::NodeContext, event_loop::Event};
+use crate::{context::NodeContext, damage_list::DataFile, event_loop::Event};
 
 pub(crate) struct NodeLogsHost(pub(crate) Arc<NodeContext>);
 
@@ -21,6 +21,10 @@ impl LogsHost for NodeLogsHost {
 
     fn wake_maintenance(&self) {
         self.0.maintenance.notify();
+    }
+
+    fn report_damage(&self, file: u64) {
+        self.0.damage.add(DataFile::Batches(file));
     }
 
     fn halting_entries(&self, group: GroupId) -> Vec<EntryId> {

@@ -260,7 +260,10 @@ impl MaintenanceWorker {
         {
             self.wanted_floor = Some(lsn.max(self.wanted_floor.unwrap_or_default()));
         }
-        if let Some(floor) = self.wanted_floor.take().filter(|floor| *floor > self.floor) {
+        let after_damage = Lsn(self.context.wanted_log_floor.load(Ordering::Relaxed));
+        if let Some(floor) =
+            self.wanted_floor.take().max(Some(after_damage)).filter(|floor| *floor > self.floor)
+        {
             self.floor = floor;
             self.context.post(Event::RewriteRecordsBefore { floor });
         }

@@ -11,7 +11,7 @@ use wal::LogWorker;
 
 use crate::{
     AdvertisedAddresses, BootstrapConfig, ManualNode, Node, Settings, context::NodeContext,
-    maintenance::MaintenanceWorker, wake_signal::MaintenanceResult,
+    maintenance::MaintenanceWorker, scrubber::Scrubber, wake_signal::MaintenanceResult,
 };
 
 /// Does the work of a node's threads, one step at a time. Dropping the driver stops the event loop, and unfinished
@@ -20,6 +20,7 @@ pub struct ManualDriver {
     event_loop: InstalledEventLoop,
     log: LogWorker,
     maintenance_worker: MaintenanceWorker,
+    scrubber: Scrubber,
 }
 
 /// Stops the event loop when this value is dropped.
@@ -42,7 +43,8 @@ impl Node {
     ) -> Result<(Node, ManualDriver), Error> {
         let started =
             ManualNode::start_in_cluster(env, settings, machines, addresses.clone(), bootstrap_config)?;
-        let ManualNode { node_core, event_loop, log, maintenance_worker } = started;
+        let ManualNode { node_core, event_loop, log, maintenance_worker, .. } = started;
+        let scrubber = Scrubber::new(&node_core);
         let context = node_core.context.clone();
         let own = node_core.describe(addresses);
         context.runner.install(event_loop);
@@ -50,7 +52,7 @@ impl Node {
         context.runner.check_clock();
         Ok((
             Node { node_core, own, threads: runtime::sync::Mutex::new(Vec::new()) },
-            ManualDriver { event_loop: InstalledEventLoop(context), log, maintenance_worker },
+            ManualDriver { event_loop: InstalledEventLoop(context), log, maintenance_worker, scrubber },
         ))
     }
 }
@@ -74,8 +76,9 @@ impl ManualDriver {
         self.event_loop.0.tables.failure().map_or(Ok(more), |cause| Err(cause.clone()))
     }
 
-    /// Runs the ticks and retries of the event loop that are due. Must be called at least every 50 ms.
+    /// Runs the ticks and retries of the event loop that are due, and the scrubber. Must be called at least every 50 ms.
     pub fn check_clock(&mut self) {
+        while self.scrubber.step().is_zero() {}
         self.event_loop.0.runner.check_clock();
     }
 

@@ -30,7 +30,7 @@ use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
 use wal::LogWriter;
 
 use crate::{
-    NodeStart, cluster_time::ClusterTime, context::NodeContext, event_loop::Event, identity::add_advice,
+    NodeStart, cluster_time::ClusterTime, context::NodeContext, event_loop::Event, identity::outdated_disk,
     outages::Outages,
 };
 
@@ -331,7 +331,7 @@ impl RaftTransport {
                         "node {from} knows a later state of this node than its disk contains: \
                          the disk was set back"
                     );
-                    context.tables.fail(add_advice(Error::corrupt(reason), true));
+                    context.tables.fail(outdated_disk(&reason));
                 }
                 Vec::new()
             }

@@ -16,7 +16,7 @@ use core_types::{Error, NodeId};
 use multi_raft::failure_detector::PeerStatus;
 use runtime::sync::{Mutex, MutexGuard};
 
-use crate::{context::NodeContext, identity::add_advice};
+use crate::{context::NodeContext, identity::outdated_disk};
 
 /// Numbers of the starts of this node and of those to which it is connected.
 #[derive(Debug, Default)]
@@ -69,7 +69,7 @@ impl NodeContext {
         let known = peers.iter().find(|peer| peer.node == node);
         if known.is_some_and(|known| known.is_outdated(start.incarnation, &start.nonces)) {
             let reason = format!("the cluster knows a later state of node {node}: the disk was set back");
-            return Err(add_advice(Error::corrupt(reason), true));
+            return Err(outdated_disk(&reason));
         }
         Ok(())
     }

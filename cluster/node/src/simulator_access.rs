@@ -14,7 +14,7 @@ use lsm::{
 };
 use tables::{batch_log_record::BatchRecord, table_info::BATCH_LOG};
 
-use crate::{AdvertisedAddresses, ManualNode};
+use crate::{AdvertisedAddresses, DamagedFile, ManualNode, scrubber::service::ScrubRequest};
 
 impl ManualNode {
     /// Returns the addresses of a node that takes partitions of topics.
@@ -70,6 +70,16 @@ impl ManualNode {
             action: MoveAction::Begin(target),
         };
         self.propose_command(&CatalogCommand::MoveReplicas(vec![step]));
+    }
+
+    /// Lets all nodes check their files, unless they know this id.
+    pub fn check_files(&self, id: u64) {
+        self.node_core.ask_scrubbers(&ScrubRequest::Check(id), api::on_completion(drop));
+    }
+
+    /// Returns the files of this node that are known to be damaged.
+    pub fn damaged_files(&self) -> Vec<DamagedFile> {
+        self.node_core.context.damage.report()
     }
 
     /// Returns the offsets and the batches of a partition as this node stores them.

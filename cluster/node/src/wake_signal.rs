@@ -1,4 +1,4 @@
-//! Lets the maintenance thread sleep until there may be something to do.
+//! Lets the maintenance thread, or that of the scrubber, sleep until there may be something to do.
 
 use std::time::Duration;
 

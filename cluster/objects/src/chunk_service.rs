@@ -239,6 +239,9 @@ impl ChunkService {
             if cause.kind != ErrorKind::NotFound {
                 tracing::warn!("cannot read the local copy of a chunk: {cause}");
             }
+            if !matches!(cause.kind, ErrorKind::NotFound | ErrorKind::Busy) {
+                (self.local.report_damage)(chunk);
+            }
             if is_owner {
                 self.local.note_defect(chunk, None);
             }
@@ -246,23 +249,6 @@ impl ChunkService {
         *file = Some(open).filter(|open| open.may_stay_open() && !blocks.is_end);
         metrics::counter!("holdfast_objects_read_bytes_total").increment(blocks.stored.len() as u64);
         Ok(blocks)
-    }
-
-    /// Reads all of the local copy, and returns whether it is good. Waits for `pause(bytes)` after each read.
-    pub(crate) async fn check_local(&self, chunk: ChunkId, pause: impl Fn(usize) -> Duration) -> bool {
-        let mut next = Some(0);
-        while let Some(first) = next {
-            let Ok(blocks) = self.read_local(None, chunk, (first, TRANSFER_BLOCKS), &mut None).await else {
-                return false;
-            };
-            next = (!blocks.is_end).then(|| blocks.next());
-            let pause = pause(blocks.stored.len());
-            drop(blocks);
-            if !pause.is_zero() {
-                runtime::time::sleep(pause).await;
-            }
-        }
-        true
     }
 
     /// Returns `count` checked blocks of a chunk with `size` bytes of data, and updates `source`.

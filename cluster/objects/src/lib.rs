@@ -12,7 +12,7 @@
 //! | `message`, `chunk_service`, `local` | requests about chunks, and the state of this node |
 //! | `client`, `writer`, `registration`, `reader` | the operations of clients |
 //! | `files` | the operations of clients that see a file system (`docs/adr/0048-files.md`) |
-//! | `repairer`, `scrubber` | work of each node: fetches missing chunks, removes garbage, finds damage |
+//! | `repairer` | work of each node: fetches missing and damaged chunks, removes garbage |
 //! | `leader` | work of the index's leader: moves volumes, releases deleted content, ends leases, applies expiry rules |
 //!
 //! # Invariants
@@ -37,7 +37,6 @@ mod reader;
 mod records;
 mod registration;
 mod repairer;
-mod scrubber;
 mod settings;
 mod store;
 mod writer;

@@ -32,6 +32,7 @@ pub struct LocalObjects {
     pub(crate) defects: Mutex<BTreeMap<ChunkId, Option<String>>>,
     /// `true` while this node does not know whether it has all its chunks.
     pub(crate) is_checking: AtomicBool,
+    pub(crate) report_damage: Box<dyn Fn(ChunkId) + Send + Sync>,
 }
 
 /// Says which chunks a node lacks.
@@ -46,8 +47,12 @@ pub struct ChunkStatus {
 }
 
 impl LocalObjects {
-    /// Creates the state of a node. Reads nothing from the disk.
-    pub fn new(env: &Env, settings: Settings) -> LocalObjects {
+    /// Creates the state of a node. Reads nothing from the disk. `report_damage` gets each chunk that a read finds damaged.
+    pub fn new(
+        env: &Env,
+        settings: Settings,
+        report_damage: impl Fn(ChunkId) + Send + Sync + 'static,
+    ) -> LocalObjects {
         let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
         LocalObjects {
             kv: KvStore::new(env.clock.clone(), env.entropy.clone(), kv_settings),
@@ -55,6 +60,7 @@ impl LocalObjects {
             settings,
             defects: Mutex::default(),
             is_checking: AtomicBool::new(true),
+            report_damage: Box::new(report_damage),
         }
     }
 
@@ -84,6 +90,12 @@ impl LocalObjects {
             lost_chunks: lost.clone().count(),
             lost_objects: lost.take(MAX_NAMED).cloned().collect(),
         })
+    }
+
+    /// Asks for a good copy of a damaged chunk. Returns `false` if an earlier attempt has shown that no node has one.
+    pub fn repair_chunk(&self, chunk: ChunkId) -> bool {
+        self.note_defect(chunk, None);
+        !matches!(self.defects.lock().get(&chunk), Some(Some(_)))
     }
 
     /// Remembers that the local copy of a chunk must be replaced. `lost_object` is set if no node has a good copy.

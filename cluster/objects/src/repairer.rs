@@ -307,7 +307,8 @@ impl Repairer {
     async fn find_unreadable(&self, chunks: Vec<ChunkId>) -> Vec<ChunkId> {
         let mut unreadable = Vec::new();
         for chunk in chunks {
-            let is_good = self.context.chunks.check_local(chunk, |_| Duration::ZERO).await;
+            let check = move |folder: &ChunkFolder| Ok(folder.check(chunk).is_ok());
+            let is_good = self.context.chunks.on_disk(None, check).await == Ok(true);
             unreadable.extend((!is_good).then_some(chunk));
         }
         unreadable

@@ -22,7 +22,7 @@ use crate::{
     leader,
     local::LocalObjects,
     message::Request,
-    records, repairer, scrubber,
+    records, repairer,
 };
 
 /// The objects of a cluster, as one node serves them.
@@ -52,7 +52,6 @@ impl ObjectStore {
                 Box::pin(stream::poll_fn(move |it| jobs.poll_recv(it)).for_each_concurrent(None, |job| job)),
                 Box::pin(kv.run_background(|| false)),
                 Box::pin(repairer::run(context.clone())),
-                Box::pin(scrubber::run(context.clone())),
                 Box::pin(leader::move_volumes(context)),
                 Box::pin(leader::collect_garbage(context)),
                 Box::pin(leader::expire_leases(context)),

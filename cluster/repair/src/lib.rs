@@ -23,7 +23,7 @@
 //! Entries of indexes are not compared, because each owner derives them from its rows. Neither are the states of Paxos
 //! acceptors, which differ between nodes.
 //!
-//! - [`Repairer`] runs the sessions, also those that copy rows to new owners.
+//! - [`Repairer`] runs the sessions, also those that copy rows to new owners. It also replaces damaged rows.
 //! - [`ring_driver`] changes the nodes that store a keyspace, one step at a time. [`range_removal`] then removes the rows
 //!   from their former owners.
 //! - [`handover`] saves the recent writes of a node that was removed from the cluster.
@@ -36,5 +36,5 @@ pub mod ring_driver;
 mod settings;
 mod table_range;
 
-pub use repairer::{Repairer, TableCheck, TableRepairStatus};
+pub use repairer::{Repairer, RowRepairError, TableCheck, TableRepairStatus};
 pub use settings::RepairSettings;

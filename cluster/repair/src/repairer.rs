@@ -7,12 +7,14 @@
 //!   large tables as files, and [`pacing`] leaves time for clients.
 //! - [`comparison`] compares the rows of a range on its owners, with digests from [`crate::range_digest`]. [`table_check`]
 //!   uses it for `holdfast check tables`.
+//! - [`damaged_rows`] replaces the rows of damaged SSTs.
 //! - [`decree_search`] finds unfinished conditional writes, which hold back purging.
 //! - [`service`] answers the requests of other nodes, which [`message`] encodes.
 //! - [`status`] tells the operator when the replicas of each table were last compared.
 
 mod comparison;
 mod copying;
+mod damaged_rows;
 mod decree_search;
 mod decree_settlement;
 mod deletion_growth;
@@ -58,6 +60,7 @@ use schedule::{Schedule, SessionReason};
 use service::RepairService;
 use session::SessionOutcome;
 
+pub use damaged_rows::RowRepairError;
 pub use status::TableRepairStatus;
 pub use table_check::TableCheck;
 
@@ -85,6 +88,8 @@ pub struct Repairer {
     schedule: Mutex<Schedule>,
     copy_sessions: Mutex<CopySessions>,
     large_copies: LargeCopies,
+    /// Tables and indexes whose damaged rows are being replaced.
+    row_repairs: Mutex<BTreeSet<TableId>>,
 }
 
 impl Repairer {
@@ -106,6 +111,7 @@ impl Repairer {
             schedule,
             copy_sessions,
             large_copies,
+            row_repairs: Mutex::default(),
         });
         repairer.context.rpc.register(ServiceId::Repair, Arc::new(RepairService(repairer.clone())));
         if repairer.context.can_have_peers {

@@ -25,6 +25,8 @@ pub enum ServiceId {
     Chunks = 10,
     /// Requests for the leader of a state machine's Raft group.
     LeaderCalls = 11,
+    /// Requests of an operator to check and repair the files of a node.
+    Scrubber = 12,
 }
 
 impl ServiceId {
@@ -46,6 +48,7 @@ impl ServiceId {
             ServiceId::SkipEntry,
             ServiceId::Chunks,
             ServiceId::LeaderCalls,
+            ServiceId::Scrubber,
         ];
         all.into_iter().find(|service| *service as u8 == code)
     }

@@ -88,8 +88,6 @@ pub struct TablesContext {
     /// True as soon as this node has all schema changes that were acknowledged before its start. Without peers, it has
     /// them from the beginning, and this field is not used.
     pub(crate) has_current_schema: AtomicBool,
-    /// True as soon as this node could not read rows from its disk.
-    pub has_unreadable_rows: AtomicBool,
     /// LSN of the last record with mutations that was applied.
     pub tables_at: AtomicU64,
     /// LSN at which maintenance runs next, even if no memtable waits to be flushed.
@@ -150,7 +148,6 @@ impl TablesContext {
             preparations: Preparations::default(),
             can_have_peers,
             has_current_schema: AtomicBool::new(false),
-            has_unreadable_rows: AtomicBool::new(false),
             tables_at: AtomicU64::new(applied_lsn.0),
             maintenance_lsn: AtomicU64::new(MAINTENANCE_RECORDS),
             is_real: env.disk.is_real(),
@@ -181,14 +178,6 @@ impl TablesContext {
     /// Returns the error that has stopped the node, if there is one.
     pub fn failure(&self) -> Option<&Error> {
         self.failed.get()
-    }
-
-    /// Logs the first read that fails because of this node's disk. Clients may not notice the failure, because other
-    /// nodes answer their reads.
-    pub(crate) fn report_unreadable_rows(&self, error: &Error) {
-        if !self.has_unreadable_rows.swap(true, Ordering::Relaxed) {
-            tracing::error!("this node cannot read some rows from its disk: {error}");
-        }
     }
 
     /// Applies the mutations of the record at `lsn`, which is durable. Only the log calls this method, so mutations are

@@ -29,7 +29,8 @@ use crate::{
 /// Time after which a step is repeated that was not possible yet.
 const PAUSE: Duration = Duration::from_millis(100);
 
-pub(crate) struct IndexBuilder {
+/// Adds the entries for the rows of this node to indexes. A build ends when its builder is dropped.
+pub struct IndexBuilder {
     context: Arc<TablesContext>,
     log: LogWriter,
 }
@@ -49,12 +50,12 @@ struct IndexBuild {
 }
 
 impl IndexBuilder {
-    pub(crate) fn new(context: Arc<TablesContext>, log: LogWriter) -> IndexBuilder {
+    pub fn new(context: Arc<TablesContext>, log: LogWriter) -> IndexBuilder {
         IndexBuilder { context, log }
     }
 
     /// Builds an index that the published schema contains.
-    pub(crate) fn build(self: &Arc<Self>, index: TableId, completion: Completion<()>) {
+    pub fn build(self: &Arc<Self>, index: TableId, completion: Completion<()>) {
         let table = match self.context.with_info(index, |info| info.index_of) {
             Ok(Some(table)) => table,
             Ok(None) => return completion.complete(Err(Error::invalid("this is a table, not an index"))),

@@ -54,6 +54,8 @@ mod write_throttle;
 pub use context::{RecoveredTables, TablesContext};
 pub use coordinator::TablesHandle;
 pub use host::{TablesEvent, TablesHost};
+pub use index_build::IndexBuilder;
 pub use paxos::PaxosDriver;
 pub use paxos_event::PartitionId;
 pub use settings::TablesSettings;
+pub use write_round::COUNTER_LIMIT as LONGEST_WRITE_LIMIT;

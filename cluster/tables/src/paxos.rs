@@ -33,7 +33,7 @@ use crate::{
     paxos_event::{PartitionId, PaxosEvent},
 };
 
-pub use acceptor_store::unfinished_since;
+pub use acceptor_store::{newest_commit, unfinished_since};
 pub use driver::PaxosDriver;
 pub(crate) use remote_requests::PaxosService;
 

@@ -20,7 +20,7 @@ use crate::{
 /// Time limit for a write. The same as Cassandra's `write_request_timeout`.
 pub(crate) const WRITE_LIMIT: Duration = Duration::from_secs(2);
 /// Time limit for an addition to counters. The same as Cassandra's `counter_write_request_timeout`.
-const COUNTER_LIMIT: Duration = Duration::from_secs(5);
+pub const COUNTER_LIMIT: Duration = Duration::from_secs(5);
 
 /// A client's request to write, which waits for the owners.
 pub(crate) struct ClientWrite {

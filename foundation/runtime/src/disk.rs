@@ -156,12 +156,17 @@ impl Disk {
         matches!(&self.0, Kind::Encrypted(disk) if !disk.keys.allow_plaintext())
     }
 
-    /// Returns the master key, or `None` if this disk does not encrypt.
-    pub fn master_key(&self) -> Option<MasterKey> {
+    /// Returns the keys, or `None` if this disk does not encrypt.
+    pub fn keys(&self) -> Option<&DiskKeys> {
         match &self.0 {
-            Kind::Encrypted(disk) => Some(disk.keys.master_key()),
+            Kind::Encrypted(disk) => Some(&disk.keys),
             Kind::Real(_) | Kind::Ram(_) => None,
         }
+    }
+
+    /// Returns the master key, or `None` if this disk does not encrypt.
+    pub fn master_key(&self) -> Option<MasterKey> {
+        self.keys().map(DiskKeys::master_key)
     }
 
     /// Returns whether the disk stores bytes on a device. If so, the process must end after a failed sync.
@@ -486,6 +491,14 @@ impl File {
             FileKind::Real(file) => file.write_back(offset, len),
             FileKind::Ram(_) => Ok(()),
             FileKind::Encrypted(file) => file.write_back(offset, len),
+        }
+    }
+
+    /// Removes the file from the page cache, so that the next reads get the bytes of the device. Pages that are not
+    /// written yet stay. The file must be opened on [`Disk::below`].
+    pub fn evict(&self) {
+        if let FileKind::Real(file) = &self.kind {
+            file.evict();
         }
     }
 

@@ -1,5 +1,6 @@
 //! Implements `holdfast check`.
 
+mod files;
 mod sql;
 mod tables;
 
@@ -22,11 +23,17 @@ pub(crate) enum CheckCommand {
     /// The node reads its own copy at one point in time, so clients may go on writing. Exits with 0 if all is well, with
     /// 1 if there are faults, and with 69 if the check is incomplete.
     Sql(NodeArgs),
+    /// Read all files of all nodes now, and repair the damaged ones.
+    ///
+    /// Nodes also do so by themselves, within two weeks. Exits with 0 if all files are good or repaired, with 1 if damage
+    /// remains, and with 69 if a node does not answer.
+    Files(NodeArgs),
 }
 
 pub(crate) fn check(command: &CheckCommand) -> Result<(), ExitError> {
     match command {
         CheckCommand::Tables(options) => tables::check_tables(options),
         CheckCommand::Sql(options) => sql::check_sql(options),
+        CheckCommand::Files(options) => files::check_files(options),
     }
 }

@@ -31,7 +31,7 @@ pub(crate) enum RepairCommand {
     /// Let clients use a keyspace or the ranges of SQL again, although some of their rows were lost.
     ///
     /// Until then, reads that could miss such rows fail. Writes to a keyspace succeed, so its rows can be imported first.
-    /// A lost range of SQL takes no writes either.
+    /// A lost range of SQL takes no writes either. The command also lets a node repair damaged rows from the copies that remain.
     AcceptLoss(AcceptLossArgs),
     /// Skip the entry before which a Raft group is halted, so that the group serves clients again.
     ///

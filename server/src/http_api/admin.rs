@@ -16,6 +16,7 @@
 //! /groups/ID/skip-entry/INDEX      discards the entry before which the Raft group is halted
 //! /tables/ID/check/TOKEN    compares the replicas of the table for a few seconds, from the token on
 //! /sql/check                checks the rows, indexes and foreign keys of SQL on this node
+//! /files/check/ID           lets all nodes check their files, unless they know the ID; returns their progress
 //! /etcd/restore/ID/STEP     executes a step of the restoration of etcd's keys, and returns the number of the next one
 //! /keyspaces/restore/NAME/ID       executes the step in the body, which restores a part of the keyspace NAME
 //! ```
@@ -63,6 +64,8 @@ pub(crate) enum AdminRequest {
     CheckTable(TableId, Token),
     /// Checks the rows, indexes and foreign keys of SQL.
     CheckSql,
+    /// Begins or watches the check of the files of all nodes that has this id.
+    CheckFiles(u64),
     /// Executes a step of the restoration of etcd's keys.
     RestoreEtcd(RestoreStep),
     /// Executes an encoded step of the restoration with this id, which creates the keyspace `name`.
@@ -82,6 +85,7 @@ pub(crate) fn parse_path(path: &str, body: &[u8]) -> Option<AdminRequest> {
             Some(AdminRequest::SetLogging { name: name.to_owned(), value: value.to_owned() })
         }
         ["sql", "check"] => Some(AdminRequest::CheckSql),
+        ["files", "check", id] => Some(AdminRequest::CheckFiles(id.parse().ok()?)),
         ["etcd", "restore", id, step] => {
             let (restoration, number) = (id.parse().ok()?, step.parse().ok()?);
             let part = Bytes::copy_from_slice(body);
@@ -149,6 +153,7 @@ impl AdminRequest {
                 cluster_status.check_table(principal, table, first).await
             }
             AdminRequest::CheckSql => cluster_status.check_sql(principal, sql_checker).await,
+            AdminRequest::CheckFiles(id) => cluster_status.check_files(principal, id).await,
             AdminRequest::RestoreEtcd(step) => {
                 let next_step = etcd::restore(cluster_status.store(), principal, etcd::GROUP, step).await?;
                 Ok(format!("{next_step}\n"))

@@ -184,6 +184,12 @@ impl ClusterStatus {
         Ok(json!({ "tables": tables.collect::<Vec<Value>>() }).to_string() + "\n")
     }
 
+    /// Begins or watches a check of the files of all nodes. Returns the progress as JSON.
+    pub(crate) async fn check_files(&self, principal: &Principal, id: u64) -> Result<String, Error> {
+        let permit = self.store().authorizer.authorize(principal, Action::Alter, Resource::Cluster)?;
+        Ok(json!(self.node.check_files(permit, id).await?).to_string() + "\n")
+    }
+
     /// Returns the cluster-wide settings as JSON.
     pub(crate) fn settings(&self) -> String {
         let cluster = self.store().catalog.cluster();

@@ -3,7 +3,7 @@
 //! - `block` defines the format. Nodes send each other blocks as they are stored, so a checksum is computed only once.
 //! - `folder` creates, opens and removes the files. These operations block the thread until the disk answers.
 //! - `open_chunk` reads a file.
-//! - `verify` checks all files of a stopped node.
+//! - `verify` checks whole files.
 //!
 //! This crate does not know which objects a chunk belongs to, or which nodes should have it.
 

@@ -1,4 +1,4 @@
-//! Checks all chunk files of a stopped node.
+//! Checks the checksums of chunk files.
 
 use core_types::Error;
 use runtime::Disk;
@@ -6,6 +6,7 @@ use runtime::Disk;
 use crate::{
     block::{BLOCK_BYTES, TRANSFER_BLOCKS},
     folder::ChunkFolder,
+    id::ChunkId,
 };
 
 /// The first fault of a chunk file.
@@ -28,23 +29,31 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(ChunkFault)) -> Result<(u64, u
     let chunks = folder.list()?;
     let mut bytes = 0;
     for &chunk in &chunks {
-        let mut next = Some(0);
-        while let Some(first) = next.take() {
-            match folder
-                .open(chunk)
-                .and_then(|file| file.read(first, TRANSFER_BLOCKS))
-                .and_then(|blocks| blocks.check().map(|()| blocks))
-            {
-                Ok(blocks) => {
-                    bytes += blocks.stored.len() as u64;
-                    next = (!blocks.is_end).then(|| blocks.next());
-                }
-                Err(cause) => {
-                    let offset = u64::from(first) * BLOCK_BYTES as u64;
-                    report(ChunkFault { file: chunk.path(), offset, why: cause.message.into_owned() });
-                }
-            }
+        match folder.check(chunk) {
+            Ok(read) => bytes += read,
+            Err(fault) => report(fault),
         }
     }
     Ok((chunks.len() as u64, bytes))
+}
+
+impl ChunkFolder {
+    /// Reads a whole chunk, and returns its stored size in bytes.
+    ///
+    /// # Errors
+    /// If the file is missing, damaged or unreadable.
+    pub fn check(&self, chunk: ChunkId) -> Result<u64, ChunkFault> {
+        let mut next = Some(0);
+        let mut bytes = 0;
+        while let Some(first) = next {
+            let read = self.open(chunk).and_then(|file| file.read(first, TRANSFER_BLOCKS));
+            let blocks = read.and_then(|blocks| blocks.check().map(|()| blocks)).map_err(|cause| {
+                let offset = u64::from(first) * BLOCK_BYTES as u64;
+                ChunkFault { file: chunk.path(), offset, why: cause.message.into_owned() }
+            })?;
+            bytes += blocks.stored.len() as u64;
+            next = (!blocks.is_end).then(|| blocks.next());
+        }
+        Ok(bytes)
+    }
 }

@@ -18,6 +18,7 @@
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
 mod live_rows;
+mod lost_tokens;
 mod mutation;
 mod range_copy;
 mod raw_read;

@@ -9,7 +9,7 @@
 //!   and reports each result in order.
 //! - [`LogPause`] keeps the files unchanged for a moment, for a restore point.
 //! - `format` and `control` describe the bytes on disk. `recovery` decides what is kept after a crash.
-//! - [`verify()`] reads the whole log and reports every fault.
+//! - [`verify()`] reads the whole log and reports every fault. [`check_segment`] checks a part of a log that is in use.
 //!
 //! `src/tests/usage.rs` is a short example.
 
@@ -25,6 +25,7 @@ mod log;
 mod pause;
 mod queue;
 mod recovery;
+mod segment_check;
 mod settings;
 mod verify;
 mod worker;
@@ -32,10 +33,11 @@ mod writer;
 mod writer_thread;
 
 pub use error::LogError;
-pub use log::{FOLDER, Log, LogStats};
+pub use log::{FOLDER, Log, LogStats, segment_name};
 pub use pause::{LogPause, PauseCallback};
 pub use queue::AppendCallback;
 pub use recovery::RecordVisitor;
+pub use segment_check::check_segment;
 pub use settings::LogSettings;
 pub use verify::{LogFinding, LogVerifyStats, verify};
 pub use worker::LogWorker;

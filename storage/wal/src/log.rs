@@ -39,7 +39,7 @@ const LARGE_BATCH_BYTES: u64 = 48 << 10;
 const MAX_VARINT: u64 = 10;
 
 /// Returns the path of a segment, relative to the disk.
-pub(crate) fn segment_name(id: u64) -> String {
+pub fn segment_name(id: u64) -> String {
     format!("{FOLDER}/{id:08}.seg")
 }
 
@@ -56,6 +56,8 @@ pub struct LogStats {
     pub first_segment: u64,
     /// Id of the segment that gets new records.
     pub active_segment: u64,
+    /// Length of the part of that segment that has batches, in bytes.
+    pub active_bytes: u64,
     /// `true` if space for the next segment is already allocated.
     pub has_reserve: bool,
     /// LSN of the next record.
@@ -363,6 +365,7 @@ impl Log {
             segments: self.segments.len() as u64,
             first_segment: self.segments.keys().next().copied().unwrap_or(self.active.id),
             active_segment: self.active.id,
+            active_bytes: self.active.end,
             has_reserve: self.reserve.is_some(),
             next_lsn: self.next,
             ..self.stats

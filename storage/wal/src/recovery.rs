@@ -95,22 +95,22 @@ struct SegmentScan {
 }
 
 /// Result of reading one segment up to the end of its last valid batch.
-struct ScannedSegment {
+pub(crate) struct ScannedSegment {
     header: SegmentHeader,
     /// Start and end offset of the last valid batch, except next-segment batches.
     last_batch: (u64, u64),
     /// Checksum of the last valid batch, except next-segment batches.
-    chain: u64,
+    pub(crate) chain: u64,
     /// LSN after the last record.
     next: Lsn,
     /// `true` if the segment ends with a next-segment batch, so that a next segment must exist.
-    linked: bool,
+    pub(crate) linked: bool,
     /// End offset of the valid part.
-    end: u64,
-    tail_error: Option<&'static str>,
+    pub(crate) end: u64,
+    pub(crate) tail_error: Option<&'static str>,
 }
 
-fn damaged(file: &str, offset: u64, why: impl Into<String>) -> LogError {
+pub(crate) fn damaged(file: &str, offset: u64, why: impl Into<String>) -> LogError {
     LogError::Corrupt { file: file.to_owned(), offset, why: why.into() }
 }
 
@@ -183,13 +183,23 @@ fn read_part(file: &File, from: u64, to: u64, bytes: &mut Vec<u8>) -> Result<(),
 
 /// Reads a whole segment into `bytes`, and returns its header.
 pub(crate) fn read_segment(disk: &Disk, id: u64, bytes: &mut Vec<u8>) -> Result<SegmentHeader, LogError> {
+    read_beginning(disk, id, u64::MAX, bytes)
+}
+
+/// Works like [`read_segment`], but reads at most `max_bytes`.
+pub(crate) fn read_beginning(
+    disk: &Disk,
+    id: u64,
+    max_bytes: u64,
+    bytes: &mut Vec<u8>,
+) -> Result<SegmentHeader, LogError> {
     let name = segment_name(id);
     let file = disk.open(&name)?;
     let len = file.len()?;
     if len > MAX_SEGMENT_BYTES {
         return Err(damaged(&name, 0, format!("the file has {len} bytes, which is more than any segment")));
     }
-    read_part(&file, 0, len, bytes)?;
+    read_part(&file, 0, len.min(max_bytes), bytes)?;
     let header = SegmentHeader::decode(bytes).map_err(|error| match error {
         SegmentHeaderError::Foreign => damaged(&name, 0, "the file does not begin with a segment header"),
         SegmentHeaderError::Checksum => damaged(&name, 0, "the segment header fails its checksum"),
@@ -213,7 +223,7 @@ pub(crate) fn read_segment(disk: &Disk, id: u64, bytes: &mut Vec<u8>) -> Result<
 }
 
 /// Reads the batches of one segment, checks each, and passes it to `take`.
-fn scan_segment(
+pub(crate) fn scan_segment(
     bytes: &[u8],
     header: SegmentHeader,
     take: &mut dyn FnMut(&StoredBatch<'_>) -> Result<(), LogError>,

@@ -133,6 +133,11 @@ impl<N: SimulatedNode> Simulation<N> {
                 });
             }
         }
+        // In the other cases, only reads and compactions find the damage.
+        if self.now_us.is_multiple_of(2) && !self.is_paused(host) {
+            self.touch(host);
+            self.hosts[host].node.iter_mut().for_each(|node| node.check_files(self.now_us));
+        }
     }
 
     /// Replaces the node of a host whose disk has lost or changed data. The new node gets an empty disk and a new id.

@@ -66,6 +66,8 @@ pub(crate) trait SimulatedNode: Sized {
     }
     /// Tells the node that one tick has passed.
     fn tick(&mut self) -> Result<(), Error>;
+    /// Lets all nodes check their files. `id` identifies the check.
+    fn check_files(&mut self, _id: u64) {}
     fn propose(&mut self, entry: Bytes, completion: Completion<Bytes>);
     /// Returns a readable description of a message between nodes.
     fn describe(message: &[u8]) -> String;
@@ -180,7 +182,12 @@ impl SimulatedNode for ManualNode {
     fn tick(&mut self) -> Result<(), Error> {
         ManualNode::tick(self);
         self.retry_rejected_records();
+        while self.step_scrubber() {}
         check_running(self)
+    }
+
+    fn check_files(&mut self, id: u64) {
+        ManualNode::check_files(self, id);
     }
 
     fn propose(&mut self, entry: Bytes, completion: Completion<Bytes>) {

@@ -30,7 +30,7 @@ use super::{
 use crate::{
     batch_file::{self, StoredPartition},
     context::Event,
-    file_writer,
+    file_writer::{self, WrittenFile},
     recovery::RecoveredLogs,
     run::Run,
     wal_stream::{self, Manifest},
@@ -58,6 +58,8 @@ pub(super) struct Files {
     /// The WAL wants to drop all records before this LSN.
     floor: Lsn,
     wants_cleaning: bool,
+    /// Damaged files that the next file is to replace.
+    damaged: BTreeSet<u64>,
     /// During erasure: a file number, and a flag. Older files are replaced if they have any obsolete run. The flag is
     /// set when no such file is left.
     erasure: Option<(u64, Arc<AtomicBool>)>,
@@ -122,6 +124,11 @@ impl Files {
         self.wants_cleaning |= !self.sizes.is_empty() || !matches!(self.step, Step::Idle);
     }
 
+    /// Asks for a file that has all that is needed of the damaged file `number`, soon.
+    pub(super) fn request_replacement(&mut self, number: u64) {
+        self.damaged.insert(number);
+    }
+
     pub(super) fn freeze(&mut self) {
         self.step = Step::Frozen;
     }
@@ -182,7 +189,10 @@ impl Partitions {
                 }
             }
         }
-        let files = &self.files;
+        let files = &mut self.files;
+        let damaged = mem::take(&mut files.damaged);
+        replaced
+            .extend(damaged.iter().filter(|number| files.sizes.contains_key(number) && !files.has_failed()));
         let is_due = match files.retry_at {
             Some(retry_at) => retry_at <= self.context.env.clock.time_since_boot(),
             None => {
@@ -282,12 +292,16 @@ impl Partitions {
         }));
     }
 
-    pub(super) fn on_file_written(&mut self, content: Vec<StoredPartition>, result: Result<(), DiskError>) {
+    pub(super) fn on_file_written(
+        &mut self,
+        content: Vec<StoredPartition>,
+        result: Result<WrittenFile, DiskError>,
+    ) {
         let files = &mut self.files;
         let Step::Writing { covered, replaced } = &mut files.step else { return };
         let covered = *covered;
         let replaced = mem::take(replaced);
-        if let Err(error) = result {
+        if let Err(error) = &result {
             if !files.has_failed() {
                 tracing::warn!(%error, "cannot write a batch file, will try again");
             }
@@ -315,6 +329,9 @@ impl Partitions {
             partition.count_unflushed(&mut self.unflushed_bytes);
         }
         self.begin_commit(replaced);
+        if result == Ok(WrittenFile::WithDamagedRun) {
+            self.context.host.report_damage(self.files.last_number);
+        }
     }
 
     fn begin_commit(&mut self, removed: BTreeSet<u64>) {

@@ -1,7 +1,7 @@
 //! Repairs a damaged run in a batch file with the batches of another replica.
 //!
 //! The other replica must have compacted at least as far, or removed records would return. A node repairs one run at a
-//! time. If a repair fails, the next read of the run begins another one.
+//! time. If a repair fails, the next read of the run or the scrubber begins another one.
 
 use core_types::{GroupId, NodeId};
 use record_batch::RecordBatchHeader;

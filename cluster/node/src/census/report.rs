@@ -7,7 +7,7 @@ use std::{
 };
 
 use api::{Cluster, Completion, Placement, ReplicaSet, on_completion};
-use core_types::{Error, GroupId, NodeId};
+use core_types::{Error, ErrorKind, GroupId, NodeId};
 use logs::{LogsEvent, ReplicaFault};
 use multi_raft::replica::catch_up::LagStatus;
 use rpc::{Responder, Service};
@@ -17,8 +17,8 @@ use transport::IncomingMessage;
 use wal::LogWriter;
 
 use crate::{
-    NodeStatus, PeerStatus, ReplicaStatus, collector::collect, context::NodeContext, event_loop::Event,
-    has_majority_of_voters, record_calls::encode_answer,
+    NodeStatus, PeerStatus, ReplicaStatus, collector::collect, context::NodeContext,
+    damage_list::DamagedFile, event_loop::Event, has_majority_of_voters, record_calls::encode_answer,
 };
 
 /// Time within which a replica must apply the committed entries to count as current. An election fits into this time.
@@ -60,6 +60,8 @@ pub(crate) struct NodeReport {
     /// See [`NodeStatus::relays`].
     #[serde(default)]
     pub(crate) relays: BTreeMap<NodeId, NodeId>,
+    #[serde(default)]
+    pub(crate) damaged: Vec<DamagedFile>,
 }
 
 /// The size of the device with a node's data directory: see [`runtime::DiskSpace`].
@@ -146,7 +148,11 @@ impl Reporter {
         let disk = Some(self.disk.clone()).filter(Disk::is_real);
         on_completion(move |report: Result<NodeReport, Error>| {
             read_pool.submit(Box::new(move |ready| {
-                let chunks = ready.and_then(|()| local.status(node));
+                let chunks = ready.and_then(|()| local.status(node)).or_else(|cause| match cause.kind {
+                    // The report must arrive, because it names the damaged file.
+                    ErrorKind::Corrupt => Ok(objects::ChunkStatus { is_behind: true, ..Default::default() }),
+                    _ => Err(cause),
+                });
                 let space = disk.and_then(|disk| disk.space().ok());
                 let disk =
                     space.map(|it| DiskReport { total_bytes: it.total_bytes, free_bytes: it.free_bytes });
@@ -217,6 +223,7 @@ impl Reporter {
             leaders: status.groups.iter().chain(&status.ranges).filter(is_led).count(),
             disk: None,
             relays: status.relays.clone(),
+            damaged: self.context.damage.report(),
             max_peers: self.context.settings.max_peers,
             is_disk_full: self.context.lacks_space(&self.log),
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),

@@ -30,7 +30,8 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     halted.into_iter().map(problem).collect()
 }
 
-fn describe(census: &Census, group: GroupId) -> String {
+/// Names a Raft group for the operator.
+pub(super) fn describe(census: &Census, group: GroupId) -> String {
     let partition = census.topics.iter().find_map(|topic| {
         let number = topic.partitions.iter().position(|partition| partition.group == group)?;
         Some(format!("partition {number} of the topic {}", topic.name))

@@ -20,6 +20,7 @@ use crate::{
         node_removal::{confirmed_status, decommission, forget, is_alive},
         removal_check,
     },
+    scrubber::service::ScrubRequest,
 };
 
 /// Maximum time to wait until the catalog has applied a command. The census before a removal may take half of it.
@@ -51,7 +52,7 @@ pub enum AdminCommand {
         /// The losses that do not prevent the removal.
         accepted: AcceptedLosses,
     },
-    /// Lets clients read the ranges of this keyspace whose rows were lost.
+    /// Lets clients read the ranges of this keyspace whose rows were lost, and lets repairs of its damaged rows go on.
     AcceptLoss(String),
     /// Lets clients use the ranges of SQL that have lost most of their replicas.
     AcceptLostRanges,
@@ -98,7 +99,9 @@ impl Node {
                 self.store().catalog_barrier().await?;
                 let schema = self.store().catalog.schema();
                 let missing = || Error::not_found(format!("the keyspace {name} does not exist"));
-                let Keyspace { id, ring, .. } = &**schema.keyspaces.get(&name).ok_or_else(missing)?;
+                let Keyspace { id, ring, tables, .. } = &**schema.keyspaces.get(&name).ok_or_else(missing)?;
+                let request = ScrubRequest::AcceptLoss(tables.values().map(|table| table.id).collect());
+                api::future_of(|done| self.node_core.ask_scrubbers(&request, done)).await?;
                 let version = ring.version;
                 let step = RingStep::AcceptLoss;
                 (!ring.lost_ranges.is_empty()).then_some(CatalogCommand::StepRing {

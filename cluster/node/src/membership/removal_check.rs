@@ -2,7 +2,7 @@
 //! replacement of a node, and etcd's removal of a member.
 //!
 //! The catalog does not know the actual voters of the Raft groups, nor which nodes are down. A [census]
-//! provides both.
+//! provides both. It also names the damaged copies, which do not count.
 
 use std::sync::Arc;
 
@@ -10,11 +10,14 @@ use api::{Completion, NodeDescriptor, NodeState, on_completion};
 use catalog::{
     CatalogCommand, CommandProposer,
     removal_guard::{AcceptedLosses, check_decommission, check_removal, losses_with, remains},
-    replica_sets::Loss,
+    replica_sets::{GroupVoters, Loss, Losses},
 };
-use core_types::{Error, NodeId};
+use core_types::{Error, ErrorKind, NodeId};
 
-use crate::census::{self, Census, report::Reporter};
+use crate::{
+    census::{self, Census, report::Reporter},
+    health::damage::damaged_copies,
+};
 
 /// A request that takes a node away.
 enum Departure {
@@ -56,7 +59,28 @@ fn decommission(census: &Census, id: NodeId) -> Result<CatalogCommand, Error> {
     let groups = Vec::from_iter(census.voters().into_values());
     let is_alive = |node| census.reports.contains_key(&node);
     check_decommission(census.replica_sets(&groups), &census.cluster.nodes, id, &is_alive)?;
+    let losses = losses_with_damage(census, &groups, id);
+    if !losses.0.is_empty() {
+        let message = format!(
+            "without node {id} and the damaged files of other nodes, the cluster would lose {losses}. Wait until \
+             `holdfast status` succeeds"
+        );
+        return Err(Error::new(ErrorKind::Conflict, message));
+    }
     Ok(CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning })
+}
+
+/// Returns what the cluster would lose with the node `id`, among the data whose copy is damaged on another node.
+fn losses_with_damage(census: &Census, groups: &[GroupVoters], id: NodeId) -> Losses {
+    let mut losses = Losses::default();
+    for (name, damaged) in damaged_copies(census).into_iter().filter(|(_, nodes)| *nodes != [id].into()) {
+        let is_good = |node| node != id && census.reports.contains_key(&node) && !damaged.contains(&node);
+        let of_all = census.replica_sets(groups).losses(&|node| node == id || is_good(node), &is_good);
+        for (loss, _) in of_all.0.into_iter().filter(|(_, names)| names.contains(&name)) {
+            losses.0.entry(loss).or_default().insert(name.clone());
+        }
+    }
+    losses
 }
 
 /// Runs the guard here already, because a catalog without a majority cannot say why it refuses.
@@ -76,7 +100,8 @@ fn removal(
     let mut losses = losses_with(census.replica_sets(&groups), nodes, id);
     // The other nodes that are down may be the ones that never return.
     let is_up = |node| node != id && census.reports.contains_key(&node);
-    for (loss, names) in census.replica_sets(&[]).losses(&|node| node == id || is_up(node), &is_up).0 {
+    let with_down_nodes = census.replica_sets(&[]).losses(&|node| node == id || is_up(node), &is_up);
+    for (loss, names) in with_down_nodes.0.into_iter().chain(losses_with_damage(census, &groups, id).0) {
         losses.0.entry(loss).or_default().extend(names);
     }
     let may_vote = census.cluster.members().any(|node| node.id == id);
@@ -95,8 +120,13 @@ fn removal(
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+
     use super::*;
-    use crate::health::tests::{SQL, add_topic, healthy, stop};
+    use crate::{
+        damage_list::{DamagedData, DamagedFile},
+        health::tests::{SQL, add_topic, healthy, stop},
+    };
 
     #[test]
     fn no_node_is_removed_while_a_group_has_no_leader() {
@@ -125,6 +155,18 @@ mod tests {
         assert!(is_possible(&census, false));
         stop(&mut census, 5);
         assert!(!is_possible(&census, false) && is_possible(&census, true));
+    }
+
+    #[test]
+    fn a_damaged_copy_does_not_count_but_its_node_can_be_replaced() {
+        let mut census = healthy(5);
+        add_topic(&mut census, &[3, 4, 5]);
+        let partition = census.topics.iter().next().unwrap().partitions[0].group;
+        let damaged = DamagedFile { data: vec![DamagedData::Group(partition)], ..DamagedFile::default() };
+        census.reports.get_mut(&NodeId(5)).unwrap().damaged.push(damaged);
+        let may_remove = |id| removal(&census, NodeId(id), AcceptedLosses::default(), None).is_ok();
+        assert_eq!([2, 4, 5].map(may_remove), [true, false, true]);
+        assert_eq!([2, 4, 5].map(|id| decommission(&census, NodeId(id)).is_ok()), [true, false, true]);
     }
 
     #[test]

@@ -94,6 +94,15 @@ impl FailedEntries {
         self.update(entry, |_| Reason::Skipped)
     }
 
+    /// Writes the file again, from memory.
+    pub(crate) fn rewrite(&self) -> Result<(), Error> {
+        self.store(&self.records.lock())
+    }
+
+    fn store(&self, records: &[(EntryId, Reason)]) -> Result<(), Error> {
+        self.disk.replace_atomically(FILE, print(records).as_bytes()).map_err(unusable)
+    }
+
     fn update(&self, entry: EntryId, change: impl FnOnce(Option<Reason>) -> Reason) -> Result<(), Error> {
         let mut records = self.records.lock();
         let before = records.iter().position(|(known, _)| *known == entry).map(|nth| records.remove(nth).1);
@@ -101,7 +110,7 @@ impl FailedEntries {
         if records.len() > RECORDS_MAX {
             records.remove(0);
         }
-        self.disk.replace_atomically(FILE, print(&records).as_bytes()).map_err(unusable)
+        self.store(&records)
     }
 }
 

@@ -19,6 +19,20 @@ use crate::{
     replica_ids::group_of,
 };
 
+/// Checks the content of a small text file.
+type SmallFileCheck = fn(&[u8]) -> Result<(), Error>;
+
+/// The small text files of a data directory that have a checksum.
+pub(crate) const SMALL_FILES: [(&str, SmallFileCheck); 7] = [
+    (identity::FILE, |bytes| identity::parse_identity(bytes).map(drop)),
+    (incarnations::FILE, |bytes| incarnations::parse(bytes).map(drop)),
+    (identity::PEERS_FILE, |bytes| saved_peers::parse(bytes).map(drop)),
+    (failed_entries::FILE, |bytes| failed_entries::parse(bytes).map(drop)),
+    (restoration::FILE, |bytes| restoration::parse(bytes).map(drop)),
+    (quorum_loss::FILE, |bytes| quorum_loss::QuorumLossRecovery::parse(bytes).map(drop)),
+    (identity::SECRET_FILE, |bytes| cluster_secret::parse(bytes).map(drop)),
+];
+
 /// A fault or another observation that [`verify`] reports. It is printed as one line.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Finding {
@@ -78,33 +92,9 @@ pub struct VerifyStats {
 pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStats, Error> {
     let mut verify_stats = VerifyStats::default();
     verify_identity(disk, &mut verify_stats, report)?;
-    verify_small(
-        disk,
-        incarnations::FILE,
-        |bytes| incarnations::parse(bytes).map(drop),
-        &mut verify_stats,
-        report,
-    )?;
-    verify_small(
-        disk,
-        identity::PEERS_FILE,
-        |bytes| saved_peers::parse(bytes).map(drop),
-        &mut verify_stats,
-        report,
-    )?;
-    let failed = |bytes: &[u8]| failed_entries::parse(bytes).map(drop);
-    verify_small(disk, failed_entries::FILE, failed, &mut verify_stats, report)?;
-    let restored = |bytes: &[u8]| restoration::parse(bytes).map(drop);
-    verify_small(disk, restoration::FILE, restored, &mut verify_stats, report)?;
-    let recovery = |bytes: &[u8]| quorum_loss::QuorumLossRecovery::parse(bytes).map(drop);
-    verify_small(disk, quorum_loss::FILE, recovery, &mut verify_stats, report)?;
-    verify_small(
-        disk,
-        identity::SECRET_FILE,
-        |bytes| cluster_secret::parse(bytes).map(drop),
-        &mut verify_stats,
-        report,
-    )?;
+    for (file, check) in SMALL_FILES.into_iter().filter(|(file, _)| *file != identity::FILE) {
+        verify_small(disk, file, check, &mut verify_stats, report)?;
+    }
     let mut batch_files = logs::BatchFileVerifier::default();
     let mut visit = |stream, payload: &[u8]| {
         if stream == wal_records::PARTITIONS {
@@ -177,7 +167,7 @@ fn verify_identity(
 fn verify_small(
     disk: &Disk,
     file: &str,
-    parse: impl FnOnce(&[u8]) -> Result<(), Error>,
+    parse: SmallFileCheck,
     verify_stats: &mut VerifyStats,
     report: &mut dyn FnMut(Finding),
 ) -> Result<(), Error> {

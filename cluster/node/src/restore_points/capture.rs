@@ -105,13 +105,14 @@ impl Capture {
 
     fn link_batch_files(&mut self) -> Result<(), Error> {
         let FileOwners { disk, logs, .. } = &self.owners;
-        for name in logs.batch_files() {
+        for number in logs.batch_files() {
+            let name = logs::batch_file_name(number);
             if self.batch_files.contains_key(&name) {
                 continue;
             }
             match CapturedFile::link(disk, &name, self.attempt) {
                 // The file has become obsolete meanwhile.
-                Err(DiskError::NotFound { .. }) if !logs.batch_files().contains(&name) => {}
+                Err(DiskError::NotFound { .. }) if !logs.batch_files().contains(&number) => {}
                 linked => drop(self.batch_files.insert(name, linked?)),
             }
         }

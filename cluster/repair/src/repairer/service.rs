@@ -5,7 +5,10 @@ use std::{sync::Arc, time::Duration};
 use api::{Completion, on_completion};
 use bytes::Bytes;
 use core_types::{Encoder, Error, Hlc, NodeId, TableId, Token, is_injected};
-use lsm::{ReadSpec, tree::ReadTier};
+use lsm::{
+    ReadSpec,
+    tree::{ReadTier, TreeError},
+};
 use multi_raft::settings::InjectedBug;
 use rpc::{Responder, Service};
 use tables::{
@@ -282,7 +285,11 @@ fn add_pages(
 fn read_page(context: Arc<TablesContext>, spec: ReadSpec, completion: Completion<Bytes>) {
     let read_pool = context.read_pool.clone();
     read_pool.submit(Box::new(move |turn| {
-        let page = turn.and_then(|()| context.read_raw(&spec, ReadTier::Disk).map_err(Error::from));
+        let page = turn.and_then(|()| match context.read_raw(&spec, ReadTier::Disk) {
+            // Another owner with damaged rows must wait for this copy, and not count it as lost.
+            Err(error @ TreeError::Withheld) => Err(Error::busy(error.to_string())),
+            page => Ok(page?),
+        });
         completion.complete(page.map(|page| encoded(|out| page.encode(out))));
     }));
 }

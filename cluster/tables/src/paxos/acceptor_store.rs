@@ -293,6 +293,16 @@ pub fn unfinished_since(partition: &PartitionRows) -> Result<Option<Hlc>, Error>
     Ok(unfinished.map(|accepted| accepted.decree.origin.time))
 }
 
+/// Returns the mutation of an acceptor's newest commit, and the time of its ballot. `partition` contains the acceptor's
+/// state. Returns `None` if the acceptor has kept no mutation.
+pub fn newest_commit(partition: &PartitionRows) -> Result<Option<(Mutation, Hlc)>, Error> {
+    let StoredAcceptor { acceptor, .. } = StoredAcceptor::decode(slice::from_ref(partition))?;
+    let Some(commit) = acceptor.committed().filter(|commit| !commit.decree.is_empty()) else {
+        return Ok(None);
+    };
+    Ok(Some((Mutation::decode(&mut Decoder::new(&commit.decree.value))?, commit.ballot.time)))
+}
+
 /// Rejects a request that this node must not handle any more, because the request is too old or the partition has moved
 /// to other nodes. Returns the current epoch of the electorate: the version of the ring.
 ///

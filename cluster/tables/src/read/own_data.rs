@@ -12,7 +12,7 @@ use lsm::{
     tree::{ReadTier, TreeError},
 };
 
-use super::{answer::ReplicaAnswer, is_disk_failure};
+use super::answer::ReplicaAnswer;
 use crate::context::TablesContext;
 
 /// Reads on the calling thread if the data is in memory, otherwise on a thread that may wait for the disk. `done` also
@@ -57,17 +57,13 @@ pub(super) fn read_on_disk<A: ReplicaAnswer>(
 }
 
 /// Checks that the table still exists, and that this node still accepts the ring version of the read. If the table was
-/// dropped during the read, the answer must be an error, not an empty page. Also reports failures of the disk.
+/// dropped during the read, the answer must be an error, not an empty page.
 fn check_answer<A>(
     context: &TablesContext,
     (table, ring_version): (TableId, u64),
     found: Result<A, Error>,
 ) -> Result<A, Error> {
-    let answer = found.inspect_err(|error| {
-        if is_disk_failure(error) {
-            context.report_unreadable_rows(error);
-        }
-    })?;
+    let answer = found?;
     context.check_ring(table, ring_version)?;
     Ok(answer)
 }

@@ -129,6 +129,17 @@ impl DiskKeys {
         if self.0.is_complete.load(Ordering::Relaxed) {
             return Ok(());
         }
+        self.rewrite_files()
+    }
+
+    /// Reads one of the [`KEY_FILES`], and fails if it is missing or damaged.
+    pub fn check_file(&self, name: &str) -> Result<(), DiskError> {
+        let master_key = self.key_ring().master_key.clone();
+        KeyRing::load_file(&self.0.disk, name, &master_key).map(drop)
+    }
+
+    /// Writes both files with the keys again, from memory.
+    pub fn rewrite_files(&self) -> Result<(), DiskError> {
         let _names = self.lock_names();
         let key_ring = self.key_ring().clone();
         self.replace_key_ring(key_ring)

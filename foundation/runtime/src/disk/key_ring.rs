@@ -175,7 +175,7 @@ impl KeyRing {
         Ok(Some(loaded))
     }
 
-    fn load_file(disk: &Disk, name: &str, master_key: &MasterKey) -> Result<KeyRing, DiskError> {
+    pub(super) fn load_file(disk: &Disk, name: &str, master_key: &MasterKey) -> Result<KeyRing, DiskError> {
         let bytes = disk.read(name, BYTES_MAX)?;
         KeyRing::decode(&bytes, master_key).map_err(|error| match error {
             KeyRingError::WrongMasterKey => DiskError::WrongMasterKey { path: disk.describe() },

@@ -323,6 +323,12 @@ impl RealFile {
         }
     }
 
+    #[allow(unsafe_code, reason = "std has no posix_fadvise")]
+    pub(super) fn evict(&self) {
+        // SAFETY: the descriptor is open while `self` is borrowed. After an error, the pages only stay in the cache.
+        unsafe { libc::posix_fadvise(self.file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+    }
+
     pub(super) fn sync_data(&self) -> Result<(), DiskError> {
         self.file.sync_data().map_err(|error| self.failed("sync", &error))
     }

@@ -28,14 +28,14 @@ impl TableStore {
     /// ends with the token `last` at the latest. Rows of more than 16 MiB are left out.
     ///
     /// # Errors
-    /// [`TreeError::Corrupt`] and [`TreeError::Disk`] if an SST cannot be read.
+    /// [`TreeError::Corrupt`] and [`TreeError::Disk`] if an SST cannot be read, and [`TreeError::Withheld`].
     pub fn read_chunk(
         &self,
         table: TableId,
         (from, last): (Bytes, Token),
         limit_bytes: usize,
     ) -> Result<SortedChunk, TreeError> {
-        let view = self.view(table);
+        let view = self.view_of_tokens(table, || token_of_key(&from)..=last)?;
         view.map_or(Ok(SortedChunk::default()), |view| view.read_chunk(from, key_after(last), limit_bytes))
     }
 

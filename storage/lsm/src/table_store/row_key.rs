@@ -15,6 +15,8 @@
 //! An escaped key ends with a terminator, so no escaped key is a prefix of another. The encoded partition is the prefix
 //! that prefix filters contain. Each range of clustering keys corresponds to one range of encoded keys.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 use core_types::{DecodeError, Token, key_encoding};
 
@@ -116,6 +118,11 @@ pub(crate) fn first_key(token: Token) -> Bytes {
 /// Returns the lower bound of all keys with a later token, or `None` if `token` is the highest possible one.
 pub(crate) fn key_after(token: Token) -> Option<Bytes> {
     token.checked_add(1).map(first_key)
+}
+
+/// Returns the range of all keys with these tokens.
+pub(crate) fn key_range(tokens: &RangeInclusive<Token>) -> (Bytes, Option<Bytes>) {
+    (first_key(*tokens.start()), key_after(*tokens.end()))
 }
 
 /// Decodes the partition from the key of a row. Returns the encoded partition and the unescaped partition key.

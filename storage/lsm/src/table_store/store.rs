@@ -2,14 +2,14 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use core_types::{GroupId, Lsn, Mutation, Page, TableId, Token, token_of};
+use core_types::{GroupId, Lsn, Mutation, Page, Selection, TableId, Token, token_of};
 use runtime::Disk;
 
 use super::{
     live_rows::LiveRows,
     mutation,
     raw_read::{self, RawRead},
-    row_key::{first_key, key_after},
+    row_key::key_range,
     row_merge::RowMerge,
     row_scan::RowScan,
 };
@@ -97,8 +97,9 @@ impl TableStore {
     /// # Errors
     /// [`TreeError::WouldBlock`] only with [`ReadTier::Memory`]: repeat the read with [`ReadTier::Disk`].
     /// [`TreeError::Corrupt`] and [`TreeError::Disk`] if an SST cannot be read.
+    /// [`TreeError::Withheld`] if the selection contains a withheld token.
     pub fn read(&self, spec: &ReadSpec, tier: ReadTier) -> Result<Page, TreeError> {
-        let Some(view) = self.view(spec.table) else { return Ok(Page::default()) };
+        let Some(view) = self.view_for(spec)? else { return Ok(Page::default()) };
         let mut row_scan = RowScan::new(&view, spec, tier, self.tokens, LiveRows::new(spec));
         row_scan.run()?;
         Ok(Page {
@@ -117,7 +118,7 @@ impl TableStore {
     /// # Errors
     /// The same as for [`TableStore::read`].
     pub fn read_raw(&self, spec: &ReadSpec, tier: ReadTier) -> Result<RawPage, TreeError> {
-        let Some(view) = self.view(spec.table) else { return Ok(RawPage::default()) };
+        let Some(view) = self.view_for(spec)? else { return Ok(RawPage::default()) };
         let mut row_scan = RowScan::new(&view, spec, tier, self.tokens, RawRead::new(spec));
         row_scan.run()?;
         raw_read::complete(row_scan)
@@ -135,8 +136,7 @@ impl TableStore {
         ranges: &[RangeInclusive<Token>],
         confirm: impl FnOnce() -> bool,
     ) -> bool {
-        let ranges = ranges.iter().map(|range| (first_key(*range.start()), key_after(*range.end())));
-        self.lsm.remove_keys(TableStore::table_tree(table), ranges.collect(), confirm)
+        self.lsm.remove_keys(TableStore::table_tree(table), ranges.iter().map(key_range).collect(), confirm)
     }
 
     /// Returns whether a table may still contain rows that [`TableStore::remove_tokens`] removes.
@@ -182,6 +182,29 @@ impl TableStore {
     /// Returns the table whose rows are in `tree`, or `None` if the tree belongs to a state machine.
     pub fn table_of(tree: TreeId) -> Option<TableId> {
         (tree.0 & MACHINE == 0).then_some(TableId(tree.0))
+    }
+
+    fn view_for(&self, spec: &ReadSpec) -> Result<Option<ReadView>, TreeError> {
+        self.view_of_tokens(spec.table, || match &spec.selection {
+            Selection::Partition { key, .. } => (self.tokens)(key)..=(self.tokens)(key),
+            Selection::Tokens { first, last } => {
+                spec.after.as_ref().map_or(*first, |after| (self.tokens)(&after.key).max(*first))..=*last
+            }
+        })
+    }
+
+    /// Returns a view in which rows may be read, unless one of their tokens is withheld.
+    pub(super) fn view_of_tokens(
+        &self,
+        table: TableId,
+        tokens: impl Fn() -> RangeInclusive<Token>,
+    ) -> Result<Option<ReadView>, TreeError> {
+        let Some(view) = self.view(table) else { return Ok(None) };
+        let is_withheld = view.super_version.withheld.iter().any(|(from, to)| {
+            let (first, end) = key_range(&tokens());
+            to.as_ref().is_none_or(|to| first < *to) && end.is_none_or(|end| *from < end)
+        });
+        if is_withheld { Err(TreeError::Withheld) } else { Ok(Some(view)) }
     }
 
     pub(super) fn view(&self, table: TableId) -> Option<ReadView> {

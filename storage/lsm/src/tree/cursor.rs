@@ -13,7 +13,7 @@ use super::{
     block::{Block, BlockCursor},
     block_codec::decode_block,
     format::{BlockHandle, BlockTreeRoot},
-    sst_reader::SstReader,
+    sst_reader::{SstMeta, SstReader},
 };
 
 /// Determines how a cursor reads blocks.
@@ -69,6 +69,10 @@ impl SstCursor {
     /// Creates a cursor without a current entry.
     pub(crate) fn new(file: Arc<SstReader>, root: BlockTreeRoot, access: AccessMode) -> SstCursor {
         SstCursor { file, root, access, ahead: (0, Bytes::new()), path: Vec::new() }
+    }
+
+    pub(crate) fn sst(&self) -> &SstMeta {
+        &self.file.meta
     }
 
     /// Returns the number of blocks from the root down to a leaf.
@@ -251,7 +255,9 @@ impl SstCursor {
             None => {
                 let most = self.file.meta.bytes.saturating_sub(handle.offset).min(AHEAD_BYTES) as u32;
                 let more = BlockHandle { offset: handle.offset, len: handle.len.max(most) };
-                self.ahead = (handle.offset, self.file.read(more, ReadTier::Disk)?);
+                // A later block may lie in an unreadable sector.
+                let read = |handle| self.file.read(handle, ReadTier::Disk);
+                self.ahead = (handle.offset, read(more).or_else(|_| read(handle))?);
                 find_stored(&self.ahead).expect("the block was just read")
             }
         };

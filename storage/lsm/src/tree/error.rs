@@ -12,6 +12,8 @@ use super::TreeId;
 pub enum TreeError {
     /// Data that was durable is missing or has changed. Only reads that need this data fail.
     Corrupt(Corruption),
+    /// The read needs rows that are withheld until their repair has ended.
+    Withheld,
     /// A file has a format version that this program does not read.
     Version {
         /// Name of the file.
@@ -70,6 +72,9 @@ impl fmt::Display for TreeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             TreeError::Corrupt(corruption) => corruption.fmt(f),
+            TreeError::Withheld => f.write_str(
+                "this node is repairing these rows, because a file was damaged: see `holdfast status`",
+            ),
             TreeError::Version { file, version } => write!(
                 f,
                 "{file} has format version {version}, but this program reads only version {}",
@@ -118,7 +123,7 @@ impl From<DiskError> for TreeError {
 impl From<TreeError> for Error {
     fn from(error: TreeError) -> Error {
         let kind = match &error {
-            TreeError::Corrupt(_) => ErrorKind::Corrupt,
+            TreeError::Corrupt(_) | TreeError::Withheld => ErrorKind::Corrupt,
             TreeError::Version { .. } => ErrorKind::Unsupported,
             TreeError::InvalidSettings(_) | TreeError::TooLarge { .. } | TreeError::InvalidValue(_) => {
                 ErrorKind::Invalid

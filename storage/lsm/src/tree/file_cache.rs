@@ -10,7 +10,8 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Weak},
+    fmt,
+    sync::{Arc, OnceLock, Weak},
 };
 
 use runtime::{
@@ -28,6 +29,16 @@ pub(crate) struct FileCache {
     pub(crate) rows: RowCache,
     most_open: usize,
     open: Mutex<OpenFiles>,
+    pub(crate) damage_observer: OnceLock<DamageObserver>,
+}
+
+/// Gets the id of an SST whenever a read or a compaction finds damage in it.
+pub(crate) struct DamageObserver(pub(crate) Box<dyn Fn(u64) + Send + Sync>);
+
+impl fmt::Debug for DamageObserver {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("DamageObserver")
+    }
 }
 
 /// The open files.
@@ -60,6 +71,7 @@ impl FileCache {
             rows: RowCache::new(cache_bytes),
             most_open,
             open: Mutex::default(),
+            damage_observer: OnceLock::new(),
         }
     }
 

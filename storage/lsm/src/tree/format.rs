@@ -235,7 +235,7 @@ impl Footer {
 }
 
 /// Returns the file name of an SST, with its directory.
-pub(crate) fn file_name(id: u64) -> String {
+pub fn file_name(id: u64) -> String {
     format!("{FOLDER}/{id:08}.tree")
 }
 

@@ -10,9 +10,10 @@ use core_types::{DecodeError, MIN_TIMESTAMP};
 use super::{
     TreeError,
     cursor::{AccessMode, SstCursor},
+    key_removal::KeyRemoval,
     memtable::{Memtable, VersionList},
     merge_operator::MergeOperator,
-    sst_reader::SstReader,
+    sst_reader::{SstMeta, SstReader},
 };
 
 /// Visits the keys of one source in one direction.
@@ -106,6 +107,8 @@ pub(crate) struct RunIterator {
     backward: bool,
     access: AccessMode,
     cursor: Option<SstCursor>,
+    /// The keys of these removals are skipped without reading them.
+    removals: Vec<Arc<KeyRemoval>>,
     /// True if there are no more keys within the bounds.
     ended: bool,
 }
@@ -123,16 +126,51 @@ impl RunIterator {
         }
         let cursor = None;
         let ended = false;
-        let mut source = RunIterator { files, from, to, backward, access, cursor, ended };
+        let mut source =
+            RunIterator { files, from, to, backward, access, cursor, removals: Vec::new(), ended };
         source.settle()?;
         Ok(source)
+    }
+
+    /// Creates an iterator over all keys of `files` that `removals` do not cover.
+    pub(crate) fn for_compaction(
+        mut files: Vec<Arc<SstReader>>,
+        removals: Vec<Arc<KeyRemoval>>,
+    ) -> Result<RunIterator, TreeError> {
+        files.reverse();
+        let empty = RunIterator::new(Vec::new(), (Bytes::new(), None), false, AccessMode::ReadAhead)?;
+        let mut source = RunIterator { files, removals, ..empty };
+        source.settle()?;
+        Ok(source)
+    }
+
+    /// If `key` of an SST is removed, returns the key at which reading goes on, or `Some(None)` at the end of the SST.
+    fn after_removed(&self, sst: &SstMeta, key: &[u8]) -> Option<Option<Bytes>> {
+        let mut after: Option<&Bytes> = None;
+        let skipped = |key: &[u8]| self.removals.iter().find_map(|removal| removal.skipped_range(sst, key));
+        while let Some((_, to)) = skipped(after.map_or(key, |after| after)) {
+            let Some(to) = to.as_ref().filter(|to| sst.holds(to)) else { return Some(None) };
+            after = Some(to);
+        }
+        after.map(|after| Some(after.clone()))
     }
 
     /// If the current SST has no more entries, moves to the next SST that has one. Then checks whether the current
     /// entry is within the bounds.
     fn settle(&mut self) -> Result<(), TreeError> {
         loop {
-            if let Some(key) = self.cursor.as_ref().and_then(SstCursor::key) {
+            if let Some(cursor) = &self.cursor
+                && let Some(key) = cursor.key()
+            {
+                if !self.removals.is_empty()
+                    && let Some(after) = self.after_removed(cursor.sst(), key)
+                {
+                    match (&mut self.cursor, after) {
+                        (Some(cursor), Some(after)) => cursor.seek(&after, u64::MAX)?,
+                        _ => self.cursor = None,
+                    }
+                    continue;
+                }
                 self.ended = if self.backward {
                     key < self.from.as_ref()
                 } else {
@@ -144,11 +182,15 @@ impl RunIterator {
                 self.ended = true;
                 return Ok(());
             };
+            let after_removed = self.after_removed(&file.meta, &file.meta.from);
+            if after_removed == Some(None) {
+                continue;
+            }
             let mut cursor = file.entries(self.access)?;
             if self.backward {
                 cursor.seek_below(self.to.as_deref())?;
             } else {
-                cursor.seek(&self.from, u64::MAX)?;
+                cursor.seek(after_removed.flatten().as_ref().unwrap_or(&self.from), u64::MAX)?;
             }
             self.cursor = Some(cursor);
         }

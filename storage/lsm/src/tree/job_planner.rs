@@ -111,12 +111,7 @@ impl Inner {
             _ => file_ends,
         };
         for files in pick.inputs {
-            sources.push(Box::new(RunIterator::new(
-                files,
-                (Bytes::new(), None),
-                false,
-                AccessMode::ReadAhead,
-            )?));
+            sources.push(Box::new(RunIterator::for_compaction(files, removals.clone())?));
         }
         let overlapping = overlapping_sources(&super_version, &inputs);
         Ok(JobPlan {

@@ -6,7 +6,8 @@
 //! 1. [`LsmStore::remove_keys`] freezes the memtable, and notes the sequence number of the last write batch. The
 //!    removal covers everything up to this number. Jobs of the tree begin again, so that earlier and later values are
 //!    never merged.
-//! 2. From now on, flushes and compactions of the tree leave out what the removal covers.
+//! 2. From now on, flushes and compactions of the tree leave out what the removal covers. Compactions do not even
+//!    read it, so it may be damaged.
 //! 3. Maintenance deletes the earlier SSTs that lie within a removed range, and rewrites those that overlap one.
 //! 4. When no earlier memtable or SST overlaps a removed range, the removal has ended.
 //!
@@ -28,7 +29,7 @@ use super::{
 };
 
 /// Keys with `from <= key < to`. Without `to`, the range has no end.
-type KeyRange = (Bytes, Option<Bytes>);
+pub(crate) type KeyRange = (Bytes, Option<Bytes>);
 
 /// Ranges of keys that are being removed from a tree.
 #[derive(Debug)]
@@ -89,7 +90,7 @@ impl LsmStore {
 }
 
 /// Sorts ranges, and joins those that overlap or touch each other. Leaves out empty ranges.
-fn joined(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
+pub(crate) fn joined(mut ranges: Vec<KeyRange>) -> Vec<KeyRange> {
     ranges.retain(|(from, to)| to.as_ref().is_none_or(|to| from < to));
     ranges.sort_unstable();
     // No capacity is reserved. Most ranges usually touch each other, and a removal may keep the result for hours.
@@ -127,6 +128,11 @@ impl KeyRemoval {
         range_tombstones.retain_versions(|from, _, versions| {
             versions.iter().copied().filter(|version| !self.covers(from, version.0)).collect()
         });
+    }
+
+    /// Returns the range whose keys an SST need not be read for, if there is one that contains `key`.
+    pub(crate) fn skipped_range(&self, sst: &SstMeta, key: &[u8]) -> Option<&KeyRange> {
+        self.first_range_after(key).filter(|(from, _)| sst.id < self.first_new_file && from.as_ref() <= key)
     }
 
     /// Returns whether an SST may contain something that the removal covers.

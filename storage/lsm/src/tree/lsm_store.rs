@@ -108,6 +108,7 @@ impl LsmStore {
                 .iter()
                 .map(|run| SortedRun { level: run.level, files: run.files.iter().map(open).collect() });
             tree.install(0, runs.collect(), &settings);
+            tree.withhold(&record.withheld);
             applied = applied.max(record.flushed_lsn);
             state.trees.insert(*id, tree);
         }

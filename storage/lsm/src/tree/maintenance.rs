@@ -303,7 +303,7 @@ impl Inner {
 
     /// Replaces the manifest durably. If the disk is full, the old manifest remains. After any other error, the state
     /// of the disk is unknown, and the store is marked as failed.
-    fn store(&self, manifest: &Manifest) -> Result<(), TreeError> {
+    pub(crate) fn store(&self, manifest: &Manifest) -> Result<(), TreeError> {
         self.manifest_version.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
         #[cfg(test)]
         if core_types::is_injected!(

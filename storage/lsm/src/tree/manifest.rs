@@ -14,6 +14,7 @@
 //!     24   8  highest sequence number in SSTs u64
 //!          n  number of dropped trees varint | (tree u64)...
 //!          n  number of trees varint | tree...
+//!          n  withheld...                                           only while damaged rows are being repaired
 //!   last   8  checksum of all bytes before
 //!
 //! tree = tree u64 | flushed LSN varint | number of runs varint | run...                  newest first
@@ -21,6 +22,7 @@
 //! SST  = id varint | bytes varint | entries varint | lowest timestamp i64 | highest timestamp i64
 //!      | tombstones varint | time when the last tombstone died u32 | time when the last value expires u32
 //!      | flags u8 (1 has range tombstones, 2 has `to`) | from | to, if flag 2 is set     length varint, bytes
+//! withheld = tree u64 | from | has `to` u8 | to                                          ascending
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,11 +34,12 @@ use runtime::{Disk, DiskError};
 use super::{
     Corruption, TreeError, TreeId,
     format::{FOLDER, VERSION},
+    key_removal::KeyRange,
     sst_reader::{DroppableStats, SstMeta},
 };
 
 /// Name of the manifest, with its directory.
-pub(crate) const NAME: &str = "tree/MANIFEST";
+pub const NAME: &str = "tree/MANIFEST";
 /// Maximum size of a manifest, enough for ten million SSTs.
 const MAX_BYTES: u64 = 1 << 30;
 const MAGIC: [u8; 8] = *b"HOLDMANI";
@@ -57,6 +60,8 @@ pub(crate) struct TreeRecord {
     pub(crate) flushed_lsn: u64,
     /// Sorted runs, newest first.
     pub(crate) runs: Vec<RunRecord>,
+    /// Keys that must not be read: see [`super::damage`].
+    pub(crate) withheld: Vec<KeyRange>,
 }
 
 /// A sorted run: SSTs that do not overlap, in ascending order.
@@ -129,6 +134,13 @@ impl Manifest {
                 for file in &run.files {
                     put_file(&mut out, file);
                 }
+            }
+        }
+        for (tree, record) in &self.trees {
+            for (from, to) in &record.withheld {
+                out.u64(tree.0);
+                out.bytes(from);
+                out.option(to.as_ref(), |out, to| out.bytes(to));
             }
         }
         let mut bytes = out.into_vec();
@@ -225,7 +237,7 @@ fn parse(body: &[u8]) -> Result<Manifest, DecodeError> {
     }
     for _ in 0..reader.count(WHAT)? {
         let tree = TreeId(reader.u64(WHAT)?);
-        let mut record = TreeRecord { flushed_lsn: reader.varint(WHAT)?, runs: Vec::new() };
+        let mut record = TreeRecord { flushed_lsn: reader.varint(WHAT)?, ..TreeRecord::default() };
         for _ in 0..reader.count(WHAT)? {
             let mut run = RunRecord { level: reader.u8(WHAT)?, files: Vec::new() };
             for _ in 0..reader.count(WHAT)? {
@@ -235,7 +247,11 @@ fn parse(body: &[u8]) -> Result<Manifest, DecodeError> {
         }
         manifest.trees.insert(tree, record);
     }
-    reader.end(WHAT)?;
+    while !reader.is_empty() {
+        let record = manifest.trees.get_mut(&TreeId(reader.u64(WHAT)?)).ok_or(DecodeError(WHAT))?;
+        let key = |reader: &mut Decoder<'_>| reader.bytes(WHAT).map(Bytes::copy_from_slice);
+        record.withheld.push((key(&mut reader)?, reader.option(WHAT, key)?));
+    }
     Ok(manifest)
 }
 
@@ -258,7 +274,7 @@ impl Manifest {
         let runs = vec![run(0, vec![file(3, None)]), run(1, vec![file(1, Some(b"c")), file(2, Some(b"z"))])];
         let mut manifest = Manifest { next_file: 9, sequence: 400, ..Manifest::new() };
         manifest.dropped.insert(TreeId(2));
-        manifest.trees.insert(TreeId(7), TreeRecord { flushed_lsn: 300, runs });
+        manifest.trees.insert(TreeId(7), TreeRecord { flushed_lsn: 300, runs, withheld: Vec::new() });
         manifest.trees.insert(TreeId(8), TreeRecord::default());
         manifest
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use core_types::{DecodeError, MIN_TIMESTAMP, bloom_filter};
-use runtime::DiskError;
+use runtime::{DiskError, sync::Mutex};
 
 use super::{
     Corruption, ReadTier, TreeError, TreeId,
@@ -14,6 +14,7 @@ use super::{
     cursor::{AccessMode, SstCursor},
     file_cache::{FileCache, OpenFile},
     format::{BlockHandle, FOOTER, FilterHandle, Footer, FooterError, TRAILER, file_name},
+    key_removal::KeyRange,
     memtable::VersionList,
     merge_operator::Lifetime,
     range_tombstones::{RangeTombstones, TombstoneVersion, decode_versions, seen},
@@ -84,6 +85,8 @@ pub(crate) struct SstReader {
     footer: OnceLock<Footer>,
     open: OpenFile,
     files: Arc<FileCache>,
+    /// Keys that the last check of the whole file could not read.
+    pub(crate) lost_keys: Mutex<Option<KeyRange>>,
 }
 
 /// Creates the error for corrupt data in a file.
@@ -94,7 +97,13 @@ pub(crate) fn damage(file: &str, offset: u64, tree: TreeId, why: &str) -> TreeEr
 impl SstReader {
     /// Creates the reader of an SST without opening the file, so a missing file is reported by the first read.
     pub(crate) fn new(meta: SstMeta, files: &Arc<FileCache>) -> SstReader {
-        SstReader { meta, footer: OnceLock::new(), open: OpenFile::default(), files: files.clone() }
+        SstReader {
+            meta,
+            footer: OnceLock::new(),
+            open: OpenFile::default(),
+            files: files.clone(),
+            lost_keys: Mutex::default(),
+        }
     }
 
     /// Opens the SST and reads its footer, so that the first reader need not wait for the disk. Errors are reported by
@@ -103,7 +112,15 @@ impl SstReader {
         let _ = self.footer(ReadTier::Disk);
     }
 
+    fn report_damage(&self) {
+        if let Some(observer) = self.files.damage_observer.get() {
+            observer.0(self.meta.id);
+        }
+    }
+
+    /// Reports damage of this SST, and returns the error for it.
     pub(crate) fn damage(&self, offset: u64, why: &str) -> TreeError {
+        self.report_damage();
         damage(&file_name(self.meta.id), offset, self.meta.tree, why)
     }
 
@@ -120,7 +137,9 @@ impl SstReader {
         let file = self.file(tier)?;
         let mut bytes = vec![0; handle.len as usize];
         match tier {
-            ReadTier::Disk => file.read_at(&mut bytes, handle.offset)?,
+            ReadTier::Disk => {
+                file.read_at(&mut bytes, handle.offset).inspect_err(|_| self.report_damage())?
+            }
             ReadTier::Memory if file.read_nowait(&mut bytes, handle.offset)? => {}
             ReadTier::Memory => return Err(TreeError::WouldBlock),
         }

@@ -13,7 +13,9 @@ use super::{
     ReadTier, TreeError,
     block::{BlockCursor, compare},
     format::{BlockHandle, BlockTreeRoot, FOOTER, FilterHandle, Footer},
+    key_removal::KeyRange,
     range_tombstones::decode_versions,
+    sst_builder::successor,
     sst_reader::SstReader,
 };
 
@@ -26,6 +28,17 @@ struct SstVerifier<'f> {
     faults: Vec<TreeError>,
     /// Total size of the blocks that were visited, in bytes.
     bytes: u64,
+    /// The last key that was read, and the number of faults before it.
+    last_entry: (Bytes, usize),
+    lost_keys: Option<KeyRange>,
+}
+
+/// The faults of an SST.
+pub(crate) struct SstFaults {
+    pub(crate) errors: Vec<TreeError>,
+    /// Keys whose [removal](super::key_removal) replaces the SST without reading a damaged block. The range includes the
+    /// readable keys next to the damage. `None` without faults.
+    pub(crate) lost_keys: Option<KeyRange>,
 }
 
 /// Contents of the leaves of a B-tree.
@@ -38,14 +51,19 @@ enum Leaf<'c> {
 
 impl SstReader {
     /// Reads and verifies the whole SST. Returns all faults.
-    pub(crate) fn verify(&self) -> Vec<TreeError> {
-        let footer = match self.read_footer(ReadTier::Disk) {
-            Ok(footer) => footer,
-            Err(error) => return vec![error],
-        };
-        let mut sst_verifier = SstVerifier { file: self, faults: Vec::new(), bytes: FOOTER as u64 };
-        sst_verifier.all(&footer);
-        sst_verifier.faults
+    pub(crate) fn verify(&self) -> SstFaults {
+        let last_entry = (self.meta.from.clone(), 0);
+        let mut verifier =
+            SstVerifier { file: self, faults: Vec::new(), bytes: FOOTER as u64, last_entry, lost_keys: None };
+        match self.read_footer(ReadTier::Disk) {
+            Ok(footer) => verifier.all(&footer),
+            Err(error) => verifier.faults.push(error),
+        }
+        // These faults are in the footer or in the range tombstones, so they may concern any key.
+        if verifier.faults.len() > verifier.last_entry.1 {
+            verifier.lost_keys = Some((self.meta.from.clone(), self.meta.to.clone()));
+        }
+        SstFaults { errors: verifier.faults, lost_keys: verifier.lost_keys }
     }
 }
 
@@ -53,8 +71,12 @@ impl SstVerifier<'_> {
     fn all(&mut self, footer: &Footer) {
         let pages = self.pages(footer.key_filter);
         self.pages(footer.prefix_filter);
+        // A damaged filter loses no entry. The first key stands for it, so that a removal replaces the SST.
+        let meta = &self.file.meta;
+        self.extend_lost_keys(|| Some(successor(&meta.from)));
         let mut entries = 0;
         self.root(footer.data, &mut Leaf::Entries(&mut entries, &pages));
+        self.extend_lost_keys(|| meta.to.clone());
         self.root(footer.range_tombstones, &mut Leaf::Ranges);
         if !self.faults.is_empty() {
             // The counts do not include unreadable blocks, so they cannot be checked.
@@ -69,6 +91,14 @@ impl SstVerifier<'_> {
         }
         if self.bytes != end {
             self.fault(0, &format!("{} of {end} bytes do not belong to any block", end.abs_diff(self.bytes)));
+        }
+    }
+
+    /// If there were faults since the last key, counts the keys from that one up to `to` as lost.
+    fn extend_lost_keys(&mut self, to: impl FnOnce() -> Option<Bytes>) {
+        let (last_key, faults_before) = &mut self.last_entry;
+        if std::mem::replace(faults_before, self.faults.len()) < self.faults.len() {
+            self.lost_keys.get_or_insert_with(|| (last_key.clone(), None)).1 = to();
         }
     }
 
@@ -150,10 +180,12 @@ impl SstVerifier<'_> {
         }
     }
 
-    fn entry(&mut self, handle: BlockHandle, key: &[u8], value: &[u8], leaf: &mut Leaf<'_>) {
+    fn entry(&mut self, handle: BlockHandle, key: &Bytes, value: &[u8], leaf: &mut Leaf<'_>) {
         match leaf {
             Leaf::Entries(count, pages) => {
                 **count += 1;
+                self.extend_lost_keys(|| Some(successor(key)));
+                self.last_entry.0 = key.clone();
                 let hash = bloom_filter::hash(key);
                 let page = pages.get(bloom_filter::page_of(hash, pages.len() as u32) as usize);
                 if let Some(Some(page)) = page

@@ -16,7 +16,7 @@ use super::{
     compaction_picker::{SortedRun, pending_bytes},
     empty_intervals::EmptyIntervals,
     file_cache::FileCache,
-    key_removal::KeyRemoval,
+    key_removal::{KeyRange, KeyRemoval},
     memtable::Memtable,
     merge_operator::MergeOperator,
     settings::TreeSettings,
@@ -65,6 +65,8 @@ pub(crate) struct SuperVersion {
     pub(crate) memtables: Vec<Arc<Memtable>>,
     /// Sorted runs, newest first.
     pub(crate) runs: Arc<Vec<SortedRun>>,
+    /// Keys that must not be read: see [`super::damage`].
+    pub(crate) withheld: Arc<[KeyRange]>,
 }
 
 impl SuperVersion {
@@ -83,6 +85,7 @@ impl TreeState {
             empty_intervals: Arc::default(),
             memtables: vec![Arc::default()],
             runs: Arc::default(),
+            withheld: Arc::default(),
         };
         TreeState {
             super_version: Arc::new(super_version),
@@ -158,6 +161,10 @@ impl TreeState {
             // Rows that were cached before may contain removed values.
             self.super_version.row_cache_valid_from.fetch_max(visible + 1, SeqCst);
         }
+    }
+
+    pub(crate) fn withhold(&mut self, keys: &[KeyRange]) {
+        Arc::make_mut(&mut self.super_version).withheld = keys.into();
     }
 
     fn replace(&mut self, memtables: Vec<Arc<Memtable>>, runs: Arc<Vec<SortedRun>>) {

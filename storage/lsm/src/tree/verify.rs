@@ -68,7 +68,7 @@ pub fn verify(disk: &Disk, tell: &mut dyn FnMut(TreeFinding)) -> Result<TreeVeri
     for meta in files {
         tree_verifier.count(&file_name(meta.id));
         tree_verifier.verify_stats.trees.insert(meta.tree);
-        for error in SstReader::new(meta, &file_cache).verify() {
+        for error in SstReader::new(meta, &file_cache).verify().errors {
             tree_verifier.fault(error);
         }
     }

@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// Files and folders of a data directory that a backup leaves out. The names of snapshots begin with the last one.
-const LEFT_OUT: [&str; 11] = [
+const LEFT_OUT: [&str; 12] = [
     "LOCK",
     "listen.json",
     "operator-token",
@@ -41,6 +41,7 @@ const LEFT_OUT: [&str; 11] = [
     "backup",
     "PEERS",
     "ERASED",
+    "SCRUB",
     "TIME",
     "log/reserve",
     "snapshot-",

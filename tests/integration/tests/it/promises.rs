@@ -3,6 +3,7 @@
 //! `cargo xtask promises` repeats these tests with each probe alone and with more data, because the slow move of one
 //! protocol's data can hide that nobody waits for another's.
 
+mod damage;
 mod deletions;
 mod operator;
 mod partial_faults;

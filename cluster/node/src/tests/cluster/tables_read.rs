@@ -179,7 +179,7 @@ fn another_node_answers_if_the_data_of_the_reader_is_damaged() {
         for read in [whole_table(table, Consistency::One), entries] {
             assert_eq!(all_rows(&mut cluster, 2, &read, 7).len() as u64, ROWS, "{read:?}");
         }
-        let has_reported = |id| cluster.node(id).shared().tables.has_unreadable_rows.load(Ordering::Relaxed);
+        let has_reported = |id| !cluster.node(id).shared().damage.files().is_empty();
         assert_eq!([1, 2].map(has_reported), [false, true], "only the damaged node reports a failure");
     }
 }

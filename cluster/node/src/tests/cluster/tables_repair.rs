@@ -34,7 +34,7 @@ pub(super) fn restart_all(cluster: &mut Cluster) {
 }
 
 /// Changes a partition on a single node, as if the other owners had missed the write and the hints were lost.
-fn change(cluster: &mut Cluster, id: u64, table: TableId, number: u64, change: PartitionChange) {
+pub(super) fn change(cluster: &mut Cluster, id: u64, table: TableId, number: u64, change: PartitionChange) {
     let mutation = Mutation { table, key: key(number), changes: vec![change] };
     let (done, answer) = completion();
     let core = &cluster.node(id).node_core;

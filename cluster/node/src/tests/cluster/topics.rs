@@ -241,6 +241,40 @@ fn a_damaged_run_of_a_compacted_partition_is_repaired() {
 }
 
 #[test]
+fn the_scrubber_repairs_the_runs_and_the_directories_of_a_follower() {
+    let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
+    cluster.append(0..200);
+    let Member { env, sim, .. } = &cluster.members[1];
+    let names = files(&env.disk);
+    let [first, .., last] = &names[..] else { panic!("{names:?}") };
+    sim.flip_bit(first, 100, 0).unwrap();
+    sim.flip_bit(last, env.disk.open(last).unwrap().len().unwrap() - 20, 0).unwrap();
+    assert_eq!(cluster.faulty_files(2).len(), 2);
+    assert_eq!(cluster.check_and_repair(), []);
+    assert_eq!(cluster.faulty_files(2), [].into());
+    cluster.crash(2);
+    cluster.start(2);
+    cluster.run_ticks(DETECTION_TICKS);
+    cluster.assert_stores(2, 0..200);
+}
+
+#[test]
+fn the_only_copy_of_a_damaged_run_stays_in_the_list_when_another_file_gets_it() {
+    let mut cluster = Cluster::with_partition(1, 1, &[1]);
+    cluster.append(0..100);
+    let first = files(&cluster.members[0].env.disk)[0].clone();
+    cluster.members[0].sim.flip_bit(&first, 100, 0).unwrap();
+    assert_eq!(cluster.check_and_repair()[0].file, first);
+    cluster.trim(1);
+    cluster.run_until_idle();
+    cluster.node(1).shared().post(crate::event_loop::Event::EraseRemovedRecords(Arc::default()));
+    (0..10).for_each(|_| cluster.tick_scrubbers());
+    let [damaged] = &cluster.await_repairs()[..] else { panic!("one file is damaged") };
+    assert_ne!(damaged.file, first, "an erasure copies the run");
+    assert_eq!(cluster.faulty_files(1), [damaged.file.clone()].into());
+}
+
+#[test]
 fn a_damaged_run_is_repaired_from_another_replica() {
     let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
     cluster.append(0..100);

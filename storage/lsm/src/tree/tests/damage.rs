@@ -9,7 +9,7 @@ use super::{
     model::{TREES, merge_operators, seen},
     program::{Memory, Program, Tally, Violation, finish_work},
 };
-use crate::tree::{LsmStore, TreeError, TreeId, TreeSettings};
+use crate::tree::{LsmStore, TreeError, TreeId, TreeSettings, sst_name};
 
 const FORESTS: u64 = 200;
 const FLIPS: u64 = 10;
@@ -179,4 +179,51 @@ fn a_compaction_with_a_read_error_only_blocks_compactions_of_its_tree() {
     assert!(lsm.remove_keys(TreeId(1), vec![(Bytes::new(), Some(second_key))], || true));
     finish_work(&lsm, None).unwrap();
     assert_eq!((lsm.tree_stats(TreeId(1)).runs, lsm.tree_stats(TreeId(1)).entries), (1, 2));
+}
+
+/// Flips a bit in an SST whose blocks are cached, and removes the keys that a check then finds lost.
+fn remove_lost_keys(seed: u64) -> Result<Tally, Violation> {
+    let (disk, sim, settings, memory) = flushed_store(seed)?;
+    let random = Entropy::seeded(!seed);
+    let lsm = LsmStore::open(disk.clone(), settings.clone(), merge_operators())?;
+    read_all(&lsm, &memory, "")?;
+    let ids = lsm.sst_ids();
+    let Some(&id) = ids.get(random.below(ids.len().max(1) as u64) as usize) else {
+        return Ok(Tally::default());
+    };
+    let (tree, bytes) = (lsm.tree_of_sst(id).unwrap(), lsm.check_sst(id)?);
+    sim.flip_bit(&sst_name(id), random.below(bytes), random.below(8) as u8).map_err(TreeError::from)?;
+    assert!(lsm.check_sst(id).is_err_and(|error| names(&error, &sst_name(id))), "seed {seed}");
+    let lost = lsm.lost_keys(tree);
+    lsm.withhold_keys_durably(tree, lost.clone())?;
+    drop(lsm);
+
+    let lsm = LsmStore::open(disk, settings, merge_operators())?;
+    assert_eq!(lsm.lost_keys(tree), lost, "seed {seed}: the manifest lists the keys");
+    lsm.remove_keys(tree, lost.clone(), || true);
+    finish_work(&lsm, None)?;
+    assert_eq!(
+        (lsm.is_removing_keys(tree), lsm.tree_of_sst(id), lsm.verify()),
+        (false, None, vec![]),
+        "seed {seed}"
+    );
+    let is_lost = |key: &[u8]| {
+        lost.iter().any(|(from, to)| from[..] <= *key && to.as_deref().is_none_or(|to| key < to))
+    };
+    let mut expected = memory.model.scan(tree, (b"", None), false, memory.moment, memory.now);
+    expected.retain(|(key, _)| !is_lost(key));
+    let rows = lsm.scan(tree, "", None, false)?.collect::<Result<Vec<_>, _>>()?;
+    let found = rows.iter().filter_map(|(key, value)| Some((key.to_vec(), seen(tree, value, memory.now)?)));
+    check_read("", Ok(found.collect()), &expected).map(|_| Tally::default())
+}
+
+#[test]
+fn the_removal_of_lost_keys_replaces_a_damaged_sst() {
+    (0..20).for_each(|seed| _ = remove_lost_keys(seed).unwrap());
+}
+
+#[test]
+#[ignore = "cargo xtask test --long models"]
+fn the_removal_of_lost_keys_replaces_any_damaged_sst() {
+    super::power_cut::on_all_cores(10 * FORESTS, remove_lost_keys);
 }

@@ -91,7 +91,7 @@ proptest! {
     ) {
         let entries: Entries = entries;
         let file = file(settings, &entries, &RangeTombstones::default());
-        prop_assert_eq!(file.verify(), []);
+        prop_assert_eq!(file.verify().errors, []);
         let all: Vec<_> = entries.iter().map(flat).collect();
         let positions: Vec<_> = entries.keys().map(|(key, at)| (key.clone(), at.0)).chain(sought).collect();
         for access in ACCESSES {
@@ -137,7 +137,7 @@ proptest! {
             range_tombstones.add(from, to.as_deref(), (*sequence, time));
         }
         let file = file(settings, &Entries::new(), &range_tombstones);
-        prop_assert_eq!(file.verify(), []);
+        prop_assert_eq!(file.verify().errors, []);
         prop_assert_eq!(file.meta.has_range_tombstones, !range_tombstones.is_empty());
         let all = file.ranges((&[], None), usize::MAX, AccessMode::ReadAhead).unwrap();
         prop_assert_eq!(&all, &range_tombstones);
@@ -176,7 +176,7 @@ fn verify_reports_entries_that_are_not_in_order() {
                 builder.add(key.repeat(bytes).as_bytes(), 5, &cell).unwrap();
             }
             let file = SstReader::new(builder.finish(&RangeTombstones::default()).unwrap(), &files);
-            let findings = file.verify();
+            let findings = file.verify().errors;
             assert!(
                 findings.iter().any(|finding| finding.to_string().contains("order")),
                 "{keys:?}: {findings:?}"

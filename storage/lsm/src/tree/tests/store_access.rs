@@ -64,7 +64,7 @@ impl LsmStore {
             let runs = state.trees.values().flat_map(|tree| tree.super_version.runs.iter());
             runs.flat_map(|run| run.files.iter().cloned()).collect()
         };
-        faults.extend(files.iter().flat_map(|file| file.verify()));
+        faults.extend(files.iter().flat_map(|file| file.verify().errors));
         faults
     }
 }

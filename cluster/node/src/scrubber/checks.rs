@@ -1,0 +1,151 @@
+//! Lists and checks each kind of file, with the checks of `holdfast verify`.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use core_types::Error;
+use logs::LogsContext;
+use lsm::{TableStore, tree::LsmStore};
+use repair::Repairer;
+use runtime::{Disk, DiskError, KEY_FILES};
+
+use crate::{
+    NodeCore,
+    census::report::Reporter,
+    context::NodeContext,
+    damage_list::{DamagedData, DataFile},
+    identity,
+    recovery::{failed_entries, verify::SMALL_FILES},
+    replica_ids::group_of,
+};
+
+/// The reason why a file has not passed its check.
+pub(super) enum CheckError {
+    Damaged(String),
+    /// The file could not be opened, for example for lack of file descriptors.
+    Unchecked(String),
+}
+
+/// The parts of a node that own files.
+pub(super) struct FileOwners {
+    pub(super) disk: Disk,
+    pub(super) context: Arc<NodeContext>,
+    pub(super) reporter: Reporter,
+    pub(super) logs: Arc<LogsContext>,
+    pub(super) repairer: Arc<Repairer>,
+    /// The content of the small files that a running node never changes, by name.
+    pub(super) small_files: BTreeMap<&'static str, Vec<u8>>,
+}
+
+impl FileOwners {
+    /// Reads the small files, which the start has just used.
+    pub(super) fn new(node: &NodeCore) -> FileOwners {
+        let reporter = node.catalog.reporter.clone();
+        let disk = reporter.disk.clone();
+        let unchanging = SMALL_FILES.into_iter().filter(|(name, _)| *name != failed_entries::FILE);
+        let small_files = unchanging.filter_map(|(name, check)| {
+            let bytes = disk.read(name, identity::MAX_BYTES).ok()?;
+            check(&bytes).is_ok().then_some((name, bytes))
+        });
+        FileOwners {
+            small_files: small_files.collect(),
+            disk,
+            context: node.context.clone(),
+            reporter,
+            logs: node.logs.clone(),
+            repairer: node.repairer.clone(),
+        }
+    }
+
+    pub(super) fn lsm(&self) -> &LsmStore {
+        self.context.tables.store.lsm()
+    }
+
+    /// Returns all files, in any order. If the chunks cannot be listed, passes the cause to `on_error`.
+    pub(super) fn list(&self, on_error: impl FnOnce(Error)) -> Vec<DataFile> {
+        let small = SMALL_FILES.into_iter().map(|(name, _)| name).chain(KEY_FILES);
+        let small = small.map(|name| DataFile::Small(name.to_owned())).filter(|file| self.is_in_use(file));
+        let stats = self.reporter.log.stats();
+        let chunks =
+            self.context.objects.as_ref().and_then(|local| local.folder().list().map_err(on_error).ok());
+        small
+            .chain([DataFile::Manifest])
+            .chain((stats.first_segment..=stats.active_segment).map(DataFile::Segment))
+            .chain(self.lsm().sst_ids().into_iter().map(DataFile::Sst))
+            .chain(self.logs.batch_files().into_iter().map(DataFile::Batches))
+            .chain(chunks.into_iter().flatten().map(DataFile::Chunk))
+            .collect()
+    }
+
+    /// Returns the tables and indexes whose repair has begun and not ended.
+    pub(super) fn withheld_rows(&self) -> impl Iterator<Item = DataFile> {
+        self.repairer.unfinished_row_repairs().into_iter().map(DataFile::WithheldRows)
+    }
+
+    /// Returns `false` if the owner of a file has dropped it. A missing file that is in use counts as damaged.
+    pub(super) fn is_in_use(&self, file: &DataFile) -> bool {
+        let exists = || !matches!(self.disk.below().open(&file.path()), Err(DiskError::NotFound { .. }));
+        match file {
+            DataFile::Small(name) if KEY_FILES.contains(&name.as_str()) => self.disk.keys().is_some(),
+            DataFile::Small(name) => {
+                self.small_files.contains_key(name.as_str())
+                    || (SMALL_FILES.iter().any(|(known, _)| known == name) && exists())
+            }
+            DataFile::Manifest => true,
+            DataFile::Segment(id) => *id == self.reporter.log.stats().active_segment || exists(),
+            DataFile::Sst(id) => self.lsm().tree_of_sst(*id).is_some(),
+            DataFile::Batches(number) => self.logs.batch_files().contains(number),
+            // The objects find their missing chunks themselves, because only their index knows which ones they need.
+            DataFile::Chunk(_) => self.context.objects.is_some() && exists(),
+            DataFile::WithheldRows(_) => self.withheld_rows().any(|rows| rows == *file),
+        }
+    }
+
+    /// Reads a file from the device, and returns the number of bytes. A file that is not in use passes.
+    pub(super) fn check(&self, file: &DataFile) -> Result<u64, CheckError> {
+        if !self.is_in_use(file) {
+            return Ok(0);
+        }
+        if !matches!(file, DataFile::WithheldRows(_)) {
+            match self.disk.below().open(&file.path()) {
+                Ok(open) => open.evict(),
+                Err(DiskError::NotFound { .. }) => {}
+                Err(error) => return Err(CheckError::Unchecked(error.to_string())),
+            }
+        }
+        let checked = match file {
+            DataFile::Small(name) => self.check_small(name).map(|()| 0).map_err(|cause| cause.to_string()),
+            DataFile::Manifest => self.lsm().check_manifest().map(|()| 0).map_err(|error| error.to_string()),
+            DataFile::Segment(id) => wal::check_segment(&self.disk, *id, &self.reporter.log.stats())
+                .map_err(|error| error.to_string()),
+            DataFile::Sst(id) => self.lsm().check_sst(*id).map_err(|error| error.to_string()),
+            DataFile::Batches(number) => self.logs.check_file(*number).map_err(|fault| fault.why),
+            DataFile::Chunk(chunk) => {
+                let folder = self.context.objects.as_ref().map(|local| local.folder());
+                folder.map_or(Ok(0), |folder| folder.check(*chunk)).map_err(|fault| fault.why)
+            }
+            DataFile::WithheldRows(_) => Err("the rows of a damaged SST are not complete again".to_owned()),
+        };
+        checked.map_err(CheckError::Damaged)
+    }
+
+    fn check_small(&self, name: &str) -> Result<(), Error> {
+        match SMALL_FILES.into_iter().find(|(known, _)| *known == name) {
+            Some((_, check)) => check(&self.disk.read(name, identity::MAX_BYTES)?),
+            None => Ok(self.disk.keys().map_or(Ok(()), |keys| keys.check_file(name))?),
+        }
+    }
+
+    /// Returns the data of which a damaged file has a part. Only the repair of a batch file finds its partitions.
+    pub(super) fn data_in(&self, file: &DataFile) -> Option<DamagedData> {
+        match file {
+            DataFile::Sst(id) => {
+                let tree = self.lsm().tree_of_sst(*id)?;
+                let group = TableStore::state_machine_of(tree).map(|(replica, _)| group_of(replica));
+                group.map(DamagedData::Group).or(TableStore::table_of(tree).map(DamagedData::Table))
+            }
+            DataFile::Chunk(chunk) => Some(DamagedData::Volume(chunk.volume)),
+            DataFile::WithheldRows(table) => Some(DamagedData::Table(*table)),
+            DataFile::Small(_) | DataFile::Manifest | DataFile::Segment(_) | DataFile::Batches(_) => None,
+        }
+    }
+}
