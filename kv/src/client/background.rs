@@ -83,7 +83,8 @@ async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
     let load_patience_ms = history_ms.max(MIN_LOAD_PATIENCE_MS);
     let now_us = node.clock.expiry_micros();
     let now = node.clock.time_since_boot();
-    if node.latest() > now_us + runtime::CLOCK_DIFFERENCE_MAX_US {
+    // Timestamps do not show their age if they are ahead, or if no confirmed time has set them.
+    if node.latest() > now_us + runtime::CLOCK_DIFFERENCE_MAX_US || node.clock.confirmed_micros().is_none() {
         let max_age = Duration::from_millis(load_patience_ms.saturating_mul(MAX_HISTORY_FACTOR));
         node.timestamp_ages.lock().note(now, node.latest(), max_age);
     }

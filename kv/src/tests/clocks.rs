@@ -41,3 +41,18 @@ async fn the_history_keeps_its_length_while_the_clock_jumps_ahead_and_back() {
     assert!(client.is_ahead_of_clock());
     assert!(matches!(client.advance_to(client.latest() + 1).await, Err(KvError::Unavailable(_))));
 }
+
+#[tokio::test]
+async fn the_history_is_collected_although_the_clock_was_never_confirmed() {
+    let cluster = TestCluster::new();
+    cluster.clock.set_source(TimeSource::Unconfirmed);
+    cluster.write(&[("a", "1")]).await;
+    let reader = cluster.begin(0).await;
+    cluster.write(&[("a", "2")]).await;
+    for seconds in [0, 590] {
+        cluster.collect_after(seconds).await;
+    }
+    assert_eq!(contents(&reader), "a=1");
+    cluster.collect_after(100).await;
+    assert_eq!(reader.get(b"a", ReadTier::Disk), Err(KvError::SnapshotTooOld));
+}
