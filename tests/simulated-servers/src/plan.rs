@@ -264,6 +264,11 @@ impl ServerScenario {
             self.faults = [ServerFault::Kill, ServerFault::Stop].into();
             (self.clients, self.think_ms, self.calm_ms) = (6, 50, 500);
         }
+        if bug == ProtocolBug::ZooKeeper(InjectedSessionBug::ExpireMoved) {
+            // The sessions must outlive their timeout under one leader, because a new leader renews them.
+            self.faults.clear();
+            (self.clients, self.think_ms, self.storm_ms) = (6, 200, 30_000);
+        }
     }
 
     /// Applies the scenario's size limits and injected bugs to the settings of a server.

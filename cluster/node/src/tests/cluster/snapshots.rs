@@ -143,6 +143,8 @@ fn cause_fault(cluster: &mut Cluster, rng: &mut SeededRng) {
 fn program(seed: u64, injected_bug: Option<InjectedBug>) -> u64 {
     let mut rng = SeededRng(seed);
     let mut cluster = with_short_log(seed, 3, 3, injected_bug);
+    // After its first restart, a node keeps few entries for its followers, so that these need snapshots more often.
+    cluster.settings.catch_up_bytes = Some(1_000);
     let mut waiting = Vec::new();
     for number in 0..150 {
         let alive = cluster.alive();
