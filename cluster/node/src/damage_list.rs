@@ -70,7 +70,7 @@ pub struct DamagedFile {
     pub(crate) data: Vec<DamagedData>,
 }
 
-/// Says whether a repair of rows may do without the copies that are lost.
+/// Records whether the operator allows a repair of rows to skip the owners whose copies are lost.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Consent {
     #[default]
@@ -109,7 +109,7 @@ impl DamageList {
         }
     }
 
-    /// Removes a file. If the operator has accepted its loss, that holds for the other files with its data too.
+    /// Removes a file from the list. Passes the consent of the operator on to the other files with the same data.
     pub(crate) fn remove(&self, file: &DataFile) {
         let mut entries = self.entries.lock();
         if let Some(removed) = entries.remove(file) {

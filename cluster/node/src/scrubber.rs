@@ -36,7 +36,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(60);
 const MAX_WAIT: Duration = Duration::from_hours(1);
 /// Time between two looks at a list with damaged files.
 const LIST_INTERVAL: Duration = Duration::from_millis(250);
-/// A smaller file counts as having this size, because opening it takes time too.
+/// Minimum size in bytes from which the scrubber computes its pause after a file. Opening a small file takes time too.
 const MIN_FILE_BYTES: u64 = 16 << 10;
 /// Maximum number of files that a round keeps in memory.
 const MAX_QUEUED: usize = 100_000;

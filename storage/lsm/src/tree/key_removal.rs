@@ -130,7 +130,7 @@ impl KeyRemoval {
         });
     }
 
-    /// Returns the range whose keys an SST need not be read for, if there is one that contains `key`.
+    /// Returns the removed range that contains `key`, if the SST is older than the removal. Compactions skip this range.
     pub(crate) fn skipped_range(&self, sst: &SstMeta, key: &[u8]) -> Option<&KeyRange> {
         self.first_range_after(key).filter(|(from, _)| sst.id < self.first_new_file && from.as_ref() <= key)
     }
