@@ -14,8 +14,9 @@ use crate::{
     replica::{RaftReplica, catch_up::Allowance, driver::RaftDriver},
 };
 
-/// A group that delays proposals may still append the size of the pool in this number of seconds.
-const MIN_FILL_SECONDS: u64 = 1024;
+/// Groups that delay proposals may always append at the rate that would fill the rest of the pool in this number of seconds.
+/// This rate falls with the free memory. A constant one would fill the pool during each long copy.
+const MIN_FILL_SECONDS: u64 = 512;
 
 /// Creates the metrics of the pool, so that they exist before the first follower lags.
 pub fn register_metrics() {
@@ -35,17 +36,26 @@ pub fn tick(replicas: &mut BTreeMap<GroupId, RaftReplica>, pool_bytes: usize, dr
     shrink(&mut leaders, for_stalled, RaftReplica::drop_entries_of_stalled);
     let used_bytes = shrink(&mut leaders, pool_bytes, RaftReplica::drop_pooled_entries);
     metrics::gauge!("holdfast_raft_catch_up_bytes").set(used_bytes as f64);
-    let allowance = (used_bytes > pool_bytes / 2).then(|| Allowance {
-        // The last eighth is for `min_bytes`, and for wrong estimates.
-        room_bytes: ((pool_bytes - pool_bytes / 8).saturating_sub(used_bytes) / transfers.max(1)) as u64,
-        min_bytes: (pool_bytes as u64 * TICK.as_millis() as u64).div_ceil(MIN_FILL_SECONDS * 1_000),
-    });
+    let allowance = allowance(pool_bytes, used_bytes, transfers);
     for (id, replica) in leaders {
+        // Delays last until the end of the transfer. Otherwise a slow follower would stay half a pool behind.
+        let is_short =
+            (used_bytes > pool_bytes / 2 && replica.pooled_bytes() > 0) || replica.delays_proposals();
         // The operator must always be able to remove a node.
-        let is_delayed = id != CATALOG_GROUP && replica.running_transfers() > 0 && replica.pooled_bytes() > 0;
-        if replica.pace(allowance.filter(|_| is_delayed), transfers) {
+        let is_delayed = is_short && id != CATALOG_GROUP && replica.running_transfers() > 0;
+        if replica.pace(is_delayed.then_some(allowance), transfers) {
             driver.touch(id);
         }
+    }
+}
+
+/// Returns the share of one transfer in the free memory of the pool.
+fn allowance(pool_bytes: usize, used_bytes: usize, transfers: usize) -> Allowance {
+    let share_below = |limit: usize| (limit.saturating_sub(used_bytes) / transfers.max(1)) as u64;
+    Allowance {
+        // The last eighth is for `min_bytes`, and for wrong estimates.
+        room_bytes: share_below(pool_bytes - pool_bytes / 8),
+        min_bytes: (share_below(pool_bytes) * TICK.as_millis() as u64).div_ceil(MIN_FILL_SECONDS * 1_000),
     }
 }
 
@@ -68,4 +78,26 @@ fn shrink(
         used_bytes += replica.pooled_bytes();
     }
     used_bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_that_use_all_their_allowance_never_fill_the_pool() {
+        const POOL_BYTES: usize = 256 << 20;
+        assert_eq!(allowance(POOL_BYTES, POOL_BYTES / 2, 1).min_bytes, (256u64 << 10).div_ceil(20));
+        for (minutes, transfers) in [(1, 1), (10, 1), (60, 1), (10, 16)] {
+            let mut used_bytes = POOL_BYTES / 2;
+            for ticks_left in (1..=minutes * 60 * 20).rev() {
+                let Allowance { room_bytes, min_bytes } = allowance(POOL_BYTES, used_bytes, transfers);
+                used_bytes += transfers * (min_bytes + room_bytes / ticks_left) as usize;
+            }
+            assert!(
+                (POOL_BYTES / 8 * 7..POOL_BYTES).contains(&used_bytes),
+                "{minutes} minutes: {used_bytes}"
+            );
+        }
+    }
 }

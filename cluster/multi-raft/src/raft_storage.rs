@@ -11,6 +11,9 @@ use raft::{
     eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot},
 };
 
+/// Number of entries for which a group may always keep room.
+const KEPT_SLOTS: usize = 4_096;
+
 /// The log entries in memory and the hard state of one Raft group.
 #[derive(Debug, Default)]
 pub struct RaftStorage {
@@ -78,6 +81,11 @@ impl RaftStorage {
         while let Some(entry) = self.entries.pop_front_if(|entry| entry.index <= index) {
             self.bytes -= weight(&entry);
             self.compacted_bytes += weight(&entry) as u64;
+        }
+        // The entries for a lagging follower can have made the queue very large.
+        let kept_slots = self.entries.len().max(KEPT_SLOTS);
+        if self.entries.capacity() > 4 * kept_slots {
+            self.entries.shrink_to(2 * kept_slots);
         }
         debug_assert!(
             self.entries.front().is_none_or(|next| next.index == index + 1),
@@ -239,6 +247,14 @@ mod tests {
 
     fn entry(index: u64, term: u64) -> Entry {
         Entry { index, term, ..Entry::default() }
+    }
+
+    #[test]
+    fn compaction_frees_the_room_of_a_long_log() {
+        let mut storage = RaftStorage::default();
+        storage.append((1..=100_000).map(|index| entry(index, 1)));
+        storage.forget(99_999);
+        assert!(storage.entries.capacity() <= 4 * KEPT_SLOTS);
     }
 
     #[test]

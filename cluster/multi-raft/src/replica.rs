@@ -523,6 +523,12 @@ impl RaftReplica {
         if self.denies_vote(&message) {
             return;
         }
+        // Only this leader has the entries that a lagging follower needs. The sender will ask again.
+        if message.msg_type == MessageType::MsgTransferLeader
+            && self.lagging_members().iter().any(|lag| lag.node != from)
+        {
+            return;
+        }
         if message.msg_type == MessageType::MsgTimeoutNow && (self.is_installing() || self.is_halted()) {
             return;
         }

@@ -160,6 +160,8 @@ pub enum InjectedBug {
     StalledTransferDelays,
     /// A heartbeat that arrives late counts as the reading of a slow clock.
     LateHeartbeatSetsTime,
+    /// Retention follows a clock that has just jumped ahead.
+    RetentionByNodeTime,
     /// A node copies its damaged rows from only one of the other owners.
     DamagedRowsFromOneOwner,
     /// A node copies its damaged rows although earlier writes may still be on their way to the other owners.

@@ -33,5 +33,6 @@ mod transfer;
 
 pub use codec::{ChunkRequest, SnapshotChunk, SnapshotMessage};
 pub use fetcher::{FetchAction, SnapshotFetcher};
+pub(crate) use held_snapshots::HELD_TICKS;
 pub use held_snapshots::{HeldSnapshots, SnapshotOffer, SnapshotTree, read_chunk};
 pub(crate) use transfer::Transfer;

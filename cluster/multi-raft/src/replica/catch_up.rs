@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::RaftReplica;
 use crate::{
     settings::InjectedBug,
-    snapshot::{ChunkRequest, SnapshotChunk, Transfer},
+    snapshot::{ChunkRequest, HELD_TICKS, SnapshotChunk, Transfer},
 };
 
 /// Number of ticks without progress after which a follower counts as stalled: five seconds.
@@ -63,6 +63,11 @@ impl Follower {
         self.idle_ticks < STALLED_TICKS
     }
 
+    /// Returns whether the follower makes progress, or could continue its transfer after an outage of the link.
+    fn may_continue(&self) -> bool {
+        self.is_advancing() || (self.transfer.is_some() && self.idle_ticks < HELD_TICKS)
+    }
+
     /// Returns the index of the last entry that the follower has, or gets with its snapshot. It has confirmed `matched`.
     fn last_entry(&self, matched: u64) -> u64 {
         matched.max(self.transfer.as_ref().map_or(0, Transfer::index))
@@ -94,7 +99,7 @@ impl RaftReplica {
     }
 
     /// Returns the highest index up to which the leader may forget its entries. The selected followers need the later ones,
-    /// and so do those that were just offered a snapshot.
+    /// and so do those that were offered a snapshot.
     pub(super) fn needed_after(&self, is_selected: impl Fn(&Follower) -> bool) -> u64 {
         let unseen = Follower::default();
         let members = self.core.raft.prs().iter().filter(|_| self.keeps_entries());
@@ -156,7 +161,7 @@ impl RaftReplica {
                 copied_percent: transfer.filter(|it| !it.is_sent()).map(Transfer::percent),
                 missing_entries: self.core.raft.raft_log.committed.saturating_sub(has),
                 overflows: transfer.map_or(0, Transfer::overflows),
-                delays_writes: transfer.is_some() && self.delayed.is_limited(),
+                delays_writes: transfer.is_some() && self.delays_proposals(),
             };
             (follower.is_advancing() && (transfer.is_some() || (follower.is_lagging && has > 0)))
                 .then_some(status)
@@ -216,16 +221,18 @@ impl RaftReplica {
         self.catch_up.followers.values().filter(is_running).count()
     }
 
+    pub(crate) fn delays_proposals(&self) -> bool {
+        self.delayed.is_limited()
+    }
+
     /// Removes the entries that only stalled followers need.
     pub(crate) fn drop_entries_of_stalled(&mut self) {
-        self.forget_old_entries(self.needed_after(Follower::is_advancing));
-        self.restart_useless_transfers();
+        self.forget_old_entries(self.needed_after(Follower::may_continue));
     }
 
     /// Removes all entries that are kept for followers.
     pub(crate) fn drop_pooled_entries(&mut self) {
         self.forget_old_entries(u64::MAX);
-        self.restart_useless_transfers();
     }
 
     /// Releases the snapshots whose later entries are gone, so that their followers begin again at once.
@@ -249,6 +256,7 @@ impl RaftReplica {
     /// Appends the delayed proposals that `allowance` permits, or all without one. The node has `transfers` in all groups.
     /// Returns whether there were delayed proposals.
     pub(crate) fn pace(&mut self, allowance: Option<Allowance>, transfers: usize) -> bool {
+        self.restart_useless_transfers();
         let compacted_bytes = self.core.store().compacted_bytes;
         let freed_bytes =
             compacted_bytes - std::mem::replace(&mut self.catch_up.compacted_bytes, compacted_bytes);

@@ -1,7 +1,7 @@
 //! Delays the proposals of a leader while a follower could not catch up otherwise: see [`crate::catch_up_pool`].
 //!
-//! The leader's own proposals and forwarded ones wait in one queue, so the clients of all nodes share the allowed bytes.
-//! The queue is bounded by the memory that each node allows for its proposals in flight.
+//! The leader appends its own proposals and forwarded ones in turn, so the clients of all nodes share the allowed bytes.
+//! The queues are bounded by the memory that each node allows for its proposals in flight.
 
 use std::collections::VecDeque;
 
@@ -27,7 +27,9 @@ pub(super) enum Proposal {
 #[derive(Default)]
 pub(super) struct DelayedProposals {
     /// The proposals, each with the tick at which it arrived.
-    waiting: VecDeque<(u64, Proposal)>,
+    own: VecDeque<(u64, Proposal)>,
+    forwarded: VecDeque<(u64, Proposal)>,
+    is_own_turn: bool,
     ticks: u64,
     /// Number of bytes by which the log may grow now. Negative after a larger entry, and `None` without a limit.
     credit: Option<i64>,
@@ -35,7 +37,7 @@ pub(super) struct DelayedProposals {
 
 impl DelayedProposals {
     pub(super) fn is_empty(&self) -> bool {
-        self.waiting.is_empty()
+        self.own.is_empty() && self.forwarded.is_empty()
     }
 
     pub(super) fn is_limited(&self) -> bool {
@@ -44,6 +46,12 @@ impl DelayedProposals {
 
     fn has_credit(&self) -> bool {
         self.credit.is_none_or(|credit| credit > 0)
+    }
+
+    fn pop(&mut self) -> Option<Proposal> {
+        self.is_own_turn = self.forwarded.is_empty() || (!self.is_own_turn && !self.own.is_empty());
+        let queue = if self.is_own_turn { &mut self.own } else { &mut self.forwarded };
+        queue.pop_front().map(|(_, proposal)| proposal)
     }
 
     /// Lets the log grow by `bytes` more. Credit that is not used adds up to at most `max_bytes`.
@@ -60,10 +68,13 @@ impl DelayedProposals {
 impl RaftReplica {
     pub(super) fn append_or_delay(&mut self, proposal: Proposal) {
         if self.delayed.is_empty() && self.delayed.has_credit() {
-            self.append_on_credit(proposal);
-        } else {
-            self.delayed.waiting.push_back((self.delayed.ticks, proposal));
+            return self.append_on_credit(proposal);
         }
+        let queue = match proposal {
+            Proposal::Own { .. } => &mut self.delayed.own,
+            Proposal::Forwarded { .. } => &mut self.delayed.forwarded,
+        };
+        queue.push_back((self.delayed.ticks, proposal));
     }
 
     fn append_on_credit(&mut self, proposal: Proposal) {
@@ -78,31 +89,32 @@ impl RaftReplica {
     pub(super) fn tick_delayed_proposals(&mut self) {
         self.delayed.ticks += 1;
         while self.delayed.has_credit()
-            && let Some((_, proposal)) = self.delayed.waiting.pop_front()
+            && let Some(proposal) = self.delayed.pop()
         {
             self.append_on_credit(proposal);
         }
         let now = self.delayed.ticks;
-        for (arrived, proposal) in std::mem::take(&mut self.delayed.waiting) {
-            match proposal {
-                Proposal::Own { completion, .. } if now - arrived >= OWN_PATIENCE_TICKS => {
-                    completion
-                        .complete(Err(Error::busy("too many writes wait while another node catches up")));
-                }
-                proposal => self.delayed.waiting.push_back((arrived, proposal)),
-            }
+        while let Some((_, Proposal::Own { completion, .. })) =
+            self.delayed.own.pop_front_if(|(arrived, _)| now - *arrived >= OWN_PATIENCE_TICKS)
+        {
+            completion.complete(Err(Error::busy("too many writes wait while another node catches up")));
         }
-        if self.delayed.waiting.front().is_some_and(|(arrived, _)| now - arrived >= u64::from(PATIENCE_TICKS))
+        if self
+            .delayed
+            .forwarded
+            .front()
+            .is_some_and(|(arrived, _)| now - arrived >= u64::from(PATIENCE_TICKS))
         {
             // Its node has given up the first proposal. Later ones could not be applied after this gap, and are sent again.
-            self.delayed.waiting.retain(|(_, proposal)| matches!(proposal, Proposal::Own { .. }));
+            self.delayed.forwarded.clear();
             self.proposed.clear();
         }
     }
 
     /// Refuses all delayed proposals, because they were accepted in an earlier term. Other nodes send theirs again.
     pub(super) fn refuse_delayed_proposals(&mut self) {
-        for (_, proposal) in std::mem::take(&mut self.delayed).waiting {
+        let DelayedProposals { own, forwarded, .. } = std::mem::take(&mut self.delayed);
+        for (_, proposal) in own.into_iter().chain(forwarded) {
             match proposal {
                 Proposal::Own { completion, .. } => {
                     completion.complete(Err(Error::busy("the leader of the group has changed")));

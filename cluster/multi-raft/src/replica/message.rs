@@ -4,7 +4,7 @@
 //! frame   = kind u8 | start number varint | nonce u64 | log found varint | log durable varint | content
 //! 0 group messages   (group varint | length varint | message)...
 //! 1 heartbeat        stalled u8 | serves clients u8 | schema version u128 | time u64 | wall clock u64
-//!                    | 0 or (1 | time of the oldest batch u64) | count varint | nonce u64...
+//!                    | 0 or (1 | time of the oldest batch u64) | count varint | nonce u64... | optionally: node time u64
 //! 2 rejection        start number varint | nonce u64
 //! message = tag u8 | ...
 //! 1 to 13            message of the `raft` crate, see `put_raft`
@@ -69,6 +69,8 @@ pub enum NodeFrame {
         /// Nonces of the last starts on the sender's disk, the current one first. If the receiver knows an earlier
         /// start with another nonce, the sender's disk was restored.
         lives: Vec<u64>,
+        /// The sender's node time, if it is confirmed. Nodes of release 0.1.0 cannot decode it.
+        confirmed_micros: Option<u64>,
     },
     /// Tells the receiver that its frames are rejected, because it has been replaced by a later process or its disk was
     /// restored to an older state.
@@ -222,6 +224,7 @@ impl Incarnation {
                 wall_micros,
                 oldest_batch,
                 lives,
+                confirmed_micros,
             } => {
                 self.put(ALIVE, &mut out);
                 out.u8(u8::from(*stalled));
@@ -231,7 +234,7 @@ impl Incarnation {
                 out.u64(*wall_micros);
                 out.option(oldest_batch.as_ref(), |out, time| out.u64(time.0));
                 out.varint(lives.len() as u64);
-                lives.iter().for_each(|nonce| out.u64(*nonce));
+                lives.iter().chain(confirmed_micros).for_each(|number| out.u64(*number));
             }
             NodeFrame::Rejected { start, life } => {
                 self.put(REJECTED, &mut out);
@@ -270,6 +273,7 @@ pub fn decode(bytes: &[u8]) -> Result<(Incarnation, NodeFrame), DecodeError> {
             let oldest_batch = reader.option("batch", |reader| reader.u64("time of a batch").map(Hlc))?;
             let lives =
                 (0..reader.count("nonces")?).map(|_| reader.u64("nonce")).collect::<Result<_, _>>()?;
+            let confirmed_micros = (!reader.is_empty()).then(|| reader.u64("node time")).transpose()?;
             NodeFrame::Heartbeat {
                 stalled,
                 serves_clients,
@@ -278,6 +282,7 @@ pub fn decode(bytes: &[u8]) -> Result<(Incarnation, NodeFrame), DecodeError> {
                 wall_micros,
                 oldest_batch,
                 lives,
+                confirmed_micros,
             }
         }
         REJECTED => NodeFrame::Rejected {
@@ -543,6 +548,7 @@ pub(crate) mod tests {
                     wall_micros: numbers[4],
                     oldest_batch: stalled.then_some(Hlc(numbers[4])),
                     lives: numbers.clone(),
+                    confirmed_micros: stalled.then_some(numbers[3]),
                 },
                 NodeFrame::Rejected { start: numbers[4], life: numbers[5] },
             ] {

@@ -3,7 +3,7 @@
 //! A held snapshot is not a copy. SSTs never change, and the LSM store keeps all data that a snapshot refers to. This
 //! costs disk space, because compaction cannot remove such data. A group therefore holds only few snapshots, and one
 //! snapshot serves all followers that can continue with the entries after it. A snapshot is released when no follower
-//! has requested a chunk for [`IDLE_TICKS`].
+//! has requested a chunk for [`HELD_TICKS`].
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::wal_records::others;
 /// entries.
 const SNAPSHOTS_MAX: usize = 2;
 /// Number of ticks without a chunk request after which a snapshot is released: 10 s.
-const IDLE_TICKS: u32 = 200;
+pub(crate) const HELD_TICKS: u32 = 200;
 /// Number of ticks without a chunk request after which a snapshot is offered to a follower again: 2 s.
 const SILENCE_TICKS: u32 = 40;
 
@@ -109,17 +109,16 @@ impl HeldSnapshots {
     /// have been lost.
     pub(crate) fn tick(&mut self, behind: impl Iterator<Item = NodeId>) -> Vec<NodeId> {
         self.held.iter_mut().for_each(|held| held.idle_ticks += 1);
-        self.held.retain(|held| held.idle_ticks < IDLE_TICKS);
+        self.held.retain(|held| held.idle_ticks < HELD_TICKS);
         let before = std::mem::take(&mut self.followers);
         let ticks = |node| before.iter().find(|follower| follower.0 == node).map_or(0, |found| found.1 + 1);
         self.followers = behind.map(|node| (node, ticks(node))).collect();
         self.followers.extract_if(.., |follower| follower.1 >= SILENCE_TICKS).map(|silent| silent.0).collect()
     }
 
-    /// Returns the indexes of the snapshots that were taken in the last 2 s, and that no follower has begun to fetch.
+    /// Returns the indexes of the snapshots that no follower has begun to fetch.
     pub(crate) fn offered(&self) -> impl Iterator<Item = u64> {
-        let is_new = |held: &&HeldSnapshot| !held.is_fetched && held.idle_ticks < SILENCE_TICKS;
-        self.held.iter().filter(is_new).map(|held| held.offer.index)
+        self.held.iter().filter(|held| !held.is_fetched).map(|held| held.offer.index)
     }
 
     pub(crate) fn release(&mut self, snapshot: u64) {

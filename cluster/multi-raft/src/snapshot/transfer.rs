@@ -27,6 +27,8 @@ pub(crate) struct Transfer {
     /// The value of `copied` at the last call of [`Transfer::take_progress`].
     copied_before: f64,
     is_sent: bool,
+    /// `true` if the follower has begun this snapshot a second time.
+    has_restarted: bool,
     has_overflowed: bool,
     earlier_overflows: u32,
 }
@@ -44,6 +46,7 @@ impl Transfer {
             copied: 0.0,
             copied_before: 0.0,
             is_sent: false,
+            has_restarted: false,
             has_overflowed: false,
             earlier_overflows: earlier.map_or(0, Transfer::overflows),
         }
@@ -86,6 +89,10 @@ impl Transfer {
 
     /// Adapts the size of the chunks. Returns whether the follower has come further than before.
     pub(crate) fn on_request(&mut self, request: &ChunkRequest) -> bool {
+        // A restarted follower begins again. One that does so repeatedly makes no progress.
+        if request.number == 0 && !self.furthest.is_empty() && !self.has_restarted {
+            *self = Transfer { has_restarted: true, ..Transfer::new(request, self.index, Some(self)) };
+        }
         let is_further = request.from > self.furthest;
         let is_quick = std::mem::take(&mut self.ticks_since_request) < QUICK_TICKS;
         let factor = if is_further && is_quick { self.chunk_factor * 2 } else { self.chunk_factor / 2 };
@@ -147,6 +154,17 @@ mod tests {
             transfer.is_sent()
         });
         assert_eq!(steps, [true, true, false, true, false]);
+    }
+
+    #[test]
+    fn a_follower_that_begins_again_makes_progress_only_the_first_time() {
+        let mut transfer = Transfer::new(&request(0), 9, None);
+        let first = ChunkRequest { from: Bytes::new(), ..request(0) };
+        let attempts = [(); 3].map(|()| {
+            transfer.on_request(&first);
+            [1, 2].map(|key| transfer.on_request(&request(key)))
+        });
+        assert_eq!(attempts, [[true; 2], [true; 2], [false; 2]]);
     }
 
     #[test]

@@ -170,3 +170,64 @@ fn a_follower_that_dies_during_its_transfer_delays_writes_for_five_seconds() {
         "the injected bug was not found"
     );
 }
+
+#[test]
+fn delays_last_until_the_follower_is_current() {
+    let (mut cluster, mut writers) = join_under_load(None);
+    while let Some(lag) = cluster.lag_of_newcomer() {
+        assert!(lag.delays_writes, "{lag:?}");
+        writers.run(&mut cluster, 1);
+    }
+}
+
+#[test]
+fn a_follower_gets_the_leadership_only_after_the_transfer_of_another() {
+    let (mut cluster, mut writers) = join_under_load(None);
+    let [leader, follower] = writers.nodes;
+    let leader_after_request = |cluster: &mut Cluster, writers: &mut Writers| {
+        drop(cluster.node(follower).transfer_leadership(TALLY_GROUP, NodeId(follower)));
+        writers.run(cluster, 5);
+        cluster.leader()
+    };
+    assert_eq!(leader_after_request(&mut cluster, &mut writers), leader);
+    finish_transfer(&mut cluster, &mut writers);
+    assert_eq!(leader_after_request(&mut cluster, &mut writers), follower);
+}
+
+#[test]
+fn many_forwarded_proposals_do_not_hold_back_those_of_the_leader() {
+    let (mut cluster, mut writers) = join_under_load(None);
+    let _flood = Vec::from_iter((0..200).map(|_| cluster.propose(writers.nodes[1], 0)));
+    writers.run(&mut cluster, 20);
+    let before = writers.acknowledged[0];
+    writers.run(&mut cluster, 20);
+    assert!(writers.acknowledged[0] > before);
+}
+
+#[test]
+fn proposals_that_wait_too_long_fail_and_none_takes_effect_twice() {
+    let (mut cluster, writers) = join_under_load(None);
+    let answers =
+        Vec::from_iter((1..=200).map(|number| cluster.propose(writers.nodes[number as usize % 2], number)));
+    // Node 4 copies so slowly that the transfer outlasts the patience of all proposers.
+    for tick in 0..260 {
+        while (1..=3).fold(false, |any, id| cluster.step(id, true) | any) {}
+        if tick % 20 == 0 {
+            cluster.step(4, true);
+        }
+        (1..=4).for_each(|id| cluster.tick(id));
+    }
+    cluster.run_ticks(200);
+    let applied = cluster.tally(writers.nodes[1], 0);
+    let (mut refused, mut uncertain) = (0, 0);
+    for (number, answer) in (1..).zip(answers) {
+        let times = applied.iter().filter(|other| **other == number).count();
+        match answer.result_now().map_err(|error| error.kind) {
+            Ok(_) => assert_eq!(times, 1, "{number} was acknowledged"),
+            Err(ErrorKind::Busy) if times == 0 => refused += 1,
+            Err(ErrorKind::Uncertain { .. }) if times <= 1 => uncertain += 1,
+            Err(kind) => panic!("{number} has failed with {kind:?}, and was applied {times} times"),
+        }
+    }
+    assert!(refused > 0 && uncertain > 0, "{refused} were refused, and {uncertain} are uncertain");
+}
