@@ -142,13 +142,24 @@ impl Index {
             Freshness::Local => self.kv.begin_local(),
         };
         let start = kv.savepoint();
+        let is_time_confirmed = self.clock.confirmed_micros().is_some();
         let times_us = (self.clock.wall_micros(), self.clock.expiry_micros());
         let state = self.state.clone();
         let body = body.clone();
         let caller = self.caller.clone();
         let execute = move |kv: KvTransaction, tier| {
             let mut transaction = IndexTransaction::new(kv, tier, times_us, state.clone(), caller.clone());
-            (body(&mut transaction), transaction.kv)
+            let mut output = body(&mut transaction);
+            // A stored time that is years off would make an object expire at once, or lock it for too long.
+            if output.is_ok()
+                && !is_time_confirmed
+                && transaction.uses_time.get()
+                && transaction.kv.has_changes()
+            {
+                output =
+                    Err(Error::busy("this node does not know the time yet: see `holdfast status`").into());
+            }
+            (output, transaction.kv)
         };
         let (mut output, mut kv) = execute(kv, ReadTier::Memory);
         if matches!(output, Err(IndexError::Kv(KvError::WouldBlock))) {

@@ -157,7 +157,7 @@ impl ContentWriter for Writer {
                 number,
                 content,
                 size,
-                modified_us: it.now_us,
+                modified_us: it.now_us(),
                 etag: etag.clone(),
                 checksum: checksum.clone(),
             };

@@ -51,7 +51,7 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
     transaction.put(BUCKET_COUNT, &(count + 1))?;
     let info = BucketInfo {
         name: name.to_owned(),
-        created_us: transaction.now_us,
+        created_us: transaction.now_us(),
         versioning: Versioning::Off,
         lock: None,
     };

@@ -133,7 +133,7 @@ pub(super) fn release_one(transaction: &mut IndexTransaction, id: u128, size: u6
 
 /// Adds contents to the queue. Each of them loses one use later.
 pub(super) fn release(transaction: &mut IndexTransaction, ids: &[u128]) -> IndexResult<()> {
-    let now_us = transaction.now_us;
+    let now_us = transaction.now_us();
     ids.chunks(RELEASE_BATCH)
         .try_for_each(|ids| transaction.put(records::release(now_us, transaction.new_id()), &ids))
 }

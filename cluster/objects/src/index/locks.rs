@@ -22,7 +22,7 @@ pub(super) fn of_new_version(
         mode,
         // Some clients keep only milliseconds, and must be able to send the same time again.
         until_us: transaction
-            .now_us
+            .now_us()
             .next_multiple_of(1_000)
             .saturating_add(period.days().saturating_mul(DAY_US)),
     });

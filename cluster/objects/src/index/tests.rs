@@ -11,7 +11,7 @@ use bytes::Bytes;
 use core_types::GroupId;
 use kv::KvStore;
 use replicated_state::GroupClient;
-use runtime::{Clock, Entropy};
+use runtime::{Clock, Entropy, TimeSource};
 
 use super::{
     Freshness, Index, buckets, contents,
@@ -22,7 +22,7 @@ use super::{
 };
 
 const BUCKET: &str = "bucket";
-const DAY_US: u64 = 86_400_000_000;
+pub(super) const DAY_US: u64 = 86_400_000_000;
 
 /// An index with one bucket.
 pub(super) struct Fixture {
@@ -32,7 +32,18 @@ pub(super) struct Fixture {
 
 impl Fixture {
     pub(super) async fn new() -> Fixture {
-        let (clock, entropy) = (Clock::simulated(100 * DAY_US + 1), Entropy::seeded(1));
+        Fixture::with_clock(Clock::simulated(100 * DAY_US + 1)).await
+    }
+
+    /// Creates the index of a single node, which deletes by a clock that has jumped only after an hour.
+    pub(super) async fn of_single_node() -> Fixture {
+        let clock = Clock::simulated(100 * DAY_US).for_node();
+        clock.set_source(TimeSource::System);
+        Fixture::with_clock(clock).await
+    }
+
+    async fn with_clock(clock: Clock) -> Fixture {
+        let entropy = Entropy::seeded(1);
         let kv = KvStore::new(clock.clone(), entropy.clone(), kv::Settings::default());
         let store = kv::testing::store_of(kv.state_machine());
         let client = kv.client(GroupClient::new(&store, GroupId(5), || ResourceName::Cluster));
@@ -257,5 +268,23 @@ fn expiry_waits_for_the_end_of_a_retention() {
             assert_eq!(fixture.versions().await, versions, "day {day}");
         }
         fixture.check_nothing_is_left().await;
+    });
+}
+
+#[test]
+fn a_node_that_does_not_know_the_time_makes_only_changes_that_need_none() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::of_single_node().await;
+        fixture.put("key").await;
+        fixture.clock.set_source(TimeSource::Unconfirmed);
+        assert_eq!(fixture.versions().await, ["key"]);
+        let created = fixture.index.run(Freshness::Current, |it| buckets::create(it, "other", &[])).await;
+        assert!(format!("{created:?}").contains("does not know the time"), "{created:?}");
+        let node = core_types::NodeId(1);
+        fixture
+            .index
+            .run_task(Freshness::Current, move |it| super::copies::open_writer(it, 7, node))
+            .await
+            .unwrap();
     });
 }

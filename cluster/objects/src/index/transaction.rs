@@ -69,8 +69,9 @@ pub(crate) struct IndexTransaction {
     records: Cell<usize>,
     pub(super) state: Arc<IndexState>,
     pub(super) caller: Arc<Caller>,
-    /// Time at which the transaction began, in microseconds since 1970.
-    pub(crate) now_us: u64,
+    now_us: u64,
+    /// `true` once [`IndexTransaction::now_us`] was called.
+    pub(super) uses_time: Cell<bool>,
     /// Time by which versions, uploads and locks expire: see [`runtime::Clock::expiry_micros`].
     pub(crate) expiry_us: u64,
 }
@@ -90,7 +91,22 @@ impl IndexTransaction {
         state: Arc<IndexState>,
         caller: Arc<Caller>,
     ) -> IndexTransaction {
-        IndexTransaction { kv, tier, records: Cell::new(0), state, caller, now_us, expiry_us }
+        IndexTransaction {
+            kv,
+            tier,
+            records: Cell::new(0),
+            state,
+            caller,
+            now_us,
+            uses_time: Cell::new(false),
+            expiry_us,
+        }
+    }
+
+    /// Returns the time at which the transaction began, in microseconds since 1970. Its changes then need a confirmed time.
+    pub(crate) fn now_us(&self) -> u64 {
+        self.uses_time.set(true);
+        self.now_us
     }
 
     /// Returns a new id. It begins with the time, so that new records are close to each other.

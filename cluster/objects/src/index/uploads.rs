@@ -20,12 +20,17 @@ pub(crate) fn create(
     let name = ObjectName { bucket: bucket.info.name.clone(), key: key.to_owned() };
     locks::of_new_version(transaction, &bucket.info, &name, description.lock)?;
     let id = UploadId(transaction.new_id());
-    let expires_us = lifetime.map(|lifetime| transaction.now_us + lifetime.as_micros() as u64);
+    let expires_us = lifetime.map(|lifetime| transaction.now_us() + lifetime.as_micros() as u64);
     if let Some(expires_us) = expires_us {
         transaction.put(records::upload_expiry(expires_us, id), &(bucket.root, key, id))?;
     }
-    let upload =
-        MultipartUpload { id, key: key.to_owned(), created_us: transaction.now_us, expires_us, description };
+    let upload = MultipartUpload {
+        id,
+        key: key.to_owned(),
+        created_us: transaction.now_us(),
+        expires_us,
+        description,
+    };
     transaction.put(records::upload(bucket.root, key, id), &upload).map(|()| id)
 }
 

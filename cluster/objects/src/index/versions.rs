@@ -166,7 +166,7 @@ pub(crate) fn put(
 
 /// Returns the generation of content that replaces that of `entry`.
 pub(super) fn next_generation(transaction: &IndexTransaction, entry: Option<&Entry>) -> u64 {
-    transaction.now_us.max(entry.map_or(0, |entry| entry.newest.version.generation + 1))
+    transaction.now_us().max(entry.map_or(0, |entry| entry.newest.version.generation + 1))
 }
 
 fn new_version_id(transaction: &IndexTransaction, generation: u64) -> VersionId {
@@ -212,6 +212,8 @@ fn add(
     let (content, size) = content.unzip();
     let version = ObjectVersion {
         is_delete_marker: content.is_none(),
+        // Generations stay ahead after a clock was set back, but clients compare this time with their own clocks.
+        modified_us: generation.min(transaction.now_us() + runtime::CLOCK_TOLERANCE_US),
         ..ObjectVersion::new(id, generation, size.unwrap_or(0), description)
     };
     let entry =
@@ -319,7 +321,7 @@ pub(crate) fn change(
         transaction
             .caller
             .check_lock(name, false, |bypasses| lock.allows_removal(transaction.expiry_us, bypasses))?;
-        stored.version.patches = Some((stored.version.metageneration(), transaction.now_us));
+        stored.version.patches = Some((stored.version.metageneration(), transaction.now_us()));
     }
     if !stored.version.is_delete_marker {
         let description = &mut stored.version.description;

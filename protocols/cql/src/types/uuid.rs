@@ -96,11 +96,11 @@ pub(crate) fn from_unix_ticks(ticks_since_1970: i64, lower: u64) -> u128 {
     u128::from(from_time(1 << 60 | ticks)) << 64 | u128::from(lower)
 }
 
-/// Generates time-based UUIDs that never repeat. The time in the UUIDs always increases, even if the clock stands still
-/// or goes back.
+/// Generates time-based UUIDs that never repeat. Their time increases, unless the clock is set back by over ten seconds.
 #[derive(Debug)]
 pub(crate) struct TimeUuids {
-    last_ticks: Mutex<i64>,
+    /// The time of the last UUID in units of 100 ns, and the number of times that the clock was set back.
+    last: Mutex<(i64, u64)>,
     lower: u64,
 }
 
@@ -110,7 +110,7 @@ impl TimeUuids {
     pub(crate) fn new(entropy: &Entropy) -> TimeUuids {
         let variant = 0b10 << 62;
         let lower = (entropy.u64() & !(0b11 << 62)) | variant | 1 << 40;
-        TimeUuids { last_ticks: Mutex::new(0), lower }
+        TimeUuids { last: Mutex::default(), lower }
     }
 
     /// Creates a generator whose UUIDs end with `suffix`. Only the rest of the node id is random.
@@ -121,9 +121,13 @@ impl TimeUuids {
 
     pub(crate) fn next(&self, clock: &Clock) -> u128 {
         let now = (clock.wall_micros() as i64).saturating_mul(10);
-        let mut last = self.last_ticks.lock();
-        *last = now.max(*last + 1);
-        from_unix_ticks(*last, self.lower)
+        let (ticks, resets) = &mut *self.last.lock();
+        if ticks.saturating_sub(now) > 10 * runtime::CLOCK_DIFFERENCE_MAX_US as i64 {
+            (*ticks, *resets) = (0, *resets + 1);
+        }
+        *ticks = now.max(*ticks + 1);
+        // The times will repeat, so the 14 bits of the clock sequence must differ.
+        from_unix_ticks(*ticks, self.lower ^ ((*resets & 0x3fff) << 48))
     }
 }
 
@@ -166,5 +170,15 @@ mod tests {
         let (a, b) = (time_uuids.next(&clock), time_uuids.next(&clock));
         assert!(timeuuid_key(a) < timeuuid_key(b));
         assert_eq!(a >> 62 & 3, 2, "the variant must be that of RFC 9562");
+    }
+
+    #[test]
+    fn time_uuids_follow_a_clock_that_is_set_back_without_repeating() {
+        let (clock, time_uuids) = (Clock::simulated(5), TimeUuids::new(&Entropy::seeded(1)));
+        let [first, _, again] = [5, 60_000_000, 5].map(|micros| {
+            clock.set_wall_time(micros);
+            time_uuids.next(&clock)
+        });
+        assert!(first != again && unix_micros(again) == 5);
     }
 }

@@ -418,10 +418,11 @@ impl GroupCoordinator {
 
     /// Returns the transactions that this node must end as their coordinator, each with its number if it is still open.
     pub(crate) fn overdue_transactions(&self) -> Vec<(String, Option<u64>)> {
-        let (stored, now_ms) = (self.store.lock(), self.clock.wall_millis());
+        let (stored, now_ms) =
+            (self.store.lock(), self.clock.confirmed_micros().map(|now_us| now_us / 1_000));
         let overdue = |(id, transaction): (&String, &Transaction)| match transaction.stage {
             Stage::Ending { .. } => Some((id.clone(), None)),
-            _ => transaction.has_timed_out(now_ms).then(|| (id.clone(), Some(transaction.status.number))),
+            _ => transaction.has_timed_out(now_ms?).then(|| (id.clone(), Some(transaction.status.number))),
         };
         self.leading_term()
             .map_or_else(Vec::new, |_| stored.transactions.iter().filter_map(overdue).collect())

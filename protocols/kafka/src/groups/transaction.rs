@@ -144,8 +144,11 @@ impl Transaction {
         matches!(self.stage, Stage::Open | Stage::Ending { .. })
     }
 
+    /// Returns whether the transaction must be aborted. If the clock was set back since it began, its age is unknown.
     pub(super) fn has_timed_out(&self, now_ms: u64) -> bool {
-        self.stage == Stage::Open && now_ms > self.changed_ms + self.timeout_ms
+        let earliest_ms =
+            self.changed_ms.saturating_sub(self.timeout_ms + runtime::CLOCK_DIFFERENCE_MAX_US / 1_000);
+        self.stage == Stage::Open && !(earliest_ms..=self.changed_ms + self.timeout_ms).contains(&now_ms)
     }
 
     pub(super) fn describe(&self) -> TransactionSummary {
@@ -407,6 +410,16 @@ mod tests {
             let epoch = transaction.apply(change, 0).map(|()| transaction.status.producer.epoch);
             assert_eq!(epoch, result, "line {line}");
         }
+    }
+
+    #[test]
+    fn a_transaction_times_out_also_if_the_clock_was_set_back() {
+        let mut transaction = Transaction::unassigned();
+        [init(None), add(0)]
+            .into_iter()
+            .for_each(|change| assert_eq!(transaction.apply(change, 60_000), Ok(())));
+        let times_ms = [49_989, 49_990, 60_010, 60_011];
+        assert_eq!(times_ms.map(|now_ms| transaction.has_timed_out(now_ms)), [true, false, false, true]);
     }
 
     #[test]

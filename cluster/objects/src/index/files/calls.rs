@@ -17,7 +17,7 @@ pub(super) fn once(
     call: CallId,
     body: impl FnOnce(&mut IndexTransaction) -> IndexResult<Option<FileStatus>>,
 ) -> IndexResult<Option<FileStatus>> {
-    let now = transaction.now_us / PERIOD_US;
+    let now = transaction.now_us() / PERIOD_US;
     // The clock of the node that has got the first attempt may be ahead.
     for period in now.saturating_sub(1)..=now + 1 {
         if let Some(result) = transaction.get_checked(&records::call(period, user, call))? {

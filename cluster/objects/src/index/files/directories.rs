@@ -34,7 +34,7 @@ pub(super) fn empty_entry(
     let description = ObjectDescription { etag: EMPTY_ETAG.to_owned(), ..ObjectDescription::default() };
     let version = ObjectVersion {
         modified_us,
-        ..ObjectVersion::new(VersionId::NULL, transaction.now_us, 0, description)
+        ..ObjectVersion::new(VersionId::NULL, transaction.now_us(), 0, description)
     };
     Ok(Entry { newest: StoredVersion { version, content }, older_null_us: None, attributes, lease: None })
 }
@@ -136,7 +136,7 @@ fn add(
     place: (Option<u128>, &str),
     attributes: FileAttributes,
 ) -> IndexResult<u128> {
-    let (id, state) = (transaction.new_id(), (Some(attributes), transaction.now_us));
+    let (id, state) = (transaction.new_id(), (Some(attributes), transaction.now_us()));
     attach(transaction, place, id, state).map(|()| id)
 }
 

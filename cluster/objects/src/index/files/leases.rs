@@ -50,7 +50,7 @@ pub(super) fn grant(
     entry.lease = Some(lease.clone().into());
     transaction.put(
         lease,
-        &OpenFile { entry: Bytes::copy_from_slice(key), generation: 1, opened_us: transaction.now_us },
+        &OpenFile { entry: Bytes::copy_from_slice(key), generation: 1, opened_us: transaction.now_us() },
     )
 }
 
@@ -75,8 +75,10 @@ pub(super) fn take_over(
     path: &FilePath,
     entry: &mut Entry,
 ) -> IndexResult<()> {
+    // A time after this interval is from a clock that was set back since.
+    let recent = transaction.now_us().saturating_sub(TAKEOVER_US)..=transaction.now_us() + TAKEOVER_US;
     if let Some(lease) = &entry.lease
-        && !is_older(transaction, lease, TAKEOVER_US)?
+        && renewal_times(transaction, lease)?.any(|time_us| recent.contains(&time_us))
     {
         return Err(FileFault::BeingWritten
             .with(format!("{path} is being written: its lease is held by a client"))
@@ -85,11 +87,13 @@ pub(super) fn take_over(
     end(transaction, entry)
 }
 
-/// Returns whether the last renewal of the lease with this key is more than `age_us` ago.
-fn is_older(transaction: &mut IndexTransaction, lease: &[u8], age_us: u64) -> IndexResult<bool> {
+/// Returns the times at which the lease with this key was granted and last renewed.
+fn renewal_times(
+    transaction: &mut IndexTransaction,
+    lease: &[u8],
+) -> IndexResult<impl Iterator<Item = u64> + use<>> {
     let opened_us = transaction.get::<OpenFile>(lease)?.map(|open| open.opened_us);
-    let renewed_us = transaction.get_checked(&records::renewal(lease))?;
-    Ok(opened_us.max(renewed_us).unwrap_or(0) + age_us < transaction.now_us)
+    Ok(opened_us.into_iter().chain(transaction.get_checked::<u64>(&records::renewal(lease))?))
 }
 
 /// Tells the lease on `entry`, if it has one, that the entry has moved to `key`.
@@ -164,7 +168,7 @@ pub(super) fn renew(
     caller: &FileCaller,
     holder: &str,
 ) -> IndexResult<()> {
-    let (user, now_us) = (access::user(caller), transaction.now_us);
+    let (user, now_us) = (access::user(caller), transaction.now_us());
     let key = records::renewal(&records::open_file(user, holder, 0));
     if transaction.get::<u64>(&key)?.is_some_and(|renewed_us| renewed_us.abs_diff(now_us) < RENEWAL_PAUSE_US)
         || !transaction.has_any(&records::open_files(user, holder), &[])?
@@ -184,15 +188,24 @@ pub(crate) fn search(transaction: &IndexTransaction, from: &[u8]) -> IndexResult
 
 /// Removes a record that [`search`] has found, if it has expired or has no file any more. Closes its file.
 pub(crate) fn expire(transaction: &mut IndexTransaction, key: &[u8]) -> IndexResult<()> {
+    let expiry_us = transaction.expiry_us;
+    let is_old = |time_us: u64| time_us + EXPIRY_US < expiry_us;
+    // A time from a clock that was set back since would keep the file open, so it becomes the present time.
+    let now_us = transaction.now_us();
+    let is_ahead = |time_us: u64| time_us > now_us + EXPIRY_US;
     if key.starts_with(RENEWALS) {
-        let is_old = transaction
-            .get::<u64>(key)?
-            .is_some_and(|renewed_us| renewed_us + EXPIRY_US < transaction.now_us);
-        return if is_old { transaction.delete(key) } else { Ok(()) };
+        return match transaction.get(key)? {
+            Some(time_us) if is_old(time_us) => transaction.delete(key),
+            Some(time_us) if is_ahead(time_us) => transaction.put(key, &now_us),
+            _ => Ok(()),
+        };
     }
     let Some(open) = transaction.get::<OpenFile>(key)? else { return Ok(()) };
     let Some((entry, ..)) = file_of(transaction, key, &open)? else { return transaction.delete(key) };
-    if is_older(transaction, key, EXPIRY_US)? {
+    if is_ahead(open.opened_us) {
+        return transaction.put(key, &OpenFile { opened_us: now_us, ..open });
+    }
+    if renewal_times(transaction, key)?.all(is_old) {
         close(transaction, &open.entry, entry)?;
     }
     Ok(())

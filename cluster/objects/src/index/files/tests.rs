@@ -12,7 +12,11 @@ use runtime::Entropy;
 
 use super::{calls, leases, purge, reads, writes};
 use crate::{
-    index::{Freshness, buckets, contents, listing, tests::Fixture, versions},
+    index::{
+        Freshness, buckets, contents, listing,
+        tests::{DAY_US, Fixture},
+        versions,
+    },
     records::Layout,
 };
 
@@ -256,6 +260,32 @@ fn a_lease_follows_renames_and_ends_without_renewals() {
         }
         assert_eq!(fixture.read("c/log").await, b"kept");
         assert!(fixture.run(|it| leases::search(it, &[])).await.is_empty());
+    });
+}
+
+#[test]
+fn a_clock_that_is_ahead_for_a_while_neither_closes_a_file_nor_keeps_it_open() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::of_single_node().await;
+        let (earlier, right_us) = (fixture.open(create("earlier")).await, fixture.clock.wall_micros());
+        fixture.clock.set_wall_time(right_us + 40 * DAY_US);
+        fixture.clean_up().await;
+        fixture.flush(&earlier, b"kept").await.unwrap();
+        fixture.open(create("later")).await;
+        fixture.open(create("abandoned")).await;
+        fixture.apply(FileChange::Renew("writer".to_owned())).await.unwrap();
+        fixture.put("object").await;
+        fixture.clock.set_wall_time(right_us);
+        assert!(fixture.apply(FileChange::Append(path("later"), "other".to_owned())).await.is_ok());
+        fixture.put("object").await;
+        assert!(
+            fixture.status("object").await.unwrap().modified_us <= right_us + runtime::CLOCK_TOLERANCE_US
+        );
+        for (seconds, is_open) in [(0, true), (1_201, false)] {
+            fixture.clock.advance(Duration::from_secs(seconds));
+            fixture.clean_up().await;
+            assert_eq!(fixture.status("abandoned").await.unwrap().lease.is_some(), is_open);
+        }
     });
 }
 

@@ -49,7 +49,7 @@ pub(super) fn create(
     caller: &FileCaller,
     new: &NewFile,
 ) -> IndexResult<FileStatus> {
-    let mut entry = directories::empty_entry(transaction, (None, transaction.now_us))?;
+    let mut entry = directories::empty_entry(transaction, (None, transaction.now_us()))?;
     let key = make_place(transaction, caller, new, &mut entry)?;
     store_open(transaction, caller, &new.holder, (key, entry))
 }
@@ -59,7 +59,7 @@ pub(super) fn stage(
     caller: &FileCaller,
     new: &NewFile,
 ) -> IndexResult<FileStatus> {
-    let mut entry = directories::empty_entry(transaction, (None, transaction.now_us))?;
+    let mut entry = directories::empty_entry(transaction, (None, transaction.now_us()))?;
     // This only finds errors before the client sends the bytes.
     let unchanged = transaction.kv.savepoint();
     make_place(transaction, caller, new, &mut entry)?;
@@ -118,13 +118,13 @@ fn make_place(
             (
                 records::entry(parent.ok_or_else(|| nodes::file_in_root(path))?, name.as_bytes()),
                 inherited.group,
-                transaction.now_us,
+                transaction.now_us(),
             )
         }
     };
     let attributes = FileAttributes {
         group,
-        ..nodes::new_attributes(caller, new.mode, new.block_bytes, transaction.now_us)
+        ..nodes::new_attributes(caller, new.mode, new.block_bytes, transaction.now_us())
     };
     entry.attributes = Some(attributes);
     entry.newest.version.generation = generation;
@@ -194,7 +194,7 @@ pub(super) fn recover(
 
 /// Closes an open file.
 fn finish(transaction: &mut IndexTransaction, key: &[u8], mut entry: Entry) -> IndexResult<()> {
-    entry.newest.version.modified_us = transaction.now_us;
+    entry.newest.version.modified_us = transaction.now_us();
     leases::close(transaction, key, entry)
 }
 
@@ -212,7 +212,7 @@ fn set_bytes(transaction: &IndexTransaction, entry: &mut Entry, bytes: Prefix, e
     let generation = versions::next_generation(transaction, Some(entry));
     let version = &mut entry.newest.version;
     (entry.newest.content, version.size) = (Some(bytes.content), bytes.size);
-    (version.modified_us, version.generation, version.patches) = (transaction.now_us, generation, None);
+    (version.modified_us, version.generation, version.patches) = (transaction.now_us(), generation, None);
     (version.description.etag, version.description.checksum, version.description.upload) = (etag, None, None);
 }
 
