@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use core_types::is_injected;
 use runtime::{
     Clock, Entropy,
     sync::{Mutex, RwLock},
@@ -19,7 +20,7 @@ use crate::{
     formats::records::{RangeId, SESSION_BITS, TransactionId},
     locks::{node_locks::NodeLocks, report::LockReport},
     replica::Replica,
-    settings::Settings,
+    settings::{InjectedKvBug, Settings},
     timestamp_ages::TimestampAges,
 };
 
@@ -127,6 +128,9 @@ impl LocalNode {
     /// Returns the time that this node proposes for a timestamp. It is 0 while the clock is not confirmed, because
     /// timestamps never go back.
     pub(crate) fn time_us(&self) -> u64 {
+        if is_injected!(self.settings.injected_bug, InjectedKvBug::ProposeUnconfirmedTime) {
+            return self.clock.wall_micros();
+        }
         self.clock.confirmed_micros().unwrap_or(0)
     }
 

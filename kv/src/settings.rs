@@ -80,4 +80,6 @@ pub enum InjectedKvBug {
     ValidateWithoutRuns,
     /// A commit checks the `Load` entries of a prefix only in its first range.
     CheckOneLoad,
+    /// A node proposes its system clock for a timestamp before a majority has confirmed the time.
+    ProposeUnconfirmedTime,
 }

@@ -17,6 +17,8 @@ pub(crate) enum ExitReason {
     Data,
     /// 65: a file of the data directory is damaged or missing.
     Damaged,
+    /// 65: an operation on a file has failed, or the outcome of a command is unknown.
+    Io,
     /// 65: this node was removed from its cluster.
     Removed,
     /// 69: another node did not respond, or could not complete a command. Also used by `status` if the cluster is not
@@ -44,7 +46,7 @@ impl ExitReason {
         match self {
             ExitReason::Different => 1,
             ExitReason::Usage => 2,
-            ExitReason::Data | ExitReason::Damaged | ExitReason::Removed => 65,
+            ExitReason::Data | ExitReason::Damaged | ExitReason::Io | ExitReason::Removed => 65,
             ExitReason::Unanswered => 69,
             ExitReason::Bug => 70,
             ExitReason::System => 71,
@@ -81,6 +83,7 @@ impl From<Error> for ExitError {
             ErrorKind::Bug => ExitReason::Bug,
             ErrorKind::Busy => ExitReason::System,
             ErrorKind::Corrupt => ExitReason::Damaged,
+            ErrorKind::Uncertain { .. } => ExitReason::Io,
             _ => ExitReason::Data,
         };
         ExitError::new(exit, error.to_string())

@@ -47,12 +47,19 @@ use crate::{
     settings::Settings,
 };
 
-/// Tells the operator what to do if damage prevents the start.
+/// Tells the operator what to do if a damaged or unreadable file prevents the start.
 fn with_next_step(mut error: ExitError) -> ExitError {
-    if error.exit == ExitReason::Damaged {
-        error.message += ". Move this data directory away. If the cluster has other nodes, start this node with an empty \
-                          data directory and --join: it then replaces itself. Otherwise, run `holdfast restore`";
-    }
+    let first_step = match error.exit {
+        ExitReason::Damaged => "Move this data directory away",
+        ExitReason::Io => {
+            "Check the disk and the permissions. If the file is lost, move this data directory away"
+        }
+        _ => return error,
+    };
+    error.message += &format!(
+        ". {first_step}. If the cluster has other nodes, {}. Otherwise, run `holdfast restore`",
+        node::REPLACEMENT_ADVICE
+    );
     error
 }
 

@@ -9,7 +9,8 @@ use api::{
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, replica_placement};
-use core_types::{DecodeError, Error, GroupId};
+use core_types::{DecodeError, Error, GroupId, is_injected};
+use multi_raft::settings::InjectedBug;
 use runtime::DiskError;
 use tokio::sync::Notify;
 
@@ -234,14 +235,14 @@ impl Logs for LogsHandle {
     }
 
     fn trim(&self, permit: Permit, group: GroupId, retention: Retention, completion: Completion<i64>) {
+        let clock = &self.context.env.clock;
+        let follows_jumps =
+            is_injected!(self.context.settings.injected_bug, InjectedBug::RetentionByNodeTime);
+        let now_ms = if follows_jumps { clock.wall_millis() } else { clock.expiry_millis() };
         let (start, offset, epoch) = match self.open(permit, Action::Write, group) {
             Ok(LedPartition { log, epoch, .. }) => {
                 let log = log.lock();
-                (
-                    log.state.offsets.start,
-                    log.first_retained(retention, self.context.env.clock.expiry_millis()),
-                    epoch,
-                )
+                (log.state.offsets.start, log.first_retained(retention, now_ms), epoch)
             }
             Err(cause) => return completion.complete(Err(cause)),
         };

@@ -2,6 +2,9 @@
 //!
 //! Heartbeats carry the system clock of their sender. A late heartbeat looks like a slow clock. So a clock that disagrees with
 //! the node time counts only once its heartbeats have been steady for two seconds.
+//!
+//! A starting node need not hear a majority. It takes the confirmed node time of a peer if that fits its own clock, or if the
+//! peer's heartbeats are steady. Peers send this time only when no node of version 0.1.0 is left.
 
 use std::collections::BTreeMap;
 
@@ -22,6 +25,12 @@ struct Reading {
     /// The boot clock at this reading, and at the first one of its steady series.
     at_us: i64,
     steady_since_us: i64,
+}
+
+impl Reading {
+    fn is_steady(&self) -> bool {
+        self.at_us - self.steady_since_us >= STEADY_US
+    }
 }
 
 /// Compares the clocks of the nodes, and sets the node time.
@@ -52,8 +61,14 @@ impl ClusterTime {
         self.update();
     }
 
-    pub(crate) fn on_heartbeat(&mut self, from: NodeId, system_us: u64) {
-        self.read(from, system_us);
+    /// Notes the system clock of a node, and its node time if that is confirmed.
+    pub(crate) fn on_heartbeat(&mut self, from: NodeId, system_us: u64, confirmed_us: Option<u64>) {
+        let reading = self.read(from, system_us);
+        if let (None, Some(time_us)) = (self.offset_us, confirmed_us) {
+            let fits_own_clock = time_us.abs_diff(self.clock.system_micros()) <= CLOCK_TOLERANCE_US;
+            self.offset_us =
+                (fits_own_clock || reading.is_steady()).then(|| offset_of(time_us, reading.at_us));
+        }
         self.update();
     }
 
@@ -62,26 +77,26 @@ impl ClusterTime {
         self.readings.remove(&node);
     }
 
-    /// Notes the system clock of a node, and returns its offset.
-    fn read(&mut self, node: NodeId, system_us: u64) -> i64 {
+    /// Notes the system clock of a node.
+    fn read(&mut self, node: NodeId, system_us: u64) -> Reading {
         let at_us = self.clock.boot_micros();
-        // The limit keeps sums of times from overflowing.
-        let offset_us = system_us.min(u64::MAX / 4).cast_signed() - at_us;
+        let offset_us = offset_of(system_us, at_us);
         let last = self.readings.get(&node).filter(|last| last.offset_us.abs_diff(offset_us) <= JITTER_US);
         let steady_since_us = last.map_or(at_us, |last| last.steady_since_us);
-        self.readings.insert(node, Reading { offset_us, at_us, steady_since_us });
-        offset_us
+        let reading = Reading { offset_us, at_us, steady_since_us };
+        self.readings.insert(node, reading);
+        reading
     }
 
     fn update(&mut self) {
-        let own_us = self.read(self.local, self.clock.system_micros());
+        let own_us = self.read(self.local, self.clock.system_micros()).offset_us;
         if self.voters == [self.local] {
             self.offset_us = Some(own_us);
             return self.clock.set_source(TimeSource::System);
         }
         let counts = |reading: &&Reading| {
             self.offset_us.is_none_or(|known| known.abs_diff(reading.offset_us) <= CLOCK_TOLERANCE_US)
-                || reading.at_us - reading.steady_since_us >= STEADY_US
+                || reading.is_steady()
                 || is_injected!(self.injected_bug, InjectedBug::LateHeartbeatSetsTime)
         };
         let readings = self.voters.iter().filter_map(|voter| self.readings.get(voter)).filter(counts);
@@ -96,6 +111,11 @@ impl ClusterTime {
             self.offset_us.map_or(TimeSource::Unconfirmed, |offset_us| TimeSource::Cluster { offset_us }),
         );
     }
+}
+
+/// Returns a time minus the boot clock. Limits the time, so that sums of times do not overflow.
+fn offset_of(time_us: u64, boot_us: i64) -> i64 {
+    time_us.min(u64::MAX / 4).cast_signed() - boot_us
 }
 
 /// Returns the median of the closest majority of the voters' offsets, if these differ by at most `spread_us`.

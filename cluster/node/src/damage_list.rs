@@ -71,10 +71,8 @@ pub struct DamagedFile {
 }
 
 /// Records whether the operator allows a repair of rows to skip the owners whose copies are lost.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Consent {
-    #[default]
-    NotAsked,
     Asked,
     Given,
 }
@@ -85,13 +83,14 @@ struct Entry {
     /// Time since boot of the next attempt to repair the file.
     due: Duration,
     pause: Duration,
-    consent: Consent,
 }
 
 /// The damaged files of a node.
 #[derive(Default)]
 pub(crate) struct DamageList {
     entries: Mutex<BTreeMap<DataFile, Entry>>,
+    /// The tables whose repairs have asked for consent. A table stays until its last damaged file is gone.
+    consents: Mutex<BTreeMap<TableId, Consent>>,
     /// Wakes the scrubber.
     pub(crate) signal: WakeSignal,
 }
@@ -109,13 +108,10 @@ impl DamageList {
         }
     }
 
-    /// Removes a file from the list. Passes the consent of the operator on to the other files with the same data.
     pub(crate) fn remove(&self, file: &DataFile) {
         let mut entries = self.entries.lock();
-        if let Some(removed) = entries.remove(file) {
-            let alike = entries.values_mut().filter(|entry| entry.damage.data == removed.damage.data);
-            alike.for_each(|entry| entry.consent = entry.consent.max(removed.consent));
-        }
+        entries.remove(file);
+        self.consents.lock().retain(|table, _| has_table(&entries, *table));
     }
 
     pub(crate) fn get(&self, file: &DataFile) -> Option<DamagedFile> {
@@ -150,18 +146,15 @@ impl DamageList {
 
     /// Records that the operator is asked to accept the loss of rows of a table.
     pub(crate) fn ask_for_consent(&self, table: TableId) {
-        self.raise_consent(table, Consent::NotAsked, Consent::Asked);
+        let entries = self.entries.lock();
+        if has_table(&entries, table) {
+            self.consents.lock().entry(table).or_insert(Consent::Asked);
+        }
     }
 
     /// Lets the repair of a table do without lost copies, if it has asked for that.
     pub(crate) fn give_consent(&self, table: TableId) {
-        self.raise_consent(table, Consent::Asked, Consent::Given);
-    }
-
-    fn raise_consent(&self, table: TableId, from: Consent, to: Consent) {
-        let mut entries = self.entries.lock();
-        let of_table = entries.values_mut().filter(|entry| entry.damage.data == [DamagedData::Table(table)]);
-        of_table.filter(|entry| entry.consent == from).for_each(|entry| entry.consent = to);
+        self.consents.lock().entry(table).and_modify(|consent| *consent = Consent::Given);
     }
 
     /// Returns whether an attempt to repair a file is due. If so, plans the next one.
@@ -181,8 +174,12 @@ impl DamageList {
         self.signal.notify();
     }
 
-    /// Returns whether the operator has accepted the loss of rows in this file.
-    pub(crate) fn accepts_loss(&self, file: &DataFile) -> bool {
-        self.entries.lock().get(file).is_some_and(|entry| entry.consent == Consent::Given)
+    /// Returns whether the operator has accepted the loss of rows of a table.
+    pub(crate) fn accepts_loss(&self, table: TableId) -> bool {
+        self.consents.lock().get(&table) == Some(&Consent::Given)
     }
+}
+
+fn has_table(entries: &BTreeMap<DataFile, Entry>, table: TableId) -> bool {
+    entries.values().any(|entry| entry.damage.data == [DamagedData::Table(table)])
 }

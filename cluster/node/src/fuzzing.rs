@@ -318,6 +318,7 @@ fn frames() -> Vec<Vec<u8>> {
         wall_micros: 78 << 20,
         oldest_batch: Some(Hlc(76 << 20)),
         lives: vec![77, 76],
+        confirmed_micros: Some(79 << 20),
     };
     [NodeFrame::GroupMessages(groups), alive].iter().map(|frame| incarnation.frame(frame).to_vec()).collect()
 }

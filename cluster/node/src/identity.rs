@@ -173,9 +173,15 @@ pub(crate) fn read<T>(
 
 /// Checks the disk format in the first line, and returns the other lines.
 fn lines_of(bytes: &[u8]) -> Result<std::str::Lines<'_>, Error> {
-    let mut lines = std::str::from_utf8(bytes).map_err(|_| damaged())?.lines();
+    let text = std::str::from_utf8(bytes).map_err(|_| damaged())?;
+    let mut lines = text.lines();
     let format: u32 = field(lines.next(), "holdfast")?.parse().map_err(|_| damaged())?;
     if format != DISK_FORMAT {
+        // If the checksum fits the format of this build, only the number of the format is damaged.
+        let ours = format!("holdfast {DISK_FORMAT}\n{}", text.split_once('\n').unwrap_or_default().1);
+        if ours.rfind("checksum ").is_some_and(|end| with_checksum(ours[..end].to_owned()) == ours) {
+            return Err(damaged());
+        }
         return Err(Error::invalid(format!(
             "the data has disk format {format}, but this build reads only disk format {DISK_FORMAT}; \
              use the version of Holdfast that has written the data"
@@ -213,13 +219,13 @@ pub(crate) fn with_checksum(body: String) -> String {
     format!("{body}checksum {checksum:08x}\n")
 }
 
-/// Advice for the operator of a node whose disk has lost data.
-const ADVICE: &str =
-    "start this node with an empty data directory and --join: it then replaces itself, under a new id";
+/// Tells the operator how to replace a node whose disk has lost data.
+pub const REPLACEMENT_ADVICE: &str =
+    "run `holdfast start --join` with an empty data directory: the node then replaces itself, under a new id";
 
 /// Returns the error of a node that its cluster rejects, because its disk has lost data.
 pub(crate) fn outdated_disk(reason: &str) -> Error {
-    Error::corrupt(format!("{reason}; {ADVICE}"))
+    Error::corrupt(format!("{reason}; {REPLACEMENT_ADVICE}"))
 }
 
 #[cfg(test)]
@@ -239,13 +245,13 @@ mod tests {
         let identity = NodeIdentity { cluster: 3, node: NodeId(1), host_uuid: 5 };
         let text = print_identity(&identity);
         assert_eq!(parse_identity(text.as_bytes()), Ok(identity));
-        let older = text.replace(&format!("holdfast {DISK_FORMAT}"), "holdfast 3");
+        let older = with_checksum("holdfast 3\ncluster 3\nnode 1\nhost 5\n".to_owned());
         let other = parse_identity(older.as_bytes()).expect_err("format 3");
         assert!(other.message.contains("disk format 3"), "{other}");
-        for offset in 0..text.len() {
+        for bit in 0..8 * text.len() {
             let mut bytes = text.clone().into_bytes();
-            bytes[offset] ^= 1;
-            assert!(parse_identity(&bytes).is_err(), "bit flipped at {offset}");
+            bytes[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!(parse_identity(&bytes), Err(damaged()), "bit {bit}");
         }
     }
 

@@ -110,7 +110,9 @@ pub use explain::{explain, grants_vote};
 pub use health::{Health, NodeUsage};
 pub use identity::cluster_secret::{load_secret, save_secret};
 pub use identity::saved_peers::{load_peers, save_peers};
-pub use identity::{DISK_FORMAT, create_cluster, join_host_uuid, load_identity, save_identity};
+pub use identity::{
+    DISK_FORMAT, REPLACEMENT_ADVICE, create_cluster, join_host_uuid, load_identity, save_identity,
+};
 pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};
 pub use manual_driver::ManualDriver;

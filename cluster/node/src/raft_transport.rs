@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use api::{LiveNode, ReplicaSet};
+use api::{LiveNode, ReplicaSet, VersionRange};
 use bytes::Bytes;
 use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
@@ -184,8 +184,9 @@ impl RaftTransport {
     }
 
     /// Sends a heartbeat to the node `to`. The heartbeat also says whether the disk of this node hangs, whether this
-    /// node serves clients, which schema it has, and how old its unfinished batches are.
+    /// node serves clients, which schema it has, what its clocks show, and how old its unfinished batches are.
     pub(crate) fn send_heartbeat(&self, context: &NodeContext, to: NodeId) {
+        let has_only_new_nodes = context.published.cluster().version >= VersionRange::AFTER_FIRST_RELEASE;
         let frame = self.incarnation.frame(&NodeFrame::Heartbeat {
             stalled: self.unsynced > 0 && self.ticks - self.synced_at >= STALLED_AFTER_TICKS,
             serves_clients: context.serves_clients.load(Ordering::Relaxed),
@@ -194,6 +195,7 @@ impl RaftTransport {
             wall_micros: context.clock.system_micros(),
             oldest_batch: context.tables.unfinished_batches.oldest_of(self.node),
             lives: self.lives.clone(),
+            confirmed_micros: context.clock.confirmed_micros().filter(|_| has_only_new_nodes),
         });
         self.put((to, MessageClass::Control), frame);
     }
@@ -242,7 +244,12 @@ impl RaftTransport {
     fn check_clocks(&mut self, context: &NodeContext) -> bool {
         let (valid, wrong): (Vec<_>, Vec<_>) = self.peers.status().into_iter().partition(has_valid_clock);
         let live = |peers: &[PeerStatus]| peers.iter().filter(|peer| peer.alive).count();
-        context.tables.timestamps.set_clock_is_wrong(live(&wrong) > live(&valid) + 1);
+        // An unconfirmed node does not count its own clock, and stays in doubt if a peer that disagreed goes down.
+        let is_wrong = match context.clock.confirmed_micros() {
+            Some(_) => live(&wrong) > live(&valid) + 1,
+            None => wrong.len() > live(&valid),
+        };
+        context.tables.timestamps.set_clock_is_wrong(is_wrong);
         for peer in wrong.iter().filter(|peer| !self.wrong_clocks.contains(&peer.node)) {
             let relation = if peer.clock_ahead_us > 0 { "ahead of" } else { "behind" };
             tracing::warn!(
@@ -311,16 +318,20 @@ impl RaftTransport {
                 time,
                 wall_micros,
                 oldest_batch,
+                confirmed_micros,
                 ..
             } => {
                 self.peers.on_heartbeat(from, stalled, self.ticks);
-                self.time.on_heartbeat(from, wall_micros);
+                let was_unconfirmed = context.clock.confirmed_micros().is_none();
+                self.time.on_heartbeat(from, wall_micros, confirmed_micros);
                 context.tables.unfinished_batches.set(from, oldest_batch);
                 let clock = context.tables.timestamps.clock();
                 let wall_clock_ahead_us = wall_micros.wrapping_sub(context.clock.wall_micros()).cast_signed();
                 self.peers.on_clock_difference(from, clock.difference_to(time), wall_clock_ahead_us);
                 // If the time is too far ahead, `check_clocks` reports it.
                 let _ = clock.advance(time);
+                // Clients may send requests before the next tick.
+                has_news |= was_unconfirmed && self.check_clocks(context);
                 let announced = LiveNode { serves_clients, schema_version };
                 has_news |= self.announced.insert(from, announced) != Some(announced);
                 Vec::new()

@@ -1,6 +1,8 @@
 //! Methods that only tests and the simulator need: they change the nodes in the catalog without the protocol for
 //! joining, and read what a single node stores.
 
+use std::collections::BTreeSet;
+
 use api::{FoundBatches, LOGS_LISTENER, NodeDescriptor, NodeState, Page, ReplicaSet, Topic};
 use bytes::Bytes;
 use catalog::{
@@ -14,7 +16,9 @@ use lsm::{
 };
 use tables::{batch_log_record::BatchRecord, table_info::BATCH_LOG};
 
-use crate::{AdvertisedAddresses, DamagedFile, ManualNode, scrubber::service::ScrubRequest};
+use crate::{
+    AdvertisedAddresses, DamagedFile, FileCheck, Finding, ManualNode, scrubber::service::ScrubRequest, verify,
+};
 
 impl ManualNode {
     /// Returns the addresses of a node that takes partitions of topics.
@@ -75,6 +79,27 @@ impl ManualNode {
     /// Lets all nodes check their files, unless they know this id.
     pub fn check_files(&self, id: u64) {
         self.node_core.ask_scrubbers(&ScrubRequest::Check(id), api::on_completion(drop));
+    }
+
+    /// Like [`ManualNode::check_files`], but only on this node. Returns the progress.
+    pub fn check_own_files(&self, id: u64) -> FileCheck {
+        self.node_core.ask_own_scrubber(&ScrubRequest::Check(id))
+    }
+
+    /// Returns the files in which [`verify`] finds faults.
+    ///
+    /// # Panics
+    /// If it cannot list them.
+    pub fn faulty_files(&self) -> BTreeSet<String> {
+        let mut files = BTreeSet::new();
+        let mut note = |finding| {
+            if let Finding::Fault { file, .. } = finding {
+                files.insert(file);
+            }
+        };
+        verify(&self.node_core.catalog.reporter.disk, &mut note)
+            .expect("a running node has a data directory");
+        files
     }
 
     /// Returns the files of this node that are known to be damaged.

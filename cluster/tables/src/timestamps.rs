@@ -36,7 +36,7 @@ pub struct Timestamps {
     durable_bound: AtomicU64,
     /// LSN of the record that contains `durable_bound`.
     bound_at: AtomicU64,
-    /// `true` while the clocks of most other nodes differ too much from that of this node.
+    /// `true` while the clocks of other nodes suggest that the clock of this node is wrong.
     is_clock_wrong: AtomicBool,
 }
 
@@ -65,12 +65,13 @@ impl Timestamps {
     }
 
     /// Returns the timestamp for a write, in microseconds since 1970. It is later than every time that this node has
-    /// issued or received before. If the write itself is not appended to the log, the caller must call
-    /// [`LogWriter::write_now`].
+    /// issued or received before, but a wall clock that is in doubt counts only until it is corrected. If the write itself
+    /// is not appended to the log, the caller must call [`LogWriter::write_now`].
     pub(crate) fn next(&self, log: &LogWriter, has_current_schema: bool) -> i64 {
-        if self.is_clock_wrong.load(Ordering::Relaxed) || !has_current_schema {
-            // This node cannot write to other nodes now. If its wall clock is wrong, it will be set right. The other
-            // nodes would continue to reject this one if its hybrid clock had advanced.
+        let is_in_doubt = self.is_clock_wrong.load(Ordering::Relaxed) || !has_current_schema;
+        if is_in_doubt && !self.clock.is_ahead_of_wall_clock() {
+            // The wall clock may be far ahead. If the hybrid clock followed it, the other nodes would reject this one even
+            // after the correction.
             return self.clock.now().0 as i64;
         }
         let time = self.clock.next();
@@ -139,7 +140,7 @@ impl Timestamps {
         }
     }
 
-    /// Records whether the clocks of most other nodes differ too much from that of this node.
+    /// Records whether the clocks of other nodes suggest that the clock of this node is wrong.
     pub fn set_clock_is_wrong(&self, is_wrong: bool) {
         self.is_clock_wrong.store(is_wrong, Ordering::Relaxed);
     }

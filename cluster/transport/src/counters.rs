@@ -8,6 +8,8 @@ use metrics::{Counter, Gauge, counter, gauge, histogram};
 pub(crate) struct TransportMetrics {
     /// Number of nodes that messages can be sent to at present.
     pub(crate) peers: Gauge,
+    /// Number of those nodes that are reached only through a relay.
+    pub(crate) relayed_peers: Gauge,
     /// Number of inbound connections at present.
     pub(crate) inbound_connections: Gauge,
     /// Messages written to sockets.
@@ -30,6 +32,7 @@ impl TransportMetrics {
     pub(crate) fn new() -> TransportMetrics {
         TransportMetrics {
             peers: gauge!("holdfast_transport_peers"),
+            relayed_peers: gauge!("holdfast_transport_relayed_peers"),
             inbound_connections: gauge!("holdfast_transport_inbound_connections"),
             sent_messages: counter!("holdfast_transport_sent_messages_total"),
             received_messages: counter!("holdfast_transport_received_messages_total"),

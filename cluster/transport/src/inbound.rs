@@ -166,6 +166,10 @@ async fn shake_hands(
         FrameKind::Hello if bytes.len() <= HELLO_MAX => {}
         FrameKind::Relay if bytes.len() <= HELLO_MAX => {
             let (target, hello) = relay::decode_request(&bytes)?;
+            #[cfg(test)]
+            if context.settings.relays_for_strangers {
+                return Ok(InboundPurpose::Relay { target });
+            }
             return authorize(context, framed_tls, hello).await.map(|_| InboundPurpose::Relay { target });
         }
         _ => return Err(DecodeError("hello").into()),

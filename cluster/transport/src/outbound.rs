@@ -247,6 +247,7 @@ enum Never {}
 /// connected.
 struct EstablishedConnection<'a> {
     dialer: &'a Dialer,
+    route: Route,
 }
 
 impl EstablishedConnection<'_> {
@@ -264,12 +265,13 @@ impl EstablishedConnection<'_> {
             match route {
                 Route::Direct => tracing::info!(%node, %address, "connected to the node"),
                 Route::Relayed(relay) => {
+                    dialer.context.transport_metrics.relayed_peers.increment(1.0);
                     tracing::warn!(%node, %address, %relay, "cannot reach the node directly, connected through another one");
                 }
             }
             dialer.context.handler.on_connected(theirs.node, theirs.incarnation);
         }
-        EstablishedConnection { dialer }
+        EstablishedConnection { dialer, route }
     }
 }
 
@@ -280,6 +282,9 @@ impl Drop for EstablishedConnection<'_> {
         match connection_type {
             ConnectionType::Urgent => {
                 context.transport_metrics.peers.decrement(1.0);
+                if self.route != Route::Direct {
+                    context.transport_metrics.relayed_peers.decrement(1.0);
+                }
                 context.handler.on_disconnected(*node);
             }
             ConnectionType::Rows => context.handler.on_rows_disconnected(*node),

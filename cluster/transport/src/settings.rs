@@ -45,6 +45,9 @@ pub struct Settings {
     /// 100,000. Every other node opens three connections. The rest is for one-shot requests and for connections whose
     /// handshake is not complete, which are closed after `handshake_timeout_ms`.
     pub max_inbound_connections: u32,
+    /// Bug that a test has injected: the node relays without checking the hello.
+    #[cfg(test)]
+    pub(crate) relays_for_strangers: bool,
 }
 
 /// Limits for the messages of one class that this node exchanges with one peer.
@@ -75,6 +78,8 @@ impl Default for Settings {
             reconnect_min_ms: 50,
             reconnect_max_ms: 2_000,
             max_inbound_connections: 1_024,
+            #[cfg(test)]
+            relays_for_strangers: false,
         }
     }
 }

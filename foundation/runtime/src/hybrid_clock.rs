@@ -43,6 +43,11 @@ impl HybridClock {
         Hlc(self.latest.load(Relaxed).max(self.clock.wall_micros()))
     }
 
+    /// Returns whether the next time follows the latest one, and not the wall clock.
+    pub fn is_ahead_of_wall_clock(&self) -> bool {
+        self.latest.load(Relaxed) >= self.clock.wall_micros()
+    }
+
     /// Advances the clock to a time that another node has issued. Returns `false` and does nothing if this time is too
     /// far ahead of the wall clock ([`CLOCK_DIFFERENCE_MAX_US`]).
     #[must_use]

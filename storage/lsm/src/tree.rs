@@ -90,7 +90,7 @@ pub use core_types::ReadTier;
 pub use error::{Corruption, TreeError};
 pub use format::{FOLDER, file_name as sst_name};
 pub use ingest::{FinishedFile, IngestedFile};
-pub(crate) use key_removal::{KeyRange, joined};
+pub(crate) use key_removal::{KeyRange, joined, overlap};
 pub use last_write_wins::{LastWriteWins, decode_cell, encode_cell};
 pub use live_scan::LiveScan;
 pub use lsm_store::{LsmStore, MergeOperators, Snapshot};

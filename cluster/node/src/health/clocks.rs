@@ -17,7 +17,7 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
         // Without a majority, the clocks cannot be compared at all.
         if report.is_time_unconfirmed && census.is_catalog_current {
             problems.push(format!(
-                "node {id} finds no majority of clocks that agree, so it deletes nothing by age: set the clocks with NTP"
+                "node {id} finds no majority of clocks that agree, so it writes no objects and deletes nothing by age: set the clocks with NTP"
             ));
         }
         // Only one node of each pair names the difference of their clocks.

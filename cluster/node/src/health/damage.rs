@@ -8,7 +8,7 @@ use core_types::NodeId;
 use tables::table_info::data_table;
 
 use super::halted::describe;
-use crate::{census::Census, damage_list::DamagedData};
+use crate::{census::Census, damage_list::DamagedData, identity::REPLACEMENT_ADVICE};
 
 pub(super) fn problems(census: &Census) -> Vec<String> {
     let mut alike: BTreeMap<_, BTreeSet<&str>> = BTreeMap::new();
@@ -32,8 +32,8 @@ pub(super) fn advice(census: &Census) -> impl Iterator<Item = String> {
         census.reports.iter().filter(|(_, it)| it.damaged.iter().any(|file| file.obstacle.is_none()));
     repairing.map(|(node, _)| {
         format!(
-            "check the disk of node {node}; if its repair does not end although all nodes run, start it with an empty data \
-             directory and --join, or restore a backup"
+            "check the disk of node {node}; if its repair does not end although all nodes run, restore a backup, or stop it and \
+             {REPLACEMENT_ADVICE}"
         )
     })
 }

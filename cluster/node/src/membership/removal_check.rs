@@ -122,6 +122,10 @@ fn removal(
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use api::{ReplicaSet, Ring, RingRange};
+    use catalog::testing::{ids, schema};
+    use core_types::{GroupId, MAX_TOKEN, TableId};
+
     use super::*;
     use crate::{
         damage_list::{DamagedData, DamagedFile},
@@ -160,13 +164,37 @@ mod tests {
     #[test]
     fn a_damaged_copy_does_not_count_but_its_node_can_be_replaced() {
         let mut census = healthy(5);
+        let replicas = ids(&[3, 4, 5]);
+        let set = |group| ReplicaSet { group, replicas: replicas.clone(), moves: Default::default() };
+        let range = ReplicaSet::group_of_range(1);
         add_topic(&mut census, &[3, 4, 5]);
+        census.cluster.ranges = vec![set(range)].into();
+        census.cluster.volumes = vec![set(GroupId(0))].into();
+        let ranges = vec![RingRange::new(MAX_TOKEN, replicas.clone())];
+        census.schema = Arc::new(schema(Ring { ranges, ..Ring::of_one(NodeId(1), String::new()) }));
+        let groups = Vec::from_iter(census.voters().into_values());
+        let voters = &census.voters()[&SQL].sets[0];
         let partition = census.topics.iter().next().unwrap().partitions[0].group;
-        let damaged = DamagedFile { data: vec![DamagedData::Group(partition)], ..DamagedFile::default() };
-        census.reports.get_mut(&NodeId(5)).unwrap().damaged.push(damaged);
-        let may_remove = |id| removal(&census, NodeId(id), AcceptedLosses::default(), None).is_ok();
-        assert_eq!([2, 4, 5].map(may_remove), [true, false, true]);
-        assert_eq!([2, 4, 5].map(|id| decommission(&census, NodeId(id)).is_ok()), [true, false, true]);
+        for (data, nodes, loss) in [
+            (DamagedData::Table(TableId(1)), &replicas, Loss::MostCopiesOfRows),
+            (DamagedData::Group(partition), &replicas, Loss::PartitionMajority),
+            (DamagedData::Group(range), &replicas, Loss::RangeMajority),
+            (DamagedData::Group(SQL), voters, Loss::GroupMajority),
+            (DamagedData::Volume(0), &replicas, Loss::VolumeMajority),
+        ] {
+            let damaged = vec![DamagedFile { data: vec![data], ..DamagedFile::default() }];
+            census.reports.get_mut(&nodes[0]).unwrap().damaged = damaged;
+            let losses = |id| Vec::from_iter(losses_with_damage(&census, &groups, id).0.into_keys());
+            assert_eq!([nodes[0], nodes[1]].map(losses), [vec![], vec![loss]], "{data:?}");
+            let may_remove = |id| removal(&census, id, AcceptedLosses::default(), None).is_ok();
+            assert_eq!([nodes[0], nodes[1]].map(may_remove), [true, false], "{data:?}");
+            assert_eq!(
+                [nodes[0], nodes[1]].map(|id| decommission(&census, id).is_ok()),
+                [true, false],
+                "{data:?}"
+            );
+            census.reports.get_mut(&nodes[0]).unwrap().damaged.clear();
+        }
     }
 
     #[test]

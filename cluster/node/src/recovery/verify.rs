@@ -23,7 +23,7 @@ use crate::{
 type SmallFileCheck = fn(&[u8]) -> Result<(), Error>;
 
 /// The small text files of a data directory that have a checksum.
-pub(crate) const SMALL_FILES: [(&str, SmallFileCheck); 7] = [
+pub(crate) const TEXT_FILES: [(&str, SmallFileCheck); 7] = [
     (identity::FILE, |bytes| identity::parse_identity(bytes).map(drop)),
     (incarnations::FILE, |bytes| incarnations::parse(bytes).map(drop)),
     (identity::PEERS_FILE, |bytes| saved_peers::parse(bytes).map(drop)),
@@ -92,7 +92,7 @@ pub struct VerifyStats {
 pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStats, Error> {
     let mut verify_stats = VerifyStats::default();
     verify_identity(disk, &mut verify_stats, report)?;
-    for (file, check) in SMALL_FILES.into_iter().filter(|(file, _)| *file != identity::FILE) {
+    for (file, check) in TEXT_FILES.into_iter().filter(|(file, _)| *file != identity::FILE) {
         verify_small(disk, file, check, &mut verify_stats, report)?;
     }
     let mut batch_files = logs::BatchFileVerifier::default();

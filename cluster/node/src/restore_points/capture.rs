@@ -31,9 +31,9 @@ pub fn is_point_file(name: &str) -> bool {
     }
 }
 
-/// The parts of a node that own files.
+/// The parts of a node whose files a restore point contains.
 #[derive(Clone)]
-pub(crate) struct FileOwners {
+pub(crate) struct PointSources {
     /// The data directory, without decryption.
     pub(super) disk: Disk,
     pub(super) lsm: LsmStore,
@@ -43,7 +43,7 @@ pub(crate) struct FileOwners {
 
 /// The files of a restore point that a node has collected so far.
 pub(super) struct Capture {
-    owners: FileOwners,
+    sources: PointSources,
     attempt: u64,
     files: Vec<CapturedFile>,
     tree_files: Vec<CapturedFile>,
@@ -55,8 +55,8 @@ pub(super) struct Capture {
 
 impl Capture {
     /// Collects all files except the segments of the WAL. This may take a while, and delays no client.
-    pub(super) fn prepare(owners: FileOwners, attempt: u64) -> Result<Capture, Error> {
-        let disk = &owners.disk;
+    pub(super) fn prepare(sources: PointSources, attempt: u64) -> Result<Capture, Error> {
+        let disk = &sources.disk;
         let mut files = Vec::new();
         disk.make_folder(BACKUP_FOLDER)?;
         // The keys come first: see `has_all_keys`.
@@ -67,13 +67,13 @@ impl Capture {
             }
         }
         let (tree_files, batch_files) = Default::default();
-        let pinned = owners.chunks.as_ref().map(|folder| {
+        let pinned = sources.chunks.as_ref().map(|folder| {
             let pin = Arc::new(folder.pin());
             folder.list().map(|chunks| (chunks, pin))
         });
         let chunks = pinned.transpose()?;
         let mut capture =
-            Capture { owners, attempt, files, tree_files, batch_files, manifest_version: 0, chunks };
+            Capture { sources, attempt, files, tree_files, batch_files, manifest_version: 0, chunks };
         capture.collect_tree_files()?;
         capture.link_batch_files()?;
         Ok(capture)
@@ -81,7 +81,7 @@ impl Capture {
 
     /// Links the current SSTs, and copies the manifest that names them.
     pub(super) fn collect_tree_files(&mut self) -> Result<(), Error> {
-        let FileOwners { disk, lsm, .. } = &self.owners;
+        let PointSources { disk, lsm, .. } = &self.sources;
         self.tree_files.clear();
         self.manifest_version = lsm.checkpoint(&mut |file| {
             self.tree_files.push(match file {
@@ -95,7 +95,7 @@ impl Capture {
 
     /// Adds the segments of the paused WAL, and the batch files that are new since [`Capture::prepare`].
     pub(super) fn mark(&mut self, pause: &LogPause) -> Result<(), Error> {
-        let disk = &self.owners.disk;
+        let disk = &self.sources.disk;
         for name in &pause.closed_segments {
             self.files.push(CapturedFile::segment(disk, name, None)?);
         }
@@ -104,7 +104,7 @@ impl Capture {
     }
 
     fn link_batch_files(&mut self) -> Result<(), Error> {
-        let FileOwners { disk, logs, .. } = &self.owners;
+        let PointSources { disk, logs, .. } = &self.sources;
         for number in logs.batch_files() {
             let name = logs::batch_file_name(number);
             if self.batch_files.contains_key(&name) {
@@ -129,13 +129,13 @@ impl Capture {
 
     /// Returns whether the manifest is still the one that was copied.
     pub(super) fn has_current_manifest(&self) -> bool {
-        self.owners.lsm.manifest_version() == self.manifest_version
+        self.sources.lsm.manifest_version() == self.manifest_version
     }
 
     /// Returns whether the copied keys can decrypt all files. They can if they have not changed meanwhile.
     pub(super) fn has_all_keys(&self) -> bool {
         let mut keys = self.files.iter().filter(|file| KEY_FILES.contains(&file.name()));
-        keys.all(|file| file.is_current(&self.owners.disk))
+        keys.all(|file| file.is_current(&self.sources.disk))
     }
 
     pub(super) fn into_files(self) -> Vec<CapturedFile> {
@@ -146,7 +146,7 @@ impl Capture {
             chunks.sort_unstable_by_key(|chunk| (chunk.writer, chunk.number, chunk.volume));
             chunks.dedup();
             files.extend(
-                chunks.into_iter().map(|chunk| CapturedFile::chunk(&self.owners.disk, chunk, pin.clone())),
+                chunks.into_iter().map(|chunk| CapturedFile::chunk(&self.sources.disk, chunk, pin.clone())),
             );
         }
         files

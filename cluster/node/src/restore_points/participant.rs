@@ -21,7 +21,7 @@ use transport::IncomingMessage;
 use wal::{LogPause, LogWriter};
 
 use super::{
-    capture::{Capture, FileOwners},
+    capture::{Capture, PointSources},
     captured_file::CapturedFile,
     message::{PointDescription, Request, Step, UploadStatus},
 };
@@ -55,7 +55,7 @@ pub(crate) struct Participant {
     pub(super) identity: NodeIdentity,
     pub(super) entropy: Entropy,
     log: LogWriter,
-    owners: FileOwners,
+    sources: PointSources,
     receiver: OnceLock<Arc<dyn PointReceiver>>,
     attempt: Mutex<Option<Attempt>>,
 }
@@ -100,7 +100,7 @@ impl Participant {
         log: LogWriter,
     ) -> Arc<Participant> {
         let chunks = context.objects.as_ref().map(|local| local.folder().clone());
-        let owners = FileOwners {
+        let sources = PointSources {
             disk: env.disk.below().clone(),
             lsm: context.tables.store.lsm().clone(),
             logs,
@@ -111,7 +111,7 @@ impl Participant {
             identity,
             entropy: env.entropy.clone(),
             log,
-            owners,
+            sources,
             receiver: OnceLock::new(),
             attempt: Mutex::default(),
         });
@@ -122,7 +122,7 @@ impl Participant {
     /// Sets the receiver of all points, and removes the links that an earlier run of the node has left.
     pub(super) fn set_receiver(&self, receiver: Arc<dyn PointReceiver>) {
         self.receiver.get_or_init(|| {
-            if let Err(error) = CapturedFile::remove_all_links(&self.owners.disk) {
+            if let Err(error) = CapturedFile::remove_all_links(&self.sources.disk) {
                 tracing::warn!("cannot remove the files of an unfinished restore point: {error}");
             }
             receiver
@@ -163,7 +163,7 @@ impl Participant {
         let own = self.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
             let stored =
-                ready.and_then(|()| Capture::prepare(own.owners.clone(), number)).and_then(|capture| {
+                ready.and_then(|()| Capture::prepare(own.sources.clone(), number)).and_then(|capture| {
                     own.with_attempt(number, |attempt| Ok(attempt.capture.replace(capture))).map(drop)
                 });
             match stored {

@@ -14,7 +14,7 @@ use crate::{
     context::NodeContext,
     damage_list::{DamagedData, DataFile},
     identity,
-    recovery::{failed_entries, verify::SMALL_FILES},
+    recovery::{failed_entries, verify::TEXT_FILES},
     replica_ids::group_of,
 };
 
@@ -41,7 +41,7 @@ impl FileOwners {
     pub(super) fn new(node: &NodeCore) -> FileOwners {
         let reporter = node.catalog.reporter.clone();
         let disk = reporter.disk.clone();
-        let unchanging = SMALL_FILES.into_iter().filter(|(name, _)| *name != failed_entries::FILE);
+        let unchanging = TEXT_FILES.into_iter().filter(|(name, _)| *name != failed_entries::FILE);
         let small_files = unchanging.filter_map(|(name, check)| {
             let bytes = disk.read(name, identity::MAX_BYTES).ok()?;
             check(&bytes).is_ok().then_some((name, bytes))
@@ -62,7 +62,7 @@ impl FileOwners {
 
     /// Returns all files, in any order. If the chunks cannot be listed, passes the cause to `on_error`.
     pub(super) fn list(&self, on_error: impl FnOnce(Error)) -> Vec<DataFile> {
-        let small = SMALL_FILES.into_iter().map(|(name, _)| name).chain(KEY_FILES);
+        let small = TEXT_FILES.into_iter().map(|(name, _)| name).chain(KEY_FILES);
         let small = small.map(|name| DataFile::Small(name.to_owned())).filter(|file| self.is_in_use(file));
         let stats = self.reporter.log.stats();
         let chunks =
@@ -88,7 +88,7 @@ impl FileOwners {
             DataFile::Small(name) if KEY_FILES.contains(&name.as_str()) => self.disk.keys().is_some(),
             DataFile::Small(name) => {
                 self.small_files.contains_key(name.as_str())
-                    || (SMALL_FILES.iter().any(|(known, _)| known == name) && exists())
+                    || (TEXT_FILES.iter().any(|(known, _)| known == name) && exists())
             }
             DataFile::Manifest => true,
             DataFile::Segment(id) => *id == self.reporter.log.stats().active_segment || exists(),
@@ -129,7 +129,7 @@ impl FileOwners {
     }
 
     fn check_small(&self, name: &str) -> Result<(), Error> {
-        match SMALL_FILES.into_iter().find(|(known, _)| *known == name) {
+        match TEXT_FILES.into_iter().find(|(known, _)| *known == name) {
             Some((_, check)) => check(&self.disk.read(name, identity::MAX_BYTES)?),
             None => Ok(self.disk.keys().map_or(Ok(()), |keys| keys.check_file(name))?),
         }

@@ -26,12 +26,12 @@ use crate::{
     census::{self, Census},
     damage_list::{DamagedData, DataFile},
     event_loop::Event,
+    identity::REPLACEMENT_ADVICE,
     recovery::failed_entries,
     replica_ids::group_of,
 };
 
 const NO_OTHER_COPY: &str = "no other node has a good copy: restore a backup with `holdfast restore`";
-const REPLACE_NODE: &str = "the node cannot repair it: stop the node, and replace it by `holdfast start --join` with an empty data directory";
 
 /// Makes one attempt to repair a damaged file. The list gets the obstacle, if there is one.
 pub(super) fn begin(owners: &FileOwners, file: &DataFile) {
@@ -44,12 +44,12 @@ pub(super) fn begin(owners: &FileOwners, file: &DataFile) {
             match (TableStore::state_machine_of(tree), TableStore::table_of(tree)) {
                 (Some((replica, generation)), _) => return replace_state(owners, file, replica, generation),
                 (_, Some(table)) if table == data_table(table) && table != BATCH_LOG => {
-                    return replace_rows(owners, file, table);
+                    return replace_rows(owners, table);
                 }
                 _ => Some(without_repair(owners)),
             }
         }
-        DataFile::WithheldRows(table) => return replace_rows(owners, file, *table),
+        DataFile::WithheldRows(table) => return replace_rows(owners, *table),
         DataFile::Batches(number) => replace_batches(owners, file, *number),
         DataFile::Chunk(chunk) => {
             let is_lost = owners.context.objects.as_ref().is_some_and(|local| !local.repair_chunk(*chunk));
@@ -65,7 +65,11 @@ pub(super) fn begin(owners: &FileOwners, file: &DataFile) {
 /// Returns the advice for a file that only this node can have.
 fn without_repair(owners: &FileOwners) -> String {
     let has_others = owners.context.published.cluster().remaining_nodes().count() > 1;
-    if has_others { REPLACE_NODE } else { NO_OTHER_COPY }.to_owned()
+    if has_others {
+        format!("no other node has this file, so stop the node and {REPLACEMENT_ADVICE}")
+    } else {
+        NO_OTHER_COPY.to_owned()
+    }
 }
 
 fn rewrite_small(owners: &FileOwners, name: &str) -> Result<(), String> {
@@ -126,9 +130,9 @@ fn has_good_replica(census: &Census, group: GroupId) -> bool {
     })
 }
 
-fn replace_rows(owners: &FileOwners, file: &DataFile, table: TableId) {
+fn replace_rows(owners: &FileOwners, table: TableId) {
     let context = owners.context.clone();
-    owners.repairer.repair_rows(table, context.damage.accepts_loss(file), move |outcome| {
+    owners.repairer.repair_rows(table, context.damage.accepts_loss(table), move |outcome| {
         let schema = context.published.schema();
         let keyspace = schema.table_of(table).map_or("", |table| &table.keyspace);
         let obstacle = outcome.err().and_then(|error| match error {

@@ -59,6 +59,8 @@ pub struct FileCheck {
     pub bytes: u64,
     /// The first damaged files that the node has found during the check, repaired or not.
     pub found: Vec<DamagedFile>,
+    /// Number of all damaged files that the node has found during the check.
+    pub found_files: u64,
     /// The files that are damaged now.
     pub damaged: Vec<DamagedFile>,
     /// The reason why some files were not checked.
@@ -112,6 +114,7 @@ impl RequestedCheck {
         self.update(|check| {
             check.found.push(DamagedFile { file, fault, ..DamagedFile::default() });
             check.found.truncate(MAX_FOUND);
+            check.found_files += 1;
         });
     }
 
@@ -154,6 +157,11 @@ impl ScrubService {
 }
 
 impl NodeCore {
+    pub(crate) fn ask_own_scrubber(&self, request: &ScrubRequest) -> FileCheck {
+        ScrubService { list: self.context.damage.clone(), requested: self.requested_check.clone() }
+            .execute(request)
+    }
+
     /// Sends a request to all nodes.
     pub(crate) fn ask_scrubbers(&self, request: &ScrubRequest, completion: Completion<FileChecks>) {
         let cluster = self.context.published.cluster();
@@ -162,11 +170,7 @@ impl NodeCore {
             cluster.remaining_nodes().map(|node| node.id).chain([cluster.local]).collect();
         let ask = |node, answer: Completion<FileCheck>| {
             if node == cluster.local {
-                let local = ScrubService {
-                    list: self.context.damage.clone(),
-                    requested: self.requested_check.clone(),
-                };
-                return answer.complete(Ok(local.execute(request)));
+                return answer.complete(Ok(self.ask_own_scrubber(request)));
             }
             let answer = decode_answer("answer of a scrubber", answer);
             rpc.call(node, ServiceId::Scrubber, record::encode(request).into(), LIMIT, answer);

@@ -62,10 +62,10 @@ enum Consequence {
 
 /// Checks that the error reports corruption and names the file.
 fn assert_reports(error: &Error, file: &str) {
-    // A flipped bit in the identity can change the number of the disk format. The error is then `Invalid`.
-    let is_expected =
-        error.kind == ErrorKind::Corrupt || file == "IDENTITY" && error.kind == ErrorKind::Invalid;
-    assert!(is_expected && error.message.contains(file), "{file} is damaged, but the error is: {error}");
+    assert!(
+        error.kind == ErrorKind::Corrupt && error.message.contains(file),
+        "{file} is damaged, but the error is: {error}"
+    );
 }
 
 /// Reads all data and checks that it is correct. Returns whether every read succeeded.

@@ -35,25 +35,43 @@ fn messages_keep_their_order_through_a_relay_until_it_stops() {
     });
 }
 
+/// Asks a node for a relay to `target`, and returns the kind of its answer.
+async fn ask_for_relay(cluster: &TestCluster, relay: &Node, target: u64, hello: &Hello) -> FrameKind {
+    let config = client_config(&*cluster.certificates().await).unwrap();
+    let mut connection = connect(relay.address, config).await.unwrap();
+    let request = [&target.to_le_bytes()[..], &hello.encode()].concat();
+    connection.send(FrameKind::Relay, &request).await.unwrap();
+    connection.next(HELLO_MAX).await.unwrap().0
+}
+
 #[test]
-fn a_node_relays_only_for_its_own_cluster_and_only_to_direct_peers() {
+fn a_node_relays_only_to_direct_peers() {
     run(async {
-        let cluster = TestCluster::new("relay-refusals");
+        let cluster = TestCluster::new("relay-targets");
         let nodes = cluster.nodes(3).await;
         cut_link(&nodes);
         until(|| nodes[0].transport.relay_to(NodeId(2)).is_some()).await;
-        let config = client_config(&*cluster.certificates().await).unwrap();
-        let answer = async |target: u64, hello: Hello| {
-            let mut connection = connect(nodes[0].address, config.clone()).await.unwrap();
-            let request = [&target.to_le_bytes()[..], &hello.encode()].concat();
-            connection.send(FrameKind::Relay, &request).await.unwrap();
-            connection.next(HELLO_MAX).await.unwrap().0
-        };
         let member = Owner::new(4, 1).hello();
-        assert_eq!(answer(3, member.clone()).await, FrameKind::RelayAccepted);
-        assert_eq!(answer(3, Hello { cluster: 78, ..member.clone() }).await, FrameKind::Rejected);
+        assert_eq!(ask_for_relay(&cluster, &nodes[0], 3, &member).await, FrameKind::RelayAccepted);
         for target in [1, 2, 9] {
-            assert_eq!(answer(target, member.clone()).await, FrameKind::Rejected, "node {target}");
+            assert_eq!(
+                ask_for_relay(&cluster, &nodes[0], target, &member).await,
+                FrameKind::Rejected,
+                "node {target}"
+            );
+        }
+    });
+}
+
+#[test]
+fn a_node_relays_only_for_its_own_cluster() {
+    run(async {
+        let stranger = Hello { cluster: 78, ..Owner::new(4, 1).hello() };
+        for (has_bug, answer) in [(false, FrameKind::Rejected), (true, FrameKind::RelayAccepted)] {
+            let mut cluster = TestCluster::new("relay-strangers");
+            cluster.settings.relays_for_strangers = has_bug;
+            let nodes = cluster.nodes(2).await;
+            assert_eq!(ask_for_relay(&cluster, &nodes[0], 2, &stranger).await, answer);
         }
     });
 }

@@ -45,18 +45,14 @@ pub(crate) fn check_files(options: &NodeArgs) -> Result<(), ExitError> {
 
 /// Describes the results in a table, followed by the damaged files.
 fn describe(checks: &[FileCheck]) -> String {
-    let mut rows = vec![["node", "files", "bytes", "repaired", "damaged"].map(str::to_owned)];
+    let mut rows = vec![["node", "files", "bytes", "found", "still damaged"].map(str::to_owned)];
     let mut lines = String::new();
-    for FileCheck { node, files, bytes, found, damaged, .. } in checks {
-        let repaired =
-            Vec::from_iter(found.iter().filter(|it| damaged.iter().all(|other| other.file != it.file)));
+    for FileCheck { node, files, bytes, found, found_files, damaged, .. } in checks {
+        let repaired = found.iter().filter(|it| damaged.iter().all(|other| other.file != it.file));
         rows.push(
-            [node.0, *files, *bytes, repaired.len() as u64, damaged.len() as u64]
-                .map(|number| number.to_string()),
+            [node.0, *files, *bytes, *found_files, damaged.len() as u64].map(|number| number.to_string()),
         );
-        lines.extend(
-            repaired.iter().map(|it| format!("node {node} has repaired {}: {}\n", it.file, it.fault)),
-        );
+        lines.extend(repaired.map(|it| format!("node {node} has repaired {}: {}\n", it.file, it.fault)));
         lines.extend(damaged.iter().map(|it| {
             let state = it.obstacle.as_deref().unwrap_or("the node is still repairing it");
             format!("node {node} has damage in {}: {}; {state}\n", it.file, it.fault)

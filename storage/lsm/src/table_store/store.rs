@@ -17,7 +17,7 @@ use crate::{
     RawPage, ReadSpec,
     tree::{
         LsmStore, MergeOperator, MergeOperators, Overwrite, ReadTier, ReadView, TreeError, TreeId,
-        TreeSettings, WriteBatch,
+        TreeSettings, WriteBatch, overlap,
     },
 };
 
@@ -202,7 +202,7 @@ impl TableStore {
         let Some(view) = self.view(table) else { return Ok(None) };
         let is_withheld = view.super_version.withheld.iter().any(|(from, to)| {
             let (first, end) = key_range(&tokens());
-            to.as_ref().is_none_or(|to| first < *to) && end.is_none_or(|end| *from < end)
+            overlap((from, to.as_deref()), (&first, end.as_deref()))
         });
         if is_withheld { Err(TreeError::Withheld) } else { Ok(Some(view)) }
     }

@@ -25,7 +25,7 @@ use super::{
     file_ends::FileEnds,
     format::{MAX_MERGED, file_name},
     iterator::{MergingIterator, apply_deletion, merge_versions},
-    key_removal::KeyRemoval,
+    key_removal::{KeyRemoval, overlap},
     memtable::VersionList,
     merge_operator::MergeOperator,
     range_tombstones::{RangeTombstones, TombstoneVersion},
@@ -310,9 +310,7 @@ impl BackgroundJob {
     /// Returns the timestamp before which tombstones in `from <= key < to` may be purged. All data in this range
     /// outside the job has this timestamp or a later one, now and in the future.
     fn purge_before(&self, horizon: GcHorizon, from: &[u8], to: Option<&[u8]>) -> i64 {
-        let overlaps = |other: &&OverlappingSource| {
-            to.is_none_or(|to| other.0.as_ref() < to) && other.1.as_deref().is_none_or(|end| from < end)
-        };
+        let overlaps = |other: &&OverlappingSource| overlap((&other.0, other.1.as_deref()), (from, to));
         let others = self.plan.overlapping.iter().filter(overlaps).map(|other| other.2).min();
         horizon.before.min(others.unwrap_or(i64::MAX))
     }

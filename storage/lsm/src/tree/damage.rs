@@ -47,6 +47,11 @@ impl LsmStore {
     /// The first fault of the SST.
     pub fn check_sst(&self, id: u64) -> Result<u64, TreeError> {
         let Some(live) = self.find_sst(id) else { return Ok(0) };
+        #[cfg(test)]
+        if self.inner.settings.injected_bug == Some(super::settings::InjectedBug::CheckReadsCache) {
+            let mut cursor = live.entries(super::cursor::AccessMode::Cached(super::ReadTier::Disk))?;
+            return cursor.seek(&[], u64::MAX).map(|()| live.meta.bytes);
+        }
         // The open file would hide that the file is missing, or that the header of its encryption is damaged.
         let files = Arc::new(FileCache::new(self.inner.disk.clone(), 0, 1));
         let faults = SstReader::new(live.meta.clone(), &files).verify();

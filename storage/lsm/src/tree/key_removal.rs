@@ -71,6 +71,12 @@ impl LsmStore {
             return false;
         }
         maintenance.abandon_jobs(inner, tree);
+        #[cfg(test)]
+        if inner.settings.injected_bug == Some(super::settings::InjectedBug::OnlyDamagedSstDropped) {
+            let runs = inner.state().trees[&tree].super_version.runs.clone();
+            let damaged = runs.iter().flat_map(|run| &run.files).filter(|sst| sst.lost_keys.lock().is_some());
+            return maintenance.delete_files(inner, tree, damaged.cloned().collect()).is_ok();
+        }
         let first_new_file = maintenance.manifest.next_file;
         let removal = KeyRemoval { ranges: joined(ranges), sequence, first_new_file };
         if let Some(tree) = inner.state_mut().trees.get_mut(&tree) {
@@ -87,6 +93,11 @@ impl LsmStore {
     pub fn is_removing_keys(&self, tree: TreeId) -> bool {
         self.inner.state().trees.get(&tree).is_some_and(|tree| !tree.removals.is_empty())
     }
+}
+
+/// Returns whether two ranges of keys have a key in common. Neither may be empty.
+pub(crate) fn overlap(one: (&[u8], Option<&[u8]>), other: (&[u8], Option<&[u8]>)) -> bool {
+    other.1.is_none_or(|end| one.0 < end) && one.1.is_none_or(|end| other.0 < end)
 }
 
 /// Sorts ranges, and joins those that overlap or touch each other. Leaves out empty ranges.

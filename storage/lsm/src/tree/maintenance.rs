@@ -430,7 +430,7 @@ impl MaintenanceState {
     }
 
     /// Deletes SSTs of a tree. No job of the tree may be reading them.
-    fn delete_files(
+    pub(super) fn delete_files(
         &mut self,
         inner: &Inner,
         id: TreeId,

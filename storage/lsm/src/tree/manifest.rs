@@ -274,7 +274,8 @@ impl Manifest {
         let runs = vec![run(0, vec![file(3, None)]), run(1, vec![file(1, Some(b"c")), file(2, Some(b"z"))])];
         let mut manifest = Manifest { next_file: 9, sequence: 400, ..Manifest::new() };
         manifest.dropped.insert(TreeId(2));
-        manifest.trees.insert(TreeId(7), TreeRecord { flushed_lsn: 300, runs, withheld: Vec::new() });
+        let withheld = vec![(Bytes::from("b"), Some(Bytes::from("d"))), (Bytes::from("x"), None)];
+        manifest.trees.insert(TreeId(7), TreeRecord { flushed_lsn: 300, runs, withheld });
         manifest.trees.insert(TreeId(8), TreeRecord::default());
         manifest
     }

@@ -105,6 +105,10 @@ pub(crate) enum InjectedBug {
     OldTimestampJumps,
     /// An output of a compaction spans an input that the compaction keeps.
     OutputSpansKeptFile,
+    /// The check of an SST takes its blocks from the cache.
+    CheckReadsCache,
+    /// A removal of lost keys only drops the damaged SSTs.
+    OnlyDamagedSstDropped,
 }
 
 fn sound_level(compression: Compression) -> bool {

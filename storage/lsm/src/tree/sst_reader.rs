@@ -14,7 +14,7 @@ use super::{
     cursor::{AccessMode, SstCursor},
     file_cache::{FileCache, OpenFile},
     format::{BlockHandle, FOOTER, FilterHandle, Footer, FooterError, TRAILER, file_name},
-    key_removal::KeyRange,
+    key_removal::{KeyRange, overlap},
     memtable::VersionList,
     merge_operator::Lifetime,
     range_tombstones::{RangeTombstones, TombstoneVersion, decode_versions, seen},
@@ -74,7 +74,7 @@ impl SstMeta {
 
     /// Returns true if the SST may contain values or range tombstones for keys with `from <= key < to`.
     pub(crate) fn overlaps(&self, from: &[u8], to: Option<&[u8]>) -> bool {
-        to.is_none_or(|to| self.from.as_ref() < to) && self.to.as_deref().is_none_or(|end| from < end)
+        overlap((&self.from, self.to.as_deref()), (from, to))
     }
 }
 

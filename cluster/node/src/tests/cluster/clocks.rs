@@ -114,3 +114,50 @@ fn a_node_that_has_issued_times_with_a_clock_that_was_ahead_returns_when_the_oth
     cluster.run_ticks(ANSWER_TICKS);
     assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::Quorum), Ok(()));
 }
+
+#[test]
+fn a_node_that_starts_while_another_is_down_takes_the_time_of_the_third() {
+    let (mut cluster, table) = voters_with_table();
+    cluster.crash(2);
+    shift_clock(&mut cluster, 3, YEAR_S);
+    for id in [3, 1] {
+        cluster.crash(id);
+        cluster.start(id);
+        cluster.run_ticks(2 * STEADY_TICKS);
+        assert!(cluster.clock(id).confirmed_micros().is_some());
+        assert_eq!(cluster.seconds_ahead(), [0; 3]);
+        assert_eq!(write(&mut cluster, id, row(table, id), Consistency::Quorum), Ok(()));
+    }
+}
+
+/// Starts nodes 1 and 3 while node 2 is down, so that no majority agrees on the time.
+fn start_with_wrong_clock(seconds: i64) -> (Cluster, TableId) {
+    let (mut cluster, table) = voters_with_table();
+    cluster.node(3).store().tables.next_timestamp();
+    assert_eq!(write(&mut cluster, 3, row(table, 0), Consistency::All), Ok(()));
+    (1..=3).for_each(|id| cluster.crash(id));
+    shift_clock(&mut cluster, 3, seconds);
+    [1, 3].into_iter().for_each(|id| cluster.start(id));
+    cluster.run_ticks(4 * ANSWER_TICKS);
+    assert_eq!(cluster.clock(3).confirmed_micros(), None);
+    (cluster, table)
+}
+
+#[test]
+fn timestamps_increase_while_a_slow_clock_is_in_doubt() {
+    let (mut cluster, _) = start_with_wrong_clock(-YEAR_S);
+    let [first, second] = [(); 2].map(|()| cluster.node(3).store().tables.next_timestamp());
+    assert!(first < second);
+}
+
+#[test]
+fn a_fast_clock_that_is_in_doubt_does_not_advance_the_hybrid_clock() {
+    let (mut cluster, table) = start_with_wrong_clock(YEAR_S);
+    cluster.node(3).store().tables.next_timestamp();
+    cluster.crash(1);
+    cluster.run_ticks(ANSWER_TICKS);
+    cluster.node(3).store().tables.next_timestamp();
+    [1, 2].into_iter().for_each(|id| cluster.start(id));
+    cluster.run_ticks(4 * ANSWER_TICKS);
+    assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::All), Ok(()));
+}

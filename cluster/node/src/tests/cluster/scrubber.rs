@@ -11,7 +11,7 @@ use super::{
     tables_repair::stored,
     *,
 };
-use crate::{DamagedFile, Finding, damage_list::DataFile};
+use crate::{DamagedFile, damage_list::DataFile};
 
 /// Number of ticks within which a repair ends. That of rows waits five seconds, and takes a tick for each request.
 pub(super) const REPAIR_TICKS: u32 = 2_000;
@@ -57,18 +57,6 @@ impl Cluster {
         self.run_until_idle();
     }
 
-    /// Returns the files of a node in which `holdfast verify` finds faults.
-    pub(super) fn faulty_files(&self, id: u64) -> BTreeSet<String> {
-        let mut files = BTreeSet::new();
-        let mut note = |finding| {
-            if let Finding::Fault { file, .. } = finding {
-                files.insert(file);
-            }
-        };
-        crate::verify(&self.members[id as usize - 1].env.disk, &mut note).unwrap();
-        files
-    }
-
     /// Flips a bit among the bytes of a file that are in use. Zeros at its end may be unused.
     fn flip_some_bit(&self, id: u64, file: &str) {
         let Member { env, sim, .. } = &self.members[id as usize - 1];
@@ -100,7 +88,7 @@ fn flip_and_repair(seed: u64, nth: usize, at_once: bool) {
         // An earlier repair may have replaced the file.
         files.iter().filter(|file| disk.open(file).is_ok()).for_each(|file| cluster.flip_some_bit(2, file));
         assert_eq!(cluster.check_and_repair(), [], "seed {seed}, {files:?}");
-        assert_eq!(cluster.faulty_files(2), [].into(), "seed {seed}, {files:?}");
+        assert_eq!(cluster.node(2).faulty_files(), [].into(), "seed {seed}, {files:?}");
     }
     cluster.crash(2);
     cluster.start(2);
@@ -174,8 +162,8 @@ fn a_round_goes_on_after_a_restart_and_is_repeated_after_two_weeks() {
     run_minutes(&mut cluster, 30);
     cluster.flip_some_bit(1, "IDENTITY");
     run_minutes(&mut cluster, 70);
-    assert!(cluster.faulty_files(1).contains("IDENTITY"), "no round is due");
+    assert!(cluster.node(1).faulty_files().contains("IDENTITY"), "no round is due");
     clock.advance(Duration::from_hours(14 * 24));
     run_minutes(&mut cluster, 5);
-    assert_eq!(cluster.faulty_files(1), [lsm::tree::sst_name(last)].into());
+    assert_eq!(cluster.node(1).faulty_files(), [lsm::tree::sst_name(last)].into());
 }

@@ -105,7 +105,7 @@ fn a_row_whose_tombstone_is_damaged_does_not_return() {
     assert_eq!(cluster.check_and_repair(), []);
     assert_eq!(holders(&mut cluster, table, ROW), [0; 0]);
     (0..OTHER_ROWS).for_each(|number| assert_eq!(holders(&mut cluster, table, number), [1, 2, 3]));
-    assert_eq!(cluster.faulty_files(2), [].into());
+    assert_eq!(cluster.node(2).faulty_files(), [].into());
 }
 
 /// Returns what node 2 stores after its repair. Nodes 2 and 3 have acknowledged the write with the timestamp 2.
@@ -199,7 +199,7 @@ fn a_repair_removes_nothing_while_an_owner_is_down_or_damaged_too() {
         both.len() == 2 && both.iter().all(|it| it.ends_with("`holdfast repair accept-loss s`")),
         "{both:?}"
     );
-    assert_eq!(cluster.faulty_files(2), [file].into());
+    assert_eq!(cluster.node(2).faulty_files(), [file].into());
     accept_loss(&mut cluster, table);
     assert_eq!(cluster.await_repairs(), []);
     assert_eq!(holders(&mut cluster, table, ROW), [1, 2, 3]);
@@ -221,7 +221,7 @@ fn the_only_copy_of_a_table_is_never_changed() {
     accept_loss(&mut cluster, table);
     let [damaged] = &cluster.await_repairs()[..] else { panic!("one file is damaged") };
     assert!(damaged.obstacle.as_ref().unwrap().contains("`holdfast restore`"), "{damaged:?}");
-    assert_eq!(cluster.faulty_files(1), [file].into());
+    assert_eq!(cluster.node(1).faulty_files(), [file].into());
     let is_readable = |number: &u64| finds(&mut cluster, 1, table, *number, Consistency::One) == Ok(true);
     assert!((0..OTHER_ROWS).filter(is_readable).count() as u64 > OTHER_ROWS - 10);
 }

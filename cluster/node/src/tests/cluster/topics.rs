@@ -249,9 +249,9 @@ fn the_scrubber_repairs_the_runs_and_the_directories_of_a_follower() {
     let [first, .., last] = &names[..] else { panic!("{names:?}") };
     sim.flip_bit(first, 100, 0).unwrap();
     sim.flip_bit(last, env.disk.open(last).unwrap().len().unwrap() - 20, 0).unwrap();
-    assert_eq!(cluster.faulty_files(2).len(), 2);
+    assert_eq!(cluster.node(2).faulty_files().len(), 2);
     assert_eq!(cluster.check_and_repair(), []);
-    assert_eq!(cluster.faulty_files(2), [].into());
+    assert_eq!(cluster.node(2).faulty_files(), [].into());
     cluster.crash(2);
     cluster.start(2);
     cluster.run_ticks(DETECTION_TICKS);
@@ -271,7 +271,7 @@ fn the_only_copy_of_a_damaged_run_stays_in_the_list_when_another_file_gets_it() 
     (0..10).for_each(|_| cluster.tick_scrubbers());
     let [damaged] = &cluster.await_repairs()[..] else { panic!("one file is damaged") };
     assert_ne!(damaged.file, first, "an erasure copies the run");
-    assert_eq!(cluster.faulty_files(1), [damaged.file.clone()].into());
+    assert_eq!(cluster.node(1).faulty_files(), [damaged.file.clone()].into());
 }
 
 #[test]

@@ -2,14 +2,16 @@
 //! may return a wrong answer.
 
 use bytes::Bytes;
-use core_types::Lsn;
+use core_types::{Cell, Lsn};
 use runtime::{Disk, Entropy, SimDisk};
 
 use super::{
     model::{TREES, merge_operators, seen},
     program::{Memory, Program, Tally, Violation, finish_work},
 };
-use crate::tree::{LsmStore, TreeError, TreeId, TreeSettings, sst_name};
+use crate::tree::{
+    LsmStore, TreeError, TreeId, TreeSettings, WriteBatch, encode_cell, settings::InjectedBug, sst_name,
+};
 
 const FORESTS: u64 = 200;
 const FLIPS: u64 = 10;
@@ -132,8 +134,8 @@ fn a_missing_file_only_affects_reads_that_need_it() {
     assert!(matches!(&findings[..], [finding] if names(finding, &name)), "{findings:?}");
     assert!(findings[0].to_string().contains("missing"));
     // Writes continue, and reads that do not need the file succeed.
-    let mut batch = crate::tree::WriteBatch::new();
-    batch.put(TreeId(77), "key", crate::tree::encode_cell(&core_types::Cell::tombstone(1)));
+    let mut batch = WriteBatch::new();
+    batch.put(TreeId(77), "key", encode_cell(&Cell::tombstone(1)));
     lsm.apply(Lsn(memory.position + 1), batch).unwrap();
     assert!(lsm.get(TreeId(77), b"key").unwrap().is_some());
 }
@@ -154,9 +156,9 @@ fn a_compaction_with_a_read_error_only_blocks_compactions_of_its_tree() {
     let settings = TreeSettings { cache_bytes: 0, level0_merge_runs: 2, ..TreeSettings::default() };
     let lsm = LsmStore::open(disk, settings, merge_operators()).unwrap();
     let put = |tree: u64, lsn: u64| {
-        let mut batch = crate::tree::WriteBatch::new();
-        let cell = core_types::Cell::live(lsn as i64, Bytes::from(vec![7; 100]));
-        batch.put(TreeId(tree), lsn.to_be_bytes().to_vec(), crate::tree::encode_cell(&cell));
+        let mut batch = WriteBatch::new();
+        let cell = Cell::live(lsn as i64, Bytes::from(vec![7; 100]));
+        batch.put(TreeId(tree), lsn.to_be_bytes().to_vec(), encode_cell(&cell));
         lsm.apply(Lsn(lsn), batch).unwrap();
         lsm.request_tree_flush(TreeId(tree));
     };
@@ -226,4 +228,34 @@ fn the_removal_of_lost_keys_replaces_a_damaged_sst() {
 #[ignore = "cargo xtask test --long models"]
 fn the_removal_of_lost_keys_replaces_any_damaged_sst() {
     super::power_cut::on_all_cores(10 * FORESTS, remove_lost_keys);
+}
+
+/// Writes a value and its tombstone to an SST each, and reads them. Then damages the tombstone, and repairs what a check finds.
+/// Returns whether it has found damage, and whether the value has returned.
+fn repair_tombstone(injected_bug: Option<InjectedBug>) -> (bool, bool) {
+    const TREE: TreeId = TreeId(1);
+    let (disk, sim) = Disk::simulated(1);
+    let settings = TreeSettings { injected_bug, level0_merge_runs: 8, ..TreeSettings::default() };
+    let lsm = LsmStore::open(disk, settings, merge_operators()).unwrap();
+    for (lsn, cell) in [(1, Cell::live(1, Bytes::from("value"))), (2, Cell::tombstone(2))] {
+        let mut batch = WriteBatch::new();
+        batch.put(TREE, "key", encode_cell(&cell));
+        lsm.apply(Lsn(lsn), batch).unwrap();
+        lsm.request_tree_flush(TREE);
+        finish_work(&lsm, None).unwrap();
+    }
+    assert_eq!(get(&lsm, TREE, b"key", 0), Ok(None));
+    let newest = lsm.sst_ids().into_iter().max().unwrap();
+    sim.flip_bit(&sst_name(newest), 2, 0).unwrap();
+    let is_found = lsm.check_sst(newest).is_err();
+    lsm.remove_keys(TREE, lsm.lost_keys(TREE), || true);
+    finish_work(&lsm, None).unwrap();
+    (is_found, get(&lsm, TREE, b"key", 0).unwrap().is_some())
+}
+
+#[test]
+fn a_damaged_tombstone_is_found_despite_the_cache_and_its_value_does_not_return() {
+    assert_eq!(repair_tombstone(None), (true, false));
+    assert_eq!(repair_tombstone(Some(InjectedBug::CheckReadsCache)), (false, false));
+    assert_eq!(repair_tombstone(Some(InjectedBug::OnlyDamagedSstDropped)), (true, true));
 }

@@ -77,9 +77,20 @@ fn an_encrypted_node_writes_its_own_files_again() {
     node.restart();
     await_health(&node);
     node.kill();
-    flip(&node, "STARTS", 20);
-    let (code, said) = node.refused();
-    assert!(code == 65 && said.contains("--join") && said.contains("holdfast restore"), "{said}");
+    let check_advice = |damage: fn(&Server), first_step: &str| {
+        damage(&node);
+        let (code, said) = node.refused();
+        assert!(
+            code == 65 && [first_step, "--join", "holdfast restore"].iter().all(|it| said.contains(it)),
+            "{said}"
+        );
+    };
+    check_advice(|node| flip(node, "STARTS", 20), "Move this data directory");
+    let make_unreadable = |node: &Server| {
+        fs::remove_file(node.data().join("STARTS")).unwrap();
+        fs::create_dir(node.data().join("STARTS")).unwrap();
+    };
+    check_advice(make_unreadable, "Check the disk");
 }
 
 #[test]

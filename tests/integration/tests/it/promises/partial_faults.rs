@@ -11,7 +11,7 @@ use crate::{
         cluster::{LIMIT, await_health, await_problem},
         http,
         probes::{Probes, SMALL, selected_protocols},
-        users::{operator, text},
+        users::{operate, operator, text},
     },
     need_python,
 };
@@ -133,8 +133,13 @@ fn all_protocols_work_at_all_nodes_while_one_link_is_dead() {
                 &cluster.nodes,
                 &format!("node {one} reaches node {other} only through node {third}"),
             );
+            let relayed_peers =
+                || http::metric(cluster.nodes[one - 1].http(), "holdfast_transport_relayed_peers");
+            assert_eq!(relayed_peers(), 1.0);
+            operate(&cluster.nodes[one - 1], &["snapshot", "save", &format!("cut-{one}-{is_one_way}")]);
             cluster.proxy_network.heal();
             await_health(&cluster.nodes[0]);
+            assert_eq!(relayed_peers(), 0.0);
         }
     }
     probes.connect(&cluster.nodes);
