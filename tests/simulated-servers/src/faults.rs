@@ -13,6 +13,9 @@ use crate::{
 /// Maximum time that a server is down, paused, or without network. ZooKeeper sessions live longer than this time, but
 /// most connections do not.
 const AWAY_MS: u64 = 6_000;
+const DAY_S: i64 = 86_400;
+/// Errors of the one wrong clock, in seconds.
+const CLOCK_ERRORS_S: [i64; 7] = [0, 30, -30, DAY_S, -DAY_S, 3_650 * DAY_S, -3_650 * DAY_S];
 
 impl ServerSimulation {
     /// Injects one fault after the other until the fault phase ends.
@@ -82,6 +85,13 @@ impl ServerSimulation {
         });
     }
 
+    /// Removes all blocks of the network after a delay.
+    fn heal_after(&mut self, delay: Duration) {
+        self.last_heal_at = self.last_heal_at.max(self.now() + delay);
+        let network = self.network.clone();
+        self.later(delay, move || network.heal());
+    }
+
     fn inject(&mut self, fault: ServerFault) {
         let host = self.any_host();
         let other = self.any_host();
@@ -122,8 +132,12 @@ impl ServerSimulation {
                         self.network.block(other.address(), host.address());
                     }
                 }
-                let network = self.network.clone();
-                self.later(time, move || network.heal());
+                self.heal_after(time);
+            }
+            ServerFault::DeadLink => {
+                self.cut_link();
+                // Long enough for a relay in most cases.
+                self.heal_after(4 * time);
             }
             ServerFault::Reset => self.network.reset(host.address(), other.address()),
             ServerFault::Slow => {
@@ -134,6 +148,22 @@ impl ServerSimulation {
             ServerFault::LostDisk => unreachable!("only the operator takes disks away"),
             // Changes the wall clock by up to an hour, forward or back.
             ServerFault::ClockJump => host.jump(self.below(7_200_000_000) as i64 - 3_600_000_000),
+            ServerFault::WrongClock => {
+                let error_s = CLOCK_ERRORS_S[self.below(CLOCK_ERRORS_S.len() as u64) as usize];
+                // The clock stays wrong after the fault phase.
+                let host = &self.hosts[(self.plan.seed / 2 % self.plan.servers) as usize];
+                host.set_clock(self.now(), error_s);
+            }
+        }
+    }
+
+    /// Blocks the link between two random servers, in one direction or both.
+    pub(crate) fn cut_link(&mut self) {
+        let (from, servers) = (self.below(self.plan.servers), self.plan.servers);
+        let to = (from + 1 + self.below(servers - 1)) % servers;
+        for (from, to) in [(from, to), (to, from)].into_iter().take(1 + self.below(2) as usize) {
+            self.tell(|| format!("nothing passes from server {} to server {}", from + 1, to + 1));
+            self.network.block(self.hosts[from as usize].address(), self.hosts[to as usize].address());
         }
     }
 

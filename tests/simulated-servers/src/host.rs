@@ -339,6 +339,12 @@ impl Host {
         self.lock().clock.set_wall_time(EPOCH_US + 86_400_000_000);
     }
 
+    /// Sets the wall clock `error_s` seconds ahead of the right time. The run has lasted for `elapsed`.
+    pub(crate) fn set_clock(&self, elapsed: Duration, error_s: i64) {
+        let right_us = EPOCH_US + elapsed.as_micros() as u64;
+        self.lock().clock.set_wall_time(right_us.saturating_add_signed(error_s * 1_000_000));
+    }
+
     /// Changes the wall clock.
     pub(crate) fn jump(&self, by_us: i64) {
         let state = self.lock();

@@ -35,10 +35,12 @@ pub enum ServerFault {
     Slow,
     ClockJump,
     LostDisk,
+    DeadLink,
+    WrongClock,
 }
 
 impl ServerFault {
-    pub const ALL: [ServerFault; 15] = [
+    pub const ALL: [ServerFault; 17] = [
         ServerFault::Kill,
         ServerFault::PowerCut,
         ServerFault::PowerCutAtWrite,
@@ -54,6 +56,8 @@ impl ServerFault {
         ServerFault::Slow,
         ServerFault::ClockJump,
         ServerFault::LostDisk,
+        ServerFault::DeadLink,
+        ServerFault::WrongClock,
     ];
 }
 
@@ -75,6 +79,8 @@ impl fmt::Display for ServerFault {
             ServerFault::Slow => "slow network",
             ServerFault::ClockJump => "wall clock that jumps",
             ServerFault::LostDisk => "disk that is lost when the cluster is healthy",
+            ServerFault::DeadLink => "link between two servers that fails",
+            ServerFault::WrongClock => "one wall clock that is wrong by seconds or years",
         })
     }
 }
@@ -203,7 +209,7 @@ impl ServerScenario {
             seed,
             faults: ServerFault::ALL
                 .into_iter()
-                .filter(|fault| *fault != ServerFault::LostDisk && entropy.below(10) < share)
+                .filter(|fault| *fault < ServerFault::LostDisk && entropy.below(10) < share)
                 .collect(),
             servers,
             is_last_late: entropy.below(3) == 0,
@@ -223,6 +229,14 @@ impl ServerScenario {
         // A server with a wrong clock may not join.
         if !scenario.faults.contains(&ServerFault::ClockJump) && entropy.below(5) < 3 {
             scenario.faults.insert(ServerFault::LostDisk);
+        }
+        if entropy.below(2) == 0 {
+            scenario.faults.insert(ServerFault::DeadLink);
+        }
+        // The other two clocks are then a majority, which corrects the wrong one.
+        if !scenario.is_last_late && entropy.below(2) == 0 && scenario.faults.remove(&ServerFault::ClockJump)
+        {
+            scenario.faults.insert(ServerFault::WrongClock);
         }
         scenario
     }
@@ -257,8 +271,8 @@ impl ServerScenario {
             ProtocolBug::Objects(_) => ClientProtocol::S3,
         };
         self.protocol_bug = Some(bug);
-        // These bugs need no lost disk, and clients do less while a server joins.
-        self.faults.remove(&ServerFault::LostDisk);
+        // These bugs need no lost disk or dead link, and clients do less meanwhile.
+        self.faults.retain(|fault| ![ServerFault::LostDisk, ServerFault::DeadLink].contains(fault));
         if bug == ProtocolBug::ZooKeeper(InjectedSessionBug::ForgetMissedEvents) {
             // A client must reconnect often with its session, while others change the znodes that it watches.
             self.faults = [ServerFault::Kill, ServerFault::Stop].into();

@@ -37,6 +37,9 @@ use crate::{
 /// server may wait for a server that is down.
 const BOUND: Duration = Duration::from_secs(60);
 
+/// Time after the failure of a link within which all servers must serve clients again.
+const LINK_BOUND: Duration = Duration::from_secs(15);
+
 /// Time after which the session and the ephemeral znode of a client that has left must be gone: the session timeout,
 /// and some time for an election. The leases of etcd's clients are shorter.
 const CLEANUP_TIME: Duration = Duration::from_millis(SESSION_MS as u64 + 10_000);
@@ -114,6 +117,8 @@ pub(crate) struct ServerSimulation {
     object_history: Arc<Mutex<ObjectHistory>>,
     /// Number of clients created so far.
     clients: u64,
+    /// Time at which the last partition or dead link of the fault phase ends.
+    pub(crate) last_heal_at: Duration,
     pub(crate) seen: BTreeMap<ServerFault, u64>,
     story: Vec<String>,
 }
@@ -135,6 +140,7 @@ impl ServerSimulation {
             etcd_history: EtcdHistory::default(),
             object_history: Arc::default(),
             clients: 0,
+            last_heal_at: Duration::ZERO,
             seen: BTreeMap::new(),
             story: Vec::new(),
         }
@@ -252,6 +258,9 @@ impl ServerSimulation {
         self.tell(|| "all servers are present".to_owned());
         self.relent(None);
         self.check_service(create).await?;
+        if self.plan.faults.contains(&ServerFault::DeadLink) {
+            self.check_dead_link(create).await?;
+        }
         stop.store(true, Ordering::Relaxed);
         let mut stopped = Vec::new();
         for client in clients {
@@ -351,6 +360,35 @@ impl ServerSimulation {
         let duration = self.now() - started;
         self.tell(|| format!("{} servers serve clients after {duration:?}", running.len()));
         Ok(())
+    }
+
+    /// Cuts one link, and checks that all servers soon serve clients and know of the relay.
+    async fn check_dead_link<C: Client>(&mut self, create: &impl Fn(ClientHost) -> C) -> Result<(), String> {
+        let started = self.now();
+        while self.now() <= self.last_heal_at || self.has_relay().await {
+            self.wait(started, || "a server still relays for a link that works".to_owned()).await?;
+        }
+        self.cut_link();
+        let cut_at = self.now();
+        while !self.has_relay().await {
+            self.wait(cut_at, || "no server relays for the dead link".to_owned()).await?;
+        }
+        self.check_service(create).await?;
+        let duration = self.now() - cut_at;
+        self.network.heal();
+        if duration > LINK_BOUND {
+            return Err(format!("the servers serve only {duration:?} after a link has failed"));
+        }
+        Ok(())
+    }
+
+    async fn has_relay(&self) -> bool {
+        for node in self.hosts.iter().filter_map(Host::fabric) {
+            if node.status().await.is_ok_and(|status| !status.relays.is_empty()) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Adds each server's view of its groups to the log of the run, which helps to find the cause of a violation.

@@ -116,7 +116,7 @@ impl<N: SimulatedNode> Simulation<N> {
             return;
         }
         let disk = self.hosts[host].disk.clone();
-        // Usually damages SSTs. SSTs hold the replica's state, which can be fetched from another replica.
+        // Usually damages SSTs and batch files, whose content other nodes have too.
         let files = files_to_damage(&disk, self.entropy.below(4) > 0);
         if files.is_empty() {
             return;
@@ -172,12 +172,18 @@ impl<N: SimulatedNode> Simulation<N> {
 
 /// Returns the files in which a flipped bit is either noticed or harmless. The last segment of the WAL is excluded: a
 /// damaged record there looks like a write that a power cut has torn (`docs/fault-model.md`).
-fn files_to_damage(disk: &Disk, from_trees: bool) -> Vec<String> {
+fn files_to_damage(disk: &Disk, has_copies: bool) -> Vec<String> {
     let list = |folder: &str| disk.list(folder).unwrap_or_default();
-    if from_trees {
+    if has_copies {
         let mut files = list(node::TREE_FOLDER);
         files.retain(|name| name.ends_with(".tree"));
-        return files.into_iter().map(|name| format!("{}/{name}", node::TREE_FOLDER)).collect();
+        let batches =
+            list(node::BATCH_FOLDER).into_iter().map(|name| format!("{}/{name}", node::BATCH_FOLDER));
+        return files
+            .into_iter()
+            .map(|name| format!("{}/{name}", node::TREE_FOLDER))
+            .chain(batches)
+            .collect();
     }
     let mut segments = list(node::LOG_FOLDER);
     segments.retain(|name| name.ends_with(".seg"));

@@ -6,7 +6,7 @@ use runtime::{DiskFault, DiskOperation, FaultEffect as DiskOutcome, FaultOccurre
 
 use crate::{
     coverage::CoveragePoint,
-    hosts::{CrashKind, EPOCH_US, Host, cut_at_change},
+    hosts::{CrashKind, Host, cut_at_change},
     plan::FaultKind,
     run::{Event, Phase, Simulation},
     simulated_node::SimulatedNode,
@@ -233,30 +233,6 @@ impl<N: SimulatedNode> Simulation<N> {
         if self.entropy.below(2) == 0 {
             let soon_us = self.between(400_000, 1_000_000);
             self.after(soon_us, Event::End(FaultEnd::Lives { but: leader }));
-        }
-    }
-
-    /// Changes a host's wall clock, forward or back. The clock jumps by up to an hour, unless the run needs close clocks.
-    fn jump_clock(&mut self, host: usize) {
-        let most_us = if self.plan.needs_close_clocks() { 1_000_000 } else { 3_600_000_000 };
-        let by = self.between(0, 2 * most_us);
-        self.touch(host);
-        let clock = &self.hosts[host].clock;
-        clock.set_wall_time(clock.system_micros() + by - most_us);
-        self.probes.sometimes(CoveragePoint::ClockJumped, true);
-        self.trace.note(self.now_us, "jump", &[host as u64, by], || {
-            let by_ms = (by as i64 - most_us as i64) / 1_000;
-            format!("the wall clock of node {} jumps by {by_ms} ms", self.hosts[host].id)
-        });
-    }
-
-    /// Sets the wall clocks right if the run needs close clocks, as NTP would.
-    pub(crate) fn correct_clocks(&mut self) {
-        for host in 0..self.hosts.len() {
-            if self.plan.needs_close_clocks() {
-                self.touch(host);
-                self.hosts[host].clock.set_wall_time(EPOCH_US + self.now_us);
-            }
         }
     }
 

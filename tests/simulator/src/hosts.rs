@@ -406,7 +406,8 @@ impl<N: SimulatedNode> Simulation<N> {
             return;
         }
         self.hosts[host].upkeep_due = false;
-        if self.plan.erases
+        // The same check stores the time, by which the next start recognizes a jump.
+        if (self.plan.erases || self.plan.has_far_jumps())
             && let Some(node) = &mut self.hosts[host].node
         {
             self.probes.sometimes(CoveragePoint::Erased, node.remove_deleted());

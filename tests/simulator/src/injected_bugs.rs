@@ -61,6 +61,8 @@ bugs! {
     TombstonesPurgedEarly = "compaction removes tombstones that a follower of the partition lacks",
     ProducersNotFetched = "a follower of a partition fetches batches without the state of their producers",
     MoveFinishedEarly = "the former nodes of a partition delete it before the new ones are members",
+    RetentionByNodeTime = "retention follows a clock that has just jumped ahead",
+    UnconfirmedTimeProposed = "a node gives its system clock to a commit before a majority has confirmed the time",
     LocksTrusted = "replicas do not check the keys that a transaction writes, as if locks were never lost",
     FenceMissing = "a transaction commits although it has lost a row lock on which it relies",
     WindowLost = "a replica has an empty conflict window after a restart or a Raft snapshot",
@@ -175,6 +177,18 @@ pub const BUGS_WITH_OWN_TEST: &[(&str, &str)] = &[
         "a heartbeat that arrives late counts as the reading of a slow clock",
         "clocks::heartbeats_that_wait_for_a_paused_node_do_not_set_its_time",
     ),
+    (
+        "a node copies its damaged rows from only one of the other owners",
+        "tables_damage::a_repair_keeps_a_write_that_only_one_other_owner_has",
+    ),
+    (
+        "a node copies its damaged rows while earlier writes are on their way to the other owners",
+        "tables_damage::a_repair_keeps_a_write_that_is_on_its_way",
+    ),
+    (
+        "after a restart, a node answers reads of the rows that it was repairing",
+        "tables_damage::a_node_withholds_the_rows_that_it_repairs_also_after_a_restart",
+    ),
 ];
 
 impl Bug {
@@ -183,8 +197,9 @@ impl Bug {
     /// a different seed finds the bug.
     pub fn scenario(self, seed: u64) -> Scenario {
         use FaultKind::{
-            AllAtOnce, DiskLost, DiskSetBack, Isolate, Kill, KillAfterVote, Loss, Members, Partition, Pause,
-            PowerCut, PowerCutAtChange, PowerCutInStart, Reorder, Rival, Slow, Suspend, Transfer,
+            AllAtOnce, ClockJump, DiskLost, DiskSetBack, Isolate, Kill, KillAfterVote, Loss, Members,
+            Partition, Pause, PowerCut, PowerCutAtChange, PowerCutInStart, Reorder, Rival, Slow, Suspend,
+            Transfer,
         };
         let (nodes, faults): (u64, &[FaultKind]) = match self {
             Bug::VoteNotPersisted => (3, &[KillAfterVote, Rival]),
@@ -213,6 +228,9 @@ impl Bug {
             Bug::TombstonesPurgedEarly => (3, &[Isolate, Kill]),
             Bug::ProducersNotFetched => (3, &[Isolate, Kill]),
             Bug::MoveFinishedEarly => (5, &[Members]),
+            Bug::RetentionByNodeTime => (1, &[ClockJump]),
+            // Two nodes must start while they do not hear the third, which would tell them the time.
+            Bug::UnconfirmedTimeProposed => (3, &[ClockJump, AllAtOnce, Isolate]),
             Bug::EpochKept | Bug::MemberNotFenced | Bug::AcknowledgementLost => (1, &[]),
             Bug::MarkerSkipped => (3, &[Isolate, Kill]),
             Bug::LocksTrusted | Bug::FenceMissing => (3, &[Transfer]),
@@ -232,7 +250,7 @@ impl Bug {
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
         };
-        let random = Scenario { erases: false, ..Scenario::of(seed, nodes) };
+        let random = Scenario { erases: false, jumps_far: true, ..Scenario::of(seed, nodes) };
         if self.is_about_restores() {
             return Scenario {
                 faults: faults.iter().copied().collect(),
@@ -272,7 +290,11 @@ impl Bug {
             let busy =
                 Scenario { faults, limits, clients: 6, think_us: 20_000, storm_us: 5_000_000, ..random };
             let topic = busy.with_topic(&runtime::Entropy::seeded(seed));
-            return Scenario { replication_factor: Some(3), first_members: nodes, ..topic };
+            return Scenario {
+                replication_factor: Some(nodes.min(3) as usize),
+                first_members: nodes,
+                ..topic
+            };
         }
         let purges = matches!(self, Bug::PurgedByTimestamp | Bug::AbsentOwnerIgnored);
         let moves_rows = self == Bug::CopiedFromOneOwner;
@@ -342,11 +364,7 @@ impl Bug {
 
     /// Returns true if only clients of a topic can notice the bug.
     pub fn is_about_topics(self) -> bool {
-        use Bug::{MoveFinishedEarly, ProducersNotFetched, TombstonesPurgedEarly, UnappliedBatchesDropped};
-        matches!(
-            self,
-            UnappliedBatchesDropped | TombstonesPurgedEarly | ProducersNotFetched | MoveFinishedEarly
-        )
+        (Bug::UnappliedBatchesDropped..=Bug::RetentionByNodeTime).contains(&self)
     }
 
     /// Returns true if only clients with transactions can notice the bug.
@@ -410,6 +428,7 @@ impl Bug {
             Bug::TombstonesPurgedEarly => InjectedBug::TombstonesPurgedEarly,
             Bug::ProducersNotFetched => InjectedBug::ProducersNotFetched,
             Bug::MoveFinishedEarly => InjectedBug::MoveFinishedEarly,
+            Bug::RetentionByNodeTime => InjectedBug::RetentionByNodeTime,
             Bug::ManifestAfterResume => InjectedBug::ManifestAfterResume,
             Bug::ManifestChangeIgnored => InjectedBug::ManifestChangeIgnored,
             Bug::ResumedAtMark => InjectedBug::ResumedAtMark,
@@ -419,7 +438,7 @@ impl Bug {
             Bug::EpochKept | Bug::MarkerSkipped | Bug::MemberNotFenced | Bug::AcknowledgementLost => {
                 return None;
             }
-            Bug::DeliveryAssumed | Bug::OverlapDelivered => return None,
+            Bug::DeliveryAssumed | Bug::OverlapDelivered | Bug::UnconfirmedTimeProposed => return None,
             Bug::MarkedAfterTimestamp | Bug::PreparedNotValidated | Bug::ReadsNotLocked => return None,
             Bug::SplitOverPrepared | Bug::MetadataIgnored | Bug::LeadershipTrusted => return None,
         })
@@ -448,6 +467,7 @@ impl Bug {
     /// Returns the bug that the crate `kv` must inject.
     pub fn as_injected_kv_bug(self) -> Option<InjectedKvBug> {
         match self {
+            Bug::UnconfirmedTimeProposed => Some(InjectedKvBug::ProposeUnconfirmedTime),
             Bug::LocksTrusted => Some(InjectedKvBug::TrustLocks),
             Bug::WindowLost => Some(InjectedKvBug::LoseWindow),
             Bug::OutcomeForgotten => Some(InjectedKvBug::ForgetOutcome),

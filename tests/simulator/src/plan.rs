@@ -215,6 +215,8 @@ pub struct Scenario {
     pub is_encrypted: bool,
     /// True if the nodes sweep their trees and run rounds of erasure.
     pub erases: bool,
+    /// True if wall clocks jump by up to years, if they jump at all: see [`Scenario::has_far_jumps`].
+    pub jumps_far: bool,
     /// Number of clients that use registers. Each performs one operation at a time. About half as many use rows.
     pub clients: u32,
     /// Number of registers that the clients read and write.
@@ -273,6 +275,12 @@ impl Scenario {
             1 => Workload::Both,
             _ => Workload::Registers,
         };
+        // A single node whose clock is ahead hides the cells whose time to live seems over.
+        let jumps_far =
+            Entropy::seeded(seed ^ 0x6a75_6d70).below(2) == 0 && (nodes > 1 || !workload.has_rows());
+        if jumps_far && faults.contains(&FaultKind::ClockJump) {
+            faults.remove(&FaultKind::ClockDrift);
+        }
         let scenario = Scenario {
             seed,
             nodes,
@@ -290,6 +298,7 @@ impl Scenario {
             makes_points: false,
             is_encrypted: false,
             erases: seed % 3 == 2,
+            jumps_far,
             limits: match entropy.below(4) {
                 0 => LimitProfile::Small,
                 _ => LimitProfile::Tiny,
@@ -356,14 +365,25 @@ impl Scenario {
     pub fn with_brokers(self) -> Scenario {
         let entropy = Entropy::seeded(self.seed ^ 0x6b_6166_6b61);
         let topic = self.with_topic(&entropy);
-        Scenario { workload: Workload::Kafka, storm_us: 16_000_000, calm_us: 2 * topic.calm_us, ..topic }
+        // A single node whose clock is ahead may forget an idle transactional id.
+        let jumps_far = topic.jumps_far && topic.nodes > 1;
+        Scenario {
+            workload: Workload::Kafka,
+            storm_us: 16_000_000,
+            calm_us: 2 * topic.calm_us,
+            jumps_far,
+            ..topic
+        }
     }
 
     /// Lets the nodes make restore points. Some seeds also get transactions or the outbox, and some get encrypted disks.
     pub fn with_restores(self) -> Scenario {
         let entropy = Entropy::seeded(self.seed ^ 0x0070_6f69_6e74);
         let has_transactions = entropy.below(3) == 0 && self.workload == Workload::Registers;
-        let scenario = Scenario { makes_points: true, is_encrypted: entropy.below(3) == 0, ..self };
+        // A restored node has no stored time, so only others can tell it that its clock is wrong.
+        let jumps_far = self.jumps_far && self.nodes > 1;
+        let scenario =
+            Scenario { makes_points: true, is_encrypted: entropy.below(3) == 0, jumps_far, ..self };
         match scenario.workload {
             _ if has_transactions && entropy.below(2) == 0 => scenario.with_ranges(),
             _ if has_transactions => scenario.with_transactions(),
@@ -410,6 +430,17 @@ impl Scenario {
     /// Returns true if faults of this kind can happen.
     pub fn has(&self, fault: FaultKind) -> bool {
         self.faults.contains(&fault)
+    }
+
+    /// Returns true if the clocks outside the core, or that of a single node, jump by up to years.
+    pub fn has_far_jumps(&self) -> bool {
+        self.jumps_far && self.has(FaultKind::ClockJump)
+    }
+
+    /// Returns true if the catalog lists all nodes, and all data has at least three copies.
+    pub(crate) fn replicates_all_data(&self) -> bool {
+        // Runs in which disks are damaged have three replicas of each partition.
+        self.workload.has_topics() || (self.workload.has_rows() && self.owners >= 3)
     }
 
     /// Returns true if rows move to other nodes, because nodes join and leave.
@@ -477,11 +508,6 @@ impl Scenario {
         settings.catch_up_bytes = Some(CATCH_UP_BYTES[self.seed as usize % CATCH_UP_BYTES.len()]);
         settings.groups.snapshot_chunk_bytes = 200;
         settings.groups.snapshot_tick_bytes = 2_000;
-        if self.workload.has_tasks() {
-            // With smaller chunks, clients write faster than a snapshot is fetched, and a replica never catches up.
-            settings.groups.snapshot_chunk_bytes = 2_000;
-            settings.groups.snapshot_tick_bytes = 20_000;
-        }
         settings.groups.max_unapplied_entries = 200;
         settings.groups.max_uncommitted_bytes = 4_000;
         settings.groups.message_bytes = 500;
@@ -546,6 +572,9 @@ impl fmt::Display for Scenario {
         }
         if self.moves_rows() {
             write!(f, "rows that move to other nodes, ")?;
+        }
+        if self.has_far_jumps() {
+            write!(f, "clocks that jump far, ")?;
         }
         if self.erases {
             write!(f, "rounds of erasure, ")?;

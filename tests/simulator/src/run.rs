@@ -9,6 +9,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
+use core_types::GroupId;
 use node::ManualNode;
 use runtime::Entropy;
 
@@ -28,7 +29,7 @@ use crate::{
     restores::{PointEvent, RestorePoints, Rollback},
     rows::Rows,
     safety_checker::SafetyChecker,
-    simulated_node::SimulatedNode,
+    simulated_node::{CATALOG, GROUP, SimulatedNode},
     topics::TopicClients,
     trace::Trace,
     transactions::{TaskId, TransactionClients},
@@ -133,9 +134,9 @@ pub(crate) enum Phase {
     /// A quorum was repaired at `since_us`. Each of its hosts must answer a read and a write among the operations from
     /// `first_op` on.
     Quorum { since_us: u64, first_op: OpId },
-    /// All nodes were repaired at `since_us`, and the clients of registers go on. Each replica must soon apply the entry
-    /// `goal`, which was the last one at `goal_at_us`.
-    CatchUp { since_us: u64, goal: u64, goal_at_us: u64 },
+    /// All nodes were repaired at `since_us`, and the clients of state machines go on. Each replica must soon apply the
+    /// entries that any replica had applied at `goals_at_us`.
+    CatchUp { since_us: u64, goals_at_us: u64 },
     /// All nodes were repaired at `since_us`, and clients have stopped.
     All { since_us: u64 },
     /// The run is over.
@@ -153,6 +154,8 @@ pub(crate) struct Simulation<N> {
     queue: BTreeMap<(u64, u64), Event>,
     next_event: u64,
     pub(crate) phase: Phase,
+    /// For each Raft group, the entry that its replicas must apply in [`Phase::CatchUp`].
+    goals: BTreeMap<GroupId, u64>,
     /// Time at which the fault phase ends.
     storm_ends_us: u64,
     pub(crate) hosts: Vec<Host<N>>,
@@ -254,6 +257,7 @@ impl<N: SimulatedNode> Simulation<N> {
             network_conditions: NetworkConditions::new(&plan),
             clients: (0..clients).map(|_| Client::default()).collect(),
             phase: if plan.workload.uses_catalog() { Phase::Setup } else { Phase::Storm },
+            goals: BTreeMap::new(),
             storm_ends_us: plan.storm_us,
             rows: Rows::new(&plan),
             topics: TopicClients::new(&plan),
@@ -429,6 +433,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.operate();
         self.operate_ring();
         self.operate_topic();
+        self.check_node_times();
         if let Err(violation) = self.check_purges() {
             self.violated(violation);
         }
@@ -449,7 +454,7 @@ impl<N: SimulatedNode> Simulation<N> {
                     self.repair_all();
                 }
             }
-            Phase::CatchUp { since_us, goal, goal_at_us } => self.check_catch_up(since_us, goal, goal_at_us),
+            Phase::CatchUp { since_us, goals_at_us } => self.check_catch_up(since_us, goals_at_us),
             Phase::All { since_us } => {
                 if self.plan.workload.has_tasks() || self.all_equal() {
                     self.check_settlement(since_us);
@@ -468,19 +473,46 @@ impl<N: SimulatedNode> Simulation<N> {
     }
 
     /// Stops the clients as soon as all replicas keep up with them.
-    fn check_catch_up(&mut self, since_us: u64, goal: u64, goal_at_us: u64) {
-        match self.hosts.iter().find(|host| host.shared_registers.lock().index < goal) {
+    fn check_catch_up(&mut self, since_us: u64, goals_at_us: u64) {
+        let mut replicas = self.applied_entries().into_iter();
+        match replicas.find(|(_, group, applied)| self.goals.get(group).is_some_and(|goal| applied < goal)) {
             None => self.phase = Phase::All { since_us: self.now_us },
-            Some(host) if self.now_us > since_us + 2 * BOUND_US => {
+            Some((node, group, _)) if self.now_us > since_us + 2 * BOUND_US => {
                 let bound_s = 2 * BOUND_US / 1_000_000;
-                self.violated(format!("node {} has not caught up with the clients in {bound_s} s", host.id));
+                self.violated(format!(
+                    "node {node} has not caught up with the clients of {group:?} in {bound_s} s"
+                ));
             }
-            Some(_) if self.now_us > goal_at_us + MAX_LAG_US => {
-                self.phase =
-                    Phase::CatchUp { since_us, goal: self.safety_checker.last(), goal_at_us: self.now_us };
-            }
+            Some(_) if self.now_us > goals_at_us + MAX_LAG_US => self.set_goals(since_us),
             Some(_) => {}
         }
+    }
+
+    /// Begins or continues [`Phase::CatchUp`], with the newest applied entries as its goals.
+    fn set_goals(&mut self, since_us: u64) {
+        for (_, group, applied) in self.applied_entries() {
+            let goal = self.goals.entry(group).or_default();
+            *goal = applied.max(*goal);
+        }
+        self.phase = Phase::CatchUp { since_us, goals_at_us: self.now_us };
+    }
+
+    /// Returns the node, the group and the last applied entry of each replica that clients write to. A node that does not
+    /// run has applied nothing.
+    fn applied_entries(&mut self) -> Vec<(u64, GroupId, u64)> {
+        let mut entries = Vec::new();
+        for host in &mut self.hosts {
+            if self.plan.workload.has_registers() {
+                entries.push((host.id, GROUP, host.shared_registers.lock().index));
+            } else if let Some(status) = host.node.as_mut().map(N::standing) {
+                let replicas =
+                    status.groups.iter().chain(&status.ranges).filter(|replica| replica.group != CATALOG);
+                entries.extend(replicas.map(|replica| (host.id, replica.group, replica.applied_index)));
+            } else {
+                entries.push((host.id, GROUP, 0));
+            }
+        }
+        entries
     }
 
     /// Ends the run as soon as the data of its clients is settled. All nodes were repaired at `since_us`.
@@ -490,13 +522,13 @@ impl<N: SimulatedNode> Simulation<N> {
             None if self.plan.moves_rows() => MOVING_ROWS_BOUND_US,
             None => ROWS_BOUND_US,
         };
-        let unsettled = match self.plan.workload {
+        let unsettled = self.unsettled_files().or_else(|| match self.plan.workload {
             Workload::Registers => None,
             Workload::Rows | Workload::Both => self.unsettled_rows(),
             Workload::Topic => self.unsettled_topic(),
             Workload::Transactions | Workload::Outbox => self.unsettled_transactions(),
             Workload::Kafka => self.unsettled_brokers(),
-        };
+        });
         match unsettled {
             None => self.phase = Phase::Done,
             Some(reason) if self.now_us > since_us + bound_us => {
@@ -538,10 +570,11 @@ impl<N: SimulatedNode> Simulation<N> {
     fn repair_all(&mut self) {
         self.trace.note(self.now_us, "all", &[], || "All other nodes come back.".to_owned());
         let since_us = self.now_us;
-        self.phase = match self.plan.workload.has_registers() {
-            true => Phase::CatchUp { since_us, goal: self.safety_checker.last(), goal_at_us: since_us },
-            false => Phase::All { since_us },
-        };
+        if self.plan.workload.has_registers() || self.plan.workload.has_tasks() {
+            self.set_goals(since_us);
+        } else {
+            self.phase = Phase::All { since_us };
+        }
         self.correct_clocks();
         for host in 0..self.hosts.len() {
             self.bring_back(host);

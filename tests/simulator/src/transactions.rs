@@ -59,8 +59,9 @@ pub(crate) use tasks::{TaskId, Tasks};
 /// Maximum time until a task that was woken runs, in microseconds.
 pub(crate) const WAKE_US: u64 = 200;
 
-/// Time for which all hosts sleep at the end of a run, so that all garbage is old enough.
-const FINAL_SLEEP: std::time::Duration = std::time::Duration::from_hours(30 * 24);
+/// Time for which all hosts sleep at the end of a run, so that all garbage is old enough. An abandoned load may be
+/// from a clock that was 40 days ahead.
+const FINAL_SLEEP: Duration = Duration::from_hours(50 * 24);
 
 /// First byte of the record of `kv` with the bounds of a range.
 const BOUNDS_RECORD: u8 = 12;
@@ -234,6 +235,7 @@ impl<N: SimulatedNode> Simulation<N> {
         for report in reports {
             match report {
                 Report::Reached(point) => self.probes.sometimes(point, true),
+                Report::Began(timestamp_us) => self.check_timestamp(timestamp_us),
                 Report::Ended(number, result) => self.on_transaction_end(host, number, result),
                 Report::Audited(keys) => {
                     self.transactions.processes.entry(host).and_modify(|it| it.audited_keys = Some(keys));

@@ -15,7 +15,6 @@ use crate::{
     coverage::CoveragePoint,
     disk_faults::DiskHealth,
     history::OpId,
-    hosts::EPOCH_US,
     run::{Event, Phase, Simulation},
     simulated_node::SimulatedNode,
 };
@@ -50,7 +49,7 @@ pub(super) enum ServedKind {
 impl<N: SimulatedNode> Simulation<N> {
     /// Returns the true time in seconds since 1970.
     pub(super) fn true_seconds(&self) -> u32 {
-        ((EPOCH_US + self.now_us) / 1_000_000) as u32
+        (self.true_micros() / 1_000_000) as u32
     }
 
     /// Lets a client send its next request.
@@ -64,7 +63,10 @@ impl<N: SimulatedNode> Simulation<N> {
             return self.within(RETRY_US, Event::AskForRows { client });
         }
         self.touch(host);
-        let timestamp = self.hosts[host].clock.wall_micros() as i64;
+        // A client has the clock of its node, unless that may be years off.
+        let clock = &self.hosts[host].clock;
+        let timestamp =
+            if self.plan.has_far_jumps() { self.true_micros() } else { clock.wall_micros() } as i64;
         let now = RequestTime { moment: self.moment, timestamp, seconds: self.true_seconds() };
         let next = self.rows.next_request(client, &self.entropy, now);
         let NextRequest { op, purpose, owners, request } = next;

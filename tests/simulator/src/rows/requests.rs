@@ -74,7 +74,7 @@ pub(crate) struct NextRequest {
 pub(crate) struct RequestTime {
     /// Number of the current event.
     pub(crate) moment: u64,
-    /// Time on the clock of the node that receives the request, in microseconds since 1970.
+    /// Time on the clock of the client, in microseconds since 1970.
     pub(crate) timestamp: i64,
     /// True time in seconds since 1970, which decides which cells have expired.
     pub(crate) seconds: u32,

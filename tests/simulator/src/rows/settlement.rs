@@ -93,10 +93,11 @@ impl<N: SimulatedNode> Simulation<N> {
         difference.or(unfinished).or_else(|| self.kept_deletion())
     }
 
-    /// Checks that all intact owners of a partition have the same live rows.
+    /// Checks that all intact or repaired owners of a partition have the same live rows.
     fn compare_owners(&self, partition: Partition) -> Result<(), String> {
         let mut first: Option<(u64, Vec<PartitionRows>)> = None;
-        for host in self.intact_owners(partition) {
+        let is_owner = |host: usize| self.rows.owners_of(partition).contains(&NodeId(self.hosts[host].id));
+        for host in (0..self.hosts.len()).filter(|host| is_owner(*host) && self.has_only_good_files(*host)) {
             let (id, rows) = (self.hosts[host].id, self.stored_rows(host, partition)?);
             match &first {
                 None => first = Some((id, rows)),

@@ -10,7 +10,7 @@ use api::{
     Principal, Resource, Retention, Store, on_completion,
 };
 use core_types::{Error, ErrorKind, GroupId};
-use runtime::sync::Mutex;
+use runtime::{CLOCK_DIFFERENCE_MAX_US, sync::Mutex};
 
 use super::{
     COMPACTED, PARTITIONS,
@@ -139,6 +139,12 @@ impl<N: SimulatedNode> Simulation<N> {
                 store.logs.compact(permit(&store, Action::Write, group), group, POLICY, on_completion(drop));
                 store.logs.free_space();
                 self.free_space_somewhere();
+            }
+            14..18 if self.plan.has_far_jumps() => {
+                // The timestamps of the records are near 0, so they expire only by a time that is too far ahead.
+                let age_ms = Some((self.true_micros() + CLOCK_DIFFERENCE_MAX_US) / 1_000);
+                let retention = Retention::Limits { age_ms, bytes: None };
+                store.logs.trim(permit(&store, Action::Write, group), group, retention, on_completion(drop));
             }
             _ => self.produce(client, &store, group),
         }

@@ -24,6 +24,8 @@ const TICKET_PAUSE_US: u64 = 200_000;
 /// A report of a client to the scheduler.
 pub(super) enum Report {
     Reached(CoveragePoint),
+    /// A transaction has begun with the snapshot at this timestamp.
+    Began(u64),
     Ended(TransactionNumber, Result<(), Failure>),
     /// The client has read everything after all other clients had stopped. It has found this number of keys in use.
     Audited(usize),
@@ -194,6 +196,7 @@ impl Session {
 
     async fn transact(&self, number: TransactionNumber) -> Result<(), Failure> {
         let mut transaction = self.client.begin().await?;
+        self.journal.borrow_mut().reports.push(Report::Began(transaction.snapshot_timestamp()));
         let takes_locks = self.one_in(2);
         if self.has_metadata && !self.one_in(4) {
             let accesses = self.execute(&mut transaction, number, Statement::Get(0), false, false).await?;
