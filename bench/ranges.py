@@ -4,16 +4,13 @@ It needs `psql` and `pgbench`, and prints tables in Markdown. With an earlier bi
 instead.
 """
 
-import contextlib
-import json
-import os
-import pathlib
 import re
 import signal
 import subprocess
 import sys
-import tempfile
 import time
+
+from local_cluster import cluster
 
 SECONDS = 4
 ROWS = 20_000
@@ -28,62 +25,6 @@ CASES = {
     "read, first range": "SELECT n FROM whole WHERE id = :id",
     "read, another range": "SELECT n FROM split WHERE id = :id",
 }
-
-
-def output(*command):
-    result = subprocess.run(command, capture_output=True, text=True)
-    assert result.returncode == 0, result.stdout + result.stderr
-    return result.stdout
-
-
-class Node:
-    """A server on the address 127.0.0.`number`, with the default ports."""
-
-    def __init__(self, binary, folder, number, options=()):
-        self.binary, self.data, self.host = binary, folder / str(number), f"127.0.0.{number}"
-        ports = {"postgresql": 5432, "etcd": 2379, "http": 7070, "node": 7071}
-        self.options = [*options, "--listen=all=off"]
-        self.options += [f"--listen={name}={self.host}:{port}" for name, port in ports.items()]
-        self.start()
-
-    def start(self):
-        with open(self.data.with_suffix(".log"), "a") as log:
-            self.process = subprocess.Popen(
-                [self.binary, "start", "--data-dir", self.data, *self.options], stdout=log, stderr=log
-            )
-        listeners = self.data / "listen.json"
-        while not (listeners.exists() and json.loads(listeners.read_text())["pid"] == self.process.pid):
-            assert self.process.poll() is None, self.data.with_suffix(".log").read_text()
-            time.sleep(0.05)
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
-
-    def await_health(self):
-        output(self.binary, "status", "--wait", "120", "--http", f"{self.host}:7070")
-
-    def sql(self, text):
-        return output("psql", "-qAt", "-h", self.host, "-U", "postgres", "-c", text)
-
-    def cpu_seconds(self):
-        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().split()
-        return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
-
-
-@contextlib.contextmanager
-def cluster(binary, size, options=(), first=1):
-    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
-        nodes, join = [], []
-        for number in range(first, first + size):
-            nodes.append(Node(binary, pathlib.Path(folder), number, [*join, *options]))
-            stack.callback(nodes[-1].kill)
-            join = join or [
-                f"--join={nodes[0].host}:7071",
-                "--token=" + output(binary, "token", "--data-dir", nodes[0].data).strip(),
-            ]
-        nodes[0].await_health()
-        yield nodes
 
 
 def create(node, table):

@@ -1,0 +1,66 @@
+"""Starts the nodes for the benchmarks that are written in Python."""
+
+import contextlib
+import json
+import os
+import pathlib
+import subprocess
+import tempfile
+import time
+
+
+def output(*command):
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
+
+
+class Node:
+    """A server on the address `network`.`number`, with the default ports. The command `wrapper` starts it."""
+
+    def __init__(self, binary, folder, number, options=(), network="127.0.0", wrapper=()):
+        self.binary, self.data, self.host = binary, folder / str(number), f"{network}.{number}"
+        self.wrapper = wrapper
+        ports = {"postgresql": 5432, "etcd": 2379, "s3": 9000, "http": 7070, "node": 7071}
+        self.options = [*options, "--listen=all=off"]
+        self.options += [f"--listen={name}={self.host}:{port}" for name, port in ports.items()]
+        self.start()
+
+    def start(self):
+        with open(self.data.with_suffix(".log"), "a") as log:
+            self.process = subprocess.Popen(
+                [*self.wrapper, self.binary, "start", "--data-dir", self.data, *self.options], stdout=log, stderr=log
+            )
+        listeners = self.data / "listen.json"
+        while not (listeners.exists() and json.loads(listeners.read_text())["pid"] == self.process.pid):
+            assert self.process.poll() is None, self.data.with_suffix(".log").read_text()
+            time.sleep(0.05)
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+    def await_health(self):
+        output(self.binary, "status", "--wait", "120", "--data-dir", self.data)
+
+    def join_options(self):
+        return [f"--join={self.host}:7071", "--token=" + output(self.binary, "token", "--data-dir", self.data).strip()]
+
+    def sql(self, text):
+        return output("psql", "-qAt", "-h", self.host, "-U", "postgres", "-c", text)
+
+    def cpu_seconds(self):
+        fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().split()
+        return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+
+
+@contextlib.contextmanager
+def cluster(binary, size, options=(), first=1, network="127.0.0"):
+    with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
+        nodes, join = [], []
+        for number in range(first, first + size):
+            nodes.append(Node(binary, pathlib.Path(folder), number, [*join, *options], network))
+            stack.callback(nodes[-1].kill)
+            join = join or nodes[0].join_options()
+        nodes[0].await_health()
+        yield nodes
