@@ -508,6 +508,11 @@ impl Scenario {
         settings.catch_up_bytes = Some(CATCH_UP_BYTES[self.seed as usize % CATCH_UP_BYTES.len()]);
         settings.groups.snapshot_chunk_bytes = 200;
         settings.groups.snapshot_tick_bytes = 2_000;
+        if self.workload.has_tasks() {
+            // Single entries are about as large as the small pools, so delays cannot keep these from overflowing in a long copy.
+            settings.groups.snapshot_chunk_bytes = 2_000;
+            settings.groups.snapshot_tick_bytes = 20_000;
+        }
         settings.groups.max_unapplied_entries = 200;
         settings.groups.max_uncommitted_bytes = 4_000;
         settings.groups.message_bytes = 500;
