@@ -83,14 +83,21 @@ fn every_bug_of_kafka_is_found_in_its_own_scenario() {
 
 fn find_in_own_scenarios(is_selected: fn(&&Bug) -> bool) {
     silence_panics();
-    for bug in Bug::ALL.iter().filter(is_selected) {
-        let violation = |seed, bug: Option<Bug>, scenario: &Bug| {
-            run_with::<ManualNode>(&scenario.scenario(seed), Options { bug, ..Options::default() }).violation
+    let failure = |bug: &Bug| {
+        let violation = |seed, injected: Option<Bug>| {
+            run_with::<ManualNode>(&bug.scenario(seed), Options { bug: injected, ..Options::default() })
+                .violation
         };
-        let found = (0..DIRECTED_SEEDS).find(|seed| violation(*seed, Some(*bug), bug).is_some());
-        let seed = found.unwrap_or_else(|| panic!("not found in {DIRECTED_SEEDS} seeds: {bug}"));
-        assert_eq!(violation(seed, None, bug), None, "seed {seed} of the scenario for: {bug}");
-    }
+        match (0..DIRECTED_SEEDS).find(|seed| violation(*seed, Some(*bug)).is_some()) {
+            None => Some(format!("not found in {DIRECTED_SEEDS} seeds: {bug}")),
+            Some(seed) => violation(seed, None)
+                .map(|it| format!("seed {seed} of the scenario for {bug}, without it: {it}")),
+        }
+    };
+    let failures = Vec::from_iter(Bug::ALL.iter().filter(is_selected).filter_map(failure));
+    // The assertion needs the normal output of panics.
+    drop(std::panic::take_hook());
+    assert_eq!(failures, [""; 0]);
 }
 
 #[test]
