@@ -7,11 +7,12 @@ use serde_json::json;
 use super::three_nodes;
 use crate::{
     harness::{
-        Server, ServerOptions,
+        Server, ServerOptions, TestDir,
+        backups::BackupTarget,
         cluster::{LIMIT, await_health, await_problem},
         http,
         probes::{Probes, SMALL, selected_protocols},
-        users::{operate, operator, text},
+        users::{operator, text},
     },
     need_python,
 };
@@ -116,6 +117,8 @@ fn a_single_node_keeps_its_data_while_its_clock_is_40_days_ahead() {
 fn all_protocols_work_at_all_nodes_while_one_link_is_dead() {
     need_python!();
     let cluster = three_nodes("promise-link", |options| options);
+    let backups = TestDir::new("promise-link-backups");
+    let target = BackupTarget::directory(backups.path());
     let mut probes = Probes::fill(&cluster.nodes);
     for (one, other) in [(0, 1), (1, 2), (2, 0)] {
         for is_one_way in [false, true] {
@@ -136,7 +139,7 @@ fn all_protocols_work_at_all_nodes_while_one_link_is_dead() {
             let relayed_peers =
                 || http::metric(cluster.nodes[one - 1].http(), "holdfast_transport_relayed_peers");
             assert_eq!(relayed_peers(), 1.0);
-            operate(&cluster.nodes[one - 1], &["snapshot", "save", &format!("cut-{one}-{is_one_way}")]);
+            target.make_point(&cluster.nodes[one - 1], &["--plaintext"]);
             cluster.proxy_network.heal();
             await_health(&cluster.nodes[0]);
             assert_eq!(relayed_peers(), 0.0);
