@@ -208,6 +208,7 @@ pub(crate) fn unusable(error: DiskError) -> Error {
     match error {
         DiskError::Full { .. } => Error::busy(error.to_string()),
         DiskError::Corrupt { .. } => Error::corrupt(error.to_string()),
+        DiskError::Failed { .. } => error.into(),
         _ => Error::invalid(error.to_string()),
     }
 }
