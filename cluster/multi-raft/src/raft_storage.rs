@@ -11,7 +11,7 @@ use raft::{
     eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot},
 };
 
-/// Number of entries for which a group may always keep room.
+/// Limits how far compaction shrinks the queue of entries: its capacity stays at least twice this number.
 const KEPT_SLOTS: usize = 4_096;
 
 /// The log entries in memory and the hard state of one Raft group.

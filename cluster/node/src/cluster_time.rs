@@ -113,7 +113,7 @@ impl ClusterTime {
     }
 }
 
-/// Returns a time minus the boot clock. Limits the time, so that sums of times do not overflow.
+/// Returns the offset of `time_us` from the boot clock. Caps `time_us` first, so that later sums do not overflow.
 fn offset_of(time_us: u64, boot_us: i64) -> i64 {
     time_us.min(u64::MAX / 4).cast_signed() - boot_us
 }

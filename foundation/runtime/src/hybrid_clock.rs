@@ -43,7 +43,7 @@ impl HybridClock {
         Hlc(self.latest.load(Relaxed).max(self.clock.wall_micros()))
     }
 
-    /// Returns whether the next time follows the latest one, and not the wall clock.
+    /// Returns whether the latest issued or received time is at or after the wall clock.
     pub fn is_ahead_of_wall_clock(&self) -> bool {
         self.latest.load(Relaxed) >= self.clock.wall_micros()
     }

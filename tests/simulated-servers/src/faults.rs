@@ -14,7 +14,7 @@ use crate::{
 /// most connections do not.
 const AWAY_MS: u64 = 6_000;
 const DAY_S: i64 = 86_400;
-/// Errors of the one wrong clock, in seconds.
+/// Offsets from the right time to which the wall clock of one server may jump, in seconds.
 const CLOCK_ERRORS_S: [i64; 7] = [0, 30, -30, DAY_S, -DAY_S, 3_650 * DAY_S, -3_650 * DAY_S];
 
 impl ServerSimulation {

@@ -13,9 +13,9 @@ use crate::{
 };
 
 const DAY_S: i64 = 86_400;
-/// Errors of the clocks of a minority after a far jump, in seconds.
+/// Offsets from the right time to which the wall clocks of a minority may jump, in seconds.
 const MINORITY_ERRORS_S: [i64; 9] = [0, 7, -7, 30, -30, DAY_S, -DAY_S, 3_650 * DAY_S, -3_650 * DAY_S];
-/// Errors of the clock of a single node after a far jump, in seconds.
+/// Offsets from the right time to which the wall clock of a single node may jump, in seconds.
 const SINGLE_ERRORS_S: [i64; 2] = [0, 40 * DAY_S];
 
 impl<N: SimulatedNode> Simulation<N> {

@@ -509,7 +509,7 @@ impl Scenario {
         settings.groups.snapshot_chunk_bytes = 200;
         settings.groups.snapshot_tick_bytes = 2_000;
         if self.workload.has_tasks() {
-            // Single entries are about as large as the small pools, so delays cannot keep these from overflowing in a long copy.
+            // One entry can overflow a small catch-up pool, even with delays. Larger chunks end the copy before that happens.
             settings.groups.snapshot_chunk_bytes = 2_000;
             settings.groups.snapshot_tick_bytes = 20_000;
         }

@@ -26,7 +26,7 @@ pub(super) enum Proposal {
 
 #[derive(Default)]
 pub(super) struct DelayedProposals {
-    /// The proposals, each with the tick at which it arrived.
+    /// The proposals of this node and of other nodes, each with the tick at which it arrived.
     own: VecDeque<(u64, Proposal)>,
     forwarded: VecDeque<(u64, Proposal)>,
     is_own_turn: bool,
