@@ -5,7 +5,7 @@ use std::{borrow::Cow, time::Duration};
 
 use api::{Page, PagePosition, PartitionRows, Row, Slice};
 use bytes::Bytes;
-use core_types::{Error, MemoryReservation};
+use core_types::{Error, MemoryPool, MemoryReservation};
 use runtime::request_memory::OutOfMemory;
 
 use super::{
@@ -14,7 +14,7 @@ use super::{
     keys,
     paging_state::PagingState,
     read::SelectExecution,
-    row_projection::{Projector, RowParts},
+    row_projection::{Projector, RowParts, too_large},
 };
 use crate::{
     cql_error::{CqlError, StoreOperation},
@@ -60,6 +60,24 @@ pub(super) struct ResultBuilder<'a> {
     memory: Option<MemoryReservation>,
     /// Time since boot at which functions in the SELECT clause stop.
     pub(super) deadline: Duration,
+}
+
+/// Lets a result grow to `bytes`, and reserves its memory in `pool`. Fails beyond `max_bytes`, or if the pool has no room.
+fn make_room(
+    memory: &mut Option<MemoryReservation>,
+    pool: Option<&MemoryPool>,
+    bytes: usize,
+    max_bytes: usize,
+) -> Result<(), CqlError> {
+    if bytes > max_bytes {
+        return Err(too_large());
+    }
+    let needed = bytes / FREE_BYTES * FREE_BYTES;
+    let Some(pool) = pool.filter(|_| needed > memory.as_ref().map_or(0, MemoryReservation::bytes)) else {
+        return Ok(());
+    };
+    let fits = memory.get_or_insert_with(|| pool.reserve(0)).try_resize(needed);
+    if fits { Ok(()) } else { Err(OutOfMemory.into()) }
 }
 
 /// The partition whose rows the builder has received last.
@@ -341,29 +359,21 @@ impl<'a> ResultBuilder<'a> {
     ) -> Result<(), CqlError> {
         let execution = self.select_execution;
         self.count += 1;
+        let before = self.bytes();
         // With paging, the maximum applies to each single row, because a page ends after the row that fills it.
-        let used = if execution.page_size.is_some() { 0 } else { self.bytes() };
-        let max_bytes = WHOLE_BYTES.saturating_sub(used);
+        let max_bytes = WHOLE_BYTES + if execution.page_size.is_some() { before } else { 0 };
+        let pool = execution.caller().memory.as_ref();
         if !execution.merged {
-            projector.put(&mut self.cells, key, parts, max_bytes)?;
-            return self.reserve_memory();
+            let make_room = |bytes| make_room(&mut self.memory, pool, bytes, max_bytes);
+            return projector.put(&mut self.cells, key, parts, make_room);
         }
-        let mut cells = Vec::new();
-        projector.put(&mut cells, key, parts, max_bytes)?;
         let by = row.map_or(Ok(Bytes::new()), |row| self.key_prefix(row, execution.plan.order_width))?;
+        let mut cells = Vec::new();
+        let make_room = |bytes| make_room(&mut self.memory, pool, before + by.len() + bytes, max_bytes);
+        projector.put(&mut cells, key, parts, make_room)?;
         self.unsorted_bytes += by.len() + cells.len();
         self.unsorted.push((by, cells));
-        self.reserve_memory()
-    }
-
-    /// Fails if the memory budget has no room for the result so far.
-    fn reserve_memory(&mut self) -> Result<(), CqlError> {
-        let bytes = self.bytes() / FREE_BYTES * FREE_BYTES;
-        let Some(pool) = self.select_execution.caller().memory.as_ref().filter(|_| bytes > 0) else {
-            return Ok(());
-        };
-        let fits = self.memory.get_or_insert_with(|| pool.reserve(0)).try_resize(bytes);
-        if fits { Ok(()) } else { Err(OutOfMemory.into()) }
+        Ok(())
     }
 
     /// Returns the part of a clustering key that belongs to the first `width` clustering columns.
@@ -444,4 +454,19 @@ impl<'a> ResultBuilder<'a> {
 fn contains(slices: &[Slice], clustering: &[u8]) -> bool {
     let after = slices.partition_point(|slice| slice.from.as_ref() <= clustering);
     slices[..after].last().is_some_and(|slice| slice.contains(clustering))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_result_grows_only_within_its_limit_and_its_pool() {
+        let (pool, mut memory) = (MemoryPool::new(2 * FREE_BYTES), None);
+        let mut grow =
+            |bytes, max_bytes| make_room(&mut memory, Some(&pool), bytes, max_bytes).map(|()| pool.used());
+        assert_eq!((grow(7, 7), grow(8, 7)), (Ok(0), Err(too_large())));
+        assert_eq!(grow(2 * FREE_BYTES + 1, WHOLE_BYTES), Ok(2 * FREE_BYTES));
+        assert_eq!(grow(3 * FREE_BYTES, WHOLE_BYTES), Err(OutOfMemory.into()));
+    }
 }

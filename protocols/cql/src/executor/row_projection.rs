@@ -43,19 +43,7 @@ pub(super) fn holds(operator: Operator, order: Ordering) -> bool {
     }
 }
 
-/// Appends a cell to the result. `limit` is the maximum length of the result including this cell, in bytes.
-///
-/// # Errors
-/// Fails if the result would be longer.
-fn put_within(out: &mut Vec<u8>, value: Option<&[u8]>, limit: usize) -> Result<(), CqlError> {
-    if out.len() + 4 + value.map_or(0, <[u8]>::len) > limit {
-        return Err(too_large());
-    }
-    put_value(out, value);
-    Ok(())
-}
-
-fn too_large() -> CqlError {
+pub(super) fn too_large() -> CqlError {
     CqlError::Invalid(format!("The result is larger than {WHOLE_BYTES} bytes; use paging"))
 }
 
@@ -142,27 +130,28 @@ pub(super) struct Projector<'a> {
 }
 
 impl Projector<'_> {
-    /// Appends the cells of one result row, which may have up to `max_bytes` bytes. The length is checked before each
-    /// cell, because a short statement may select a long value many times.
+    /// Appends the cells of one result row. Before each cell, `make_room` gets the length that `out` will have, because
+    /// a short statement may select a long value many times.
     ///
     /// # Errors
-    /// Fails if a function in the SELECT clause fails, or if the row is too long.
+    /// Fails if a function in the SELECT clause fails, or if `make_room` does.
     pub(super) fn put(
         &self,
         out: &mut Vec<u8>,
         key: &Bytes,
         row: Option<&RowParts<'_>>,
-        max_bytes: usize,
+        mut make_room: impl FnMut(usize) -> Result<(), CqlError>,
     ) -> Result<(), CqlError> {
-        let metadata = &self.plan.table;
-        let limit = out.len() + max_bytes;
+        let mut put = |value: Option<&[u8]>| {
+            make_room(out.len() + 4 + value.map_or(0, <[u8]>::len)).map(|()| put_value(out, value))
+        };
         for selected in &self.plan.selected {
             match (selected, row) {
                 (SelectedColumn::Column(index), Some(row)) => {
-                    put_within(out, row.value(metadata, *index).as_deref(), limit)?;
+                    put(row.value(&self.plan.table, *index).as_deref())?
                 }
-                (SelectedColumn::Column(_), None) => put_within(out, None, limit)?,
-                _ => put_within(out, self.value(selected, key, row)?.as_deref(), limit)?,
+                (SelectedColumn::Column(_), None) => put(None)?,
+                _ => put(self.value(selected, key, row)?.as_deref())?,
             }
         }
         Ok(())
@@ -223,19 +212,5 @@ impl Projector<'_> {
                 Some(object.finish().into())
             }
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_cell_beyond_the_limit_is_not_appended() {
-        let mut out = vec![1];
-        assert_eq!(put_within(&mut out, Some(b"ab"), 7), Ok(()));
-        assert!(put_within(&mut out, None, 10).is_err());
-        assert!(put_within(&mut out, Some(b"c"), 11).is_err());
-        assert_eq!(out, b"\x01\0\0\0\x02ab");
     }
 }
