@@ -1,15 +1,15 @@
 //! Executes requests about chunks on any node, including this one. Reads blocks from whichever node has a good copy.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
 
-use api::{Cluster, on_completion};
+use api::{Cluster, CompletionFuture, NodeDescriptor, on_completion};
 use bytes::Bytes;
 use catalog::PublishedCatalog;
 use chunks::{Blocks, ChunkFolder, ChunkId, NewChunk, OpenChunk, TRANSFER_BLOCKS, block_count};
 use core_types::{Error, ErrorKind, NodeId, is_injected};
 use rpc::{Rpc, ServiceId};
 use runtime::{Clock, compute::ComputeQueue, sync::Mutex};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 use crate::{local::LocalObjects, message::Request, settings::InjectedObjectBug};
 
@@ -29,8 +29,8 @@ pub(crate) type User<'a> = Option<&'a str>;
 
 /// A chunk that a writer has begun on this node.
 struct Unfinished {
-    /// `None` while a thread appends to the file.
-    file: Option<NewChunk>,
+    /// Gets the file when the appends that have arrived so far are done. Each append passes it on to the next one.
+    file: oneshot::Receiver<NewChunk>,
     used_at: Duration,
 }
 
@@ -92,14 +92,25 @@ impl ChunkService {
 
     /// Executes a request on `node`, and returns the answer.
     pub(crate) async fn call(&self, node: NodeId, user: User<'_>, request: Request) -> Result<Bytes, Error> {
-        if node == self.published.local {
-            self.execute(user, request).await
-        } else {
-            self.send(node, request).await
-        }
+        self.start_call(node, user, request).await.await
     }
 
-    async fn send(&self, node: NodeId, request: Request) -> Result<Bytes, Error> {
+    /// Returns the future of the answer as soon as the request is on its way, or on this node is done. A node gets the
+    /// requests in this order.
+    pub(crate) async fn start_call(
+        &self,
+        node: NodeId,
+        user: User<'_>,
+        request: Request,
+    ) -> CompletionFuture<Bytes> {
+        if node != self.published.local {
+            return self.send(node, request).await;
+        }
+        let outcome = self.execute(user, request).await;
+        api::future_of(|completion| completion.complete(outcome))
+    }
+
+    async fn send(&self, node: NodeId, request: Request) -> CompletionFuture<Bytes> {
         let calls =
             self.calls.lock().entry(node).or_insert_with(|| Arc::new(Semaphore::new(CALLS_PER_NODE))).clone();
         let permit = match request {
@@ -114,7 +125,7 @@ impl ChunkService {
             completion.complete(answer);
         });
         self.rpc.call(node, ServiceId::Chunks, request.encode(), limit, release);
-        answer.await
+        answer
     }
 
     /// Executes the request of another node.
@@ -137,8 +148,9 @@ impl ChunkService {
     async fn execute(&self, user: User<'_>, request: Request) -> Result<Bytes, Error> {
         match request {
             Request::Begin { chunk, expected_bytes } => {
-                let file =
-                    Some(self.on_disk(user, move |folder| folder.create(chunk, expected_bytes)).await?);
+                let created = self.on_disk(user, move |folder| folder.create(chunk, expected_bytes)).await?;
+                let (sender, file) = oneshot::channel();
+                drop(sender.send(created));
                 self.unfinished
                     .lock()
                     .insert(chunk, Unfinished { file, used_at: self.clock.time_since_boot() });
@@ -165,19 +177,20 @@ impl ChunkService {
         Ok(Bytes::new())
     }
 
+    /// Appends blocks after those of all earlier calls. The order is that of the first polls.
     async fn append(&self, user: User<'_>, blocks: Blocks) -> Result<(), Error> {
         let (chunk, is_end, bytes) = (blocks.chunk, blocks.is_end, blocks.stored.len());
-        let file = self.unfinished.lock().get_mut(&chunk).and_then(|it| it.file.take());
-        let file =
-            file.ok_or_else(|| Error::busy("a node has restarted, or has stopped waiting for this upload"))?;
-        let appended = self.write(user, file, blocks).await;
-        let mut unfinished = self.unfinished.lock();
-        if unfinished.remove(&chunk).is_none() || is_end {
-            drop(unfinished);
-            appended?;
-        } else {
-            unfinished
-                .insert(chunk, Unfinished { file: Some(appended?), used_at: self.clock.time_since_boot() });
+        let (to_next, file) = oneshot::channel();
+        let next = Unfinished { file, used_at: self.clock.time_since_boot() };
+        let previous = self.unfinished.lock().get_mut(&chunk).map(|it| mem::replace(it, next));
+        let gone = || Error::busy("a node has restarted, or has stopped waiting for this upload");
+        let file = previous.ok_or_else(gone)?.file.await.map_err(|_| gone())?;
+        match self.write(user, file, blocks).await {
+            Ok(file) if !is_end => drop(to_next.send(file)),
+            ended => {
+                self.unfinished.lock().remove(&chunk);
+                ended?;
+            }
         }
         metrics::counter!("holdfast_objects_written_bytes_total").increment(bytes as u64);
         Ok(())
@@ -269,7 +282,7 @@ impl ChunkService {
             let read = if node == cluster.local {
                 self.read_local(user, chunk, (first, count), &mut source.file).await
             } else {
-                self.send(node, Request::Read { chunk, first, count }).await.and_then(|stored| {
+                self.send(node, Request::Read { chunk, first, count }).await.await.and_then(|stored| {
                     let blocks = Blocks { chunk, first, is_end: first + count == block_count(size), stored };
                     blocks.check().map(|()| blocks)
                 })
@@ -314,16 +327,42 @@ fn interrupted<T>() -> Result<T, Error> {
     Err(Error::uncertain("the work on a chunk was interrupted"))
 }
 
-/// Returns the live nodes in the order in which they are asked for a chunk. Owners come first, and among them this node
-/// last unless it is preferred. The other nodes follow, because the volume may just have moved.
+/// Returns the live nodes in the order in which they are asked for a chunk. Owners come first: the preferred one, those in this
+/// region, and this node last. The other nodes follow, because the volume may just have moved.
 fn sources(cluster: &Cluster, chunk: ChunkId, preferred: Option<NodeId>) -> Vec<NodeId> {
     let volume = cluster.volumes.get(chunk.volume as usize);
-    let mut nodes: Vec<NodeId> =
-        cluster.members().map(|node| node.id).filter(|node| cluster.is_live(*node)).collect();
+    let mut nodes = Vec::from_iter(cluster.members().filter(|node| cluster.is_live(node.id)));
     let turn = chunk.number as usize % nodes.len().max(1);
     nodes.rotate_left(turn);
-    let is_owner = |node: &NodeId| volume.is_some_and(|volume| volume.replicas.contains(node));
-    let order = |node: &NodeId| (!is_owner(node), Some(*node) != preferred, *node == cluster.local);
-    nodes.sort_by_key(order);
-    nodes
+    let is_owner = |node: NodeId| volume.is_some_and(|volume| volume.replicas.contains(&node));
+    let region = cluster.local_node().map(|local| &local.locality.region);
+    nodes.sort_by_key(|NodeDescriptor { id, locality, .. }| {
+        (!is_owner(*id), Some(*id) != preferred, *id == cluster.local, Some(&locality.region) != region)
+    });
+    nodes.into_iter().map(|node| node.id).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use api::{LiveNode, NodeState, ReplicaSet};
+    use catalog::testing::{cluster, ids};
+
+    use super::*;
+
+    #[test]
+    fn a_chunk_is_read_from_an_owner_in_the_same_region() {
+        let mut cluster = Cluster { local: NodeId(1), ..cluster(&[NodeState::Active; 5]) };
+        for (node, region) in cluster.nodes.iter_mut().zip(["a", "b", "a", "c", "a"]) {
+            node.locality.region = region.to_owned();
+            cluster.live_nodes.insert(node.id, LiveNode { serves_clients: true, schema_version: 0 });
+        }
+        let group = core_types::GroupId(0);
+        cluster.volumes = [ReplicaSet { group, replicas: ids(&[2, 3, 4]), moves: Default::default() }].into();
+        for number in 0..5 {
+            assert_eq!(
+                sources(&cluster, ChunkId { volume: 0, writer: 1, number }, Some(NodeId(1)))[0],
+                NodeId(3)
+            );
+        }
+    }
 }

@@ -2,14 +2,19 @@
 //!
 //! Each request goes to all nodes that have the chunk so far. A node that fails, or that takes a second longer than a
 //! majority, gets no further blocks. It fetches the chunk after the commit.
+//!
+//! The next request begins when the previous one is on its way to all nodes, so a distant node costs few round trips. The
+//! upload needs no memory for the requests that are on their way, and the service limits their number for each node.
+//! A node accepts blocks only in their order, so those that execute the last request have the whole chunk.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use api::ReplicaSet;
+use api::{ReplicaSet, VersionRange};
 use chunks::{BlockWriter, CHUNK_BLOCKS, ChunkId, TRANSFER_BLOCKS};
 use core_types::{Error, NodeId, is_injected};
 use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
 use runtime::task::JoinHandle;
+use tokio::sync::mpsc;
 
 use crate::{
     context::Context, index::copies::WrittenChunk, message::Request, registration::Registration,
@@ -18,6 +23,8 @@ use crate::{
 
 /// Time for which a request waits for the other nodes after a majority has answered.
 const STRAGGLER_LIMIT: Duration = Duration::from_secs(1);
+/// Maximum number of requests of an upload that have no answer yet: 4 MiB.
+const MAX_IN_FLIGHT: usize = 16;
 /// Number of volumes that a new chunk tries.
 const VOLUME_ATTEMPTS: usize = 3;
 
@@ -39,6 +46,9 @@ struct Chunk {
     next_block: Option<u32>,
 }
 
+/// Running requests. Each returns the nodes that have executed it.
+type InFlight = VecDeque<JoinHandle<Result<Vec<NodeId>, Error>>>;
+
 pub(super) struct ChunkWrites {
     context: Arc<Context>,
     user: Option<Arc<str>>,
@@ -46,14 +56,16 @@ pub(super) struct ChunkWrites {
     expected_bytes: u64,
     registration: Option<Arc<Registration>>,
     chunks: Vec<Chunk>,
-    /// Writes the latest blocks while the next ones arrive. Returns the nodes that have them.
-    in_flight: Option<JoinHandle<Result<Vec<NodeId>, Error>>>,
+    /// The requests about the last chunk, the oldest first.
+    in_flight: InFlight,
+    /// Is closed when the newest request is on its way to all nodes.
+    sending: Option<mpsc::Receiver<()>>,
     pub(super) fate: Fate,
 }
 
 impl ChunkWrites {
     pub(super) fn new(context: Arc<Context>, user: Option<Arc<str>>, expected_bytes: u64) -> ChunkWrites {
-        let (registration, chunks, in_flight) = Default::default();
+        let (registration, chunks, in_flight, sending) = Default::default();
         ChunkWrites {
             context,
             user,
@@ -61,6 +73,7 @@ impl ChunkWrites {
             registration,
             chunks,
             in_flight,
+            sending,
             fate: Fate::Uncommitted,
         }
     }
@@ -100,10 +113,16 @@ impl ChunkWrites {
         Err(failure)
     }
 
-    /// Begins to send the next blocks, after the earlier ones are written.
+    /// Begins to send the next blocks, after the earlier ones are on their way.
     pub(super) async fn send(&mut self, blocks: BlockWriter, is_last: bool) -> Result<(), Error> {
-        self.await_sent().await?;
+        if let Some(sending) = &mut self.sending {
+            sending.recv().await;
+        }
+        // Nodes of release 0.1.0 refuse blocks while they write earlier ones.
+        let may_overlap = self.context.cluster().version >= VersionRange::AFTER_FIRST_RELEASE;
+        self.await_answers(if may_overlap { MAX_IN_FLIGHT - 1 } else { 0 }).await?;
         if self.chunks.last().is_none_or(|chunk| chunk.next_block.is_none()) {
+            self.await_sent().await?;
             self.begin_chunk().await?;
         }
         let chunk = self.chunks.last_mut().expect("a chunk was begun");
@@ -121,33 +140,42 @@ impl ChunkWrites {
 
     /// Sends a request to the holders of the last chunk.
     fn start(&mut self, request: Request) {
-        debug_assert!(self.in_flight.is_none(), "the blocks of an upload are written in order");
         debug_assert!(self.fate == Fate::Uncommitted, "a chunk that the index may name never changes");
         let Chunk { written, volume, .. } = self.chunks.last().expect("a chunk was begun");
+        let (sender, sending) = mpsc::channel(1);
         let asked = ask_all(
             self.context.clone(),
             self.user.clone(),
             volume.clone(),
             written.holders.clone(),
-            request,
+            (request, sender),
         );
-        self.in_flight = Some(runtime::task::spawn_for_client(asked));
+        self.in_flight.push_back(runtime::task::spawn_for_client(asked));
+        self.sending = Some(sending);
     }
 
     /// Waits until a majority has executed the latest request, and up to [`STRAGGLER_LIMIT`] for the other nodes.
     pub(super) async fn await_sent(&mut self) -> Result<(), Error> {
-        let Some((in_flight, chunk)) = self.in_flight.as_mut().zip(self.chunks.last_mut()) else {
-            return Ok(());
-        };
-        let outcome = in_flight.await.unwrap_or_else(|_| Err(Error::busy("the upload was interrupted")));
-        self.in_flight = None;
-        chunk.written.holders = outcome.clone().unwrap_or_default();
-        outcome.map(drop)
+        self.await_answers(0).await
+    }
+
+    /// Takes the answers that have arrived, and waits until at most `max_left` requests have none.
+    async fn await_answers(&mut self, max_left: usize) -> Result<(), Error> {
+        while self.in_flight.len() > max_left || self.in_flight.front().is_some_and(JoinHandle::is_finished) {
+            let outcome = (&mut self.in_flight[0])
+                .await
+                .unwrap_or_else(|_| Err(Error::busy("the upload was interrupted")));
+            self.in_flight.pop_front();
+            self.chunks.last_mut().expect("a chunk was begun").written.holders =
+                outcome.clone().unwrap_or_default();
+            outcome?;
+        }
+        Ok(())
     }
 
     pub(super) fn written(&self) -> Vec<WrittenChunk> {
         assert!(
-            self.in_flight.is_none() && self.chunks.iter().all(|chunk| chunk.next_block.is_none()),
+            self.in_flight.is_empty() && self.chunks.iter().all(|chunk| chunk.next_block.is_none()),
             "only finished chunks are committed"
         );
         self.chunks.iter().map(|chunk| chunk.written.clone()).collect()
@@ -179,7 +207,7 @@ impl Drop for ChunkWrites {
             return;
         };
         let (context, fate) = (self.context.clone(), self.fate);
-        let (chunks, in_flight) = (std::mem::take(&mut self.chunks), self.in_flight.take());
+        let (chunks, in_flight) = (std::mem::take(&mut self.chunks), std::mem::take(&mut self.in_flight));
         self.context.start_job(async move {
             if fate == Fate::Unknown || !discard(&context, chunks, in_flight).await {
                 context.registrations.retire(registration.id);
@@ -189,13 +217,9 @@ impl Drop for ChunkWrites {
 }
 
 /// Removes the chunks of a failed upload. Returns `false` if a node may still have or get a finished copy.
-async fn discard(
-    context: &Context,
-    mut chunks: Vec<Chunk>,
-    in_flight: Option<JoinHandle<Result<Vec<NodeId>, Error>>>,
-) -> bool {
-    if let Some((in_flight, last)) = in_flight.zip(chunks.last_mut()) {
-        last.written.holders = in_flight.await.ok().and_then(Result::ok).unwrap_or_default();
+async fn discard(context: &Context, mut chunks: Vec<Chunk>, in_flight: InFlight) -> bool {
+    if let Some((outcome, last)) = join_all(in_flight).await.pop().zip(chunks.last_mut()) {
+        last.written.holders = outcome.ok().and_then(Result::ok).unwrap_or_default();
     }
     let mut is_clean = true;
     for Chunk { written, asked, next_block, .. } in chunks {
@@ -209,19 +233,26 @@ async fn discard(
 }
 
 /// Sends a request to `nodes`, and returns those that have executed it in time. Fails as busy without a majority.
+/// Drops `sending` when no call waits for its start any more.
 async fn ask_all(
     context: Arc<Context>,
     user: Option<Arc<str>>,
     volume: ReplicaSet,
     nodes: Vec<NodeId>,
-    request: Request,
+    (request, sending): (Request, mpsc::Sender<()>),
 ) -> Result<Vec<NodeId>, Error> {
     let (chunks, user, chunk) = (&context.chunks, user.as_deref(), request.chunk());
     if is_injected!(context.local.settings.injected_bug, InjectedObjectBug::SingleCopy) {
         return chunks.call(nodes[0], user, request).await.map(|_| nodes);
     }
-    let call = |node: NodeId, request| async move { chunks.call(node, user, request).await.map(|_| node) };
-    let mut calls: FuturesUnordered<_> = nodes.iter().map(|node| call(*node, request.clone())).collect();
+    let call = |node: NodeId, (request, sending)| async move {
+        let answer = chunks.start_call(node, user, request).await;
+        drop::<mpsc::Sender<()>>(sending);
+        answer.await.map(|_| node)
+    };
+    let copies = std::iter::repeat_n((request, sending), nodes.len());
+    let mut calls: FuturesUnordered<_> =
+        nodes.iter().zip(copies).map(|(node, copy)| call(*node, copy)).collect();
     let (mut done, mut failure) = (Vec::new(), None);
     while !volume.has_majority(|node| done.contains(&node))
         && let Some(answer) = calls.next().await
