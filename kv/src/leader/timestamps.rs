@@ -9,7 +9,11 @@ use core_types::Error;
 use runtime::sync::Mutex;
 
 use crate::{
-    formats::{calls::Answer, entry::Entry, records::Authority},
+    formats::{
+        calls::Answer,
+        entry::Entry,
+        records::{Authority, RangeId},
+    },
     leader::{Issued, Leader, deposed},
 };
 
@@ -20,7 +24,8 @@ pub(crate) struct TimestampService<'a> {
     leader: &'a Leader<'a>,
     /// The epoch in which this node has last issued timestamps, and the last one of them.
     last: Mutex<(u64, u64)>,
-    bound_turn: tokio::sync::Mutex<()>,
+    /// Has the bound that this node has last proposed ahead of its need.
+    bound_turn: tokio::sync::Mutex<u64>,
 }
 
 impl<'a> TimestampService<'a> {
@@ -68,11 +73,19 @@ impl<'a> TimestampService<'a> {
         let epoch = self.epoch().await?;
         let node = &self.leader.link.node;
         self.leader.confirm(epoch).await?;
-        let _turn = self.bound_turn.lock().await;
+        let mut proposed = self.bound_turn.lock().await;
         loop {
-            match self.take(count, self.bound(epoch)?, false) {
+            let bound = self.bound(epoch)?;
+            match self.take(count, bound, false) {
                 Ok(issued) => {
-                    node.hear_of(issued.first + u64::from(count.max(1)) - 1);
+                    let last = issued.first + u64::from(count.max(1)) - 1;
+                    node.hear_of(last);
+                    // Otherwise the commits of all ranges would wait for a round of Raft once in each step.
+                    if last + BOUND_STEP_US / 2 > bound.max(*proposed) {
+                        *proposed = last + BOUND_STEP_US;
+                        let raise = Entry::RaiseBound(Authority { epoch, bound: *proposed });
+                        self.leader.link.tell(RangeId::FIRST, &raise);
+                    }
                     return Ok(issued);
                 }
                 Err(needed) => {
