@@ -13,6 +13,7 @@
 //! Read this module first, then [`background`] with its [`gauges`]. The other submodules serve single features:
 //! [`commit_times`] is for commit timestamps and reads at a chosen time, and [`change_feed`] for `LISTEN`.
 //! [`queues`] is for the outbox, and [`range_admin`] for `SPLIT AT` and `SHOW RANGES`.
+//! [`recent_snapshot`] is for reads with a staleness.
 
 pub(crate) mod background;
 pub(crate) mod change_feed;
@@ -20,6 +21,7 @@ mod commit_times;
 mod gauges;
 pub(crate) mod queues;
 pub(crate) mod range_admin;
+mod recent_snapshot;
 
 use std::sync::{
     Arc,

@@ -54,6 +54,10 @@ pub(crate) struct LocalNode {
     pub(crate) snapshot_requests: AtomicU64,
     /// The last snapshot from the leader. A task holds this mutex while it requests the next one.
     pub(crate) last_snapshot: tokio::sync::Mutex<LastSnapshot>,
+    /// The snapshot for readers with a staleness: the time since boot at which this node has asked for it, and its timestamp.
+    pub(crate) recent_snapshot: Mutex<Option<(Duration, u64)>>,
+    /// Wakes the task that renews this snapshot.
+    pub(crate) renewal_wanted: Notify,
     /// Lets one task propose an entry that advances the timestamp, while the others wait.
     pub(crate) advance_turn: tokio::sync::Mutex<()>,
     /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
@@ -80,6 +84,8 @@ impl LocalNode {
             latest_heard: AtomicU64::new(0),
             snapshot_requests: AtomicU64::new(0),
             last_snapshot: Default::default(),
+            recent_snapshot: Mutex::default(),
+            renewal_wanted: Notify::new(),
             advance_turn: Default::default(),
             metadata_changed_at: AtomicU64::new(0),
             lock_report: LockReport::default(),

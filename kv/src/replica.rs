@@ -202,6 +202,8 @@ pub(crate) struct Replica {
     pub(crate) prepared_changed: Notify,
     /// Lets one reader ask the leader while the others wait for that answer.
     pub(crate) read_turn: tokio::sync::Mutex<()>,
+    /// `true` if a transaction has read this replica since the last renewal of the snapshot for stale reads.
+    pub(crate) was_read: AtomicBool,
 }
 
 impl Replica {
@@ -226,6 +228,7 @@ impl Replica {
             queues_changed,
             prepared_changed,
             read_turn,
+            was_read: AtomicBool::new(false),
         }
     }
 

@@ -3,12 +3,12 @@
 use std::{pin::pin, sync::Arc, time::Duration};
 
 use api::{Proposal, ReadTier};
-use futures_util::future::{join, join_all, select};
+use futures_util::future::{join_all, join3, select};
 use replicated_state::read_blocking;
 use runtime::time;
 
 use crate::{
-    client::gauges,
+    client::{gauges, recent_snapshot},
     formats::{
         calls::Call,
         entry::{Collect, Entry},
@@ -65,7 +65,7 @@ pub(crate) async fn run(link: &Arc<GroupLink>, is_stopped: impl Fn() -> bool + S
         }
     };
     // `select!` would poll in a random order, which the simulator of nodes could not repeat.
-    select(pin!(renew), pin!(join(collect, lead))).await;
+    select(pin!(renew), pin!(join3(collect, lead, recent_snapshot::renew(link)))).await;
 }
 
 /// Proposes one step of garbage collection for each range that this node leads, if it has garbage. Returns whether the next

@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -83,6 +83,9 @@ impl Fetcher {
             range == RangeId::FIRST || (replica.index() > 0 && !self.state.lock().avoided.contains(&range))
         };
         let Some(replica) = self.link.node.replica_of(range).filter(is_usable) else { return Ok(None) };
+        if !replica.was_read.load(Relaxed) {
+            replica.was_read.store(true, Relaxed);
+        }
         if timestamp <= replica.readable_until() {
             Ok(Some(replica))
         } else if may_wait(tier) {

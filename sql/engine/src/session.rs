@@ -32,6 +32,7 @@ mod run;
 mod running_commit;
 mod schemas;
 mod snapshots;
+mod staleness;
 mod streams;
 mod supervisor;
 mod temporary;
@@ -185,6 +186,7 @@ pub struct SqlSession {
     transaction_number: u64,
     /// `true` if the transaction of the last commit had changes.
     has_committed_changes: bool,
+    seen: staleness::SeenData,
     /// Accounts for the variables, with the earlier values that a rollback or a report needs.
     variables_memory: MemoryReservation,
     /// Accounts for the committed temporary objects.
@@ -293,7 +295,8 @@ impl SqlEngine {
         let find = move |transaction: &_, tier| {
             find_database(transaction, &name, tier)?.ok_or_else(|| undefined_database(&name).into())
         };
-        let database = read_with(client.begin().await.map_err(sql_error)?, find).await?.1?;
+        let (found_at, database) = read_with(client.begin().await.map_err(sql_error)?, find).await?;
+        let database = database?;
         if database.is_googlesql && dialect == Dialect::Postgresql {
             let message = format!(
                 "database \"{}\" has the dialect GoogleSQL, which only clients of Spanner can use",
@@ -334,6 +337,7 @@ impl SqlEngine {
             transaction_number: 0,
             deadline: None,
             has_committed_changes: false,
+            seen: staleness::SeenData { timestamp: found_at.snapshot_timestamp(), lacks_commit: false },
             variables_memory: services.memory.keep(0, 0)?,
             temporary_memory: services.memory.keep(0, 0)?,
             statements: StatementCache::new(&services.memory),

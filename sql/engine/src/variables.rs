@@ -43,6 +43,7 @@ struct Values {
     statement_timeout: Option<Duration>,
     lock_timeout: Option<Duration>,
     idle_in_transaction_timeout: Option<Duration>,
+    max_staleness: Option<Duration>,
     time_zone: SessionZone,
     interval_style: IntervalStyle,
     search_path: Arc<[String]>,
@@ -93,6 +94,7 @@ impl Values {
             "statement_timeout" => self.statement_timeout = timeout(),
             "lock_timeout" => self.lock_timeout = timeout(),
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
+            "holdfast.max_staleness" => self.max_staleness = timeout(),
             "TimeZone" => self.time_zone = SessionZone::parse(value).unwrap_or_else(|_| SessionZone::utc()),
             "IntervalStyle" => self.interval_style = IntervalStyle::from_name(value).unwrap_or_default(),
             "search_path" => self.search_path = self.resolved_path(value),
@@ -134,6 +136,7 @@ impl Variables {
             statement_timeout: None,
             lock_timeout: None,
             idle_in_transaction_timeout: None,
+            max_staleness: None,
             time_zone: SessionZone::utc(),
             interval_style: IntervalStyle::default(),
             search_path: Arc::new([user.to_owned(), "public".to_owned()]),
@@ -211,7 +214,11 @@ impl Variables {
     }
 
     fn custom_names(&self) -> impl Iterator<Item = &str> {
-        self.current.texts.keys().map(|name| &**name).filter(|name| name.contains('.'))
+        self.current
+            .texts
+            .keys()
+            .map(|name| &**name)
+            .filter(|name| name.contains('.') && find_definition(name).is_none())
     }
 
     fn assign(&mut self, name: &str, value: &str, is_local: bool) {
@@ -319,6 +326,10 @@ impl Variables {
 
     pub(crate) fn idle_in_transaction_timeout(&self) -> Option<Duration> {
         self.current.idle_in_transaction_timeout
+    }
+
+    pub(crate) fn max_staleness(&self) -> Option<Duration> {
+        self.current.max_staleness
     }
 
     pub(crate) fn time_zone(&self) -> &SessionZone {

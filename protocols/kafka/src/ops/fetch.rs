@@ -1,13 +1,14 @@
 //! Executes Fetch: returns stored batches, and waits for new ones if there are too few.
 //!
-//! A client that names its zone is sent to a replica in that zone, if one is in sync (KIP-392).
+//! A client that names its rack is sent to a replica there, if one is in sync (KIP-392). A rack is a zone, a region, or
+//! `REGION/ZONE`.
 
 use std::{
     sync::{Arc, Weak},
     time::Duration,
 };
 
-use api::{Action, BatchSelection, FoundBatches, PartitionBounds, Permission, Permit, Topic};
+use api::{Action, BatchSelection, FoundBatches, Locality, PartitionBounds, Permission, Permit, Topic};
 use core_types::{GroupId, MemoryReservation, NodeId};
 use tokio::sync::Notify;
 
@@ -70,8 +71,8 @@ struct Pass<'a> {
     retry_after: Duration,
     /// The id of the topic and the size of the batches, for each partition that has some.
     topic_bytes: Vec<(u128, usize)>,
-    /// The zone of the client, or an empty text.
-    zone: &'a str,
+    /// The rack of the client, or an empty text.
+    rack: &'a str,
     /// The first partition whose batches did not fit.
     first_left_out: Option<(TopicKey, i32)>,
     /// `true` if the consumer reads only what is committed.
@@ -142,7 +143,7 @@ impl<'a> Pass<'a> {
             bytes: 0,
             discarded_bytes: 0,
             retry_after: Duration::MAX,
-            zone: &request.rack_id,
+            rack: &request.rack_id,
             first_left_out: None,
             topic_bytes: Vec::new(),
             is_stable: request.isolation_level == READ_COMMITTED,
@@ -223,17 +224,17 @@ impl<'a> Pass<'a> {
         Ok(data)
     }
 
-    /// Returns the replicas in the client's zone that are in sync, unless the leader is there too. Returns none if the client
+    /// Returns the replicas in the client's rack that are in sync, unless the leader is there too. Returns none if the client
     /// knows another leader than this node does.
-    fn followers_in_zone(&self, group: GroupId, wanted: &FetchPartition) -> Vec<NodeId> {
+    fn followers_in_rack(&self, group: GroupId, wanted: &FetchPartition) -> Vec<NodeId> {
         let service = &self.call.service;
-        let Some(leader) = (!self.zone.is_empty()).then(|| service.leader(group)).flatten() else {
+        let Some(leader) = (!self.rack.is_empty()).then(|| service.leader(group)).flatten() else {
             return Vec::new();
         };
         let cluster = service.store.catalog.cluster();
         let is_near = |id: &NodeId| {
             let mut nodes =
-                cluster.members().filter(|node| node.id == *id && node.locality.zone == self.zone);
+                cluster.members().filter(|node| node.id == *id && is_in_rack(&node.locality, self.rack));
             nodes.any(|node| node.addresses.contains_key(service.listener))
         };
         let is_known = wanted.current_leader_epoch < 0 || wanted.current_leader_epoch == leader.epoch;
@@ -246,7 +247,7 @@ impl<'a> Pass<'a> {
     }
 
     fn serves_as_follower(&self, group: GroupId, wanted: &FetchPartition) -> bool {
-        self.followers_in_zone(group, wanted).contains(&self.call.service.local())
+        self.followers_in_rack(group, wanted).contains(&self.call.service.local())
     }
 
     /// Returns the answer that sends the client to a follower, if this node is the leader and has the offset.
@@ -255,7 +256,7 @@ impl<'a> Pass<'a> {
         (permit, group): (Permit, GroupId),
         wanted: &FetchPartition,
     ) -> Option<PartitionData> {
-        let follower = *self.followers_in_zone(group, wanted).first()?;
+        let follower = *self.followers_in_rack(group, wanted).first()?;
         let PartitionBounds { offsets, stable_end, .. } =
             self.call.service.store.logs.bounds(permit, group).ok()?;
         (offsets.start..=offsets.end).contains(&wanted.fetch_offset).then(|| PartitionData {
@@ -365,4 +366,8 @@ impl<'a> Pass<'a> {
             ..Default::default()
         }
     }
+}
+
+fn is_in_rack(Locality { region, zone }: &Locality, rack: &str) -> bool {
+    rack == zone || rack == region || rack.split_once('/') == Some((region, zone))
 }

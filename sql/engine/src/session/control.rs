@@ -41,6 +41,8 @@ pub(super) struct Block {
     pub(super) has_statements: bool,
     /// `true` once the client may have learned something about the data. Until then, a newer snapshot does no harm.
     pub(super) has_results: bool,
+    /// `true` if the snapshot may lack acknowledged commits, because of `holdfast.max_staleness`.
+    pub(super) is_stale: bool,
     /// Exists from the first statement that needs a snapshot.
     pub(super) open: Option<OpenTransaction>,
     variables_at_start: Variables,
@@ -53,6 +55,10 @@ pub(super) struct Block {
 }
 
 impl Block {
+    pub(super) fn has_savepoints(&self) -> bool {
+        !self.savepoints.is_empty()
+    }
+
     /// Returns the number of deferred checks that are older than the last savepoint.
     pub(super) fn checks_before_savepoint(&self) -> usize {
         self.savepoints.last().map_or(0, |last| last.deferred_checks)
@@ -101,6 +107,7 @@ impl SqlSession {
                 is_failed: false,
                 has_statements: false,
                 has_results: false,
+                is_stale: false,
                 open: None,
                 variables_at_start: self.state.variables.clone(),
                 channels_at_start: self.channels.clone(),
@@ -219,6 +226,7 @@ impl SqlSession {
         let open = self.block.as_mut().and_then(|block| block.open.take()).filter(|_| prepared.is_ok());
         self.has_committed_changes =
             open.as_ref().is_some_and(|open| open.transaction.has_changes() || has_temporary_changes);
+        self.seen.lacks_commit |= self.has_committed_changes;
         let result = match open {
             Some(OpenTransaction { mut transaction, mut writer, .. }) => {
                 transaction.cancel_when(self.commit_cancel_check());
@@ -256,6 +264,8 @@ impl SqlSession {
         if has_temporary_changes {
             self.temporary_memory.resize(self.client.private_bytes());
         }
+        // A repeated transaction must not get the same snapshot again.
+        self.seen.lacks_commit |= result.is_err();
         self.end_block(result.is_ok());
         result
     }

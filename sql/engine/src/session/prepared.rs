@@ -136,7 +136,7 @@ impl SqlSession {
                 if self.running_stream().is_some() {
                     self.load_schema().await?
                 } else {
-                    self.take_snapshot().await?
+                    self.take_snapshot_for(Some(statement)).await?
                 }
                 let mut oids = prepared.parameter_types.iter().map(|declared| declared.oid());
                 if let Some(oid) =
@@ -183,7 +183,21 @@ impl SqlSession {
         Ok(plan)
     }
 
+    /// Plans a statement. Takes a current snapshot first if the plan shows that a stale one is not allowed.
     async fn cached_plan(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Arc<Plan>> {
+        let plan = self.plan_for_snapshot(prepared, attempts).await;
+        if !self.needs_current_snapshot(plan.as_deref().ok()) {
+            return plan;
+        }
+        Box::pin(self.take_snapshot()).await?;
+        Box::pin(self.plan_for_snapshot(prepared, attempts)).await
+    }
+
+    async fn plan_for_snapshot(
+        &mut self,
+        prepared: &PreparedSql,
+        attempts: &mut Attempts,
+    ) -> SqlResult<Arc<Plan>> {
         let parsed =
             prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
         let is_current = |(known, types): &&(Arc<CachedPlan>, _)| {

@@ -241,7 +241,8 @@ impl SqlSession {
         work: Work<'_>,
         attempts: &mut Attempts,
     ) -> SqlResult<(JobOutput, Effects)> {
-        self.take_snapshot().await?;
+        let statement = if let Work::Statement(prepared) = work { prepared.statement() } else { None };
+        self.take_snapshot_for(statement).await?;
         let mut retry = Retry::new(match work {
             Work::Statement(prepared) => self.admit(prepared, attempts).await?,
             Work::Job(Job::Copy(..)) => ReadTier::Disk,
@@ -455,16 +456,30 @@ impl SqlSession {
 
     /// Gives the transaction the snapshot for its next statement, and the session the schema of that snapshot.
     pub(super) async fn take_snapshot(&mut self) -> SqlResult<()> {
+        self.take_snapshot_for(None).await
+    }
+
+    /// Works like [`SqlSession::take_snapshot`]. If `statement` is a query, the snapshot may be [stale](super::staleness).
+    pub(super) async fn take_snapshot_for(&mut self, statement: Option<&Statement>) -> SqlResult<()> {
         if self.running_stream().is_some() {
             Box::pin(self.end_stream(false)).await?;
         }
-        let supervisor = self.supervisor();
-        if self.block().open.is_none() {
-            let transaction = supervisor.wait_for(self.client.begin()).await?.map_err(sql_error)?;
-            self.open(transaction);
-        } else if self.state.variables.isolation() == Isolation::ReadCommitted || !self.block().has_results {
-            self.barrier().await?;
-            return self.refresh().await;
+        let is_open = self.block().open.is_some();
+        if !is_open
+            || self.state.variables.isolation() == Isolation::ReadCommitted
+            || !self.block().has_results
+        {
+            if let Some(staleness) = self.allowed_staleness(statement) {
+                return Box::pin(self.take_stale_snapshot(staleness)).await;
+            } else if is_open {
+                self.barrier().await?;
+                self.transaction()?.refresh().await.map_err(sql_error)?;
+            } else {
+                let transaction =
+                    self.supervisor().wait_for(self.client.begin()).await?.map_err(sql_error)?;
+                self.open(transaction);
+            }
+            (self.block().is_stale, self.seen.lacks_commit) = (false, false);
         } else if self.state.variables.is_read_only() && self.state.dialect == Dialect::Postgresql {
             // A dump reads one snapshot for longer than the history lasts.
             self.block().open.iter_mut().for_each(OpenTransaction::pin_snapshot);
@@ -528,6 +543,7 @@ impl SqlSession {
             self.sequence_values = Arc::new(values);
         }
         for (sequence, number, is_used) in effects.set_values {
+            self.seen.lacks_commit = true;
             Box::pin(self.engine.sequences.set(&self.client, &sequence, number, is_used)).await?;
         }
         let settings = std::mem::take(&mut *self.state.deferred_settings.lock());

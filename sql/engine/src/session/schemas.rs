@@ -48,6 +48,8 @@ fn shared_schema(
 
 impl SqlSession {
     pub(super) async fn load_schema(&mut self) -> SqlResult<()> {
+        // Each new snapshot comes here.
+        self.seen.timestamp = self.transaction()?.snapshot_timestamp().max(self.seen.timestamp);
         let known = self.state.schema.clone();
         if !sees(self.transaction()?, &known) {
             let engine = self.engine.clone();
@@ -60,8 +62,9 @@ impl SqlSession {
             };
             self.state.schema = Box::pin(self.load_shared(load)).await?;
         }
-        let may_be_old =
-            self.state.variables.isolation() != Isolation::ReadCommitted && !self.state.rights.is_superuser();
+        let may_be_old = (self.state.variables.isolation() != Isolation::ReadCommitted
+            || self.block().is_stale)
+            && !self.state.rights.is_superuser();
         let latest = if may_be_old { self.transaction()?.latest_reader() } else { None };
         if let Some(latest) = latest.filter(|latest| !sees(latest, &self.state.schema)).map(Box::new) {
             Box::pin(self.load_update(&latest)).await?;

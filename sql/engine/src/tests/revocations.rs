@@ -47,6 +47,42 @@ async fn an_old_snapshot_has_the_current_privileges() {
 }
 
 #[tokio::test]
+async fn a_stale_read_misses_commits_but_no_revocation() {
+    let (_setup, mut admin, mut ann) = Setup::new().await;
+    run(&mut admin, "CREATE TABLE u (a int); GRANT ALL ON u, s TO ann").await;
+    run(
+        &mut admin,
+        "CREATE FUNCTION f() RETURNS bigint LANGUAGE plpgsql AS 'BEGIN RETURN count(*) FROM u; END'",
+    )
+    .await;
+    run(&mut ann, "SET holdfast.max_staleness = '1min'").await;
+    let count = "SELECT count(*) FROM u";
+    for (work, expected) in [
+        (count, "1"),
+        (count, "1"),
+        ("SELECT f()", "3"),
+        (count, "3"),
+        ("SELECT count(*) FROM (SELECT FROM u FOR SHARE) z", "5"),
+        ("BEGIN READ ONLY; SELECT f()", "5"),
+        ("COMMIT; BEGIN; SELECT count(*) FROM u", "7"),
+        ("COMMIT; INSERT INTO u VALUES (1)", "INSERT 0 1"),
+        (count, "10"),
+        ("SELECT setval('s', count(*)) FROM u", "11"),
+        (count, "12"),
+        ("BEGIN ISOLATION LEVEL SERIALIZABLE; SAVEPOINT a; SET TRANSACTION READ ONLY; SELECT f()", "13"),
+        ("COMMIT; RESET ALL; SELECT count(*) FROM u", "14"),
+    ] {
+        run(&mut admin, "INSERT INTO u VALUES (1)").await;
+        assert_eq!(ask(&mut ann, work).await, expected, "{work}");
+    }
+    run(&mut ann, "SET holdfast.max_staleness = '1min'").await;
+    run(&mut admin, "CREATE FUNCTION g() RETURNS int RETURN 1").await;
+    assert_eq!(ask(&mut ann, "SELECT g()").await, "1");
+    run(&mut admin, "REVOKE SELECT ON u FROM ann").await;
+    assert_eq!(ask(&mut ann, count).await, DENIED);
+}
+
+#[tokio::test]
 async fn an_old_snapshot_keeps_the_privileges_on_its_own_new_objects() {
     let (_setup, mut admin, mut ann) = Setup::new().await;
     run(&mut admin, "GRANT CREATE ON SCHEMA public TO ann").await;

@@ -116,6 +116,7 @@ pub(super) static DEFINITIONS: &[Definition] = definitions! {
     "geqo" = "on", Bool, NO_EFFECT;
     "geqo_threshold" = "12", Text, NO_EFFECT;
     "hash_mem_multiplier" = "2", Text, NO_EFFECT;
+    "holdfast.max_staleness" = "0", Milliseconds, "Lets read-only work miss the commits of this time.";
     "idle_in_transaction_session_timeout" = "0", Milliseconds, "Ends a session that idles in a transaction.";
     "idle_session_timeout" = "0", DefaultText, "Ends a session that idles outside a transaction.";
     "in_hot_standby" = "off", Constant, "Is off, because every node accepts changes.";

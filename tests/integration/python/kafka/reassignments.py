@@ -99,6 +99,7 @@ expect(
 )
 soon("the follower knows that it is in sync", lambda: fetch(2, "b") == (0, -1, True))
 expect([fetch(2, "b", 10**9), fetch(2, "a"), fetch(2, "")], [(0, -1, False), (6, -1, False), (6, -1, False)])
+expect([fetch(3, "datacenter1/b"), fetch(3, "other/b"), fetch(3, "datacenter1")], [(0, 2, False)] + 2 * [(0, -1, True)])
 near = consumer("near", client_rack="b")
 near.assign([TopicPartition("t", 0, 0)])
 count = len(sent) + 50
