@@ -5,19 +5,24 @@
 //! because nodes with different builds must come to the same result. So the catalog may contain a value that this build
 //! does not accept. This build then uses the default.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use api::StateChanges;
+use api::{Cluster, StateChanges};
 use core_types::Error;
 
 use crate::{
     durable_state,
+    replica_sets::list_names,
     state::{CatalogState, check_name_length},
 };
 
 /// Maximum number of settings that differ from their defaults. Far fewer settings exist.
 const MAX_SETTINGS: usize = 1024;
 
+/// A setting whose value is a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClusterSetting {
     pub name: &'static str,
@@ -67,6 +72,14 @@ const REPLACE_AFTER: ClusterSetting = ClusterSetting {
 
 pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REPLACE_AFTER, REBALANCE, MOVE_PERCENT];
 
+/// Name of the only setting that is no number: see [`home_region`].
+pub const HOME_REGION: &str = "cluster.home_region";
+
+/// Returns the region that should have all leaders, if the operator has chosen one.
+pub fn home_region(set: &BTreeMap<String, String>) -> Option<&str> {
+    set.get(HOME_REGION).map(String::as_str)
+}
+
 impl ClusterSetting {
     /// Returns the value of this setting in `set`, or the default if the value is missing or not allowed.
     pub fn value_in(&self, set: &BTreeMap<String, String>) -> u64 {
@@ -99,18 +112,32 @@ pub fn replace_after(set: &BTreeMap<String, String>) -> Option<Duration> {
 ///
 /// # Errors
 /// `NotFound` with a list of the existing settings, or `Invalid` with the allowed values.
-pub fn check(name: &str, value: &str) -> Result<(), Error> {
+pub fn check(cluster: &Cluster, name: &str, value: &str) -> Result<(), Error> {
+    if name == HOME_REGION {
+        return check_region(cluster, value);
+    }
     let known = CLUSTER_SETTINGS.iter().find(|known| known.name == name).ok_or_else(|| {
-        let names: Vec<&str> = CLUSTER_SETTINGS.iter().map(|known| known.name).collect();
-        Error::not_found(format!(
-            "the cluster has no setting {name:?}; its settings are: {}",
-            names.join(", ")
-        ))
+        let names = list_names(CLUSTER_SETTINGS.iter().map(|known| known.name).chain([HOME_REGION]));
+        Error::not_found(format!("the cluster has no setting {name:?}; its settings are: {names}"))
     })?;
     let (low, high) = known.range;
     match value.parse::<u64>() {
         Ok(number) if (low..=high).contains(&number) => Ok(()),
         _ => Err(Error::invalid(format!("{name} must be a number from {low} to {high}, not {value:?}"))),
+    }
+}
+
+fn check_region(cluster: &Cluster, region: &str) -> Result<(), Error> {
+    let known = BTreeSet::from_iter(cluster.members().map(|node| node.locality.region.as_str()));
+    if cluster.version < api::VersionRange::AFTER_FIRST_RELEASE {
+        Err(Error::invalid("nodes of release 0.1.0 know no home region; upgrade all nodes first"))
+    } else if known.contains(region) {
+        Ok(())
+    } else {
+        Err(Error::invalid(format!(
+            "no node is in the region {region:?}; the regions are: {}",
+            list_names(known)
+        )))
     }
 }
 
@@ -146,7 +173,16 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_home_must_be_the_region_of_a_node() {
+        let cluster = crate::testing::cluster(&[api::NodeState::Active]);
+        assert_eq!(check(&cluster, HOME_REGION, "datacenter1"), Ok(()));
+        assert!(check(&cluster, HOME_REGION, "x").is_err_and(|it| it.message.ends_with("are: datacenter1")));
+        assert!(check(&Cluster { version: 3, ..cluster }, HOME_REGION, "datacenter1").is_err());
+    }
+
+    #[test]
     fn a_value_out_of_range_is_rejected_and_read_as_the_default() {
+        let check = |name, value| check(&Cluster::default(), name, value);
         assert_eq!(check("groups.voters", "5"), Ok(()));
         for wrong in ["0", "8", "", "many"] {
             assert_eq!(check("groups.voters", wrong).map_err(|error| error.kind), Err(ErrorKind::Invalid));

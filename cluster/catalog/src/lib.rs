@@ -7,6 +7,7 @@
 //!   `outdated_plan` finds out whether a schema change was planned for an outdated schema.
 //! - `placement` and [`reconcile`] decide which commands the cluster needs next. [`join`] decides which nodes may
 //!   join.
+//! - `topology` rates how well replicas are spread over regions and zones.
 //! - `token_placement` chooses the tokens of a node, and `ring_placement` the nodes that store a keyspace.
 //!   [`ring_change`] moves a keyspace to other nodes, one step at a time.
 //! - [`replica_placement`] chooses the nodes of partitions, volumes and ranges, and [`replica_moves`] records their moves.
@@ -50,10 +51,12 @@ mod table_alteration;
 pub mod testing;
 mod token_placement;
 mod topics;
+mod topology;
 mod volumes;
 
 pub use cluster_settings::{
-    CLUSTER_SETTINGS, ClusterSetting, check as check_setting, move_percent, replace_after,
+    CLUSTER_SETTINGS, ClusterSetting, HOME_REGION, check as check_setting, home_region, move_percent,
+    replace_after,
 };
 pub use command::{CatalogCommand, CommandProposer, Growth, decode_result};
 pub use identity::{FIRST_NODE, NodeIdentity};

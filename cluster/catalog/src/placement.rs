@@ -3,13 +3,13 @@
 //!
 //! There are two goals, in this order:
 //!
-//! 1. *Spread over zones.* A zone gets no more voters than necessary, so that the loss of a zone costs as few voters as
-//!    possible.
+//! 1. *Spread over regions and zones*, as [`Topology`] rates it, so that the loss of one costs as few voters as possible.
 //! 2. *Smallest change.* Among equally well spread placements, the one that keeps the most current voters wins, because
 //!    a replica on a new node needs a copy of the whole state.
 //!
 //! So if a new zone is added, some votes move to this zone. One rule takes precedence over both goals:
-//! a [failed node](api::Cluster::failed_nodes) loses its vote if another node can take it.
+//! a [failed node](api::Cluster::failed_nodes) loses its vote if another node can take it, unless a region gains the
+//! majority by this.
 //!
 //! **Every node has a replica of every group**: of the catalog, and of the state machines of the protocols. Any node
 //! serves any client, and needs a local copy of the state for this. Only a few replicas vote, because every write waits
@@ -22,6 +22,8 @@
 //! operator must then decide to continue with this copy, because the learner cannot know that the voter is lost for
 //! good.
 //!
+//! **There are fewer voters if the regions or zones cannot share more**: see [`Topology::has_room_for`].
+//!
 //! **Voters are not reduced while a node is joining.** For example, one of three nodes has lost its disk, and joins
 //! again under a new id. Until it has joined, there are only two active nodes, and the rule above would leave a single
 //! voter. Instead, the lost node keeps its vote until the new node can replace it. The lost node does not answer, but
@@ -29,8 +31,10 @@
 
 use std::collections::BTreeMap;
 
-use api::{Locality, NodeDescriptor, NodeState, Placement};
+use api::{Cluster, NodeDescriptor, NodeState, Placement};
 use core_types::NodeId;
+
+use crate::topology::Topology;
 
 /// Maximum number of voters of the catalog. Five voters survive the loss of two. With more voters, every change would
 /// take longer.
@@ -40,7 +44,7 @@ const CATALOG_VOTERS: usize = 5;
 /// the catalog that it was accepted. A node that leaves keeps its replica as long as it stores rows or partitions
 /// (`has_data`), because it learns from the catalog which nodes need them.
 pub(crate) fn place_catalog(
-    nodes: &[NodeDescriptor],
+    cluster: &Cluster,
     failed: &[NodeId],
     current: &Placement,
     has_data: impl Fn(NodeId) -> bool,
@@ -50,36 +54,38 @@ pub(crate) fn place_catalog(
         NodeState::Decommissioning => has_data(node.id),
         NodeState::Removed => false,
     };
-    place_on_all_nodes(nodes, failed, current, CATALOG_VOTERS, &BTreeMap::new(), has_replica)
+    place_on_all_nodes(cluster, failed, current, CATALOG_VOTERS, &BTreeMap::new(), has_replica)
 }
 
 /// Returns the placement of a protocol's state machine, with up to `max_voters` voters. `load` contains the number of
 /// votes that each node has in other groups. New votes go to the nodes with the fewest votes.
 pub(crate) fn place_group(
-    nodes: &[NodeDescriptor],
+    cluster: &Cluster,
     failed: &[NodeId],
     current: &Placement,
     max_voters: usize,
     load: &BTreeMap<NodeId, usize>,
 ) -> Placement {
     // With two nodes, all groups get the same voter. Otherwise, the cluster would survive the loss of neither node.
-    let load = if members(nodes).len() > 2 { load } else { &BTreeMap::new() };
-    place_on_all_nodes(nodes, failed, current, max_voters, load, |node| node.state == NodeState::Active)
+    let load = if members(&cluster.nodes).len() > 2 { load } else { &BTreeMap::new() };
+    place_on_all_nodes(cluster, failed, current, max_voters, load, |node| node.state == NodeState::Active)
 }
 
 /// Places an odd number of voters, up to `max_voters`. Each other node for which `has_replica` returns `true` gets a
 /// learner.
 fn place_on_all_nodes(
-    nodes: &[NodeDescriptor],
+    cluster: &Cluster,
     failed: &[NodeId],
     current: &Placement,
     max_voters: usize,
     load: &BTreeMap<NodeId, usize>,
     has_replica: impl Fn(&NodeDescriptor) -> bool,
 ) -> Placement {
+    let (nodes, topology) = (&cluster.nodes, Topology::of(cluster));
     let members = members(nodes);
-    let mut voters =
-        spread(&members, failed, round_down_to_odd(members.len().min(max_voters)), &current.voters, load);
+    let mut odd_counts = (1..=members.len().min(max_voters)).rev().filter(|count| count % 2 == 1);
+    let count = odd_counts.find(|count| topology.has_room_for(*count)).unwrap_or(0);
+    let mut voters = spread(&topology, members, failed, count, &current.voters, load);
     if voters.is_empty() {
         return current.clone();
     }
@@ -102,36 +108,33 @@ fn members(nodes: &[NodeDescriptor]) -> Vec<&NodeDescriptor> {
     nodes.iter().filter(|node| node.state == NodeState::Active).collect()
 }
 
-/// Returns the largest odd number up to `count`, or 0.
-fn round_down_to_odd(count: usize) -> usize {
-    count.saturating_sub(1) / 2 * 2 + usize::from(count > 0)
-}
-
-/// Selects `count` of the nodes, spread over the zones as evenly as possible. Among equally even selections, prefers
-/// the one with the most nodes in `kept`. The `failed` nodes come last.
-///
-/// The nodes are selected in rounds. In each round, every zone that still has nodes provides one. Only the last round
-/// may need fewer nodes than there are zones, and then prefers zones that still have a node in `kept`.
+/// Selects `count` of the nodes `left`, each time the one that spreads the voters best. Among equally good selections,
+/// prefers the one with the most nodes in `kept`. The `failed` nodes come last.
 fn spread(
-    nodes: &[&NodeDescriptor],
+    topology: &Topology,
+    mut left: Vec<&NodeDescriptor>,
     failed: &[NodeId],
     count: usize,
     kept: &[NodeId],
     load: &BTreeMap<NodeId, usize>,
 ) -> Vec<NodeId> {
-    let mut left = nodes.to_vec();
-    let mut per_zone: BTreeMap<&Locality, usize> = BTreeMap::new();
     let mut selected = Vec::new();
     while selected.len() < count {
-        let cost = |node: &NodeDescriptor| {
-            let selected_in_zone = per_zone.get(&node.locality).copied().unwrap_or(0);
-            let votes = load.get(&node.id).copied().unwrap_or(0);
-            (failed.contains(&node.id), selected_in_zone, !kept.contains(&node.id), votes, node.id)
+        let cost = |id: NodeId| {
+            let with_node = [&selected[..], &[id]].concat();
+            let votes = load.get(&id).copied().unwrap_or(0);
+            let crowding = topology.crowding(&with_node, count);
+            (
+                topology.has_wrong_majority(&with_node, count),
+                failed.contains(&id),
+                crowding,
+                !kept.contains(&id),
+                votes,
+                id,
+            )
         };
-        let Some(next) = (0..left.len()).min_by_key(|at| cost(left[*at])) else { break };
-        let node = left.swap_remove(next);
-        *per_zone.entry(&node.locality).or_default() += 1;
-        selected.push(node.id);
+        let Some(next) = (0..left.len()).min_by_key(|at| cost(left[*at].id)) else { break };
+        selected.push(left.swap_remove(next).id);
     }
     sorted(selected)
 }
@@ -145,14 +148,18 @@ fn sorted(mut ids: Vec<NodeId>) -> Vec<NodeId> {
 pub(crate) mod tests {
     use std::collections::BTreeSet;
 
-    use api::VersionRange;
+    use api::{Locality, VersionRange};
     use proptest::{collection::vec, prelude::*, sample::select};
 
     use super::*;
 
     /// Returns the placement of the catalog in a cluster without rows.
     fn place_catalog(nodes: &[NodeDescriptor], current: &Placement) -> Placement {
-        super::place_catalog(nodes, &[], current, |_| false)
+        super::place_catalog(&cluster_of(nodes), &[], current, |_| false)
+    }
+
+    fn cluster_of(nodes: &[NodeDescriptor]) -> Cluster {
+        Cluster { nodes: nodes.to_vec(), ..crate::testing::cluster(&[]) }
     }
 
     fn place_group(
@@ -161,7 +168,7 @@ pub(crate) mod tests {
         voters: usize,
         load: &BTreeMap<NodeId, usize>,
     ) -> Placement {
-        super::place_group(nodes, &[], current, voters, load)
+        super::place_group(&cluster_of(nodes), &[], current, voters, load)
     }
 
     pub(crate) fn node(id: u64, zone: &str, state: NodeState) -> NodeDescriptor {
@@ -232,11 +239,14 @@ pub(crate) mod tests {
                     continue;
                 }
                 let count = wanted.voters.len();
-                if keeps_voters(&nodes, &current, round_down_to_odd(members.len().min(limit))) {
+                let topology = Topology::of(&cluster_of(&nodes));
+                let fits = |count: &usize| *count <= members.len().min(limit) && topology.has_room_for(*count);
+                let most = [5, 3, 1].into_iter().find(fits).unwrap_or(0);
+                if keeps_voters(&nodes, &current, most) {
                     prop_assert_eq!(wanted.voters, current.voters.clone());
                     continue;
                 }
-                prop_assert!(count % 2 == 1 && count <= limit && count + 2 > members.len().min(limit));
+                prop_assert_eq!(count, most);
                 let our_shares = shares(&nodes, &wanted.voters);
                 let kept = |set: &[NodeId]| set.iter().filter(|id| current.voters.contains(id)).count();
                 for other in sets(&members, count) {
@@ -310,7 +320,7 @@ pub(crate) mod tests {
         assert_eq!(ids(&current), (vec![1, 2, 5], vec![]));
 
         nodes[0].state = Decommissioning;
-        let with_rows = super::place_catalog(&nodes, &[], &current, |id| id == NodeId(1));
+        let with_rows = super::place_catalog(&cluster_of(&nodes), &[], &current, |id| id == NodeId(1));
         assert_eq!(ids(&with_rows), (vec![2], vec![1, 5]), "node 1 must know which nodes need its rows");
         assert_eq!(ids(&place_catalog(&nodes, &with_rows)), (vec![2], vec![5]));
 

@@ -72,15 +72,9 @@ fn wanted(
     let can_change = majority_is_alive(&current.voters.iter().copied().collect(), &live);
     let failed = if can_change { &cluster.failed_nodes[..] } else { &[] };
     if group == CATALOG_GROUP {
-        placement::place_catalog(&cluster.nodes, failed, current, |node| cluster.stores_data_on(schema, node))
+        placement::place_catalog(cluster, failed, current, |node| cluster.stores_data_on(schema, node))
     } else {
-        placement::place_group(
-            &cluster.nodes,
-            failed,
-            current,
-            cluster_settings::voters(&cluster.settings),
-            load,
-        )
+        placement::place_group(cluster, failed, current, cluster_settings::voters(&cluster.settings), load)
     }
 }
 

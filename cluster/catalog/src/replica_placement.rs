@@ -3,14 +3,15 @@
 //! The goals are, in this order:
 //!
 //! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes and ranges need no listener.
-//!    A node that has [failed](Cluster::failed_nodes) loses its replicas if other nodes can take them.
-//! 2. Its replicas are spread over the zones.
+//!    A node that has [failed](Cluster::failed_nodes) loses its replicas if other nodes can take them, unless a region gains
+//!    the majority by this.
+//! 2. Its replicas are spread over the regions and zones, and its preferred leader is at home: see `topology`.
 //! 3. The nodes have equally many replicas: first of each topic, then of all topics together, within 5 %.
 //! 4. The same holds for the preferred leaders of partitions and ranges.
 //!
 //! Only numbers count, not sizes or traffic. A move begins only if all its nodes are alive.
 
-use std::collections::BTreeMap;
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use api::{Cluster, NewPartitions, NodeDescriptor, NodeState, ReplicaSet, Topics};
 use core_types::{Error, NodeId};
@@ -19,6 +20,7 @@ use crate::{
     replica_moves::{DEFAULT_REPLICAS, MoveAction, MoveStep},
     ring_change::is_in,
     topics::MAX_REPLICAS,
+    topology::{Crowding, Topology},
 };
 
 /// Maximum number of moves that make progress at the same time.
@@ -181,6 +183,7 @@ fn gain(from: Counts, to: Counts) -> Option<Counts> {
 
 struct Planner<'a> {
     cluster: &'a Cluster,
+    topology: Topology,
     /// Nodes that may get replicas.
     candidates: Vec<&'a NodeDescriptor>,
     /// Load of the family that is being planned.
@@ -196,7 +199,7 @@ impl<'a> Planner<'a> {
     ) -> Planner<'a> {
         let candidates = cluster.nodes.iter().filter(|node| is_candidate(node)).collect();
         let total = Load::of(families.iter().flat_map(|family| family.sets));
-        Planner { cluster, candidates, family: Load::default(), total }
+        Planner { cluster, topology: Topology::of(cluster), candidates, family: Load::default(), total }
     }
 
     /// Chooses `replicas` nodes for each of `count` new sets.
@@ -204,7 +207,9 @@ impl<'a> Planner<'a> {
         let mut sets = Vec::new();
         for _ in 0..count {
             let ids = self.candidates.iter().map(|node| node.id);
-            let leader = ids.min_by_key(|&id| (!self.is_live(id), self.leaders_on(id), self.replicas_on(id)));
+            let leader = ids.min_by_key(|&id| {
+                (!self.is_live(id), self.topology.is_away(id), self.leaders_on(id), self.replicas_on(id))
+            });
             let mut nodes = self.fill(leader.into_iter().collect(), replicas, |_| true);
             // A node that is down gets no vote if another one can have it.
             nodes.sort_by_key(|node| !self.is_live(*node));
@@ -253,10 +258,8 @@ impl<'a> Planner<'a> {
         target.iter().all(|node| self.is_live(*node)) && partition.has_majority(|node| self.is_live(node))
     }
 
-    /// Returns how many of `replicas` are in the zone of `node`, apart from `ignored`.
-    fn count_in_zone(&self, node: &NodeDescriptor, replicas: &[NodeId], ignored: NodeId) -> usize {
-        let others = replicas.iter().filter(|id| **id != ignored).filter_map(|id| self.candidate(*id));
-        others.filter(|other| other.locality == node.locality).count()
+    fn crowding(&self, replicas: &[NodeId]) -> Crowding {
+        self.topology.crowding(replicas, voters_among(replicas.len()))
     }
 
     /// Adds the best nodes for which `may_add` is true, until there are `count` replicas or no such nodes are left.
@@ -264,11 +267,9 @@ impl<'a> Planner<'a> {
         while replicas.len() < count {
             let free = self.candidates.iter().filter(|node| !replicas.contains(&node.id) && may_add(node.id));
             let best = free.min_by_key(|node| {
-                (
-                    self.count_in_zone(node, &replicas, node.id),
-                    !self.is_live(node.id),
-                    self.replicas_on(node.id),
-                )
+                let crowding =
+                    self.topology.crowding(&[&replicas[..], &[node.id]].concat(), voters_among(count));
+                (crowding, !self.is_live(node.id), self.replicas_on(node.id))
             });
             let Some(best) = best else { break };
             replicas.push(best.id);
@@ -309,11 +310,22 @@ impl<'a> Planner<'a> {
             return None;
         }
         let kept = wanted.iter().copied().filter(|node| !has_failed(node)).collect();
-        Some(self.fill(kept, wanted.len(), |node| self.is_live(node)))
-            .filter(|target| target.len() == wanted.len())
+        let voters = voters_among(wanted.len());
+        let is_wrong = |replicas: &[NodeId]| self.topology.has_wrong_majority(&replicas[..voters], voters);
+        let filled = self.fill(kept, wanted.len(), |node| self.is_live(node));
+        // If the number of replicas is even, the new one may have to vote, and another one becomes the learner.
+        let with_last = |index: usize| {
+            let mut target = filled.clone();
+            target.swap(index, wanted.len() - 1);
+            target
+        };
+        let orders = (0..wanted.len()).rev().filter(|_| filled.len() == wanted.len()).map(with_last);
+        orders
+            .min_by_key(|target| self.crowding(target))
+            .filter(|target| is_wrong(wanted) || !is_wrong(target))
     }
 
-    /// Returns new nodes for a partition if the zones or the load of the nodes get more even by this.
+    /// Returns new nodes for a partition if its replicas are spread better by this, or the load gets more even.
     fn improve(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
         if family.is_assigned || partition.is_moving() {
             return None;
@@ -321,38 +333,55 @@ impl<'a> Planner<'a> {
         self.more_even(partition.replicas.clone(), family.has_leaders)
     }
 
-    /// Replaces one of `replicas`, or else their preferred leader. Returns `None` if neither helps.
+    /// Replaces one of `replicas`, or else changes their order. Returns `None` if neither helps.
     fn more_even(&self, mut replicas: Vec<NodeId>, has_leaders: bool) -> Option<Vec<NodeId>> {
-        let is_usable = |id: &NodeId| self.candidate(*id).filter(|_| self.is_live(*id));
-        let nodes: Vec<&NodeDescriptor> = replicas.iter().map(is_usable).collect::<Option<_>>()?;
-        let free =
-            self.candidates.iter().filter(|node| !replicas.contains(&node.id) && self.is_live(node.id));
-        let exchanges =
-            free.flat_map(|to| nodes.iter().enumerate().map(move |(index, from)| (index, *from, *to)));
-        let useful = exchanges.filter_map(|(index, from, to)| {
-            let in_zone = |node| self.count_in_zone(node, &replicas, from.id);
-            let zone_gain = in_zone(from).checked_sub(in_zone(to))?;
-            let load_gain = gain(self.replicas_on(from.id), self.replicas_on(to.id));
-            (zone_gain > 0 || load_gain.is_some()).then_some((zone_gain, load_gain, index, to.id))
-        });
-        if let Some((_, _, index, to)) = useful.max() {
-            replicas[index] = to;
-            return Some(replicas);
-        }
-        if !has_leaders {
+        if !replicas.iter().all(|id| self.candidate(*id).is_some() && self.is_live(*id)) {
             return None;
         }
-        let gain_of = |index: usize| {
-            Some((gain(self.leaders_on(replicas[0]), self.leaders_on(replicas[index]))?, index))
+        let is_away = |replicas: &[NodeId]| has_leaders && self.topology.is_away(replicas[0]);
+        let before = (self.crowding(&replicas), is_away(&replicas));
+        let rate = |changed: &[NodeId], load_gain: Option<Counts>| {
+            let after = (self.crowding(changed), is_away(changed));
+            (after < before || (after == before && load_gain.is_some()))
+                .then_some((Reverse(after), load_gain))
         };
-        let (_, leader) = (1..replicas.len()).filter_map(gain_of).max()?;
-        replicas.swap(0, leader);
+        let mut changed = replicas.clone();
+        let ids = self.candidates.iter().map(|node| node.id);
+        let free = ids.filter(|id| !replicas.contains(id) && self.is_live(*id));
+        let exchanges = free.flat_map(|to| (0..replicas.len()).map(move |index| (index, to)));
+        let exchanges = exchanges.filter_map(|(index, to)| {
+            changed.copy_from_slice(&replicas);
+            changed[index] = to;
+            Some((rate(&changed, gain(self.replicas_on(replicas[index]), self.replicas_on(to)))?, index, to))
+        });
+        let exchange = exchanges.max();
+        let swaps = (1..replicas.len()).flat_map(|second| (0..second).map(move |first| (first, second)));
+        let swaps = swaps.filter_map(|(first, second)| {
+            changed.copy_from_slice(&replicas);
+            changed.swap(first, second);
+            let load_gain = gain(self.leaders_on(replicas[0]), self.leaders_on(changed[0]));
+            Some((rate(&changed, load_gain.filter(|_| has_leaders))?, second, first))
+        });
+        match (exchange, swaps.max()) {
+            // A swap copies no data, so it wins if it improves the spread at least as much as the exchange.
+            (Some(((exchanged, _), index, to)), swap)
+                if swap.is_none_or(|((swapped, _), ..)| exchanged > swapped || swapped.0 == before) =>
+            {
+                replicas[index] = to;
+            }
+            (_, swap) => swap.map(|(_, second, first)| replicas.swap(first, second))?,
+        }
         Some(replicas)
     }
 }
 
+/// Returns the number of voters among `count` replicas: see [`ReplicaSet::placement_of`].
+fn voters_among(count: usize) -> usize {
+    count - usize::from(count.is_multiple_of(2))
+}
+
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     #![allow(clippy::unwrap_used)]
 
     use std::collections::BTreeSet;
@@ -363,19 +392,19 @@ mod tests {
     use super::*;
     use crate::{placement::tests::node, state::CatalogState};
 
-    fn add_node(state: &mut CatalogState, zone: u8) {
+    pub(crate) fn add_node(state: &mut CatalogState, zone: u8) {
         let mut node = node(state.nodes.len() as u64 + 1, &zone.to_string(), NodeState::Active);
         node.addresses.insert(LOGS_LISTENER.to_owned(), ([0; 4].into(), 1));
         state.nodes.push(node);
     }
 
-    fn cluster(state: &CatalogState) -> Cluster {
+    pub(crate) fn cluster(state: &CatalogState) -> Cluster {
         let live = LiveNode { serves_clients: true, schema_version: 0 };
         let live_nodes = state.nodes.iter().map(|node| (node.id, live)).collect();
         Cluster { live_nodes, ..state.cluster(NodeId(1)) }
     }
 
-    fn create(state: &mut CatalogState, count: usize, replication_factor: Option<usize>) {
+    pub(crate) fn create(state: &mut CatalogState, count: usize, replication_factor: Option<usize>) {
         let partitions = place((&cluster(state), &state.topics), &[], count, replication_factor).unwrap();
         let id = u128::from(state.created_partitions);
         let (name, settings) = (id.to_string(), [].into());
@@ -384,7 +413,7 @@ mod tests {
     }
 
     /// Makes all planned moves. Returns their number.
-    fn settle(state: &mut CatalogState) -> usize {
+    pub(crate) fn settle(state: &mut CatalogState) -> usize {
         let mut moves = 0;
         loop {
             let steps = next_moves(&cluster(state), &state.topics);

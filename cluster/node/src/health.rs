@@ -11,6 +11,7 @@ mod halted;
 mod nodes;
 mod replica_sets;
 mod rows;
+mod survival;
 #[cfg(test)]
 pub(crate) mod tests;
 mod volumes;
@@ -19,6 +20,7 @@ use catalog::removal_guard::losses_with;
 use core_types::{Error, NodeId};
 use serde::{Deserialize, Serialize};
 
+use self::survival::Survival;
 use crate::{
     Node,
     census::{self, Census, report::DiskReport},
@@ -34,6 +36,9 @@ pub struct Health {
     /// The steps against those problems that name no remedy themselves.
     #[serde(default)]
     pub advice: Vec<String>,
+    /// The largest loss that the cluster survives. `None` unless it is healthy.
+    #[serde(default)]
+    pub survival: Option<Survival>,
     /// The nodes that have reported.
     #[serde(default)]
     pub nodes: Vec<NodeUsage>,
@@ -54,7 +59,9 @@ impl Node {
     /// If the node has stopped.
     pub async fn health(&self) -> Result<Health, Error> {
         let census = api::future_of(|done| census::take(&self.node_core.catalog.reporter, done)).await?;
-        Ok(Health { nodes: usage(&census, &*self.store().logs), ..judge(&census) })
+        let health = judge(&census);
+        let survival = health.problems.is_empty().then(|| survival::judge(&census));
+        Ok(Health { survival, nodes: usage(&census, &*self.store().logs), ..health })
     }
 }
 
@@ -88,7 +95,7 @@ fn judge(census: &Census) -> Health {
     let mut warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
     warnings.extend(nodes::warnings(census).chain(clocks::warnings(census)).chain(groups::warnings(census)));
     let advice = nodes::advice(census).into_iter().chain(damage::advice(census)).collect();
-    Health { problems, warnings, advice, nodes: Vec::new() }
+    Health { problems, warnings, advice, ..Health::default() }
 }
 
 fn warnings(census: &Census) -> Vec<String> {

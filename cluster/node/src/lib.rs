@@ -98,7 +98,7 @@ use wal::{LogWorker, LogWriter};
 pub use api::AdvertisedAddresses;
 pub use bootstrap::{BootstrapConfig, NodeStatus};
 pub use catalog::{
-    CLUSTER_SETTINGS, ClusterSetting, FIRST_NODE, NodeIdentity,
+    CLUSTER_SETTINGS, ClusterSetting, FIRST_NODE, HOME_REGION, NodeIdentity, home_region,
     join::{JoinRequest, JoinResponse, NodeStart},
     removal_guard::AcceptedLosses,
     replica_sets::{count_of, list_names},

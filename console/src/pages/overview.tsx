@@ -16,6 +16,7 @@ interface Status {
   problems: string[];
   warnings: string[];
   advice: string[];
+  survival: { summary: string; obstacles: string[] } | null;
   nodes: NodeReport[];
 }
 
@@ -57,7 +58,7 @@ export function Overview() {
   );
 }
 
-function Health({ problems: [first, ...others], warnings, advice }: Status) {
+function Health({ problems: [first, ...others], warnings, advice, survival }: Status) {
   const list = (texts: string[]) =>
     texts.length > 0 && (
       <ul>
@@ -71,7 +72,8 @@ function Health({ problems: [first, ...others], warnings, advice }: Status) {
   if (!first)
     return (
       <Notice tone="good" title="The cluster is healthy.">
-        {list(warnings)}
+        {survival && <Sentence text={survival.summary} />}
+        {list([...(survival?.obstacles ?? []), ...warnings])}
       </Notice>
     );
   return (

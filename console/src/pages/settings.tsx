@@ -9,16 +9,17 @@ import { Await, Badge, Sentence } from "../ui/status";
 
 interface Setting {
   name: string;
-  value: number;
-  default: number;
-  range: [number, number];
+  value: number | string;
+  default: number | string;
+  /** `null` if the value is a name. */
+  range: [number, number] | null;
   about: string;
 }
 
 export function Settings() {
   const { node, listeners } = useSession();
   const loaded = useGet<{ settings: Setting[] }>("settings");
-  const row = ({ name, value, default: standard, range: [min, max], about }: Setting) => [
+  const row = ({ name, value, default: standard, range, about }: Setting) => [
     <div class="prose">
       <code>{name}</code>
       <p class="muted">
@@ -31,15 +32,17 @@ export function Settings() {
     standard,
     <FormButton
       label="Change"
-      submit={({ value }) => post(`settings/${name}/${value || "default"}`).then(loaded.reload)}
+      submit={({ value }) => post(`settings/${name}/${encodeURIComponent(value || "default")}`).then(loaded.reload)}
     >
       <label>
         {name}
-        <input name="value" type="number" min={min} max={max} placeholder={`${standard}`} />
+        {range ? (
+          <input name="value" type="number" min={range[0]} max={range[1]} placeholder={`${standard}`} />
+        ) : (
+          <input name="value" />
+        )}
       </label>
-      <small>
-        From {min} to {max}. An empty field restores the default.
-      </small>
+      <small>{range && `From ${range[0]} to ${range[1]}. `}An empty field restores the default.</small>
     </FormButton>,
   ];
   return (

@@ -1,6 +1,6 @@
 //! Implements `holdfast status`, which describes the cluster and says whether it is healthy.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, slice, time::Duration};
 
 use node::Health;
 use runtime::Clock;
@@ -42,7 +42,7 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
     let clock = Clock::real();
     let end = clock.time_since_boot().saturating_add(Duration::from_secs(options.wait));
     let mut known = None;
-    let (client, Health { mut problems, mut warnings, .. }) = loop {
+    let (client, Health { mut problems, mut warnings, survival, .. }) = loop {
         let is_last = || clock.time_since_boot() >= end;
         match known.take().map_or_else(|| NodeClient::new(&options.node_args), Ok) {
             Ok(client) => match client.get_as::<Health>(STATUS_PATH) {
@@ -61,7 +61,12 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
     if options.strict {
         problems.append(&mut warnings);
     }
-    report::record(json!({ "healthy": problems.is_empty(), "problems": problems, "warnings": warnings }));
+    report::record(
+        json!({ "healthy": problems.is_empty(), "problems": problems, "warnings": warnings, "survival": survival }),
+    );
+    if let Some(survival) = &survival {
+        say!("{}", [slice::from_ref(&survival.summary), &survival.obstacles].concat().join("\n  "));
+    }
     warnings.iter().for_each(|warning| say!("warning: {warning}"));
     if !problems.is_empty() {
         return Err(ExitError::new(ExitReason::Unanswered, problems.join("\nholdfast: ")));

@@ -202,7 +202,14 @@ impl ClusterStatus {
                 "about": known.description,
             })
         };
-        let settings: Vec<Value> = node::CLUSTER_SETTINGS.iter().map(setting).collect();
+        let home = json!({
+            "name": node::HOME_REGION,
+            "value": node::home_region(&cluster.settings).unwrap_or_default(),
+            "default": "",
+            "range": null,
+            "about": "region that gets the leaders, so that its clients write fastest",
+        });
+        let settings: Vec<Value> = node::CLUSTER_SETTINGS.iter().map(setting).chain([home]).collect();
         json!({ "seen_by": cluster.local.0, "settings": settings }).to_string() + "\n"
     }
 

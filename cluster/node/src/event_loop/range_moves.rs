@@ -1,4 +1,5 @@
 //! Moves the replicas and leaders of ranges to the nodes that the catalog has chosen: see [`catalog::replica_moves`].
+//! The leaders of state machines move to the home region in the same way.
 //!
 //! A leader changes the members only after it has confirmed in its term that its catalog is current. So it never continues a
 //! move that an earlier leader has finished or given up.
@@ -16,11 +17,11 @@ use catalog::{
     replica_moves::{MoveAction, MoveStep, awaits_survivor},
     replica_placement::next_range_moves,
 };
-use core_types::{Error, NodeId};
+use core_types::{Error, GroupId, NodeId};
 use multi_raft::replica::RaftReplica;
 
 use super::{Event, EventLoop, Ranges};
-use crate::replica_ids::find_replica;
+use crate::{context::NodeContext, replica_ids::find_replica};
 
 /// Number of ticks between two steps of the moves: a tenth of a second.
 const STEP_TICKS: u64 = 2;
@@ -41,7 +42,7 @@ impl EventLoop {
         self.follow_ranges();
         self.continue_survivors();
         self.ranges.moves.ticks += 1;
-        if self.ranges.known.is_empty() || !self.ranges.moves.ticks.is_multiple_of(STEP_TICKS) {
+        if !self.ranges.moves.ticks.is_multiple_of(STEP_TICKS) {
             return;
         }
         let cluster = self.context.published.cluster();
@@ -51,6 +52,12 @@ impl EventLoop {
         let may_lead = is_staying
             && !self.context.is_disk_full.load(Ordering::Relaxed)
             && self.context.clock.time_since_boot() >= *self.context.resigned_until.lock();
+        if may_lead && is_round {
+            self.bring_leaders_home(&cluster);
+        }
+        if self.ranges.known.is_empty() {
+            return;
+        }
         let mut unconfirmed = Vec::new();
         let mut reports = Vec::new();
         for (position, range) in self.ranges.known.iter().enumerate() {
@@ -68,19 +75,7 @@ impl EventLoop {
                     lead(replica, range, &cluster, is_staying)
                 }
                 None if is_preferred && !replica.is_leader() && !replica.campaign_if_new() && is_round => {
-                    // A replica that lags would stop the writes while it catches up.
-                    let context = self.context.clone();
-                    let group = range.group;
-                    let to = cluster.local;
-                    replica.barrier(on_completion(move |result: Result<(), Error>| {
-                        if result.is_ok() {
-                            context.post(Event::TransferLeadership {
-                                group,
-                                to,
-                                completion: on_completion(drop),
-                            });
-                        }
-                    }));
+                    request_leadership(&self.context, replica, range.group);
                     None
                 }
                 _ => None,
@@ -95,6 +90,21 @@ impl EventLoop {
         }
         if is_round && self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader) {
             self.plan_range_moves(cluster);
+        }
+    }
+
+    /// Requests the leadership of the state machines that another region leads, if this node votes in the home region.
+    fn bring_leaders_home(&mut self, cluster: &Cluster) {
+        let Some(home) = catalog::home_region(&cluster.settings) else { return };
+        let is_at_home = |id| cluster.members().any(|node| node.id == id && node.locality.region == home);
+        let own = cluster.groups.iter().filter(|group| group.placement.voters.contains(&cluster.local));
+        for group in own.filter(|_| is_at_home(cluster.local)) {
+            let Some(replica) = self.groups.get_mut(&group.id) else { continue };
+            let is_ready = replica.is_voter(cluster.local) && !replica.is_changing();
+            if is_ready && replica.status().leader.is_some_and(|leader| !is_at_home(leader)) {
+                request_leadership(&self.context, replica, group.id);
+                self.driver.touch(group.id);
+            }
         }
     }
 
@@ -136,6 +146,17 @@ impl EventLoop {
             }
         }));
     }
+}
+
+/// Asks for the leadership once the replica is current. A replica that lags would stop the writes while it catches up.
+fn request_leadership(context: &Arc<NodeContext>, replica: &mut RaftReplica, group: GroupId) {
+    let context = context.clone();
+    replica.barrier(on_completion(move |result: Result<(), Error>| {
+        if result.is_ok() {
+            let to = context.published.local;
+            context.post(Event::TransferLeadership { group, to, completion: on_completion(drop) });
+        }
+    }));
 }
 
 fn step_of(range: &ReplicaSet, position: usize, action: MoveAction) -> MoveStep {

@@ -82,7 +82,7 @@ impl Node {
             AdminCommand::SetSetting { name, value } => {
                 let value = value.unwrap_or_default();
                 if !value.is_empty() {
-                    check_setting(&name, &value)?;
+                    check_setting(&self.store().catalog.cluster(), &name, &value)?;
                 }
                 Some(CatalogCommand::SetSetting { name, value })
             }
