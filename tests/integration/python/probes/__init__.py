@@ -10,6 +10,7 @@ The module with the name of a protocol has a class `Probe`:
     read()                   yields (number, value) for all items
     close()
     store_and_drop(value)    optional: stores a value in further tables or the like, yields, and then drops or empties them
+    spread_over(regions)     optional: asks for a copy in each region, if the protocol's clients must do that
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
     LIMIT_FACTOR             optional: multiplies the time that a write may take beside an attack, if it has many requests
 

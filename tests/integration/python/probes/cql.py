@@ -27,6 +27,10 @@ class Probe:
         )
         self.session.execute(f"CREATE TABLE IF NOT EXISTS probe.{MARKER} (number bigint PRIMARY KEY, value text)")
 
+    def spread_over(self, regions):
+        replication = {"class": "NetworkTopologyStrategy"} | dict.fromkeys(regions, 1)
+        self.session.execute(f"ALTER KEYSPACE probe WITH replication = {replication}")
+
     def write(self, number, value):
         self.session.execute(f"INSERT INTO probe.{MARKER} (number, value) VALUES (%s, %s)", (number, value))
 

@@ -90,6 +90,10 @@ class ProbeRunner:
         for _ in range(megabytes * 1_000_000 // LARGE_BYTES):
             patiently(lambda: self.write(LARGE_BYTES))
 
+    def spread_over(self, regions):
+        if hasattr(self.probe, "spread_over"):
+            self.probe.spread_over(regions)
+
     def write_items(self, sizes):
         for size in sizes:
             self.write(size)

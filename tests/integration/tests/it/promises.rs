@@ -7,6 +7,7 @@ mod damage;
 mod deletions;
 mod operator;
 mod partial_faults;
+mod regions;
 mod soak;
 
 use std::{

@@ -4,16 +4,16 @@
 //! A cut acts like dropped packets: connections stay open, and data that was sent waits until the cut is removed. A cut
 //! affects one direction between two nodes. The proxy must therefore know which node opened a connection. The nodes
 //! identify themselves only inside TLS, so the proxy finds the process at the other end in `/proc`. That reads a list of all
-//! sockets of the machine, so the proxy does it only when there is a cut.
+//! sockets of the machine, so the proxy does it only when there is a cut or several regions.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::{Read, Write},
     net::{Shutdown, SocketAddr, SocketAddrV4, TcpListener, TcpStream},
-    sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError, mpsc},
     thread::JoinHandle,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use super::ports::free_address;
@@ -61,6 +61,8 @@ struct State {
     /// Pairs (sender, receiver) of nodes between which no data is forwarded.
     cut: BTreeSet<(usize, usize)>,
     delay: Duration,
+    /// The region of each node, and the time that data needs from one region to another.
+    regions: (Vec<char>, Duration),
     is_over: bool,
     /// Both sockets of every open connection, to close them at the end.
     open: BTreeMap<u64, [TcpStream; 2]>,
@@ -118,6 +120,12 @@ impl ProxyNetwork {
     /// Delays each chunk of data by `delay`.
     pub(crate) fn slow(&self, delay: Duration) {
         self.exchange.lock().delay = delay;
+    }
+
+    /// Gives later connections between regions a round trip time, without a limit of their rate. `regions` has a letter for
+    /// each node.
+    pub(crate) fn separate(&self, regions: &str, round_trip: Duration) {
+        self.exchange.lock().regions = (regions.chars().collect(), round_trip / 2);
     }
 
     /// Removes all cuts and the delay.
@@ -182,28 +190,54 @@ impl Exchange {
         state.last += 1;
         let number = state.last;
         state.open.insert(number, [client, server]);
+        let (regions, latency) = state.regions.clone();
         drop(state);
+        let is_far = !regions.is_empty()
+            && link.caller.get_or_init(|| caller(link)).is_none_or(|from| regions[from] != regions[to]);
+        let [to_server, to_client] = [server_out, client_out]
+            .map(|sink| if is_far { with_latency(sink, latency) } else { at_once(sink) });
         std::thread::scope(|scope| {
-            scope.spawn(|| self.pump(link, Direction::Request, client_in, server_out));
-            self.pump(link, Direction::Response, server_in, client_out);
+            scope.spawn(|| self.pump(link, Direction::Request, client_in, to_server));
+            self.pump(link, Direction::Response, server_in, to_client);
         });
         self.lock().open.remove(&number);
     }
 
     /// Forwards the data of one direction, then closes the sending side.
-    fn pump(&self, link: &Link, direction: Direction, mut source: TcpStream, mut sink: TcpStream) {
+    fn pump(&self, link: &Link, direction: Direction, mut source: TcpStream, mut sink: Sink) {
         let mut chunk = vec![0; 64 << 10];
         loop {
             // A read error counts as the end of the stream.
             let length = source.read(&mut chunk).unwrap_or(0);
             let Some(delay) = self.pass(link, &[direction]) else { break };
             std::thread::sleep(delay);
-            if length == 0 || sink.write_all(&chunk[..length]).is_err() {
+            if length == 0 || !sink(&chunk[..length]) {
                 break;
             }
         }
-        let _ = sink.shutdown(Shutdown::Write);
+        sink(&[]);
     }
+}
+
+/// Sends data, and returns `false` if the connection has ended. No data closes the sending side.
+type Sink = Box<dyn FnMut(&[u8]) -> bool + Send>;
+
+fn at_once(mut stream: TcpStream) -> Sink {
+    Box::new(move |data| {
+        if data.is_empty() { stream.shutdown(Shutdown::Write) } else { stream.write_all(data) }.is_ok()
+    })
+}
+
+fn with_latency(stream: TcpStream, latency: Duration) -> Sink {
+    let (sender, receiver) = mpsc::sync_channel::<(Instant, Vec<u8>)>(4096);
+    let mut sink = at_once(stream);
+    std::thread::spawn(move || {
+        receiver.iter().all(|(due, data)| {
+            std::thread::sleep(due.saturating_duration_since(Instant::now()));
+            sink(&data)
+        })
+    });
+    Box::new(move |data| sender.send((Instant::now() + latency, data.to_vec())).is_ok())
 }
 
 fn end(stream: &TcpStream) {

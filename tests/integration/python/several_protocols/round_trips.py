@@ -1,0 +1,89 @@
+"""Counts the round trips between regions that each kind of request needs, and checks the rules of stale reads.
+
+The arguments are the time of a round trip in seconds, and the listeners of two nodes as JSON. The first node is in the
+home region, and the second one is the only node of another region."""
+
+import itertools
+import json
+import statistics
+import sys
+import time
+
+import psycopg
+
+from helpers import s3_checks
+from helpers.checks import expect, say
+from probes import split
+
+ROUND_TRIP_S, HOME, AWAY = float(sys.argv[1]), *map(json.loads, sys.argv[2:])
+RANGES = 6
+
+
+def connect(node):
+    host, port = split(node["postgresql"])
+    return psycopg.connect(host=host, port=port, user="postgres", dbname="postgres", autocommit=True)
+
+
+def measure(name, limit, request, times=15, pause_s=0):
+    """Prints the round trips of a request. Returns a list with its name if their median is too far above `limit`."""
+
+    def once():
+        time.sleep(pause_s)
+        began = time.monotonic()
+        request()
+        return (time.monotonic() - began) / ROUND_TRIP_S
+
+    once()
+    found = sorted(once() for _ in range(times))
+    median = statistics.median(found)
+    say(f"{name:45} {median:4.1f}, at most {found[-1]:4.1f}")
+    return [name] if median > limit + 0.5 else []
+
+
+def balance(db, key=0, clause=""):
+    return db.execute(f"SELECT balance FROM accounts WHERE id = %s {clause}", [key]).fetchone()[0]
+
+
+def pay(db, key=0):
+    return db.execute("UPDATE accounts SET balance = balance + 1 WHERE id = %s RETURNING balance", [key]).fetchone()[0]
+
+
+home, away, stale = connect(HOME), connect(AWAY), connect(AWAY)
+home.execute("CREATE TABLE accounts (id int PRIMARY KEY, balance int DEFAULT 0)")
+home.execute(f"INSERT INTO accounts SELECT generate_series(0, {RANGES})")
+home.execute(f"ALTER TABLE accounts SPLIT AT VALUES {', '.join(f'({key + 1})' for key in range(RANGES))}")
+stale.execute("SET holdfast.max_staleness = '1s'")
+failed = []
+for key in range(RANGES + 1):
+    failed += measure(f"SQL: write at home, range {key}", 1, lambda: pay(home, key))
+keys = itertools.cycle(range(RANGES + 1))
+failed += measure("SQL: write elsewhere, range 0", 4, lambda: pay(away))
+failed += measure("SQL: write elsewhere, other ranges", 5, lambda: pay(away, 1 + next(keys) % RANGES))
+failed += measure("SQL: read elsewhere", 2, lambda: balance(away, next(keys)))
+failed += measure("SQL: read elsewhere, with a staleness", 0, lambda: balance(stale, next(keys)), 200, 0.01)
+
+s3_checks.client(HOME["s3"], None).create_bucket(Bucket="regions")
+for place, node, limits in ("at home", HOME, [3, 6]), ("elsewhere", AWAY, [6, 9]):
+    s3 = s3_checks.client(node["s3"], None)
+    for size, limit in zip([100 << 10, 8 << 20], limits):
+        put = lambda: s3.put_object(Bucket="regions", Key="key", Body=bytes(size))
+        failed += measure(f"S3: put of {size >> 10} KiB {place}", limit, put, 5)
+    failed += measure(f"S3: get of 8 MiB {place}", 3, lambda: s3_checks.read(s3, "regions", "key"), 5)
+
+# A stale read has the commits that are older than its staleness, those of its own session, and one snapshot of all ranges.
+paid = pay(home, 1)
+time.sleep(1)
+expect(balance(stale, 1), paid, "a commit from before the staleness")
+stale.execute("SET holdfast.max_staleness = '1min'")
+expect(pay(stale, 2), balance(stale, 2), "the session's own commit")
+paid = pay(home, 3)
+expect([balance(stale, 3), balance(stale, 3, "FOR SHARE"), balance(stale, 3)], [paid - 1, paid, paid], "a lock")
+paid = pay(home, 4)
+with stale.transaction():
+    expect(balance(stale, 4), paid, "a transaction that may write")
+total = home.execute("SELECT sum(balance) FROM accounts").fetchone()
+stale.execute("SET holdfast.max_staleness = '300ms'; SET default_transaction_read_only = on")
+for _ in range(15):
+    home.execute("UPDATE accounts SET balance = balance + 2 * id - 7 WHERE id IN (1, 6)")
+    expect(stale.execute("SELECT sum(balance) FROM accounts").fetchone(), total, "the sum over several ranges")
+expect(failed, [], "requests with too many round trips")
