@@ -172,6 +172,19 @@ fn a_follower_that_dies_during_its_transfer_delays_writes_for_five_seconds() {
 }
 
 #[test]
+fn a_transfer_goes_on_after_its_link_was_dead_for_six_seconds() {
+    let (mut cluster, mut writers) = join_under_load(None);
+    cluster.cut(4, true);
+    // The follower counts as stalled after five seconds, and writers that are not delayed would overflow the pool.
+    writers.run(&mut cluster, 90);
+    cluster.run_ticks(30);
+    cluster.cut(4, false);
+    cluster.run_ticks(30);
+    assert_eq!(finish_transfer(&mut cluster, &mut writers).overflows, 0);
+    assert_eq!(cluster.stored_state(4).0, 1);
+}
+
+#[test]
 fn delays_last_until_the_follower_is_current() {
     let (mut cluster, mut writers) = join_under_load(None);
     while let Some(lag) = cluster.lag_of_newcomer() {
