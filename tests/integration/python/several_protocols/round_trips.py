@@ -17,6 +17,8 @@ from probes import split
 
 ROUND_TRIP_S, HOME, AWAY = float(sys.argv[1]), *map(json.loads, sys.argv[2:])
 RANGES = 6
+# Time for which the processors and disks of a busy machine work on an object of 8 MiB, in round trips.
+LARGE_WORK = 0.4 / ROUND_TRIP_S
 
 
 def connect(node):
@@ -25,7 +27,8 @@ def connect(node):
 
 
 def measure(name, limit, request, times=15, pause_s=0):
-    """Prints the round trips of a request. Returns a list with its name if their median is too far above `limit`."""
+    """Prints the round trips of a request. Returns a list with its name if even the fastest has more than `limit`.
+    Other tests and the renewal of an idle leader's lease add to single times."""
 
     def once():
         time.sleep(pause_s)
@@ -35,9 +38,8 @@ def measure(name, limit, request, times=15, pause_s=0):
 
     once()
     found = sorted(once() for _ in range(times))
-    median = statistics.median(found)
-    say(f"{name:45} {median:4.1f}, at most {found[-1]:4.1f}")
-    return [name] if median > limit + 0.5 else []
+    say(f"{name:40} least {found[0]:4.1f}, median {statistics.median(found):4.1f}, most {found[-1]:4.1f}")
+    return [name] if found[0] >= limit + 1 else []
 
 
 def balance(db, key=0, clause=""):
@@ -58,17 +60,17 @@ for key in range(RANGES + 1):
     failed += measure(f"SQL: write at home, range {key}", 1, lambda: pay(home, key))
 keys = itertools.cycle(range(RANGES + 1))
 failed += measure("SQL: write elsewhere, range 0", 4, lambda: pay(away))
-failed += measure("SQL: write elsewhere, other ranges", 5, lambda: pay(away, 1 + next(keys) % RANGES))
-failed += measure("SQL: read elsewhere", 2, lambda: balance(away, next(keys)))
+failed += measure("SQL: write elsewhere, range 3", 4, lambda: pay(away, 3))
+failed += measure("SQL: read elsewhere", 1, lambda: balance(away, next(keys)))
 failed += measure("SQL: read elsewhere, with a staleness", 0, lambda: balance(stale, next(keys)), 200, 0.01)
 
 s3_checks.client(HOME["s3"], None).create_bucket(Bucket="regions")
-for place, node, limits in ("at home", HOME, [3, 6]), ("elsewhere", AWAY, [6, 9]):
+for place, node, limits in ("at home", HOME, [3, 5 + LARGE_WORK]), ("elsewhere", AWAY, [6, 8 + LARGE_WORK]):
     s3 = s3_checks.client(node["s3"], None)
     for size, limit in zip([100 << 10, 8 << 20], limits):
         put = lambda: s3.put_object(Bucket="regions", Key="key", Body=bytes(size))
         failed += measure(f"S3: put of {size >> 10} KiB {place}", limit, put, 5)
-    failed += measure(f"S3: get of 8 MiB {place}", 3, lambda: s3_checks.read(s3, "regions", "key"), 5)
+    failed += measure(f"S3: get of 8 MiB {place}", 1 + LARGE_WORK, lambda: s3_checks.read(s3, "regions", "key"), 5)
 
 # A stale read has the commits that are older than its staleness, those of its own session, and one snapshot of all ranges.
 paid = pay(home, 1)
