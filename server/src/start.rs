@@ -146,6 +146,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         serve::serve(parts, node.clone(), client_access.clone(), rendered, open, stop, ready).await
     });
     // All connections have ended. All requests have taken effect durably, or were rejected.
+    runtime::compute::stop();
     drop((protocol_runtimes, runtime));
     if let Some(audit_log) = client_access.audit_log {
         audit_log.stop();

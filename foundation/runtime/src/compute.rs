@@ -5,7 +5,13 @@
 
 mod queue;
 
-use std::{cell::Cell, sync::LazyLock};
+use std::{
+    cell::Cell,
+    sync::{
+        LazyLock,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 pub use self::queue::{ComputePermit, ComputeQueue};
 use crate::{
@@ -31,6 +37,9 @@ static POOL: LazyLock<tokio::runtime::Runtime> = LazyLock::new(|| {
     });
     builder.build().expect("a runtime without sockets and timers needs nothing from the system")
 });
+
+/// Set by [`stop`].
+static IS_STOPPED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     static IS_COMPUTE_THREAD: Cell<bool> = const { Cell::new(false) };
@@ -82,7 +91,16 @@ pub fn block_on<T>(future: impl Future<Output = T>) -> T {
             std::task::Poll::Ready(output) => return output,
             std::task::Poll::Pending => std::thread::park(),
         }
+        while IS_STOPPED.load(Ordering::SeqCst) {
+            std::thread::park();
+        }
     }
+}
+
+/// Lets all waits of [`block_on`] last until the process ends. Must be called before the async runtimes of the jobs end,
+/// because their timers panic from then on.
+pub fn stop() {
+    IS_STOPPED.store(true, Ordering::SeqCst);
 }
 
 /// Lowers the priority of this thread. On Linux, each thread has its own. A failure leaves the priority as it is.
