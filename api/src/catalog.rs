@@ -608,6 +608,9 @@ pub struct BackupSchedule {
     pub keep_s: u64,
     /// `true` if nodes may upload files that are not encrypted.
     pub allows_plaintext: bool,
+    /// `true` if followers copy the points, and a promotion may stop this cluster.
+    #[serde(default)]
+    pub has_standby: bool,
     /// Time at which the operator has set this schedule, in microseconds since 1970.
     pub started_us: u64,
 }

@@ -70,6 +70,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The last complete restore point is older than 25 hours. `holdfast status` says why.
+      - alert: HoldfastStandbyLags
+        expr: holdfast_standby_lag_seconds > 120
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The follower of {{ $labels.instance }} is over two minutes behind, or missing. `holdfast status` says why.
       - alert: HoldfastCertificateExpires
         expr: holdfast_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 10m

@@ -20,6 +20,7 @@ tests:
       - { series: 'process_max_fds{job="holdfast"}', values: 100x120 }
       - { series: 'holdfast_backup_failing', values: 0x59 1x60 }
       - { series: 'holdfast_backup_age_seconds', values: 86400+60x120 }
+      - { series: 'holdfast_standby_lag_seconds', values: 8x59 8+60x60 }
       - { series: 'holdfast_certificate_expiry_timestamp_seconds', values: 1213200x120 }
     promql_expr_test:
       - { expr: ALERTS, eval_time: 59m, exp_samples: [] }
@@ -37,4 +38,5 @@ tests:
           - { labels: '{alertname="HoldfastFileDescriptorsScarce"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupsFail"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupOld"}', value: 1 }
+          - { labels: '{alertname="HoldfastStandbyLags"}', value: 1 }
           - { labels: '{alertname="HoldfastCertificateExpires"}', value: 1 }

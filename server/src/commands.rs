@@ -28,6 +28,7 @@ mod restore;
 mod role;
 mod settings;
 mod snapshot;
+mod standby;
 mod status;
 mod token;
 mod user;
@@ -55,6 +56,7 @@ use self::{
     role::RoleCommand,
     settings::SettingsArgs,
     snapshot::SnapshotCommand,
+    standby::StandbyCommand,
     status::StatusArgs,
     token::TokenArgs,
     user::UserCommand,
@@ -148,6 +150,9 @@ pub(crate) enum Command {
     /// Without --node and --keyspace, --data-dir becomes a single node with all data of the restore point. `holdfast
     /// start` then runs it. A restored cluster is a new one: it rejects the old nodes, and its backups are off.
     Restore(RestoreArgs),
+    /// Follow the backups in another region, and replace the cluster after a disaster.
+    #[command(subcommand)]
+    Standby(StandbyCommand),
     /// Save the data of a single node on its own disk, and fork new nodes from it.
     #[command(subcommand)]
     Snapshot(SnapshotCommand),
@@ -215,6 +220,7 @@ impl Command {
             Command::Groups(options) => groups::groups(&options),
             Command::Backup(command) => backup::backup(&command),
             Command::Restore(options) => restore::restore(&options),
+            Command::Standby(command) => standby::standby(command),
             Command::Snapshot(command) => snapshot::snapshot(command),
             Command::Catalog(command) => catalog::catalog(&command),
             Command::Etcd(command) => etcd::etcd(&command),

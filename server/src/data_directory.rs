@@ -17,7 +17,7 @@ use std::path::Path;
 use runtime::{Disk, DiskKeys, Entropy, MasterKey};
 
 use crate::{
-    exit::{ExitError, ExitReason, invalid_setting, unusable},
+    exit::{ExitError, ExitReason, invalid_setting, system, unusable},
     settings::Settings,
 };
 
@@ -60,11 +60,19 @@ pub(crate) fn decrypted(disk: Disk, keys: Option<DiskKeys>) -> Disk {
 
 /// Returns the master key from `file`, or otherwise from the environment variable. Returns `None` if there is neither.
 pub(crate) async fn provided_master_key(file: Option<&Path>) -> Result<Option<MasterKey>, ExitError> {
+    if let Some(text) = runtime::process::restart_secret().filter(|text| !text.is_empty()) {
+        return parse_master_key(text, "the previous run of this process").map(Some);
+    }
     if let Some(file) = file {
         return read_master_key(file).await.map(Some);
     }
     let text = std::env::var_os(KEY_VARIABLE);
     text.map(|text| parse_master_key(&text.to_string_lossy(), KEY_VARIABLE)).transpose()
+}
+
+/// Restarts the process, and passes the master key on. The operator may have provided its file only for the first start.
+pub(crate) fn restart_with(master_key: Option<&MasterKey>) -> ExitError {
+    system(runtime::process::restart(&master_key.map(MasterKey::text).unwrap_or_default()))
 }
 
 pub(crate) async fn read_master_key(file: &Path) -> Result<MasterKey, ExitError> {

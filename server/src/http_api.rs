@@ -16,6 +16,7 @@ mod openapi;
 pub(crate) mod responses;
 pub(crate) mod scrape;
 mod session;
+mod standby_problems;
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -132,6 +133,12 @@ impl HttpApi {
         }
         if method == Method::POST && !headers.contains_key(ADMIN_HEADER) {
             return Ok(failure(StatusCode::FORBIDDEN, &format!("a command needs the header {ADMIN_HEADER}")));
+        }
+        let is_refused =
+            method == Method::POST && path != LOGIN_PATH || path.starts_with(DATA_PATH) || path == "/ready";
+        if is_refused && self.context.backups.service.is_fenced() {
+            let why = "this node serves no clients, because of a promotion of its standby";
+            return Ok(failure(StatusCode::SERVICE_UNAVAILABLE, why));
         }
         if let Some(ticket) = path.strip_prefix(DOWNLOADS_PATH) {
             return self.data.download(client, ticket).await;

@@ -62,7 +62,7 @@ pub async fn start(
         drive(driver, node.clone());
         let client_access = ClientAccess::new(&node, &parts.env, parts.audit_bytes)?;
         let metrics = metrics_recorder::create().handle();
-        serve(parts, node, client_access, metrics, open, stop, ready).await
+        serve(parts, node, client_access, metrics, open, stop, ready).await.map(drop)
     };
     served.await.map_err(|exit_error: crate::exit::ExitError| exit_error.message)
 }

@@ -11,6 +11,8 @@
 //! When the node stops, it asks its clients to leave, hands over its Raft leadership and closes the client connections.
 //! Then it leaves its peers, stops the event loop, and records the clean shutdown in the write-ahead log. A node that was
 //! removed from its cluster stops in the same way, but first hands over the writes that only it has.
+//!
+//! A node whose standby is being promoted stops too, and then restarts its process without client protocols.
 
 pub(crate) mod args;
 mod background_tasks;
@@ -36,10 +38,10 @@ use protocol_common::ProtocolSpec;
 use runtime::{Clock, Disk, Entropy, task::ProtocolRuntime};
 use serde_json::json;
 
-use self::{args::StartArgs, listeners::OpenListener, prepare::PreparedNode};
+use self::{args::StartArgs, listeners::OpenListener, prepare::PreparedNode, serve::Ending};
 use crate::{
     client_access::ClientAccess,
-    data_directory::{listen_json, operator_token},
+    data_directory::{self, listen_json, operator_token},
     exit::{ExitError, ExitReason, system, unusable},
     logging,
     protocols::{Protocol, client_protocols},
@@ -145,6 +147,9 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         let stop = async { logging::notice(&format!("{}, stopping", signals.recv().await)) };
         serve::serve(parts, node.clone(), client_access.clone(), rendered, open, stop, ready).await
     });
+    if matches!(served, Ok(Ending::Restart)) {
+        runtime::process::end_at_stop_signals();
+    }
     // All connections have ended. All requests have taken effect durably, or were rejected.
     runtime::compute::stop();
     drop((protocol_runtimes, runtime));
@@ -156,7 +161,10 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         operator_token::remove(&env.disk).map_err(unusable)?;
     }
     node.stop()?;
-    served
+    match served? {
+        Ending::Stop => Ok(()),
+        Ending::Restart => Err(data_directory::restart_with(env.disk.master_key().as_ref())),
+    }
 }
 
 /// Starts the worker threads of each client protocol. A protocol without a listener needs only one, for its background work.

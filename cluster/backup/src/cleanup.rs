@@ -1,18 +1,20 @@
 //! Removes expired points from a target, and the pieces that no point needs.
 //!
-//! The leader of the catalog removes parts. Each node removes its own pieces between two of its uploads, so it never
-//! removes a piece that a running upload reuses.
+//! The leader of the catalog removes parts. Each node searches for its own unused pieces while its uploads go on. It
+//! removes them only between two uploads, and spares those that newer parts name.
 
 use std::collections::BTreeSet;
 
 use core_types::{Error, ErrorKind, NodeId};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use tokio::sync::Mutex;
 
 use crate::{
     listing::{ListedPoint, list_points},
     part::Part,
     piece::{Piece, folder_of, pieces_of},
     target::Target,
+    uploader::Uploader,
 };
 
 /// Name of the object with which a node checks that it can write to its folder.
@@ -24,17 +26,49 @@ pub(crate) async fn remove_points(target: &Target, points: &[&ListedPoint]) -> R
     delete_all(target, points.iter().flat_map(|point| point.parts.values().cloned()).collect()).await
 }
 
-/// Removes the pieces of `node` that none of its parts names. The node must not be uploading. `has_part` is `true` if
-/// the node has just uploaded a part. Objects whose names are not those of pieces stay.
+/// Removes the pieces of `node` that none of its parts names. Objects whose names are not those of pieces stay.
+///
+/// Unless the node was removed, `uploader` must have uploaded a part for it. Each upload must hold this lock.
 ///
 /// # Errors
 /// Also if a part or a list is damaged, because it is unknown then which pieces it needs.
-pub(crate) async fn remove_unused_pieces(target: &Target, node: NodeId, has_part: bool) -> Result<(), Error> {
-    let folder = folder_of(node);
-    let mut unused: BTreeSet<String> = target.list(&folder).await?.into_iter().collect();
+pub(crate) async fn remove_unused_pieces(
+    target: &Target,
+    node: NodeId,
+    uploader: Option<&Mutex<Uploader>>,
+) -> Result<(), Error> {
+    let path_of = |name: &String| format!("{}/{name}", folder_of(node));
+    let Some(uploader) = uploader else {
+        return delete_all(
+            target,
+            find_unused_pieces(target, node, false).await?.iter().map(path_of).collect(),
+        )
+        .await;
+    };
+    uploader.lock().await.begin_cleanup();
+    let remove = async {
+        let unused = Vec::from_iter(find_unused_pieces(target, node, true).await?);
+        for names in unused.chunks(REQUESTS_AT_ONCE) {
+            let uploader = uploader.lock().await;
+            let paths = names.iter().filter(|name| !uploader.needs(name)).map(path_of).collect();
+            delete_all(target, paths).await?;
+        }
+        Ok(())
+    };
+    let removed = remove.await;
+    uploader.lock().await.end_cleanup();
+    removed
+}
+
+async fn find_unused_pieces(
+    target: &Target,
+    node: NodeId,
+    has_part: bool,
+) -> Result<BTreeSet<String>, Error> {
+    let mut unused: BTreeSet<String> = target.list(&folder_of(node)).await?.into_iter().collect();
     unused.retain(|name| name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(name)));
     if unused.is_empty() {
-        return Ok(());
+        return Ok(unused);
     }
     let points = list_points(target).await?;
     let paths = points.iter().filter_map(|point| point.parts.get(&node));
@@ -60,7 +94,7 @@ pub(crate) async fn remove_unused_pieces(target: &Target, node: NodeId, has_part
     while let Some((files, list)) = lists.try_next().await? {
         pieces_of(&files).chain([list.piece()]).for_each(|piece| _ = unused.remove(&piece.name));
     }
-    delete_all(target, unused.iter().map(|name| format!("{folder}/{name}")).collect()).await
+    Ok(unused)
 }
 
 async fn delete_all(target: &Target, paths: Vec<String>) -> Result<(), Error> {

@@ -25,12 +25,8 @@ impl EmptyDirectory {
         let disk = disk.below().clone();
         if is_marked(&disk) {
             clear(&disk)?;
-        } else if let Some(name) = content(&disk).map(|(files, folders)| [files, folders].concat())?.first() {
-            let directory = disk.describe();
-            return Err(Error::already_exists(format!(
-                "{directory} contains {name}: use an empty directory"
-            )));
         } else {
+            check_empty(&disk, &[])?;
             disk.create(MARK, 0)?.sync_data()?;
             disk.sync_folder("")?;
         }
@@ -52,6 +48,17 @@ impl Drop for EmptyDirectory {
         {
             tracing::warn!("cannot remove the files of the unfinished restore: {error}");
         }
+    }
+}
+
+/// Fails with `AlreadyExists` if the directory has any other content than the `allowed` names.
+pub(crate) fn check_empty(disk: &Disk, allowed: &[&str]) -> Result<(), Error> {
+    let (files, folders) = content(disk)?;
+    match files.iter().chain(&folders).find(|name| !allowed.contains(&name.as_str())) {
+        Some(name) => {
+            Err(Error::already_exists(format!("{} contains {name}: use an empty directory", disk.describe())))
+        }
+        None => Ok(()),
     }
 }
 

@@ -1,6 +1,6 @@
-//! Groups the chunks of a node into *lists*, which are stored like pieces. Later points share the lists that are unchanged.
+//! Groups the immutable files of a node into *lists*, which are stored like pieces. Later points share unchanged lists.
 //!
-//! The names of the chunks decide where a list ends. So a new or removed chunk changes only the list that contains it.
+//! The names of the files decide where a list ends. So a new or removed file changes only the list that contains it.
 
 use bytes::Bytes;
 use core_types::{Error, NodeId};
@@ -17,8 +17,8 @@ use crate::{
 const NAME: &str = "LIST";
 /// Average number of files in a list.
 const AVERAGE_FILES: u64 = 256;
-/// Maximum number of files in a list. A chunk's entry has at most 1.2 KB, so a list fits in [`PIECE_BYTES`].
-const MAX_FILES: usize = 4_096;
+/// Maximum number of files and pieces in a list. Each takes at most 200 bytes, so a list fits in [`PIECE_BYTES`].
+const ENTRIES_MAX: usize = 32_768;
 
 /// Refers to a list. The signature of a part covers the list through its hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -33,7 +33,11 @@ pub(crate) struct FileList {
 /// Splits files into lists, and returns each list with its bytes. The order of the files must not change between points.
 pub(crate) fn split<'a>(files: &'a [&'a PartFile]) -> impl Iterator<Item = (FileList, Bytes)> + Send + 'a {
     let runs = files.split_inclusive(|file| checksum(file.name.as_bytes()).is_multiple_of(AVERAGE_FILES));
-    runs.flat_map(|run| run.chunks(MAX_FILES)).map(|files| {
+    let shorten = |run: &'a [&'a PartFile]| {
+        let entries_max = run.iter().map(|file| 1 + file.pieces.len()).max().unwrap_or(1);
+        run.chunks((ENTRIES_MAX / entries_max).max(1))
+    };
+    runs.flat_map(shorten).map(|files| {
         let bytes = serde_json::to_vec(files).expect("all fields can be written as JSON");
         let (checksum, hash) = checksum_and_hash(&bytes);
         let file_bytes = files.iter().map(|file| file.body_len()).sum();

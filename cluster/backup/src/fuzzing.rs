@@ -6,7 +6,7 @@ use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
     listing,
-    part::Part,
+    part::{Part, StandbyPart},
     piece::{PIECE_BYTES, PartFile, Piece},
     signature::{seal, with_checksum},
 };
@@ -27,6 +27,7 @@ fn lines() -> Vec<Vec<u8>> {
         pieces,
         hashes: vec!["00".to_owned()],
         tail,
+        stamp: Some(len),
     };
     let files = vec![
         file("IDENTITY", 90, vec![(90, u64::MAX)], Vec::new()),
@@ -40,6 +41,7 @@ fn lines() -> Vec<Vec<u8>> {
         point,
         previous_ms: Some(1),
         files,
+        standby: Some(StandbyPart { fence: Some(1), localities: [(NodeId(1), Default::default())].into() }),
     };
     serde_json::to_vec(&part).into_iter().collect()
 }

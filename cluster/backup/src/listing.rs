@@ -41,17 +41,37 @@ impl ListedPoint {
         self.parts.len() == self.node_count
     }
 
+    /// Returns whether a restore of the point loses no write that was acknowledged before it.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.is_uploaded() && self.is_complete
+    }
+
     /// Returns whether the point is from the future, as seen at the time `now_ms`. Then a clock was wrong, or is wrong
     /// now.
     pub(crate) fn is_ahead_of(&self, now_ms: u64) -> bool {
-        self.time_ms > now_ms.saturating_add(CLOCKS_APART_MS)
+        is_ahead(self.time_ms, now_ms)
     }
+}
+
+/// Works like [`ListedPoint::is_ahead_of`], for the time of a point.
+pub fn is_ahead(time_ms: u64, now_ms: u64) -> bool {
+    time_ms > now_ms.saturating_add(CLOCKS_APART_MS)
 }
 
 /// Returns the points of a target, oldest first. Ignores other objects.
 pub async fn list_points(target: &Target) -> Result<Vec<ListedPoint>, Error> {
+    list_points_after(target, None).await
+}
+
+/// Works like [`list_points`], but leaves out the points up to the time `after_ms`.
+pub(crate) async fn list_points_after(
+    target: &Target,
+    after_ms: Option<u64>,
+) -> Result<Vec<ListedPoint>, Error> {
+    // `~` sorts after the `_` that follows the time.
+    let after = after_ms.map(|time_ms| time_in_name(time_ms) + "~").unwrap_or_default();
     let mut points: BTreeMap<u64, ListedPoint> = BTreeMap::new();
-    for mut found in target.list(POINTS).await?.iter().filter_map(|name| parse(name)) {
+    for mut found in target.list_after(POINTS, &after).await?.iter().filter_map(|name| parse(name)) {
         if let Some(known) = points.remove(&found.time_ms) {
             found.bytes = found.bytes.saturating_add(known.bytes);
             found.parts.extend(known.parts);
@@ -59,6 +79,19 @@ pub async fn list_points(target: &Target) -> Result<Vec<ListedPoint>, Error> {
         points.insert(found.time_ms, found);
     }
     Ok(points.into_values().collect())
+}
+
+/// Adds the new points of a target to those of an earlier listing. Leaves out the points that are from the future at the
+/// time `now_ms`. Does not notice changes before the newest uploaded point.
+pub(crate) async fn list_new_points(
+    target: &Target,
+    points: &mut Vec<ListedPoint>,
+    now_ms: u64,
+) -> Result<(), Error> {
+    while points.pop_if(|point| !point.is_uploaded() || point.is_ahead_of(now_ms)).is_some() {}
+    let new = list_points_after(target, points.last().map(|point| point.time_ms)).await?;
+    points.extend(new.into_iter().filter(|point| !point.is_ahead_of(now_ms)));
+    Ok(())
 }
 
 /// Downloads a listed part. Checks its signature, and that its content fits its path and the cluster.
@@ -78,12 +111,16 @@ pub(crate) async fn read_part(
 
 /// Returns the path of a part in its target.
 pub(crate) fn path_of(part: &Part) -> String {
-    // Some file systems allow no colons.
-    let time = format_time(part.point.time_ms).replace(':', "-");
+    let time = time_in_name(part.point.time_ms);
     let in_lists = part.lists.iter().map(|list| list.file_bytes);
     let bytes = part.files.iter().map(PartFile::body_len).chain(in_lists).fold(0, u64::saturating_add);
     let state = if part.point.gaps.is_empty() { "complete" } else { "incomplete" };
     format!("{POINTS}/{time}_node{}_of{}_{bytes}_{state}", part.node, part.point.nodes.len())
+}
+
+fn time_in_name(time_ms: u64) -> String {
+    // Some file systems allow no colons.
+    format_time(time_ms).replace(':', "-")
 }
 
 /// Returns a point with only the part of this name.

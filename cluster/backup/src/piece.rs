@@ -3,11 +3,29 @@
 use bytes::Bytes;
 use core_types::{Error, NodeId};
 use serde::{Deserialize, Serialize};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::{checksum::checksum_and_hash, signature::damaged, target::Target};
 
 /// Maximum length of a piece, in bytes.
 pub(crate) const PIECE_BYTES: u64 = 8 << 20;
+/// Maximum number of files that are uploaded or downloaded at once.
+pub(crate) const FILES_AT_ONCE: usize = 16;
+
+/// Limits the memory of the pieces that are in transfer.
+pub(crate) struct PieceMemory(Semaphore);
+
+impl PieceMemory {
+    /// Returns the memory for `count` pieces of the maximum length.
+    pub(crate) fn for_pieces(count: usize) -> PieceMemory {
+        PieceMemory(Semaphore::new(count * PIECE_BYTES as usize))
+    }
+
+    /// Waits for the memory of a piece with `len` bytes.
+    pub(crate) async fn reserve(&self, len: u64) -> SemaphorePermit<'_> {
+        self.0.acquire_many(len.min(PIECE_BYTES) as u32).await.expect("nothing closes the semaphore")
+    }
+}
 
 /// A file of a node. It consists of its pieces, its tail, and zeros up to its length.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +40,9 @@ pub(crate) struct PartFile {
     pub(crate) hashes: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) tail: Vec<u8>,
+    /// Identifies the file on the disk of its node, so that the node need not read it again after a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) stamp: Option<u64>,
 }
 
 /// A piece of a file.
@@ -100,13 +121,19 @@ impl Piece {
         format!("{}/{}", folder_of(node), self.name)
     }
 
+    /// Returns whether `bytes` are this piece.
+    pub(crate) fn matches(&self, bytes: &[u8]) -> bool {
+        let (checksum, hash) = checksum_and_hash(bytes);
+        bytes.len() as u64 == self.len
+            && checksum == self.checksum
+            && self.hash.as_ref().is_none_or(|listed| *listed == hash)
+    }
+
     /// Downloads and checks this piece of the node `node`.
     pub(crate) async fn read(&self, target: &Target, node: NodeId) -> Result<Bytes, Error> {
         let path = self.path(node);
         let bytes = target.get(&path, self.len).await?;
-        let (checksum, hash) = checksum_and_hash(&bytes);
-        let has_other_hash = self.hash.as_ref().is_some_and(|listed| *listed != hash);
-        if bytes.len() as u64 != self.len || checksum != self.checksum || has_other_hash {
+        if !self.matches(&bytes) {
             return Err(Error::corrupt(format!("{path} is damaged: its length or its checksum is wrong")));
         }
         Ok(bytes)

@@ -3,27 +3,22 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
-    sync::Arc,
 };
 
 use core_types::{Error, NodeId};
-use futures_util::{StreamExt, TryStreamExt, stream};
 use node::PointDescription;
 use runtime::{Disk, KEY_FILES};
 use sha2::{Digest, Sha256};
 
 use crate::{
-    disk_work::on_disk,
     history::PointHistory,
-    listing::{ListedPoint, read_part},
+    listing::{ListedPoint, is_ahead, read_part},
+    mirror::Mirror,
     part::Part,
-    piece::{PartFile, folder_of, pieces_of},
+    piece::folder_of,
     signature::Trust,
     target::Target,
 };
-
-/// Number of files that are downloaded at once. Each has one piece in memory.
-const FILES_AT_ONCE: usize = 8;
 
 /// A restore point whose parts were read and checked.
 pub struct RestorePoint {
@@ -50,30 +45,9 @@ impl RestorePoint {
     pub async fn find(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Result<RestorePoint, Error> {
         let (history, at_ms) = (PointHistory::read(target, trust).await?, at_ms.unwrap_or(u64::MAX));
         let (cluster, points, listed) = (history.cluster, &history.listed, history.choose(at_ms)?);
-        let (mut parts, mut description) = (BTreeMap::new(), None);
-        for (node, path) in &listed.parts {
-            let is_restored = trust.only_node.is_none_or(|only| only == *node);
-            let trust = if is_restored { trust } else { &Trust::default() };
-            let part = read_part(target, cluster, path, trust).await?;
-            let is_same = *description.get_or_insert_with(|| part.point.clone()) == part.point;
-            if !is_same || !part.point.nodes.keys().eq(listed.parts.keys()) {
-                return Err(Error::corrupt(format!(
-                    "{path} does not fit the other parts of its restore point"
-                )));
-            }
-            if part.disk_format != node::DISK_FORMAT {
-                return Err(Error::unsupported(format!(
-                    "the restore point has disk format {}, but this build reads only disk format {}",
-                    part.disk_format,
-                    node::DISK_FORMAT
-                )));
-            }
-            parts.extend(is_restored.then_some((*node, part)));
-        }
-        let earlier =
-            points.iter().rfind(|it| it.time_ms < listed.time_ms && it.is_uploaded() && it.is_complete);
-        let (description, earlier_complete_ms) =
-            (description.unwrap_or_default(), earlier.map(|it| it.time_ms));
+        let (description, parts) = read_parts(target, cluster, listed, trust).await?;
+        let earlier_complete_ms =
+            points.iter().rfind(|it| it.time_ms < listed.time_ms && it.is_whole()).map(|it| it.time_ms);
         let passed_ms = listed.time_ms + 1..=at_ms;
         let (unfinished, losses) = (history.count_unfinished(&passed_ms), history.losses(passed_ms).await?);
         Ok(RestorePoint {
@@ -89,7 +63,7 @@ impl RestorePoint {
 
     /// Returns whether the point is from the future, as seen at the time `now_ms`. It may then not be the newest one.
     pub fn is_ahead_of(&self, now_ms: u64) -> bool {
-        ListedPoint { time_ms: self.description.time_ms, ..ListedPoint::default() }.is_ahead_of(now_ms)
+        is_ahead(self.description.time_ms, now_ms)
     }
 
     /// Returns the time and the nodes of the point.
@@ -100,15 +74,13 @@ impl RestorePoint {
     /// Returns the id for the cluster whose nodes are restored from this point, at these addresses. Each of them
     /// computes the same id. `attempt` distinguishes clusters that would otherwise be the same.
     pub fn new_cluster_id(&self, peers: &BTreeMap<NodeId, SocketAddr>, attempt: u32) -> u128 {
-        let peers: String = peers.iter().map(|(node, address)| format!(" {node}={address}")).collect();
-        let hash = Sha256::digest(format!("{} {} {attempt}{peers}", self.cluster, self.description.time_ms));
-        hash.iter().take(16).fold(0, |id, byte| id << 8 | u128::from(*byte))
+        new_cluster_id(self.cluster, self.description.time_ms, peers, attempt)
     }
 
     /// Downloads only the files with the data keys of a node. The disk stays empty if the node was not encrypted.
     pub async fn download_keys(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
-        let files = self.part(node)?.files.iter().filter(|file| KEY_FILES.contains(&file.name.as_str()));
-        self.download_files(node, files.cloned().collect(), disk).await
+        let files = self.part(node)?.files_where(|name| KEY_FILES.contains(&name));
+        Mirror::new(disk, node).update(&self.target, &files).await
     }
 
     /// Downloads all files of a node into an empty directory, and makes them durable. They still have the identity of
@@ -118,15 +90,16 @@ impl RestorePoint {
     /// `NotFound` or `Corrupt` with the name of a piece that is missing or damaged. Otherwise an error of the target or
     /// of the disk. The caller must then remove the files.
     pub async fn download(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
-        let Part { mut files, lists, .. } = self.part(node)?.clone();
-        let reads = stream::iter(lists).map(|list| async move { list.read(&self.target, node).await });
-        files.extend(reads.buffer_unordered(FILES_AT_ONCE).try_concat().await?);
+        let mut mirror = Mirror::new(disk, node);
+        let files = mirror.files_of(&self.target, self.part(node)?).await?;
         // This check comes first, because the download may take hours.
         let stored: BTreeSet<String> = self.target.list(&folder_of(node)).await?.into_iter().collect();
-        if let Some(piece) = pieces_of(&files).find(|piece| !stored.contains(&piece.name)) {
+        if let Some(piece) =
+            files.values().flat_map(|file| file.pieces()).find(|piece| !stored.contains(&piece.name))
+        {
             return Err(Error::not_found(format!("{} is missing", piece.path(node))));
         }
-        self.download_files(node, files, disk).await
+        mirror.update(&self.target, &files).await
     }
 
     fn part(&self, node: NodeId) -> Result<&Part, Error> {
@@ -134,26 +107,38 @@ impl RestorePoint {
             .get(&node)
             .ok_or_else(|| Error::not_found(format!("the restore point has no files of node {node}")))
     }
+}
 
-    async fn download_files(&self, node: NodeId, files: Vec<PartFile>, disk: &Disk) -> Result<(), Error> {
-        let disk = disk.below();
-        let folders: BTreeSet<String> =
-            files.iter().filter_map(|file| Some(file.name.split_once('/')?.0.to_owned())).collect();
-        folders.iter().try_for_each(|folder| disk.make_folder(folder))?;
-        let downloads = stream::iter(files).map(|file| self.download_file(node, file, disk));
-        downloads.buffer_unordered(FILES_AT_ONCE).try_collect::<()>().await?;
-        Ok(folders.iter().map(String::as_str).chain([""]).try_for_each(|folder| disk.sync_folder(folder))?)
-    }
-
-    async fn download_file(&self, node: NodeId, listed: PartFile, disk: &Disk) -> Result<(), Error> {
-        // This task creates the file itself. A blocking thread could create it after the caller has emptied the
-        // directory.
-        let file = Arc::new(disk.create(&listed.name, listed.len)?);
-        for piece in listed.pieces() {
-            let (bytes, file) = (piece.read(&self.target, node).await?, file.clone());
-            on_disk(disk, move || Ok(file.write_at(&bytes, piece.offset)?)).await?;
+/// Downloads the parts of an uploaded point, and checks that they fit together. Returns those that `trust` covers.
+pub(crate) async fn read_parts(
+    target: &Target,
+    cluster: u128,
+    listed: &ListedPoint,
+    trust: &Trust,
+) -> Result<(PointDescription, BTreeMap<NodeId, Part>), Error> {
+    let (mut parts, mut description) = (BTreeMap::new(), None);
+    for (node, path) in &listed.parts {
+        let is_restored = trust.only_node.is_none_or(|only| only == *node);
+        let trust = if is_restored { trust } else { &Trust::default() };
+        let part = read_part(target, cluster, path, trust).await?;
+        let is_same = *description.get_or_insert_with(|| part.point.clone()) == part.point;
+        if !is_same || !part.point.nodes.keys().eq(listed.parts.keys()) {
+            return Err(Error::corrupt(format!("{path} does not fit the other parts of its restore point")));
         }
-        let (tail, offset) = (listed.tail.clone(), listed.body_len());
-        on_disk(disk, move || Ok(file.write_at(&tail, offset).and_then(|()| file.sync_data())?)).await
+        part.check_format()?;
+        parts.extend(is_restored.then_some((*node, part)));
     }
+    Ok((description.unwrap_or_default(), parts))
+}
+
+/// Implements [`RestorePoint::new_cluster_id`], for the point of the cluster `old` with the time `point_ms`.
+pub(crate) fn new_cluster_id(
+    old: u128,
+    point_ms: u64,
+    peers: &BTreeMap<NodeId, SocketAddr>,
+    attempt: u32,
+) -> u128 {
+    let peers: String = peers.iter().map(|(node, address)| format!(" {node}={address}")).collect();
+    let hash = Sha256::digest(format!("{old} {point_ms} {attempt}{peers}"));
+    hash.iter().take(16).fold(0, |id, byte| id << 8 | u128::from(*byte))
 }

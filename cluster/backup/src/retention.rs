@@ -1,7 +1,7 @@
 //! Decides which restore points have expired.
 //!
-//! All points of the last day stay. Of older ones, one stays for each hour of the last week, and one for each day
-//! before.
+//! All points of the last ten minutes stay. Of older ones, one stays for each minute of the last day, one for each hour
+//! of the last week, and one for each day before.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -44,11 +44,13 @@ pub(crate) fn expired(points: &[ListedPoint], now_ms: u64, keep_ms: u64) -> Vec<
     let uploaded = || points.iter().filter(|point| point.is_uploaded());
     let Some(newest) = uploaded().next_back() else { return Vec::new() };
     let newest_complete = uploaded().rfind(|point| point.is_complete);
-    let [hourly, daily] = [HOUR_MS, DAY_MS].map(|period_ms| first_of_each(uploaded(), period_ms));
+    let [by_minute, hourly, daily] =
+        [MINUTE_MS, HOUR_MS, DAY_MS].map(|period_ms| first_of_each(uploaded(), period_ms));
     let is_kept = |point: &ListedPoint| match now_ms.saturating_sub(point.time_ms) {
         _ if point.time_ms >= newest.time_ms || Some(point) == newest_complete => true,
         age_ms if age_ms > keep_ms => false,
-        age_ms if age_ms <= DAY_MS => true,
+        age_ms if age_ms <= 10 * MINUTE_MS => true,
+        age_ms if age_ms <= DAY_MS => by_minute.get(&(point.time_ms / MINUTE_MS)) == Some(&point),
         age_ms if age_ms <= WEEK_MS => hourly.get(&(point.time_ms / HOUR_MS)) == Some(&point),
         _ => daily.get(&(point.time_ms / DAY_MS)) == Some(&point),
     };
@@ -118,6 +120,12 @@ mod tests {
             points.iter().filter(|it| ages.contains(&(end - it.time_ms))).count()
         };
         assert_eq!([0..DAY_MS, DAY_MS..WEEK_MS, WEEK_MS..end].map(count), [72, 6 * 24, 24]);
+    }
+
+    #[test]
+    fn after_ten_minutes_one_point_of_each_minute_stays() {
+        let points = Vec::from_iter((0..=HOUR_MS).step_by(5_000).map(point));
+        assert_eq!(points.len() - expired_times(&points, HOUR_MS, DAY_MS).len(), 50 + 121);
     }
 
     #[test]

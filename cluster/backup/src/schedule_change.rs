@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 /// Time between two restore points if the operator has never given one, in seconds.
 const DEFAULT_EVERY_S: u64 = 60;
+/// Time between two restore points if the operator adds a standby and gives none, in seconds.
+const STANDBY_EVERY_S: u64 = 5;
 /// Age at which points expire if the operator has never given one, in seconds.
 const DEFAULT_KEEP_S: u64 = 30 * 86_400;
 /// Maximum time between two restore points, in seconds.
@@ -23,6 +25,9 @@ pub struct ScheduleChange {
     pub keep_s: Option<u64>,
     /// See [`BackupSchedule::allows_plaintext`].
     pub plaintext: Option<bool>,
+    /// See [`BackupSchedule::has_standby`]. Release 0.1.0 refuses this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub standby: Option<bool>,
     /// `true` if the change may delete restore points.
     #[serde(default)]
     pub yes: bool,
@@ -35,7 +40,11 @@ impl ScheduleChange {
         last: Option<&BackupSchedule>,
         started_us: u64,
     ) -> Result<BackupSchedule, Error> {
-        let every_s = self.every_s.unwrap_or(last.map_or(DEFAULT_EVERY_S, |last| last.every_s));
+        let had_standby = last.is_some_and(|last| last.has_standby);
+        let has_standby = self.standby.unwrap_or(had_standby);
+        let longest_s = if has_standby && !had_standby { STANDBY_EVERY_S } else { INTERVAL_S_MAX };
+        let every_s =
+            self.every_s.unwrap_or(last.map_or(DEFAULT_EVERY_S, |last| last.every_s).min(longest_s));
         let keep_s = self.keep_s.unwrap_or(last.map_or(DEFAULT_KEEP_S, |last| last.keep_s));
         let allows_plaintext = self.plaintext.unwrap_or(last.is_some_and(|last| last.allows_plaintext));
         if !(1..=INTERVAL_S_MAX).contains(&every_s) || keep_s == 0 {
@@ -43,6 +52,13 @@ impl ScheduleChange {
                 "restore points must be a second to a week apart, and must be kept for a second or more";
             return Err(Error::invalid(why));
         }
-        Ok(BackupSchedule { url: self.url.clone(), every_s, keep_s, allows_plaintext, started_us })
+        Ok(BackupSchedule {
+            url: self.url.clone(),
+            every_s,
+            keep_s,
+            allows_plaintext,
+            has_standby,
+            started_us,
+        })
     }
 }

@@ -44,7 +44,7 @@ pub(crate) async fn run(node: &Node, session: &Session) {
         // Each failed attempt may have delayed writes, so the attempts become rarer.
         let delay = CHECK_INTERVAL * (1 << attempts.failures.saturating_sub(FAILURES_MAX).min(8));
         runtime::time::sleep(delay.min(session.interval())).await;
-        let (leads, last_point) = (leads_catalog(node), session.last_point());
+        let (leads, last_point) = (leads_catalog(node) && !session.is_promoted(), session.last_point());
         if !leads || last_point == LastPoint::Uploaded {
             attempts = Attempts { waits: attempts.waits, ..Attempts::default() };
             session.set_point_failure(None);
@@ -68,7 +68,8 @@ pub(crate) async fn run(node: &Node, session: &Session) {
             continue;
         }
         let Some(nodes) = attempts.choose_nodes(&node.store().catalog.cluster(), &statuses) else { continue };
-        match node.restore_points().make(&nodes, session.schedule.started_us).await {
+        let previous_ms = session.begin_attempt(statuses.values().filter_map(|status| status.last_point_ms));
+        match node.restore_points().make(&nodes, session.schedule.started_us, previous_ms).await {
             Ok(point) => {
                 session.on_point_made(point.time_ms);
                 attempts.waits = 0;

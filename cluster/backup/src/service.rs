@@ -7,38 +7,51 @@ use std::{
     time::Duration,
 };
 
-use api::BackupSchedule;
+use api::{BackupSchedule, VersionRange};
 use core_types::{Error, NodeId};
-use node::{CapturedPoint, Node, PointReceiver, UploadStatus};
+use node::{CapturedPoint, Node, PointReceiver, StandbyStatus, UploadStatus};
 use runtime::{
     Env,
     sync::{Mutex, MutexGuard},
 };
 
 use crate::{
-    listing::list_points, piece::folder_of, retention, schedule_change::ScheduleChange, scheduler,
-    session::Session, target::Target, time_text::format_duration, uploads,
+    listing::list_points,
+    piece::folder_of,
+    retention,
+    schedule_change::ScheduleChange,
+    scheduler,
+    session::Session,
+    standby::{FenceWatch, Standby},
+    target::Target,
+    time_text::format_duration,
+    uploads,
 };
 
 /// Time between two checks whether the schedule has changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum time to wait for the catalog.
 const CATALOG_LIMIT: Duration = Duration::from_secs(5);
+/// Maximum time for which a starting node looks for a fence, before it serves clients.
+const FENCE_CHECK_LIMIT: Duration = Duration::from_secs(10);
 
 /// Makes and uploads the restore points of a node.
 pub struct BackupService {
     node: Arc<Node>,
     env: Env,
     current: Arc<CurrentSession>,
+    fence_watch: FenceWatch,
 }
 
 /// The session of the schedule that this node knows, if there is one.
-#[derive(Default)]
-struct CurrentSession(Mutex<Option<Arc<Session>>>);
+struct CurrentSession {
+    session: Mutex<Option<Arc<Session>>>,
+    standby: Arc<Mutex<StandbyStatus>>,
+}
 
 impl CurrentSession {
     fn lock(&self) -> MutexGuard<'_, Option<Arc<Session>>> {
-        self.0.lock()
+        self.session.lock()
     }
 
     fn of(&self, schedule: u64) -> Option<Arc<Session>> {
@@ -48,7 +61,9 @@ impl CurrentSession {
 
 impl PointReceiver for CurrentSession {
     fn status(&self, schedule: u64) -> UploadStatus {
-        self.of(schedule).map(|session| session.status()).unwrap_or_default()
+        let without_session =
+            || UploadStatus { standby: self.standby.lock().clone(), ..UploadStatus::default() };
+        self.of(schedule).map_or_else(without_session, |session| session.status())
     }
 
     fn receive(&self, schedule: u64, point: CapturedPoint) {
@@ -60,18 +75,63 @@ impl PointReceiver for CurrentSession {
 
 impl BackupService {
     /// Creates the service of a node. It does nothing until [`BackupService::run`] is called.
-    pub fn new(node: Arc<Node>, env: Env) -> BackupService {
-        let current = Arc::new(CurrentSession::default());
+    ///
+    /// # Errors
+    /// If the node cannot read whether it is fenced.
+    pub fn new(node: Arc<Node>, env: Env) -> Result<BackupService, Error> {
+        let fence_watch = FenceWatch::load(env.disk.clone(), node.identity())?;
+        let current =
+            Arc::new(CurrentSession { session: Mutex::default(), standby: fence_watch.status.clone() });
         node.restore_points().set_receiver(current.clone());
-        BackupService { node, env, current }
+        Ok(BackupService { node, env, current, fence_watch })
+    }
+
+    /// Returns whether a promotion forbids this run of the node to serve clients.
+    pub fn is_fenced(&self) -> bool {
+        self.fence_watch.is_fenced()
+    }
+
+    /// Watches the standby. Returns when the node has stored a fence, or has removed one. The node must then restart.
+    pub async fn watch_fence(&self) {
+        self.fence_watch.run(&|| self.standby_url()).await;
+    }
+
+    /// Waits until [`BackupService::watch_fence`] has found no fence. If the target does not answer, waits for ten seconds,
+    /// and then as long as another node is fenced.
+    pub async fn wait_for_fence_check(&self) {
+        let checked = async {
+            while !self.is_fenced()
+                && self.standby_url().is_some_and(|url| !self.fence_watch.has_checked(&url))
+            {
+                runtime::time::sleep(CHECK_INTERVAL / 10).await;
+            }
+        };
+        let given_up = async {
+            loop {
+                runtime::time::sleep(FENCE_CHECK_LIMIT).await;
+                if self.statuses().await.values().all(|status| status.standby.fence.is_none()) {
+                    return;
+                }
+            }
+        };
+        runtime::select! {
+            () = checked => {}
+            () = given_up => tracing::warn!("this node serves clients, although it cannot read whether its standby was promoted"),
+        }
+    }
+
+    fn standby_url(&self) -> Option<String> {
+        self.schedule().filter(|schedule| schedule.has_standby).map(|schedule| schedule.url)
     }
 
     /// Follows the schedule until the future is dropped.
     pub async fn run(&self) {
         loop {
             let schedule = self.schedule();
-            let session =
-                schedule.clone().map(|schedule| Arc::new(Session::new(schedule, self.env.clock.clone())));
+            let begin = |schedule| {
+                Arc::new(Session::new(schedule, self.env.clock.clone(), self.current.standby.clone()))
+            };
+            let session = schedule.clone().map(begin);
             self.current.lock().clone_from(&session);
             let changed = async {
                 while self.schedule() == schedule {
@@ -97,19 +157,29 @@ impl BackupService {
     }
 
     /// Asks all live nodes how their uploads are doing.
-    pub async fn statuses(&self, schedule: &BackupSchedule) -> BTreeMap<NodeId, UploadStatus> {
-        self.node.restore_points().upload_statuses(schedule.started_us).await
+    pub async fn statuses(&self) -> BTreeMap<NodeId, UploadStatus> {
+        self.node
+            .restore_points()
+            .upload_statuses(self.schedule().map_or(0, |schedule| schedule.started_us))
+            .await
     }
 
     /// Updates the gauges that are computed only when metrics are requested.
     pub fn update_gauges(&self) {
         let session = self.current.lock().clone();
         let status = session.as_ref().map(|session| session.status()).unwrap_or_default();
-        let since_ms = session.map(|it| status.last_complete_ms.unwrap_or(it.schedule.started_us / 1_000));
-        let age_ms = since_ms.map_or(0, |since_ms| self.env.clock.wall_millis().saturating_sub(since_ms));
-        metrics::gauge!("holdfast_backup_enabled").set(u8::from(since_ms.is_some()));
+        let schedule = session.as_ref().map(|session| &session.schedule);
+        let age_s = |schedule: Option<&BackupSchedule>, time_ms: Option<u64>| {
+            let since_ms = schedule.map(|schedule| time_ms.unwrap_or(schedule.started_us / 1_000));
+            since_ms.map_or(0, |since_ms| self.env.clock.wall_millis().saturating_sub(since_ms)) as f64 / 1e3
+        };
+        let followed_ms = status.standby.follower.and_then(|follower| follower.point_ms);
+        metrics::gauge!("holdfast_backup_enabled").set(u8::from(schedule.is_some()));
         metrics::gauge!("holdfast_backup_failing").set(u8::from(status.failure.is_some()));
-        metrics::gauge!("holdfast_backup_age_seconds").set(age_ms as f64 / 1e3);
+        metrics::gauge!("holdfast_backup_age_seconds").set(age_s(schedule, status.last_complete_ms));
+        metrics::gauge!("holdfast_standby_lag_seconds")
+            .set(age_s(schedule.filter(|it| it.has_standby), followed_ms));
+        metrics::gauge!("holdfast_standby_fenced").set(u8::from(self.is_fenced()));
     }
 
     /// Checks a change and its target. Returns the schedule for [`BackupService::start`], and the number of restore
@@ -128,9 +198,19 @@ impl BackupService {
         let schedule =
             change.apply(cluster.backup.as_ref().or(cluster.stopped_backup.as_ref()), clock.wall_micros())?;
         uploads::check_encryption(disk, schedule.allows_plaintext)?;
+        if schedule.has_standby && cluster.version < VersionRange::AFTER_FIRST_RELEASE {
+            return Err(Error::invalid(
+                "a standby needs nodes that are newer than release 0.1.0: upgrade all of them first",
+            ));
+        }
         let target = Target::create(&schedule.url).await?;
         self.check_endpoint(&target).await?;
         target.claim(identity.cluster).await?;
+        if schedule.has_standby {
+            Standby::new(target.clone(), identity.cluster, disk.master_key())
+                .check_target(&self.env.entropy)
+                .await?;
+        }
 
         let keep_ms = |schedule: &BackupSchedule| schedule.keep_s.saturating_mul(1_000);
         let is_same_target = |running: &&BackupSchedule| {
@@ -143,7 +223,7 @@ impl BackupService {
         if deleted > 0 && !change.yes {
             return Err(Error::invalid(format!(
                 "this would delete {deleted} restore points: points expire after {} (--keep), and only some of those \
-                 older than a day stay. Nothing has changed. To delete them, repeat the command with --yes",
+                 older than ten minutes stay. Nothing has changed. To delete them, repeat the command with --yes",
                 format_duration(schedule.keep_s)
             )));
         }

@@ -1,21 +1,25 @@
 //! Holds the state of a node's backups under one schedule. The scheduler, the uploads and other nodes use it.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use api::BackupSchedule;
 use core_types::Error;
-use node::{CapturedPoint, UploadFailure, UploadStatus};
+use node::{CapturedPoint, StandbyStatus, UploadFailure, UploadStatus};
 use runtime::{
     Clock,
     sync::{Mutex, MutexGuard},
 };
 use tokio::sync::Notify;
 
-use crate::listing::ListedPoint;
+use crate::listing::{ListedPoint, is_ahead};
+
+/// Time between two points of a fenced cluster. A promotion waits for them.
+const FENCED_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) struct Session {
     pub(crate) schedule: BackupSchedule,
     pub(crate) clock: Clock,
+    standby: Arc<Mutex<StandbyStatus>>,
     state: Mutex<State>,
     has_point: Notify,
 }
@@ -42,22 +46,34 @@ struct State {
     /// Time at which the last point was made, by the boot clock.
     last_point_at: Duration,
     last_point: LastPoint,
+    /// Latest time that this node knows a point or an attempt to have, in milliseconds since 1970.
+    latest_ms: u64,
     /// Set while this node leads and fails to make points.
     point_failure: Option<UploadFailure>,
 }
 
 impl Session {
-    pub(crate) fn new(schedule: BackupSchedule, clock: Clock) -> Session {
-        Session { schedule, clock, state: Mutex::default(), has_point: Notify::new() }
+    pub(crate) fn new(schedule: BackupSchedule, clock: Clock, standby: Arc<Mutex<StandbyStatus>>) -> Session {
+        Session { schedule, clock, standby, state: Mutex::default(), has_point: Notify::new() }
     }
 
     pub(crate) fn interval(&self) -> Duration {
-        Duration::from_secs(self.schedule.every_s)
+        self.standby.lock().fence.map_or(Duration::from_secs(self.schedule.every_s), |_| FENCED_INTERVAL)
+    }
+
+    /// Returns whether the standby has replaced this cluster.
+    pub(crate) fn is_promoted(&self) -> bool {
+        self.standby.lock().is_promoted
     }
 
     pub(crate) fn status(&self) -> UploadStatus {
+        let standby = self.standby.lock().clone();
         let State { status, point_failure, .. } = &*self.lock();
-        UploadStatus { failure: status.failure.clone().or_else(|| point_failure.clone()), ..status.clone() }
+        UploadStatus {
+            failure: status.failure.clone().or_else(|| point_failure.clone()),
+            standby,
+            ..status.clone()
+        }
     }
 
     // Points.
@@ -68,9 +84,20 @@ impl Session {
         self.clock.time_since_boot() - last_point_at >= self.interval()
     }
 
+    /// Returns the time that the point of a new attempt must exceed. `listed_ms` are the times of other nodes' newest points.
+    /// Parts of two attempts with the same time would count as one point, so each call returns a later time.
+    pub(crate) fn begin_attempt(&self, listed_ms: impl Iterator<Item = u64>) -> u64 {
+        let (now_ms, mut state) = (self.clock.wall_millis(), self.lock());
+        let previous_ms =
+            listed_ms.chain([state.latest_ms]).filter(|time_ms| !is_ahead(*time_ms, now_ms)).max();
+        state.latest_ms = previous_ms.unwrap_or(0) + 1;
+        state.latest_ms - 1
+    }
+
     pub(crate) fn on_point_made(&self, time_ms: u64) {
         let mut state = self.lock();
         state.first_point_ms.get_or_insert(time_ms);
+        state.latest_ms = state.latest_ms.max(time_ms);
         (state.last_point_at, state.last_point) = (self.clock.time_since_boot(), LastPoint::Awaited(time_ms));
     }
 
@@ -141,7 +168,8 @@ impl Session {
 
     /// Updates the times of the newest restore points in the status, from a listing of the target.
     pub(crate) fn on_listed(&self, points: &[ListedPoint]) {
-        let State { status, first_point_ms, .. } = &mut *self.lock();
+        let State { status, first_point_ms, latest_ms, .. } = &mut *self.lock();
+        *latest_ms = points.last().map_or(0, |point| point.time_ms).max(*latest_ms);
         let uploaded = || points.iter().filter(|point| point.is_uploaded());
         status.last_point_ms = uploaded().next_back().map(|point| point.time_ms);
         status.last_complete_ms = uploaded().rfind(|point| point.is_complete).map(|point| point.time_ms);

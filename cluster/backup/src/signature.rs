@@ -27,6 +27,8 @@ pub struct Trust {
     pub cluster: Option<u128>,
     /// Set if only this node is restored. The parts of other nodes may then have any signature.
     pub only_node: Option<NodeId>,
+    /// `true` if the reader must have the master key of the cluster, or none if the cluster has none.
+    pub needs_same_key: bool,
 }
 
 /// A stored object whose checksum is right. Its signature is not checked yet.
@@ -98,6 +100,17 @@ impl Trust {
     /// # Errors
     /// `Conflict` if the signature names an unknown key, and `Corrupt` if it is wrong or missing.
     pub(crate) fn check(&self, &Envelope { path, json, signature }: &Envelope) -> Result<(), Error> {
+        if self.needs_same_key && self.master_keys.is_empty() == signature.is_some() {
+            let why = match signature {
+                Some(_) => {
+                    "is signed, and there is no master key: name its file with the setting encryption.key_file"
+                }
+                None => {
+                    "is not signed, although a master key is set: it is forged, or the primary has no master key"
+                }
+            };
+            return Err(Error::new(ErrorKind::Conflict, format!("{path} {why}")));
+        }
         if self.master_keys.is_empty() || signature.is_none() && self.accepts_unsigned {
             return Ok(());
         }

@@ -8,7 +8,7 @@ use std::{
 use bucket::Bucket;
 use bytes::Bytes;
 use core_types::{Error, ErrorKind};
-use runtime::{Disk, DiskError};
+use runtime::{Disk, DiskError, Entropy};
 use tokio::sync::Semaphore;
 
 use crate::{empty_directory::LOST_AND_FOUND, url_check};
@@ -166,6 +166,28 @@ impl Target {
         }
     }
 
+    /// Works like [`Target::put`], but keeps an existing object. A read then tells which object the target has.
+    pub(crate) async fn put_if_absent(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        entropy: &Entropy,
+    ) -> Result<(), Error> {
+        match &self.kind {
+            Kind::Bucket(bucket) => match bucket.put_if_absent(name, bytes).await {
+                Err(error) if error.kind == ErrorKind::AlreadyExists => Ok(()),
+                stored => stored,
+            },
+            Kind::Directory(disk) => {
+                let fresh = format!("{name}.{:x}.new", entropy.u64());
+                let link = move |disk: &Disk, name: &str| {
+                    write_if_absent(disk, &fresh, name, &bytes).map_err(unreachable)
+                };
+                in_directory(disk, name, link).await
+            }
+        }
+    }
+
     pub(crate) async fn get(&self, name: &str, max_bytes: u64) -> Result<Bytes, Error> {
         let read = move |disk: &Disk, name: &str| match disk.read(name, max_bytes) {
             Ok(bytes) => Ok(bytes.into()),
@@ -181,10 +203,17 @@ impl Target {
 
     /// Returns the names of the objects in a folder, sorted and without the folder.
     pub(crate) async fn list(&self, folder: &str) -> Result<Vec<String>, Error> {
+        self.list_after(folder, "").await
+    }
+
+    /// Works like [`Target::list`], but leaves out the names up to `after`.
+    pub(crate) async fn list_after(&self, folder: &str, after: &str) -> Result<Vec<String>, Error> {
         match &self.kind {
-            Kind::Bucket(bucket) => bucket.list(folder).await,
+            Kind::Bucket(bucket) => bucket.list_after(folder, after).await,
             Kind::Directory(disk) => {
-                in_directory(disk, folder, |disk, name| list(disk, name).map_err(unreachable)).await
+                let names =
+                    in_directory(disk, folder, |disk, name| list(disk, name).map_err(unreachable)).await?;
+                Ok(names.into_iter().filter(|name| name.as_str() > after).collect())
             }
         }
     }
@@ -221,24 +250,44 @@ async fn within_limits<T: Send + 'static>(
 }
 
 fn write(disk: &Disk, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
-    let folder = name.split_once('/').map_or("", |(folder, _)| folder);
-    let (fresh, len) = (format!("{name}.new"), bytes.len() as u64);
-    let file = match disk.create(&fresh, len) {
-        Err(DiskError::NotFound { .. }) => disk.make_folder(folder).and_then(|()| disk.create(&fresh, len)),
-        Err(DiskError::AlreadyExists { .. }) => disk.remove(&fresh).and_then(|()| disk.create(&fresh, len)),
+    let fresh = format!("{name}.new");
+    fill(disk, &fresh, bytes)?;
+    disk.rename(&fresh, name)?;
+    disk.sync_folder(folder_of(name))
+}
+
+/// Creates the file `name` unless it exists. No other writer may use the temporary name `fresh`.
+fn write_if_absent(disk: &Disk, fresh: &str, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
+    fill(disk, fresh, bytes)?;
+    let linked = disk.link(fresh, name);
+    disk.remove(fresh)?;
+    match linked {
+        Ok(()) | Err(DiskError::AlreadyExists { .. }) => disk.sync_folder(folder_of(name)),
+        failed => failed,
+    }
+}
+
+fn folder_of(name: &str) -> &str {
+    name.split_once('/').map_or("", |(folder, _)| folder)
+}
+
+/// Creates or replaces the temporary file `fresh`, and syncs its content.
+fn fill(disk: &Disk, fresh: &str, bytes: &[u8]) -> Result<(), DiskError> {
+    let create = || disk.create(fresh, bytes.len() as u64);
+    let file = match create() {
+        Err(DiskError::NotFound { .. }) => disk.make_folder(folder_of(fresh)).and_then(|()| create()),
+        Err(DiskError::AlreadyExists { .. }) => disk.remove(fresh).and_then(|()| create()),
         created => created,
     }?;
     for (chunk, offset) in bytes.chunks(WRITE_BYTES).zip((0..).step_by(WRITE_BYTES)) {
         file.write_at(chunk, offset)?;
         file.write_back(offset, chunk.len() as u64)?;
     }
-    file.sync_data()?;
-    disk.rename(&fresh, name)?;
-    disk.sync_folder(folder)
+    file.sync_data()
 }
 
 /// Lists a folder. A folder that does not exist is empty.
-fn list(disk: &Disk, folder: &str) -> Result<Vec<String>, DiskError> {
+pub(crate) fn list(disk: &Disk, folder: &str) -> Result<Vec<String>, DiskError> {
     match disk.list(folder) {
         Err(DiskError::NotFound { .. }) if !disk.folders()?.iter().any(|known| known == folder) => {
             Ok(Vec::new())

@@ -4,6 +4,7 @@
 
 mod chunk_lists;
 mod running_node;
+mod standby;
 mod tampering;
 
 use std::{
@@ -18,7 +19,8 @@ use api::{
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, GroupId};
 use node::{CapturedPoint, FIRST_NODE, ManualNode, NewCluster, Settings, TreeSettings};
-use runtime::{BACKUP_FOLDER, Clock, Disk, DiskFault, DiskKeys, Entropy, Env, MasterKey};
+use runtime::{BACKUP_FOLDER, Clock, Disk, DiskFault, DiskKeys, DiskOperation, Entropy, Env, MasterKey};
+use tokio::sync::Mutex;
 
 use crate::{
     EmptyDirectory, RestorePoint, Target, Trust, Uploader, cleanup, list_points, part::Part,
@@ -71,7 +73,7 @@ fn propose(store: &Store, entry: &[u8]) -> CompletionFuture<Bytes> {
 struct TestNode {
     node: ManualNode,
     env: Env,
-    uploader: Uploader,
+    uploader: Mutex<Uploader>,
 }
 
 impl TestNode {
@@ -82,7 +84,7 @@ impl TestNode {
     fn start_with(disk: &Disk, settings: Settings) -> TestNode {
         let env = Env { clock: Clock::simulated(1 << 50), entropy: Entropy::real(), disk: disk.clone() };
         let node = ManualNode::start(&env, settings, machines(), [].into()).unwrap();
-        TestNode { node, uploader: Uploader::new(disk.clone()), env }
+        TestNode { node, uploader: Uploader::new(disk.clone()).into(), env }
     }
 
     fn run<T>(&mut self, future: impl Future<Output = T>) -> T {
@@ -120,7 +122,11 @@ impl TestNode {
 
     fn upload(&mut self, target: &Target, point: CapturedPoint) -> Result<(), Error> {
         now(target.claim(self.node.identity().cluster))?;
-        now(self.uploader.upload(target, point, &|| {}))
+        now(self.uploader.get_mut().upload(target, point, &|| {}))
+    }
+
+    fn clean_up(&self, target: &Target) -> Result<(), Error> {
+        now(cleanup::remove_unused_pieces(target, FIRST_NODE, Some(&self.uploader)))
     }
 
     /// Makes and uploads a point, and returns its time.
@@ -194,24 +200,78 @@ fn only_missing_pieces_are_uploaded_and_only_unused_ones_removed() {
     node.back_up(&target);
     let first = pieces();
     assert!(first.iter().any(|name| name.contains(".tree")), "{first:?}");
-    // A new uploader finds the pieces too, and replaces one that is lost.
-    objects.remove(&format!("node-1/{}", first.last().unwrap())).unwrap();
+    // A piece that is lost is replaced after a cleanup, and by a new uploader.
+    let lose_piece = || objects.remove(&format!("node-1/{}", first.last().unwrap())).unwrap();
+    lose_piece();
+    node.clean_up(&target).unwrap();
     for _ in 0..2 {
         node.back_up(&target);
         assert_eq!(pieces(), first);
-        node.uploader = Uploader::new(disk.clone());
+        node.uploader = Uploader::new(disk.clone()).into();
+        lose_piece();
     }
+    node.back_up(&target);
 
     node.record(300);
     node.back_up(&target);
     let (points, all) = (now(list_points(&target)).unwrap(), pieces());
-    now(cleanup::remove_unused_pieces(&target, FIRST_NODE, true)).unwrap();
+    node.clean_up(&target).unwrap();
     assert_eq!(pieces(), all);
     objects.create("node-1/notes", 1).unwrap();
-    now(cleanup::remove_points(&target, &points[..3].iter().collect::<Vec<_>>())).unwrap();
-    now(cleanup::remove_unused_pieces(&target, FIRST_NODE, true)).unwrap();
+    now(cleanup::remove_points(&target, &points[..4].iter().collect::<Vec<_>>())).unwrap();
+    node.clean_up(&target).unwrap();
     assert!(pieces().len() < all.len() && objects.open("node-1/notes").is_ok());
     assert_eq!(restore(&target, None).unwrap().count(), 600);
+}
+
+#[test]
+fn the_requests_for_an_idle_point_grow_neither_with_the_data_nor_with_the_points() {
+    let ((objects, sim), mut node) = (Disk::simulated(1), TestNode::start(&Disk::in_memory()));
+    let target = Target::of_disk(objects);
+    let requests = [10, 100, 300].map(|count| {
+        node.record(count);
+        (0..3).for_each(|_| _ = node.back_up(&target));
+        sim.record_operations();
+        node.back_up(&target);
+        let operations = sim.take_operations();
+        assert!(operations.iter().all(|(operation, _)| *operation != DiskOperation::List), "{operations:?}");
+        operations.len()
+    });
+    assert_eq!(requests, [requests[0]; 3]);
+}
+
+#[test]
+fn after_a_restart_only_the_heads_of_unchanged_files_are_read() {
+    let ((disk, sim), target) = (Disk::simulated(1), new_target().1);
+    let mut node = TestNode::start(&disk);
+    node.record(300);
+    let [first, known, restarted] = [true, false, true].map(|is_new| {
+        if is_new {
+            node.uploader = Uploader::new(disk.clone()).into();
+        }
+        let point = node.capture();
+        sim.record_operations();
+        node.upload(&target, point).unwrap();
+        let is_read =
+            |(operation, name): &(_, String)| *operation == DiskOperation::Read && name.ends_with(".tree");
+        sim.take_operations().into_iter().filter(is_read).count()
+    });
+    assert!(restarted == known && known < first, "{first} {known} {restarted}");
+}
+
+#[test]
+fn a_cleanup_spares_the_pieces_of_points_that_are_uploaded_meanwhile() {
+    let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
+    node.record(100);
+    node.back_up(&target);
+    let first = objects.list("node-1").unwrap();
+    node.uploader.get_mut().begin_cleanup();
+    node.record(300);
+    node.back_up(&target);
+    let (all, uploader) = (objects.list("node-1").unwrap(), node.uploader.get_mut());
+    assert!(all.len() > first.len() && all.iter().all(|piece| uploader.needs(piece)));
+    uploader.begin_cleanup();
+    assert!(!first.iter().all(|piece| uploader.needs(piece)));
 }
 
 #[test]
@@ -280,6 +340,7 @@ fn after_any_fault_of_the_target_the_point_is_whole_or_absent_and_the_next_one_w
     for (seed, fault) in (0..).zip(DiskFault::every_single_fault(&sim.take_operations(), |_| "*")) {
         let (objects, sim) = Disk::simulated(seed);
         let (target, point) = (Target::of_disk(objects), node.capture());
+        node.uploader = Uploader::new(node.env.disk.clone()).into();
         sim.inject(fault.clone());
         let is_uploaded = node.upload(&target, point).is_ok();
         sim.crash();

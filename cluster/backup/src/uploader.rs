@@ -8,22 +8,23 @@ use std::{
 use bytes::Bytes;
 use core_types::{Error, NodeId};
 use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
-use node::{CapturedFile, CapturedPoint};
+use node::{CapturedFile, CapturedPoint, NodeIdentity};
 use runtime::{Disk, FileId};
 
 use crate::{
-    checksum::checksum_and_hash,
+    checksum::{checksum, checksum_and_hash},
     disk_work::on_disk,
     file_list::{self, FileList},
-    listing,
-    part::{PART_BYTES_MAX, Part},
-    piece::{PIECE_BYTES, PartFile, Piece, folder_of},
-    signature::seal,
+    history::split_fault,
+    listing::{self, list_points, read_part},
+    part::{PART_BYTES_MAX, Part, StandbyPart},
+    piece::{FILES_AT_ONCE, PIECE_BYTES, PartFile, Piece, PieceMemory, folder_of, pieces_of},
+    signature::{Trust, seal},
     target::Target,
 };
 
-/// Number of files that are uploaded at once. Each has one piece in memory.
-const FILES_AT_ONCE: usize = 3;
+/// Number of pieces of the maximum length that the memory of an upload holds.
+const LARGEST_PIECES: usize = 4;
 /// Number of unchanged files after which the upload lets other tasks run.
 const FILES_PER_TURN: usize = 256;
 /// A shorter last piece of a growing file is uploaded again with the new bytes. Otherwise, the WAL of a quiet node
@@ -37,18 +38,27 @@ const HEAD_BYTES: u64 = 64;
 pub struct Uploader {
     /// The node's data directory.
     disk: Disk,
+    /// The files of the previous point. The target has all their pieces, unless `stored` is `None`.
     known: BTreeMap<String, KnownFile>,
+    /// Names of the lists of the previous point, and of the pieces of its other files. `None` if the target must be asked.
+    stored: Option<BTreeSet<String>>,
+    /// During a cleanup, the names of the pieces that it must keep.
+    spared: Option<BTreeSet<String>>,
     /// The value of [`Part::previous_ms`] for the next point.
     pub(crate) previous_ms: Option<u64>,
+    /// The value of [`Part::standby`] for the next point.
+    pub(crate) standby: Option<StandbyPart>,
 }
 
 /// A file of the previous point.
 #[derive(Clone)]
 struct KnownFile {
-    /// The first bytes of the file, and its [version](CapturedFile::version).
-    head: (Vec<u8>, Option<FileId>),
+    /// The first bytes of the file, and its [version](CapturedFile::version). `None` for a file of an earlier run.
+    head: Option<(Vec<u8>, Option<FileId>)>,
     /// See [`CapturedFile::chunk_generation`].
     chunk_generation: Option<u64>,
+    /// See [`CapturedFile::is_immutable`].
+    is_immutable: bool,
     file: PartFile,
 }
 
@@ -57,14 +67,38 @@ struct Upload {
     disk: Disk,
     target: Target,
     node: NodeId,
-    /// Names of the node's pieces in the target.
+    /// Names of pieces that the target has.
     stored: BTreeSet<String>,
+    memory: PieceMemory,
 }
 
 impl Uploader {
     /// Creates an uploader for the node with this data directory. The master key of `disk` signs the parts.
     pub fn new(disk: Disk) -> Uploader {
-        Uploader { disk, known: BTreeMap::new(), previous_ms: None }
+        Uploader {
+            disk,
+            known: BTreeMap::new(),
+            stored: None,
+            spared: None,
+            previous_ms: None,
+            standby: None,
+        }
+    }
+
+    /// Begins to note the pieces that the previous point and all later ones need.
+    pub(crate) fn begin_cleanup(&mut self) {
+        let known = self.known.values().flat_map(|known| known.file.pieces()).map(|piece| piece.name);
+        self.spared = Some(known.chain(self.stored.iter().flatten().cloned()).collect());
+    }
+
+    /// Returns whether the running cleanup must keep a piece.
+    pub(crate) fn needs(&self, piece: &str) -> bool {
+        self.spared.as_ref().is_none_or(|spared| spared.contains(piece))
+    }
+
+    /// Ends a cleanup. The next point lists the pieces, so that one that somebody has deleted is uploaded again.
+    pub(crate) fn end_cleanup(&mut self) {
+        (self.spared, self.stored) = (None, None);
     }
 
     /// Uploads the missing pieces of a point, and then its part. Calls `on_file` after each file.
@@ -80,24 +114,32 @@ impl Uploader {
     ) -> Result<(), Error> {
         let CapturedPoint { description, identity, files } = point;
         target.check_cluster(identity.cluster).await?;
-        // The target is asked each time, so that a piece that somebody has deleted is uploaded again.
-        let stored = target.list(&folder_of(identity.node)).await?.into_iter().collect();
-        let upload = Upload { disk: self.disk.clone(), target: target.clone(), node: identity.node, stored };
+        let stored = match self.stored.take() {
+            Some(stored) => stored,
+            None => self.list_pieces(target, &identity, &files).await?,
+        };
+        let (disk, memory) = (self.disk.clone(), PieceMemory::for_pieces(LARGEST_PIECES));
+        let upload = Upload { disk, target: target.clone(), node: identity.node, stored, memory };
         let uploads = stream::iter(files.into_iter().enumerate()).map(|(place, file)| {
             let known = self.known.get(file.name()).filter(|_| !file.is_replaceable()).cloned();
             upload.upload_unless_known(place, file, known, on_file).map_ok(move |known| (place, known))
         });
         let mut uploaded: Vec<_> = uploads.buffer_unordered(FILES_AT_ONCE).try_collect().await?;
         uploaded.sort_unstable_by_key(|(place, _)| *place);
-        let (mut chunks, mut files) = (Vec::new(), Vec::new());
-        for (_, known) in &uploaded {
-            if known.chunk_generation.is_some() {
-                chunks.push(&known.file)
-            } else {
-                files.push(known.file.clone())
-            }
+        let (mut immutable, others): (Vec<_>, Vec<_>) =
+            uploaded.iter().map(|(_, known)| known).partition(|known| known.is_immutable);
+        // The chunks keep their order. Compactions change that of the SSTs.
+        immutable.sort_by_key(|known| known.chunk_generation.is_none().then_some(&known.file.name));
+        let lists = upload.upload_lists(&Vec::from_iter(immutable.iter().map(|known| &known.file))).await;
+        let files = others.iter().map(|known| known.file.clone()).collect();
+        if let Some(spared) = &mut self.spared {
+            let is_new = |file: &&PartFile| {
+                self.known.get(&file.name).is_none_or(|known| known.file.pieces != file.pieces)
+            };
+            let new = uploaded.iter().map(|(_, known)| &known.file).filter(is_new);
+            let lists = lists.iter().flatten().map(FileList::piece);
+            spared.extend(new.flat_map(PartFile::pieces).chain(lists).map(|piece| piece.name));
         }
-        let lists = upload.upload_lists(&chunks).await;
         self.known = uploaded.into_iter().map(|(_, known)| (known.file.name.clone(), known)).collect();
         let part = Part {
             disk_format: node::DISK_FORMAT,
@@ -107,14 +149,71 @@ impl Uploader {
             point: description,
             files,
             lists: lists?,
+            standby: self.standby.clone(),
         };
         let path = listing::path_of(&part);
         let sealed = seal(&path, &part, self.disk.master_key().as_ref());
         if sealed.len() as u64 > PART_BYTES_MAX {
             return Err(Error::invalid("the files of this node are too large for a restore point"));
         }
-        target.put(&path, sealed).await
+        let stored = pieces_of(&part.files).chain(part.lists.iter().map(FileList::piece));
+        self.stored = Some(stored.map(|piece| piece.name).collect());
+        target.put(&path, sealed).await.inspect_err(|_| self.stored = None)
     }
+
+    /// Returns the names of the node's pieces in the target, and forgets the other pieces.
+    async fn list_pieces(
+        &mut self,
+        target: &Target,
+        identity: &NodeIdentity,
+        files: &[CapturedFile],
+    ) -> Result<BTreeSet<String>, Error> {
+        if self.known.is_empty() {
+            let trust = Trust { master_keys: Vec::from_iter(self.disk.master_key()), ..Trust::default() };
+            let names = files.iter().map(CapturedFile::name).collect();
+            self.known =
+                split_fault(files_of_last_part(target, identity, &trust, &names).await)?.unwrap_or_default();
+        }
+        let stored = BTreeSet::from_iter(target.list(&folder_of(identity.node)).await?);
+        for KnownFile { file, chunk_generation, .. } in self.known.values_mut() {
+            let first_missing = file.pieces().position(|piece| !stored.contains(&piece.name));
+            if let Some(count) = first_missing {
+                file.pieces.truncate(count);
+                *chunk_generation = None;
+            }
+        }
+        Ok(stored)
+    }
+}
+
+/// Returns the files with these `names` in the newest part that a node has uploaded.
+async fn files_of_last_part(
+    target: &Target,
+    identity: &NodeIdentity,
+    trust: &Trust,
+    names: &BTreeSet<&str>,
+) -> Result<BTreeMap<String, KnownFile>, Error> {
+    let mut known = BTreeMap::new();
+    let path =
+        list_points(target).await?.into_iter().rev().find_map(|mut point| point.parts.remove(&identity.node));
+    let Some(path) = path else { return Ok(known) };
+    let Part { files, lists, node, .. } = read_part(target, identity.cluster, &path, trust).await?;
+    let mut add = |files: Vec<PartFile>| {
+        for file in files.into_iter().filter(|file| names.contains(file.name.as_str())) {
+            known.insert(
+                file.name.clone(),
+                KnownFile { head: None, chunk_generation: None, is_immutable: false, file },
+            );
+        }
+    };
+    add(files);
+    let reads =
+        stream::iter(BTreeSet::from_iter(lists)).map(|list| async move { list.read(target, node).await });
+    let mut reads = reads.buffer_unordered(FILES_AT_ONCE);
+    while let Some(files) = reads.try_next().await? {
+        add(files);
+    }
+    Ok(known)
 }
 
 impl Upload {
@@ -130,9 +229,7 @@ impl Upload {
             self.yield_now().await;
         }
         let is_unchanged = |known: &KnownFile| {
-            known.chunk_generation.is_some()
-                && known.chunk_generation == captured.chunk_generation()
-                && known.file.pieces().all(|piece| self.stored.contains(&piece.name))
+            known.chunk_generation.is_some() && known.chunk_generation == captured.chunk_generation()
         };
         let uploaded = match known {
             Some(known) if is_unchanged(&known) => known,
@@ -157,23 +254,33 @@ impl Upload {
         let own = captured.clone();
         let describe = move || {
             let (len, body_len) = own.lengths()?;
-            Ok((len, body_len, (own.read(0, body_len.min(HEAD_BYTES))?, own.version()?)))
+            Ok((len, body_len, (own.read(0, body_len.min(HEAD_BYTES))?, own.version()?), own.stamp()?))
         };
-        let (len, body_len, head) = on_disk(&self.disk, describe).await?;
-        let known = known.filter(|known| known.head == head && known.file.body_len() <= body_len);
-        let pieces =
-            known.as_ref().map(|known| self.reusable_pieces(&known.file, body_len)).unwrap_or_default();
-        let hashes = known.into_iter().flat_map(|known| known.file.hashes).take(pieces.len()).collect();
-        let mut file = PartFile {
-            name: captured.name().to_owned(),
-            len,
-            pieces,
-            hashes,
-            tail: captured.tail().to_vec(),
+        let (len, body_len, head, stamp) = on_disk(&self.disk, describe).await?;
+        let stamp =
+            stamp.map(|stamp| checksum(&[stamp.map(u64::to_le_bytes).as_flattened(), &head.0].concat()));
+        let is_same = |known: &KnownFile| match &known.head {
+            Some(known_head) => *known_head == head,
+            None => stamp.is_some() && known.file.stamp == stamp,
         };
+        let (name, tail) = (captured.name().to_owned(), captured.tail().to_vec());
+        let mut file = PartFile { name, len, pieces: Vec::new(), hashes: Vec::new(), tail, stamp };
+        // A file that must be read again is split as before, so that the target has the pieces that are unchanged.
+        let mut earlier_pieces = Vec::new().into_iter();
+        match known {
+            Some(known) if is_same(&known) && known.file.body_len() <= body_len => {
+                let has_grown = known.file.body_len() < body_len;
+                (file.pieces, file.hashes) = (known.file.pieces, known.file.hashes);
+                file.pieces.pop_if(|(len, _)| *len < SHORT_PIECE_BYTES && has_grown);
+                file.hashes.truncate(file.pieces.len());
+            }
+            Some(known) => earlier_pieces = known.file.pieces.into_iter(),
+            None => {}
+        }
         while file.body_len() < body_len {
             let (offset, own) = (file.body_len(), captured.clone());
-            let len = PIECE_BYTES.min(body_len - offset);
+            let len = earlier_pieces.next().map_or(PIECE_BYTES, |(len, _)| len).min(body_len - offset);
+            let _memory = self.memory.reserve(len).await;
             let read = move || {
                 Ok(own.read(offset, len).map(|bytes| (checksum_and_hash(&bytes), Bytes::from(bytes)))?)
             };
@@ -182,19 +289,19 @@ impl Upload {
             file.pieces.push((len, checksum));
             file.hashes.push(hash);
         }
-        let chunk_generation = captured.chunk_generation();
+        let (chunk_generation, is_immutable) = (captured.chunk_generation(), captured.is_immutable());
         // This frees the file's space, if the node has removed the file meanwhile.
         let release = move || {
             drop(captured);
             Ok(())
         };
         on_disk(&self.disk, release).await?;
-        Ok(KnownFile { head, chunk_generation, file })
+        Ok(KnownFile { head: Some(head), chunk_generation, is_immutable, file })
     }
 
-    async fn upload_lists(&self, chunks: &[&PartFile]) -> Result<Vec<FileList>, Error> {
+    async fn upload_lists(&self, files: &[&PartFile]) -> Result<Vec<FileList>, Error> {
         let mut lists = Vec::new();
-        for (list, bytes) in file_list::split(chunks) {
+        for (list, bytes) in file_list::split(files) {
             self.put_if_missing(&list.piece(), bytes).await?;
             lists.push(list);
             self.yield_now().await;
@@ -208,13 +315,5 @@ impl Upload {
             metrics::counter!("holdfast_backup_uploaded_bytes_total").increment(piece.len);
         }
         Ok(())
-    }
-
-    /// Returns the first pieces of `known` that need not be read again. The file has `body_len` bytes now.
-    fn reusable_pieces(&self, known: &PartFile, body_len: u64) -> Vec<(u64, u64)> {
-        let stored = known.pieces().take_while(|piece| self.stored.contains(&piece.name));
-        let mut pieces: Vec<_> = stored.map(|piece| (piece.len, piece.checksum)).collect();
-        pieces.pop_if(|(len, _)| *len < SHORT_PIECE_BYTES && known.body_len() < body_len);
-        pieces
     }
 }

@@ -6,18 +6,21 @@
 use std::{convert::Infallible, time::Duration};
 
 use api::NodeState;
-use core_types::{Error, ErrorKind};
+use core_types::{Error, ErrorKind, NodeId};
 use node::{CapturedPoint, Node};
 use runtime::Disk;
+use tokio::sync::{Mutex, mpsc};
 
 use crate::{
     cleanup,
     index::IndexWriter,
-    listing::{ListedPoint, list_points},
+    listing::{ListedPoint, list_new_points},
+    part::StandbyPart,
     piece::folder_of,
-    retention::ExpiryClock,
+    retention::{self, ExpiryClock},
     scheduler::leads_catalog,
     session::Session,
+    standby::{Stage, Standby},
     target::Target,
     uploader::Uploader,
 };
@@ -26,34 +29,78 @@ use crate::{
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Time between two checks whether the disk is full, and the shortest time between two listings of the points.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// Longest time between two searches for unused pieces, unless they take long.
+/// Longest time between the end of a search for unused pieces and the beginning of the next one.
 const CLEANUP_INTERVAL_MAX: Duration = Duration::from_secs(3_600);
-/// Ratio of the time between two long searches to the time of one. No point is made during a search.
-const CLEANUP_SPACING: u32 = 20;
+/// Shortest time for which the chunks stay unpinned after a refused change. The repair of chunks tries again meanwhile.
+const UNPINNED_MIN: Duration = Duration::from_millis(400);
 
 struct Uploads<'a> {
     node: &'a Node,
     disk: &'a Disk,
     session: &'a Session,
-    uploader: Uploader,
+    uploader: &'a Mutex<Uploader>,
     /// Number of uploads that have failed since the last successful one.
     failures: u32,
-    /// Time of the next search for unused pieces, by the boot clock.
-    cleanup_at: Duration,
+    /// The points of the target, except those from the future. If this is empty, the next listing reads all.
+    points: Vec<ListedPoint>,
+    /// `true` if this node has led the catalog at the last listing.
+    leads: bool,
+    /// Number of the first attempt at a promotion that is not known to be cancelled.
+    attempt: u32,
     expiry_clock: ExpiryClock,
     index_writer: IndexWriter,
 }
 
+/// Asks for the removal of the unused pieces of these nodes.
+type CleanupRequest = (Target, Vec<NodeId>);
+
 /// Runs until it is dropped.
 pub(crate) async fn run(node: &Node, disk: &Disk, session: &Session) {
-    let (uploader, cleanup_at) = (Uploader::new(disk.clone()), Duration::ZERO);
-    let expiry_clock = ExpiryClock::default();
-    let index_writer = IndexWriter::new(node.identity().cluster, disk.master_key());
-    let mut uploads =
-        Uploads { node, disk, session, uploader, failures: 0, cleanup_at, expiry_clock, index_writer };
+    let uploader = Mutex::new(Uploader::new(disk.clone()));
+    let uploads = Uploads {
+        node,
+        disk,
+        session,
+        uploader: &uploader,
+        failures: 0,
+        points: Vec::new(),
+        leads: false,
+        attempt: 1,
+        expiry_clock: ExpiryClock::default(),
+        index_writer: IndexWriter::new(node.identity().cluster, disk.master_key()),
+    };
+    let (cleanups, requests) = mpsc::channel(1);
+    runtime::select! {
+        () = upload_points(uploads, &cleanups) => {}
+        () = clean_up(node, session, &uploader, requests) => {}
+    }
+}
+
+/// Removes unused pieces after an upload, and then pauses.
+async fn clean_up(
+    node: &Node,
+    session: &Session,
+    uploader: &Mutex<Uploader>,
+    mut requests: mpsc::Receiver<CleanupRequest>,
+) {
+    while let Some((target, nodes)) = requests.recv().await {
+        for id in nodes {
+            let own = Some(uploader).filter(|_| id == node.identity().node);
+            if let Err(cause) = cleanup::remove_unused_pieces(&target, id, own).await {
+                tracing::warn!("cannot remove unused files from {}: {cause}", target.url());
+            }
+        }
+        runtime::time::sleep(CLEANUP_INTERVAL_MAX.min(Duration::from_secs(session.schedule.keep_s) / 24))
+            .await;
+        // The request that has waited may be old.
+        drop(requests.try_recv());
+    }
+}
+
+async fn upload_points(mut uploads: Uploads<'_>, cleanups: &mpsc::Sender<CleanupRequest>) {
     loop {
-        let Err(cause) = uploads.serve().await;
-        session.on_upload_failed(&cause);
+        let Err(cause) = uploads.serve(cleanups).await;
+        uploads.session.on_upload_failed(&cause);
         // A point whose upload fails is lost for all nodes. The delay grows, so that they make points without this
         // node.
         let factor = 1 << (2 * std::cmp::min(uploads.failures, 5)).saturating_sub(2);
@@ -74,7 +121,7 @@ pub(crate) fn check_encryption(disk: &Disk, allows_plaintext: bool) -> Result<()
 
 impl Uploads<'_> {
     /// Uploads points until something fails.
-    async fn serve(&mut self) -> Result<Infallible, Error> {
+    async fn serve(&mut self, cleanups: &mpsc::Sender<CleanupRequest>) -> Result<Infallible, Error> {
         let target = self.open_target().await?;
         let (session, mut uploaded_ms, mut delay) = (self.session, None, CHECK_INTERVAL);
         session.set_ready();
@@ -88,10 +135,19 @@ impl Uploads<'_> {
             };
             (uploaded_ms, delay) = (Some(point.description.time_ms), CHECK_INTERVAL / 2);
             self.check_directory().await?;
+            let began = session.clock.time_since_boot();
             self.upload(&target, point).await?;
-            let points = self.list(&target).await?;
-            if let Err(cause) = self.clean_up(&target, &points).await {
+            let took = session.clock.time_since_boot() - began;
+            self.list(&target).await?;
+            if let Err(cause) = self.expire(&target).await {
                 tracing::warn!("cannot remove expired restore points from {}: {cause}", target.url());
+            }
+            if cleanups.try_send((target.clone(), self.nodes_to_clean())).is_ok() {
+                self.points.clear();
+            }
+            // Constant points would otherwise prevent all removals and repairs of chunks.
+            if self.node.chunk_folder().is_some_and(|chunks| chunks.take_refusal()) {
+                runtime::time::sleep(UNPINNED_MIN.max(took / 10)).await;
             }
             session.set_ready();
         }
@@ -113,6 +169,7 @@ impl Uploads<'_> {
             }
             _ => cause,
         })?;
+        self.points.clear();
         self.list(&target).await?;
         if self.node.is_disk_full() {
             return Err(disk_full());
@@ -128,56 +185,82 @@ impl Uploads<'_> {
             .await
     }
 
-    /// Lists the points. Those from the future are left out: they neither expire nor count as the newest.
+    /// Lists the new points. Those from the future are left out: they neither expire nor count as the newest.
     /// The leader adds new points to the index before it reports them.
-    async fn list(&mut self, target: &Target) -> Result<Vec<ListedPoint>, Error> {
-        let (mut points, clock) = (list_points(target).await?, &self.session.clock);
-        let now_ms = clock.wall_millis();
-        points.retain(|point| !point.is_ahead_of(now_ms));
-        self.expiry_clock.on_listed(&points, clock);
-        match leads_catalog(self.node) {
-            true => self.index_writer.add(target, &points).await?,
+    async fn list(&mut self, target: &Target) -> Result<(), Error> {
+        let (clock, leads) = (&self.session.clock, leads_catalog(self.node));
+        match (std::mem::replace(&mut self.leads, leads), leads) {
+            // Another leader may have removed points.
+            (false, true) => self.points.clear(),
+            // Only a leader needs the earlier points.
+            (_, false) => {
+                drop(self.points.drain(..self.points.iter().rposition(ListedPoint::is_whole).unwrap_or(0)))
+            }
+            (true, true) => {}
+        }
+        list_new_points(target, &mut self.points, clock.wall_millis()).await?;
+        self.expiry_clock.on_listed(&self.points, clock);
+        match leads {
+            true => self.index_writer.add(target, &self.points).await?,
             false => self.index_writer.on_other_leader(),
         }
-        self.session.on_listed(&points);
-        Ok(points)
+        self.session.on_listed(&self.points);
+        Ok(())
     }
 
     async fn upload(&mut self, target: &Target, point: CapturedPoint) -> Result<(), Error> {
-        let session = self.session;
-        self.uploader.previous_ms = session.status().last_point_ms;
-        let on_file = || session.on_file_uploaded();
-        let uploaded = until_disk_is_full(self.node, self.uploader.upload(target, point, &on_file)).await;
+        let (node, session, uploader) = (self.node, self.session, self.uploader);
+        let upload = async {
+            let (mut uploader, status) = (uploader.lock().await, session.status());
+            uploader.previous_ms = status.last_point_ms;
+            uploader.standby = session.schedule.has_standby.then(|| {
+                let cluster = node.store().catalog.cluster();
+                let localities =
+                    cluster.remaining_nodes().map(|node| (node.id, node.locality.clone())).collect();
+                StandbyPart { fence: status.standby.fence, localities }
+            });
+            uploader.upload(target, point, &|| session.on_file_uploaded()).await
+        };
+        let uploaded = until_disk_is_full(node, upload).await;
         self.failures = if uploaded.is_ok() { 0 } else { self.failures.saturating_add(1) };
         uploaded.map(|()| session.on_part_uploaded())
     }
 
-    async fn clean_up(&mut self, target: &Target, points: &[ListedPoint]) -> Result<(), Error> {
-        let (clock, keep) = (&self.session.clock, Duration::from_secs(self.session.schedule.keep_s));
-        let own = self.node.identity().node;
-        let mut nodes = vec![own];
-        if leads_catalog(self.node) {
-            let keep_ms = self.session.schedule.keep_s.saturating_mul(1_000);
-            let expired =
-                self.index_writer.expire(target, points, self.expiry_clock.now_ms(clock), keep_ms).await?;
-            cleanup::remove_points(target, &expired).await?;
-            let cluster = self.node.store().catalog.cluster();
-            let removed =
-                cluster.nodes.iter().filter(|node| node.state == NodeState::Removed).map(|node| node.id);
-            nodes.extend(removed.filter(|node| points.iter().all(|point| !point.parts.contains_key(node))));
+    /// Removes the expired points, if this node leads.
+    async fn expire(&mut self, target: &Target) -> Result<(), Error> {
+        let schedule = &self.session.schedule;
+        let (now_ms, keep_ms) =
+            (self.expiry_clock.now_ms(&self.session.clock), schedule.keep_s.saturating_mul(1_000));
+        if !self.leads {
+            return Ok(());
         }
-        let began = clock.time_since_boot();
-        if began >= self.cleanup_at {
-            self.cleanup_at = began + CLEANUP_INTERVAL_MAX.min(keep / 24);
-            for node in nodes {
-                cleanup::remove_unused_pieces(target, node, node == own).await?;
-            }
-            let took = clock.time_since_boot() - began;
-            if took > CLEANUP_INTERVAL_MAX / CLEANUP_SPACING {
-                self.cleanup_at = began + took * CLEANUP_SPACING;
+        // A slow node may have finished such a point since its listing.
+        if retention::expired(&self.points, now_ms, keep_ms).iter().any(|point| !point.is_uploaded()) {
+            self.points.clear();
+            self.list(target).await?;
+        }
+        // A promotion lists the points after it has stored its fence. Without a fence, it will choose none of those that
+        // have expired by now.
+        if schedule.has_standby && !retention::expired(&self.points, now_ms, keep_ms).is_empty() {
+            let standby = Standby::new(target.clone(), self.node.identity().cluster, self.disk.master_key());
+            if standby.stage(&mut self.attempt).await? != Stage::Open {
+                return Ok(());
             }
         }
-        Ok(())
+        let expired = self.index_writer.expire(target, &self.points, now_ms, keep_ms).await?;
+        let removed = cleanup::remove_points(target, &expired).await;
+        let expired_ms = Vec::from_iter(expired.iter().map(|point| point.time_ms));
+        // After an error, it is unknown which parts are left.
+        self.points.retain(|point| removed.is_ok() && expired_ms.binary_search(&point.time_ms).is_err());
+        removed
+    }
+
+    /// Returns this node. At the leader, adds the removed nodes that have no points left.
+    fn nodes_to_clean(&self) -> Vec<NodeId> {
+        let cluster = self.node.store().catalog.cluster();
+        let removed = cluster.nodes.iter().filter(|node| self.leads && node.state == NodeState::Removed);
+        let is_gone = |node: &NodeId| self.points.iter().all(|point| !point.parts.contains_key(node));
+        [self.node.identity().node].into_iter().chain(removed.map(|node| node.id).filter(is_gone)).collect()
     }
 }
 

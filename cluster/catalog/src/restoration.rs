@@ -137,8 +137,14 @@ mod tests {
     fn the_first_restored_node_makes_the_catalog_that_of_a_new_cluster() {
         let changes = &mut StateChanges::new();
         let mut state = old_catalog(changes);
-        let schedule =
-            BackupSchedule { url: "/b".into(), every_s: 1, keep_s: 1, allows_plaintext: true, started_us: 1 };
+        let schedule = BackupSchedule {
+            url: "/b".into(),
+            every_s: 1,
+            keep_s: 1,
+            allows_plaintext: true,
+            has_standby: false,
+            started_us: 1,
+        };
         assert!(state.set_backup(6, Some(schedule.clone()), changes).is_err());
         state.set_backup(5, Some(schedule), changes).unwrap();
 

@@ -134,8 +134,9 @@ pub use repair::{
     handover::{Handover, HandoverPage},
 };
 pub use restore_points::{
-    CapturedFile, CapturedPoint, POINT_FOLDERS, PointCoordinator, PointDescription, PointFailure,
-    PointReceiver, UploadFailure, UploadStatus, has_majority_of_voters, is_point_file,
+    CapturedFile, CapturedPoint, FollowerReport, POINT_FOLDERS, PointCoordinator, PointDescription,
+    PointFailure, PointReceiver, StandbyStatus, UploadFailure, UploadStatus, has_majority_of_voters,
+    is_point_file,
 };
 pub use scrubber::service::{FileCheck, FileChecks};
 pub use settings::Settings;

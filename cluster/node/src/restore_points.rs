@@ -26,6 +26,6 @@ pub use capture::{POINT_FOLDERS, is_point_file};
 pub use captured_file::CapturedFile;
 pub use coordinator::{PointCoordinator, PointFailure};
 pub use gaps::has_majority_of_voters;
-pub use message::{PointDescription, UploadFailure, UploadStatus};
+pub use message::{FollowerReport, PointDescription, StandbyStatus, UploadFailure, UploadStatus};
 pub(crate) use participant::Participant;
 pub use participant::{CapturedPoint, PointReceiver};

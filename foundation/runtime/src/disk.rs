@@ -37,6 +37,8 @@ pub use simulated::{CrashPoint, SimDisk};
 pub const LOCK_FILE: &str = "LOCK";
 /// Folder with hard links to files that a backup still needs. They keep their data key when keys are rotated.
 pub const BACKUP_FOLDER: &str = "backup";
+/// Folder with the files that say what a standby has made of the directory. They are not encrypted.
+pub const STANDBY_FOLDER: &str = "standby";
 /// Start of the name of each folder that contains a snapshot of the directory.
 pub const SNAPSHOT_PREFIX: &str = "snapshot-";
 
@@ -134,8 +136,8 @@ impl Disk {
     }
 
     /// Returns a disk for the same directory that encrypts all files that it writes. Some files are exceptions, because
-    /// other programs read them: the lock, the files with the keys, `listen.json`, `operator-token`, the audit log and
-    /// the folder `tls`.
+    /// other programs read them: the lock, the files with the keys, `listen.json`, `operator-token`, the audit log, and
+    /// the folders `tls` and `standby`.
     ///
     /// While the keys allow it, the disk also reads and writes files that were not encrypted when they were created.
     pub fn encrypted(&self, keys: DiskKeys) -> Disk {
@@ -534,6 +536,16 @@ impl File {
             FileKind::Real(file) => file.id(),
             FileKind::Ram(file) => Ok(file.id()),
             FileKind::Encrypted(file) => Ok(file.id()),
+        }
+    }
+
+    /// Returns a value that outlasts a restart, and tells this file from later ones with its name: the number of its
+    /// inode, and the time of its last change. The file must be opened on [`Disk::below`].
+    pub fn stamp(&self) -> Result<[u64; 2], DiskError> {
+        match &self.kind {
+            FileKind::Real(file) => file.stamp(),
+            // A disk in memory uses no inode twice.
+            FileKind::Ram(_) | FileKind::Encrypted(_) => Ok([self.id()?[2], 0]),
         }
     }
 

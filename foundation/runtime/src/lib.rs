@@ -47,7 +47,7 @@ pub use clock::{CLOCK_DIFFERENCE_MAX_US, CLOCK_TOLERANCE_US, Clock, TimeSource};
 pub use disk::{
     BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, DiskSpace,
     FaultEffect, FaultOccurrence, FaultParseError, File, FileId, KEY_FILES, LOCK_FILE, MasterKey,
-    OperationFilter, PageWriter, SNAPSHOT_PREFIX, SimDisk,
+    OperationFilter, PageWriter, SNAPSHOT_PREFIX, STANDBY_FOLDER, SimDisk,
 };
 pub use entropy::Entropy;
 pub use hybrid_clock::HybridClock;

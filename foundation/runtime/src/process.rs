@@ -144,6 +144,44 @@ fn end_with_parent(command: &mut Command) {
     }
 }
 
+/// Environment variable that [`restart`] sets.
+const RESTARTED: &str = "HOLDFAST_RESTARTED";
+
+/// Runs this program again, with the same arguments and the same process id. Returns only if that fails.
+///
+/// The next run gets `secret` from [`restart_secret`]. It may have 4 KiB, and passes through a pipe that no other process has.
+pub fn restart(secret: &str) -> io::Error {
+    use std::{io::Write, os::unix::process::CommandExt};
+    let run = |program: &Path| -> io::Result<std::convert::Infallible> {
+        let (reader, mut writer) = io::pipe()?;
+        writer.write_all(secret.as_bytes())?;
+        let mut arguments = std::env::args_os();
+        let name = arguments.next().unwrap_or_default();
+        Err(Command::new(program).arg0(name).args(arguments).env(RESTARTED, "1").stdin(reader).exec())
+    };
+    // The path keeps the name of the process. But an upgrade may have removed the file.
+    let _ = std::env::current_exe().and_then(|program| run(&program));
+    let Err(error) = run(Path::new("/proc/self/exe"));
+    error
+}
+
+/// Returns the secret of the [`restart`] that has started this run of the program, or `None` for a first run.
+pub fn restart_secret() -> Option<&'static str> {
+    static SECRET: std::sync::LazyLock<Option<String>> = std::sync::LazyLock::new(|| {
+        std::env::var_os(RESTARTED).map(|_| io::read_to_string(io::stdin()).unwrap_or_default())
+    });
+    SECRET.as_deref()
+}
+
+/// Lets SIGINT and SIGTERM end the process again. No [`StopSignals`] works afterwards.
+#[allow(unsafe_code, reason = "std has no signals")]
+pub fn end_at_stop_signals() {
+    for signal in [libc::SIGINT, libc::SIGTERM] {
+        // SAFETY: No memory is passed.
+        unsafe { libc::signal(signal, libc::SIG_DFL) };
+    }
+}
+
 /// Returns the number of open file descriptors and the current limit; `None` if the system does not report them.
 pub fn open_descriptors() -> Option<(u64, u64)> {
     let open = std::fs::read_dir("/proc/self/fd").ok()?.count() as u64;

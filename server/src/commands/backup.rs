@@ -75,14 +75,18 @@ pub(crate) struct StartBackupArgs {
     /// Time between two restore points, such as 90s, 5m or 1h. At first, it is 1m.
     #[arg(long, value_name = "TIME", value_parser = parse_seconds)]
     every: Option<u64>,
-    /// Age at which a restore point expires, such as 12h or 365d. At first, it is 30d. After a day, only one point an
-    /// hour is kept, and after a week one a day.
+    /// Age at which a restore point expires, such as 12h or 365d. At first, it is 30d. After ten minutes, only one point a
+    /// minute is kept, after a day one an hour, and after a week one a day.
     #[arg(long, value_name = "TIME", value_parser = parse_seconds)]
     keep: Option<u64>,
     /// Allow nodes without a master key to upload their files. Whoever can read the backup can then read all data and
     /// secrets of the cluster. --plaintext=false forbids this again.
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     plaintext: Option<bool>,
+    /// Prepare for followers in another region, which `holdfast standby promote` can make the new cluster. Without
+    /// --every, there is then a point every 5s. --standby=false ends this.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    standby: Option<bool>,
     /// Confirm a change that deletes restore points.
     #[arg(long)]
     yes: bool,
@@ -104,7 +108,7 @@ pub(crate) fn backup(command: &BackupCommand) -> Result<(), ExitError> {
 }
 
 /// Runs a future to its end.
-fn run<T>(future: impl Future<Output = T>) -> Result<T, ExitError> {
+pub(super) fn run<T>(future: impl Future<Output = T>) -> Result<T, ExitError> {
     let runtime = runtime::task::runtime(runtime::task::cores()).map_err(system)?;
     let output = runtime.block_on(future);
     // A thread that hangs in a network file system must not keep the command from ending.
@@ -122,14 +126,19 @@ pub(super) fn target_error(cause: Error) -> ExitError {
     }
 }
 
+/// Makes the path of a directory absolute. The URL of a bucket stays as it is.
+pub(super) fn absolute_url(url: &str) -> Result<String, ExitError> {
+    match Target::is_directory(url) {
+        true => Ok(std::path::absolute(url).map_err(system)?.display().to_string()),
+        false => Ok(url.to_owned()),
+    }
+}
+
 fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
     let client = NodeClient::new(&options.node_args)?;
-    let url = match Target::is_directory(&options.url) {
-        true => std::path::absolute(&options.url).map_err(system)?.display().to_string(),
-        false => options.url.clone(),
-    };
-    let StartBackupArgs { every: every_s, keep: keep_s, plaintext, yes, .. } = *options;
-    let change = json!(ScheduleChange { url, every_s, keep_s, plaintext, yes });
+    let url = absolute_url(&options.url)?;
+    let StartBackupArgs { every: every_s, keep: keep_s, plaintext, standby, yes, .. } = *options;
+    let change = json!(ScheduleChange { url, every_s, keep_s, plaintext, standby, yes });
     let unanswered = |why: String| ExitError::new(ExitReason::Unanswered, why);
     let started = serde_json::from_value(client.post_json(START_PATH, change.to_string().as_bytes())?);
     let StartedBackups { schedule, deleted_points } =
@@ -139,6 +148,9 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
     say!("backups to {} are on, with a restore point every {every}, kept for {keep}", schedule.url);
     if schedule.allows_plaintext {
         say!("nodes without a master key upload their files in plain text");
+    }
+    if schedule.has_standby {
+        say!("the backups have a standby: each node needs a follower, which `holdfast standby follow` runs");
     }
     if deleted_points > 0 {
         say!("this deletes {deleted_points} restore points");
@@ -214,7 +226,7 @@ async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result
         (0, _) => "restore points are lost, or may be lost",
         _ => {
             "some points cannot be restored. Give other master keys with --trust-key. Delete only files that are \
-             damaged: the nodes then upload them again if they still have them"
+             damaged: the nodes then upload them again within an hour, if they still have them"
         }
     };
     Err(ExitError::new(ExitReason::Data, why))

@@ -85,7 +85,9 @@ pub(crate) fn snapshot(command: SnapshotCommand) -> Result<(), ExitError> {
             report::show(table(&rows));
         }
         SnapshotCommand::Fork(options) => {
-            fork(&options)?;
+            if runtime::process::restart_secret().is_none() {
+                fork(&options)?;
+            }
             let data_dir = options.start.data_dir.display().to_string();
             return start::start(options.start).map_err(|error| {
                 let advice = format!("the fork exists; `holdfast start --data-dir {data_dir}` runs it");

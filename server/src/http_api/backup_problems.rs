@@ -32,13 +32,19 @@ pub(crate) fn problems(report: &BackupReport) -> Vec<String> {
     let Some(schedule) = &report.schedule else { return Vec::new() };
     let (mut problems, (last_ms, complete_ms)) = (failures(report), last_points_ms(report));
     let since_ms = last_ms.unwrap_or(0).max(schedule.started_us / 1_000);
-    if report.now_ms.saturating_sub(since_ms) / 1_000 > 3 * schedule.every_s + GRACE_S {
+    if is_overdue(report, since_ms) {
         problems.push(format!("no restore point has been uploaded for {}", age(report, since_ms)));
     }
     if last_ms > complete_ms {
         problems.push("the last restore point is incomplete, because too many nodes took no part".to_owned());
     }
     problems
+}
+
+/// Returns whether a point with the time `time_ms` should long have a successor.
+pub(super) fn is_overdue(report: &BackupReport, time_ms: u64) -> bool {
+    let age_s = report.now_ms.saturating_sub(time_ms) / 1_000;
+    report.schedule.as_ref().is_some_and(|schedule| age_s > 3 * schedule.every_s + GRACE_S)
 }
 
 /// Returns the time since `time_ms` as text.
@@ -63,6 +69,7 @@ mod tests {
             every_s: 60,
             keep_s: 600,
             allows_plaintext: true,
+            has_standby: false,
             started_us: 0,
         };
         problems(&BackupReport { now_ms: now_s * 1_000, schedule: Some(schedule), nodes })

@@ -3,7 +3,7 @@
 //! ```text
 //! GET  /backup                    the schedule, and how the uploads of all live nodes are doing
 //! GET  /backup/points             the restore points in the target of the schedule
-//! POST /backup/start              changes the schedule: {"url", "every_s", "keep_s", "plaintext", "yes"}; needs only "url"
+//! POST /backup/start              changes the schedule: {"url", "every_s", "keep_s", "plaintext", "standby", "yes"}
 //! POST /backup/stop
 //! GET  /snapshots
 //! POST /snapshots/NAME/save
@@ -104,7 +104,7 @@ impl BackupRequest {
         let invalid = |_| {
             Error::invalid(
                 "the body is not a schedule of backups: it needs the text `url`, and may have the numbers `every_s` \
-             and `keep_s`, and the booleans `plaintext` and `yes`",
+             and `keep_s`, and the booleans `plaintext`, `standby` and `yes`",
             )
         };
         let snapshot =
@@ -142,24 +142,24 @@ pub(crate) struct BackupApi {
 }
 
 impl BackupApi {
-    pub(crate) fn new(node: Arc<Node>, env: Env) -> BackupApi {
+    pub(crate) fn new(node: Arc<Node>, env: Env) -> Result<BackupApi, Error> {
         if let Err(error) = snapshot::remove_unfinished(&env.disk) {
             tracing::warn!("cannot remove the files of an unfinished snapshot: {error}");
         }
-        BackupApi {
-            service: BackupService::new(node.clone(), env.clone()),
+        Ok(BackupApi {
+            service: BackupService::new(node.clone(), env.clone())?,
             node,
             env,
             snapshots: ().into(),
             listings: tokio::sync::Semaphore::new(LISTINGS_MAX),
-        }
+        })
     }
 
     /// Returns the response to [`BACKUP_PATH`].
     pub(crate) async fn report(&self) -> BackupReport {
         let (schedule, mut nodes) = (self.service.schedule(), BTreeMap::new());
-        if let Some(schedule) = &schedule {
-            nodes = self.service.statuses(schedule).await;
+        if schedule.is_some() || self.service.is_fenced() {
+            nodes = self.service.statuses().await;
         }
         BackupReport { now_ms: self.env.clock.wall_millis(), schedule, nodes }
     }
@@ -190,6 +190,12 @@ impl BackupApi {
             record(None);
         }
         match request {
+            BackupRequest::Start(change) if change.standby == Some(true) && !self.env.disk.is_real() => {
+                record(None);
+                Err(Error::unsupported(
+                    "a node with --in-memory can have no standby, because a promotion restarts it",
+                ))
+            }
             BackupRequest::Start(change) => {
                 let prepared = self.service.prepare(&change).await;
                 record(prepared.as_ref().ok().map(|(schedule, _)| schedule));

@@ -1,6 +1,6 @@
 //! Provides the one answer about the health of the cluster, for `holdfast status`, `/ready?copies` and `/metrics`.
 //!
-//! The crate `node` judges nodes and data ([`Node::health`]). This module adds the backups.
+//! The crate `node` judges nodes and data ([`Node::health`]). This module adds the backups and the standby.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,7 +8,7 @@ use node::{Health, Node};
 use runtime::Clock;
 use tokio::sync::{Mutex, Semaphore};
 
-use super::{backup_problems, backups::BackupApi};
+use super::{backup_problems, backups::BackupApi, standby_problems};
 
 /// Path that returns a [`Health`] as JSON.
 pub(crate) const STATUS_PATH: &str = "/status";
@@ -64,6 +64,11 @@ impl ClusterHealth {
             |cause| Health { problems: vec![format!("the health is unknown: {cause}")], ..Health::default() };
         let mut health = self.node.health().await.unwrap_or_else(unknown);
         let (report, cluster) = (self.backups.report().await, self.node.store().catalog.cluster());
+        let of_fence = standby_problems::fence(&report);
+        if !of_fence.is_empty() {
+            health.problems.splice(..0, of_fence);
+            return health;
+        }
         if health.problems.is_empty() && report.schedule.is_some() {
             let silent = cluster.members().filter(|node| !report.nodes.contains_key(&node.id));
             health
@@ -76,6 +81,7 @@ impl ClusterHealth {
             .advice
             .extend(failing.map(|schedule| format!("check that every node can write to {}", schedule.url)));
         health.problems.extend(of_backups);
+        health.problems.extend(standby_problems::followers(&report));
         health
     }
 

@@ -22,7 +22,7 @@ pub(crate) struct OpenListener {
     pub(crate) listener: Listener,
     pub(crate) address: SocketAddr,
     /// Address at which clients reach the protocol. If they use a host name, this is the address of the listener.
-    advertised: SocketAddr,
+    pub(super) advertised: SocketAddr,
     /// Host name that clients use instead of the IP address.
     host_name: Option<String>,
 }

@@ -1,6 +1,6 @@
 //! Prepares the start of a node: does all steps that come before the store reads its data.
 
-use std::sync::Arc;
+use std::{net::SocketAddr, sync::Arc};
 
 use core_types::{GroupId, to_hex};
 use node::BootstrapConfig;
@@ -73,6 +73,42 @@ impl NodeParts {
     }
 }
 
+/// Checks the settings, the certificates and the addresses of a later start, without the data directory. Returns the
+/// address that the node will have for other nodes, unless it is off or depends on a free port.
+pub(crate) async fn rehearse(
+    options: &StartArgs,
+    settings: &Settings,
+) -> Result<Option<SocketAddr>, ExitError> {
+    settings.components()?;
+    read_certificates(options, settings, &ListenerPolicy::new(options, settings)?, Clock::real()).await?;
+    if let Some(files) = settings.peers()? {
+        PeerNetwork::from_files(files, transport::Settings::default(), Clock::real(), Entropy::real())
+            .await?;
+    }
+    let (open, wanted) =
+        (listeners::open_all(options).await?, listeners::listen_address_of(options, Protocol::Node));
+    Ok(open
+        .iter()
+        .find(|open| open.protocol == Protocol::Node && Some(open.address) == wanted)
+        .map(|open| open.advertised))
+}
+
+async fn read_certificates(
+    options: &StartArgs,
+    settings: &Settings,
+    policy: &ListenerPolicy,
+    clock: Clock,
+) -> Result<Option<LoadedCertificates>, ExitError> {
+    let own_certificate = match options.in_memory {
+        true => None,
+        false => certificate_files::server_path(&options.data_dir).await,
+    };
+    match policy.certificates(settings, own_certificate)? {
+        Some(source) => LoadedCertificates::read(source, clock).await.map(Some),
+        None => Ok(None),
+    }
+}
+
 /// Reads the certificates, locks the data directory, opens the listeners, and joins a cluster if the options say so.
 pub(crate) async fn prepare(
     options: &StartArgs,
@@ -84,14 +120,7 @@ pub(crate) async fn prepare(
     let policy = ListenerPolicy::new(options, settings)?;
     component_settings.node.requires_login = policy.requires_login;
     component_settings.node.build_id = Some(runtime::process::build_id().unwrap_or_default());
-    let own_certificate = match options.in_memory {
-        true => None,
-        false => certificate_files::server_path(&options.data_dir).await,
-    };
-    let certificates = match policy.certificates(settings, own_certificate)? {
-        Some(source) => Some(LoadedCertificates::read(source, clock.clone()).await?),
-        None => None,
-    };
+    let certificates = read_certificates(options, settings, &policy, clock.clone()).await?;
     let host_names = listeners::host_names(options);
     let offer = |protocol| LoadedCertificates::offer(certificates.as_ref(), policy.tls(protocol));
     let http_tls = offer(Protocol::Http);
@@ -109,6 +138,7 @@ pub(crate) async fn prepare(
     let folders = DataFolders { disk: disk.clone(), data: node::TREE_FOLDER, log: node::LOG_FOLDER };
     let _lock = disk.lock().map_err(unusable)?;
     backup::reject_unfinished_restore(&disk)?;
+    backup::standby::reject_follower(&disk)?;
     let keys = match options.in_memory {
         true => None,
         false => data_directory::open_or_create_keys(&disk, settings, &entropy).await?,

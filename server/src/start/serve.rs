@@ -6,6 +6,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use node::Node;
 use postgresql::SqlChecker;
 use protocol_common::{NamedListener, ProtocolHost};
+use runtime::net::Listener;
 
 use super::{
     background_tasks::BackgroundTasks,
@@ -28,11 +29,21 @@ use crate::{
         data::{DataApi, DataModel},
         scrape::{Scrape, SizeSurvey},
     },
+    logging,
     protocols::{Protocol, client_protocols, groups},
 };
 
 /// Interval between two checks whether the disk is full.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Time in which the running requests may end after the node has stored a fence. A promotion waits meanwhile.
+const FENCE_LIMIT: Duration = Duration::from_secs(1);
+
+/// Says what follows when a node has stopped serving.
+pub(crate) enum Ending {
+    Stop,
+    /// The node has stored or removed a fence. Only a new process obeys this change.
+    Restart,
+}
 
 /// Accepts connections, calls `ready`, and returns when `stop` has completed and all connections have ended.
 pub(crate) async fn serve(
@@ -43,37 +54,54 @@ pub(crate) async fn serve(
     open: Vec<OpenListener>,
     stop: impl Future<Output = ()>,
     ready: impl FnOnce(),
-) -> Result<(), ExitError> {
+) -> Result<Ending, ExitError> {
     if let Some(builder) = parts.servers.iter().find_map(|server| server.index_entry_builder()) {
         node.set_index_entry_builder(builder);
     }
     let mut stop = pin!(stop);
     let mut tasks = BackgroundTasks::new();
-    let http_context = start_services(&parts, &node, client_access, metrics, &mut tasks);
+    let http_context = start_services(&parts, &node, client_access, metrics, &mut tasks)?;
     let open = serve_peers(&parts, &node, open, &mut tasks);
     tasks.spawn(until(tasks.shutdown(), leave_leadership_to_others(node.clone())));
 
     let peer_network = parts.peer_network.as_deref();
     let mut removed = pin!(removed(&node, peer_network));
+    let backups = &http_context.backups.service;
+    let mut fence_changed = Box::pin(backups.watch_fence());
     let (mut removal, mut is_stopped) = (None, false);
+    let may_serve = async {
+        peer_network::wait_until_registered(&node, peer_network).await?;
+        backups.wait_for_fence_check().await;
+        Ok::<_, ExitError>(())
+    };
     runtime::select! {
-        registered = peer_network::wait_until_registered(&node, peer_network) => match registered {
+        registered = may_serve => match registered {
             Err(rejection) if rejection.exit != ExitReason::Removed => return Err(rejection),
             registered => removal = registered.err(),
         },
         reason = &mut removed => removal = Some(reason),
+        () = &mut fence_changed => return Ok(end_for_fence(&http_context.clients, tasks, stop).await),
         () = &mut stop => is_stopped = true,
     }
-    // A removed node must not answer clients, because its data is outdated.
-    let open = if removal.is_none() { open } else { Vec::new() };
-    serve_clients(&parts, &node, &http_context, open, &mut tasks);
+    // A removed node must not answer clients, because its data is outdated. A stopped one may have missed a fence.
+    let open = if removal.is_none() && !is_stopped { open } else { Vec::new() };
+    match backups.is_fenced() {
+        true => serve_status(&parts, &http_context, open, &mut tasks),
+        false => serve_clients(&parts, &node, &http_context, open, &mut tasks),
+    }
     if let Some(certificates) = parts.certificates {
         runtime::task::spawn(certificates.run_renewal(tasks.shutdown()));
     }
 
     let clients = &http_context.clients;
     if !is_stopped && removal.is_none() {
-        ready();
+        if backups.is_fenced() {
+            logging::notice(
+                "this node serves no clients, because of a promotion of its standby. `holdfast status` says more",
+            );
+        } else {
+            ready();
+        }
         runtime::select! {
             () = &mut stop => {
                 // Leadership is handed over before the node stops, so that clients do not have to wait for an election.
@@ -82,6 +110,7 @@ pub(crate) async fn serve(
                 }
             }
             reason = &mut removed => removal = Some(reason),
+            () = &mut fence_changed => return Ok(end_for_fence(clients, tasks, stop).await),
         }
     }
     clients.end_connections();
@@ -96,7 +125,24 @@ pub(crate) async fn serve(
         });
     }
     tasks.stop().await?;
-    removal.map_or(Ok(()), Err)
+    removal.map_or(Ok(Ending::Stop), Err)
+}
+
+/// Ends the connections and the tasks quickly. The restart of the process ends all that are left.
+async fn end_for_fence(
+    clients: &ClientDrain,
+    tasks: BackgroundTasks,
+    stop: impl Future<Output = ()>,
+) -> Ending {
+    logging::notice("restarting, because a promotion of the standby has begun or was cancelled");
+    clients.end_connections();
+    let end = async {
+        // The requests of clients need the other nodes until they are answered.
+        let _ = clients.wait_until_drained().await;
+        let _ = tasks.stop().await;
+    };
+    runtime::time::timeout(FENCE_LIMIT, end).await;
+    runtime::time::timeout(Duration::ZERO, stop).await.map_or(Ending::Restart, |()| Ending::Stop)
 }
 
 /// Starts the tasks for the cluster status, metrics, backups, objects and data keys. Returns the context through which the HTTP API
@@ -107,7 +153,8 @@ fn start_services(
     client_access: ClientAccess,
     metrics: PrometheusHandle,
     tasks: &mut BackgroundTasks,
-) -> Arc<HttpContext> {
+) -> Result<Arc<HttpContext>, ExitError> {
+    let backups = Arc::new(BackupApi::new(node.clone(), parts.env.clone())?);
     let cluster_status = Arc::new(ClusterStatus::new(node.clone(), parts.env.clock.clone()));
     tasks.spawn(peer_network::run_reconciliation(
         node.clone(),
@@ -118,7 +165,6 @@ fn start_services(
     ));
     tasks.spawn(metrics_recorder::run_upkeep(metrics.clone(), tasks.shutdown()));
     tasks.spawn(until(tasks.shutdown(), return_unused_memory()));
-    let backups = Arc::new(BackupApi::new(node.clone(), parts.env.clone()));
     let (running_backups, running_node) = (backups.clone(), node.clone());
     tasks.spawn(until(tasks.shutdown(), async move { running_backups.service.run().await }));
     tasks.spawn(until(tasks.shutdown(), async move { running_node.run_objects(true).await }));
@@ -132,7 +178,7 @@ fn start_services(
         process_metrics::update();
     });
     let (servers, store) = (parts.servers.clone(), node.store().clone());
-    Arc::new(HttpContext {
+    Ok(Arc::new(HttpContext {
         render_protocol_metrics: Arc::new(move || {
             servers.iter().map(|server| server.render_metrics(&store)).collect()
         }),
@@ -148,7 +194,7 @@ fn start_services(
         sql_checker: parts.servers.iter().find_map(|server| SqlChecker::of(&**server)),
         host_names: parts.host_names.clone(),
         run: parts.run.clone(),
-    })
+    }))
 }
 
 /// Starts the task that measures databases and buckets for `/metrics`.
@@ -229,21 +275,37 @@ fn serve_clients(
                 tasks.add(parts.in_protocol(index, || clients.serve(serve)));
             }
             Protocol::Http => {
-                let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
                 let data = data_api(parts, &host, &served, tasks);
-                tasks.spawn(http_api::serve(
-                    listener,
-                    http_context.clone(),
-                    data,
-                    limits,
-                    tls,
-                    tasks.shutdown(),
-                ));
+                serve_http(parts, http_context, listener, data, tasks);
             }
             // `serve_peers` has taken this listener.
             Protocol::Node => {}
         }
     }
+}
+
+/// Serves only the HTTP API, without the data of any protocol. Closes the other listeners of `open`.
+fn serve_status(
+    parts: &NodeParts,
+    http_context: &Arc<HttpContext>,
+    open: Vec<OpenListener>,
+    tasks: &mut BackgroundTasks,
+) {
+    if let Some(http) = open.into_iter().find(|open| open.protocol == Protocol::Http) {
+        let data = DataApi::new(Default::default(), Default::default(), parts.env.clone());
+        serve_http(parts, http_context, http.listener, data, tasks);
+    }
+}
+
+fn serve_http(
+    parts: &NodeParts,
+    http_context: &Arc<HttpContext>,
+    listener: Listener,
+    data: DataApi,
+    tasks: &mut BackgroundTasks,
+) {
+    let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
+    tasks.spawn(http_api::serve(listener, http_context.clone(), data, limits, tls, tasks.shutdown()));
 }
 
 /// Collects the data models of the protocols that have listeners.

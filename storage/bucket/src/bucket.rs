@@ -11,7 +11,7 @@ use bytes::Bytes;
 use core_types::{Error, ErrorKind};
 use http::{HeaderMap, HeaderValue};
 use object_store::{
-    ClientOptions, GetOptions, ObjectStore, ObjectStoreExt, RetryConfig,
+    ClientOptions, GetOptions, ObjectStore, ObjectStoreExt, PutMode, RetryConfig,
     aws::{AmazonS3, AmazonS3Builder, Checksum},
     list::{PaginatedListOptions, PaginatedListStore},
     path::Path,
@@ -102,10 +102,22 @@ impl Bucket {
     /// # Errors
     /// See [`Bucket`]. The object may have been stored in spite of an error.
     pub async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
+        self.put_with(name, bytes, PutMode::Overwrite).await
+    }
+
+    /// Works like [`Bucket::put`], but keeps an existing object. Some stores ignore this condition.
+    ///
+    /// # Errors
+    /// [`ErrorKind::AlreadyExists`] if the object exists. This call may have stored it, if a response was lost.
+    pub async fn put_if_absent(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
+        self.put_with(name, bytes, PutMode::Create).await
+    }
+
+    async fn put_with(&self, name: &str, bytes: Bytes, mode: PutMode) -> Result<(), Error> {
         let key = self.key(name)?;
         let store = self.uploads.clone();
         self.check_credentials(name).await?;
-        let mut put = Box::pin(async move { store.put(&key, bytes.into()).await });
+        let mut put = Box::pin(async move { store.put_opts(&key, bytes.into(), mode.into()).await });
         // The first poll hashes the whole object. On a worker, it would delay other tasks by tens of milliseconds.
         let started = runtime::task::spawn_blocking(move || {
             (put.as_mut().poll(&mut Context::from_waker(Waker::noop())), put)
@@ -137,6 +149,14 @@ impl Bucket {
     /// # Errors
     /// See [`Bucket`].
     pub async fn list(&self, folder: &str) -> Result<Vec<String>, Error> {
+        self.list_after(folder, "").await
+    }
+
+    /// Works like [`Bucket::list`], but leaves out the names up to `after`.
+    ///
+    /// # Errors
+    /// See [`Bucket`].
+    pub async fn list_after(&self, folder: &str, after: &str) -> Result<Vec<String>, Error> {
         let prefix = match folder {
             "" => self.location.prefix.clone(),
             _ => format!("{}/", self.key(folder)?),
@@ -146,8 +166,13 @@ impl Bucket {
         let mut bytes = 0;
         let mut page_token = None;
         for _ in 0..PAGES_MAX {
-            let options =
-                PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
+            let offset = (page_token.is_none() && !after.is_empty()).then(|| format!("{prefix}{after}"));
+            let options = PaginatedListOptions {
+                delimiter: Some("/".into()),
+                offset,
+                page_token,
+                ..Default::default()
+            };
             let page = self.store.list_paginated(Some(&prefix), options).await;
             let page = page.map_err(|error| self.explain(folder, &error))?;
             // Web consoles store a folder as an empty object, whose key lacks the last `/` of the prefix here.
@@ -158,6 +183,7 @@ impl Bucket {
             }
             page_token = page.page_token.filter(|token| !token.is_empty());
             if page_token.is_none() {
+                names.retain(|name| after.is_empty() || name.as_str() > after);
                 names.sort_unstable();
                 return Ok(names);
             }

@@ -22,7 +22,7 @@ use url::{Position, Url};
 
 use crate::{authorities, connection::Connection, failure::Failure, location::host_and_port};
 
-/// Pauses before the second and later attempts at a request. Every request of this crate is idempotent.
+/// Pauses before the second and later attempts at a request. A repeated request of this crate changes nothing more.
 const RETRY_PAUSES: [Duration; 3] =
     [Duration::from_millis(50), Duration::from_millis(200), Duration::from_millis(750)];
 /// Time without progress after which a request to a metadata service fails. The service is on this machine or missing.

@@ -57,7 +57,10 @@ impl Failure {
                 Error::new(ErrorKind::PermissionDenied, format!("access is denied: {answer}"))
             }
             (404, _) => Error::invalid(format!("the endpoint is wrong: {answer}")),
-            (408 | 429, _) | (_, "RequestTimeout") => return Failure::transient(answer),
+            (412, _) => Error::already_exists("the object exists already"),
+            (408 | 429, _) | (_, "RequestTimeout" | "ConditionalRequestConflict") => {
+                return Failure::transient(answer);
+            }
             _ if head.status >= StatusCode::INTERNAL_SERVER_ERROR => return Failure::transient(answer),
             _ => unavailable(answer),
         })

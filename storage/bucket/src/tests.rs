@@ -159,6 +159,14 @@ async fn a_short_failure_is_retried_and_a_long_one_is_reported() {
 }
 
 #[tokio::test]
+async fn a_conditional_put_outlasts_a_conflict_and_reports_an_existing_object() {
+    let responses = [rejection(409, "ConditionalRequestConflict"), rejection(412, "PreconditionFailed")];
+    let (bucket, script) = bucket_with(&responses).await;
+    assert_fails(bucket.put_if_absent("a", "x".into()).await, ErrorKind::AlreadyExists, "exists already");
+    assert!(script.head(1).contains("if-none-match: *"), "{}", script.head(1));
+}
+
+#[tokio::test]
 async fn each_rejection_has_its_kind_and_reason() {
     for (response, kind, reason) in [
         (rejection(404, "NoSuchKey"), ErrorKind::NotFound, "s3://b/p/a: the object does not exist"),

@@ -46,6 +46,8 @@ struct Shared {
     changes: RwLock<()>,
     /// For each pin, the chunks that were finished since it began.
     pins: Mutex<BTreeMap<u64, Vec<ChunkId>>>,
+    /// See [`ChunkFolder::take_refusal`].
+    has_refused: AtomicBool,
 }
 
 /// A chunk that is being written. Dropping it before its end removes its file.
@@ -73,7 +75,7 @@ impl ChunkFolder {
     /// Transfers keep at most `max_open_files` files open.
     pub fn new(disk: Disk, process: u64, max_open_files: usize) -> ChunkFolder {
         let buffers = BufferPool::new(TRANSFER_BYTES);
-        let (next_number, exists, generation, changes, pins) = Default::default();
+        let (next_number, exists, generation, changes, pins, has_refused) = Default::default();
         let descriptors = Descriptors::new(max_open_files);
         ChunkFolder(Arc::new(Shared {
             disk,
@@ -85,6 +87,7 @@ impl ChunkFolder {
             generation,
             changes,
             pins,
+            has_refused,
         }))
     }
 
@@ -199,7 +202,15 @@ impl ChunkFolder {
     }
 
     fn lock_unless_pinned(&self) -> Option<RwLockReadGuard<'_, ()>> {
-        Some(self.0.changes.read()).filter(|_| self.0.pins.lock().is_empty())
+        let changes = self.0.changes.read();
+        let is_pinned = !self.0.pins.lock().is_empty();
+        self.0.has_refused.fetch_or(is_pinned, Relaxed);
+        (!is_pinned).then_some(changes)
+    }
+
+    /// Returns whether a pin has prevented a removal or a replacement since the last call.
+    pub fn take_refusal(&self) -> bool {
+        self.0.has_refused.swap(false, Relaxed)
     }
 }
 
@@ -226,11 +237,12 @@ impl NewChunk {
     }
 
     fn rename(&mut self) -> Result<(), Error> {
-        let Shared { disk, generation, changes, pins, .. } = &*self.folder.0;
+        let Shared { disk, generation, changes, pins, has_refused, .. } = &*self.folder.0;
         let _changes = changes.read();
         let is_pinned = !pins.lock().is_empty();
         // A backup may be reading the old file, and with encryption the new file has different bytes.
         if is_pinned && self.folder.contains(self.chunk)? {
+            has_refused.store(true, Relaxed);
             return Err(pinned());
         }
         disk.rename(self.file.name(), &self.chunk.path())?;

@@ -72,7 +72,9 @@ fn pinned_chunks_are_neither_removed_nor_replaced() {
     let pin = folder.pin();
     write(&folder, other, b"b").unwrap();
     assert_eq!(pin.finished_chunks(), [other]);
-    assert!(folder.remove(CHUNK).is_err() && write(&folder, CHUNK, b"a").is_err());
+    assert!(!folder.take_refusal());
+    assert!(folder.remove(CHUNK).is_err() && folder.take_refusal() && !folder.take_refusal());
+    assert!(write(&folder, CHUNK, b"a").is_err() && folder.take_refusal());
     drop(pin);
     folder.remove(CHUNK).unwrap();
     assert_eq!(folder.disk().list(FOLDER).unwrap(), [other.to_string()]);

@@ -36,7 +36,7 @@ fn a_point_uploads_only_the_lists_that_have_changed() {
     let new_lists = &stored_with("LIST") - &first_lists;
     assert_eq!(new_lists.len(), 2);
 
-    let clean_up = || now(cleanup::remove_unused_pieces(&target, FIRST_NODE, true));
+    let clean_up = || node.clean_up(&target);
     now(cleanup::remove_points(&target, &[&now(list_points(&target)).unwrap()[0]])).unwrap();
     clean_up().unwrap();
     assert_eq!(

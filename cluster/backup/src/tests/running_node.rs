@@ -47,10 +47,11 @@ fn a_lost_point_is_repeated_at_once() {
         every_s: 60,
         keep_s: 600,
         allows_plaintext: true,
+        has_standby: false,
         started_us: 1,
     };
     // This clock stands still, so the interval never passes.
-    let session = Arc::new(Session::new(schedule, Clock::simulated(1 << 50)));
+    let session = Arc::new(Session::new(schedule, Clock::simulated(1 << 50), Arc::default()));
     node.restore_points().set_receiver(Arc::new(OnlySession(session.clone())));
     let uploads = async {
         session.set_ready();
@@ -60,6 +61,10 @@ fn a_lost_point_is_repeated_at_once() {
         let time_ms = session.next_point().await.description.time_ms;
         assert_ne!(time_ms, lost_ms);
         assert_ne!(session.last_point(), LastPoint::Uploaded);
+        // Attempts that fail get different times, although the clock is behind.
+        let now_ms = session.clock.wall_millis();
+        let times_ms = [(); 2].map(|()| session.begin_attempt([now_ms + 500].into_iter()));
+        assert_eq!(times_ms, [now_ms + 500, now_ms + 501]);
         session.on_listed(&[ListedPoint { time_ms, ..ListedPoint::default() }]);
         // The node is not ready again, so no further point can replace this one.
         session.last_point()

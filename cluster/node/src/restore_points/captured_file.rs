@@ -102,6 +102,21 @@ impl CapturedFile {
         disk.open(&self.name)?.id().map(Some)
     }
 
+    /// Returns [`File::stamp`] for a file that no longer changes, and `None` for all other files.
+    pub fn stamp(&self) -> Result<Option<[u64; 2]>, DiskError> {
+        match &self.content {
+            Content::Link(disk, link) => disk.open(link)?.stamp().map(Some),
+            Content::Chunk { disk, .. } => disk.open(&self.name)?.stamp().map(Some),
+            Content::Segment { file, end: None } => file.stamp().map(Some),
+            Content::Copy(_) | Content::Segment { .. } => Ok(None),
+        }
+    }
+
+    /// Returns whether this is an SST, a batch file or a chunk. A node has many of these, and writes each once.
+    pub fn is_immutable(&self) -> bool {
+        matches!(self.content, Content::Link(..) | Content::Chunk { .. })
+    }
+
     /// Returns the bytes after the body. These are at most the 16 bytes of an encrypted block.
     pub fn tail(&self) -> &[u8] {
         match &self.content {

@@ -73,14 +73,17 @@ impl PointCoordinator {
         statuses
     }
 
-    /// Makes a restore point of these nodes. Each of them passes its files to its [`PointReceiver`].
+    /// Makes a restore point of these nodes. Each of them passes its files to its [`PointReceiver`]. The time of the
+    /// point is later than `previous_ms`, also if the clock has gone back.
     pub async fn make(
         &self,
         nodes: &BTreeSet<NodeId>,
         schedule: u64,
+        previous_ms: u64,
     ) -> Result<PointDescription, PointFailure> {
         let attempt = RunningAttempt { coordinator: self, number: self.local.entropy.u64(), nodes };
-        let description = attempt.capture().await?;
+        let mut description = attempt.capture().await?;
+        description.time_ms = description.time_ms.max(previous_ms + 1);
         attempt.step(Step::Keep { schedule, description: description.clone() }, ANSWER_LIMIT).await?;
         Ok(description)
     }

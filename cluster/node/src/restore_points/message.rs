@@ -52,6 +52,37 @@ pub struct UploadStatus {
     pub last_complete_ms: Option<u64>,
     /// `true` once the target has a point that was made under the current schedule.
     pub has_new_point: bool,
+    /// Release 0.1.0 does not send this.
+    #[serde(default)]
+    pub standby: StandbyStatus,
+}
+
+/// Says what a node knows of the standby of its cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StandbyStatus {
+    /// Number of the attempt at a promotion because of which this run of the node serves no clients.
+    pub fence: Option<u32>,
+    /// `true` if this attempt has promoted the standby.
+    pub is_promoted: bool,
+    /// The last report of the node's follower.
+    pub follower: Option<FollowerReport>,
+    /// Says why the node cannot read the fence or the report.
+    pub failure: Option<String>,
+}
+
+/// Says how far the follower of one node is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FollowerReport {
+    /// Address at which other nodes will reach the follower after a promotion.
+    pub address: SocketAddr,
+    /// See [`crate::DISK_FORMAT`].
+    pub disk_format: u32,
+    /// Time of the last restore point that the follower has reached, in milliseconds since 1970.
+    pub point_ms: Option<u64>,
+    /// Says why the follower has not reached the next point.
+    pub failure: Option<String>,
+    /// `true` if the follower has become a node.
+    pub is_promoted: bool,
 }
 
 /// Says why a node makes or uploads no restore points.

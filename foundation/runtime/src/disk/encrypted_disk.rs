@@ -1,15 +1,15 @@
 //! A disk that encrypts all files, except for those that other programs read.
 
 use super::{
-    BACKUP_FOLDER, Disk, DiskError, DiskKeys, File, FileKind, KEY_FILES, LOCK_FILE,
+    BACKUP_FOLDER, Disk, DiskError, DiskKeys, File, FileKind, KEY_FILES, LOCK_FILE, STANDBY_FOLDER,
     encrypted_file::StoredFile, folder_of,
 };
 
 /// Files that are never encrypted, besides [`KEY_FILES`]. Operators and their tools read them.
 const PLAINTEXT_FILES: [&str; 3] = [LOCK_FILE, "listen.json", "operator-token"];
-/// Folders whose files are never encrypted: the audit log, certificates, and a folder of the file system. The
-/// links in the folder of backups show files as they are stored.
-pub(super) const PLAINTEXT_FOLDERS: [&str; 4] = ["audit", "tls", "lost+found", BACKUP_FOLDER];
+/// Folders whose files are never encrypted: the audit log, certificates, the notes of a standby, and a folder of the
+/// file system. The links in the folder of backups show files as they are stored.
+pub(super) const PLAINTEXT_FOLDERS: [&str; 5] = ["audit", "tls", STANDBY_FOLDER, "lost+found", BACKUP_FOLDER];
 
 /// A disk that encrypts the files of another one.
 #[derive(Debug)]

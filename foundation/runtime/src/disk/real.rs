@@ -221,6 +221,12 @@ impl RealFile {
         Ok([metadata.dev(), metadata.ino(), 0])
     }
 
+    pub(super) fn stamp(&self) -> Result<[u64; 2], DiskError> {
+        let metadata = self.metadata()?;
+        let changed_ns = metadata.mtime().wrapping_mul(1_000_000_000).wrapping_add(metadata.mtime_nsec());
+        Ok([metadata.ino(), changed_ns as u64])
+    }
+
     pub(super) fn location(&self) -> &str {
         &self.shown
     }

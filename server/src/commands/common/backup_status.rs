@@ -22,7 +22,7 @@ pub(crate) fn describe_progress(report: &BackupReport) -> Option<String> {
     (done < all).then(|| format!("{} files of a restore point are still to be uploaded", all - done))
 }
 
-/// Returns the line of `holdfast status`.
+/// Returns the lines of `holdfast status`.
 pub(crate) fn describe(report: &BackupReport) -> String {
     let Some(schedule) = &report.schedule else { return "backups: off\n".to_owned() };
     let last = match last_points_ms(report).0 {
@@ -33,5 +33,21 @@ pub(crate) fn describe(report: &BackupReport) -> String {
     };
     let progress = describe_progress(report).map(|progress| format!("; {progress}")).unwrap_or_default();
     let [every, keep] = [schedule.every_s, schedule.keep_s].map(backup::format_duration);
-    format!("backups: to {} every {every}, kept for {keep}; {last}{progress}\n", schedule.url)
+    let standby = if schedule.has_standby { describe_standby(report) } else { String::new() };
+    format!("backups: to {} every {every}, kept for {keep}; {last}{progress}\n{standby}", schedule.url)
+}
+
+fn describe_standby(report: &BackupReport) -> String {
+    let followed_ms =
+        Vec::from_iter(report.nodes.values().filter_map(|status| status.standby.follower.as_ref()?.point_ms));
+    match followed_ms.iter().min() {
+        Some(oldest_ms) => {
+            format!(
+                "standby: {}, at most {} behind\n",
+                node::count_of(followed_ms.len(), "follower"),
+                age(report, *oldest_ms)
+            )
+        }
+        None => "standby: no follower has a restore point yet\n".to_owned(),
+    }
 }

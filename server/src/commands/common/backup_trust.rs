@@ -41,7 +41,7 @@ pub(crate) async fn read(options: &TrustArgs) -> Result<(Settings, Option<Master
         master_keys,
         accepts_unsigned: options.accept_unsigned,
         cluster: options.cluster,
-        only_node: None,
+        ..Trust::default()
     };
     Ok((settings, master_key, trust))
 }

@@ -10,6 +10,7 @@ mod merge;
 mod page;
 mod schedule;
 mod snapshots;
+mod standby;
 mod tampering;
 
 use std::{collections::BTreeSet, fs, path::Path, time::Duration};

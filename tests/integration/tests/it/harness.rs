@@ -21,6 +21,7 @@ pub(crate) mod raw_zookeeper;
 pub(crate) mod s3;
 pub(crate) mod server;
 mod shifted_clock;
+pub(crate) mod terminal;
 pub(crate) mod test_dir;
 pub(crate) mod users;
 

@@ -22,7 +22,7 @@ use crate::{
     harness::{
         Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit},
-        cluster::{Cluster, LIMIT, await_health, await_problem},
+        cluster::{Cluster, LIMIT, await_health, await_problem, launch},
         http,
         probes::{Probes, SMALL, client_protocols, megabytes, selected_protocols},
         root,
@@ -121,6 +121,34 @@ fn the_backup_of_a_cluster_has_everything() {
     let cluster = three_nodes("promise-backup", |options| options);
     let probes = Probes::fill(&cluster.nodes);
     check_restore(cluster, probes);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn a_planned_promotion_of_the_standby_loses_nothing() {
+    need_python!();
+    let store = Server::start("promise-standby-target");
+    let target = BackupTarget::at_node(&store);
+    let cluster = three_nodes("promise-standby", |options| options.environment(&target.environment));
+    let mut probes = Probes::fill(&cluster.nodes);
+    target.make_point(&cluster.nodes[0], &["--standby", "--plaintext"]);
+    let mut followers = [1, 2, 3].map(|id| {
+        let options = launch("promise-follower", cluster.certificates(), "other", None);
+        target.follower(options.small_files().files_for(megabytes()), id).begin()
+    });
+    probes.start_writing_slowly();
+    await_health(&cluster.nodes[0]);
+    followers[0].kill();
+    followers[0].begin_restart();
+    probes.advance(LIMIT);
+    check_exit(&target.promote(&[]), 0, "has all acknowledged writes");
+    followers.iter_mut().for_each(Server::wait_until_ready);
+    probes.stop_writing();
+    probes.connect(&followers);
+    probes.check();
+    probes.start_writing_slowly();
+    probes.advance(LIMIT);
+    await_health(&followers[0]);
 }
 
 /// Makes a backup of `cluster`, and checks that a node that is restored from it has all items.

@@ -133,7 +133,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let (coordinator, ids) = (node.restore_points(), nodes.keys().copied().collect());
         let (id, life) = (self.hosts[host].id, self.hosts[host].life);
         self.trace.note(self.now_us, "attempt", &[id], || format!("node {id} begins a point of {ids:?}"));
-        let outcome = async move { coordinator.make(&ids, 0).await }.boxed_local();
+        let outcome = async move { coordinator.make(&ids, 0, 0).await }.boxed_local();
         let poll_us = if self.entropy.below(4) == 0 { SLOW_POLL_US } else { POLL_US };
         process.attempt = Some(Attempt { outcome, nodes, begun_us: self.now_us, poll_us });
         self.after(POLL_US, Event::Point(PointEvent::Poll { host, life }));

@@ -24,19 +24,32 @@ fn objects_in(folder: &Path, start: &str) -> Vec<String> {
     names_in(folder).into_iter().filter(|name| name.starts_with(start) && !name.contains(".new")).collect()
 }
 
-/// Flips a bit in a piece, and corrects its name and all parts. The target then looks as if the node had uploaded a
-/// damaged file. A flip on the node's disk would not be reliable, because the node replaces its files at any time.
+/// Flips a bit in a piece, and corrects its name, all lists and all parts. The target then looks as if the node had uploaded
+/// a damaged file. A flip on the node's disk would not be reliable, because the node replaces its files at any time.
 fn damage(pieces: &Path, name: &str, offset: usize) {
-    let mut bytes = fs::read(pieces.join(name)).unwrap();
+    let old = fs::read(pieces.join(name)).unwrap();
+    let mut new = old.clone();
+    new[offset] ^= 1;
     let hash = |bytes: &[u8]| format!("{:x}", Sha256::digest(bytes));
-    let (old, old_hash) = (checksum(&bytes), hash(&bytes));
-    bytes[offset] ^= 1;
-    let (new, new_hash) = (checksum(&bytes), hash(&bytes));
-    fs::write(pieces.join(name.replace(&format!("{old:016x}"), &format!("{new:016x}"))), bytes).unwrap();
+    let store = |start: &str, bytes: &[u8]| {
+        fs::write(pieces.join(format!("{start}_{}_{:016x}", bytes.len(), checksum(bytes))), bytes).unwrap();
+    };
+    store(name.rsplitn(3, '_').last().unwrap(), &new);
+    let in_file =
+        [hash, |bytes: &[u8]| format!(",{}]", checksum(bytes))].map(|text| (text(&old), text(&new)));
+    let mut edits = in_file.to_vec();
+    for list in objects_in(pieces, "LIST") {
+        let old = fs::read_to_string(pieces.join(list)).unwrap();
+        let new = in_file.iter().fold(old.clone(), |list, (from, to)| list.replace(from, to));
+        store("LIST_0", new.as_bytes());
+        let reference = |list: &[u8]| {
+            format!(r#""len":{},"checksum":{},"hash":"{}""#, list.len(), checksum(list), hash(list))
+        };
+        edits.push((reference(old.as_bytes()), reference(new.as_bytes())));
+    }
     let points = pieces.with_file_name("points");
     for part in objects_in(&points, "") {
-        edit_part(&points.join(&part), &old_hash, &new_hash);
-        edit_part(&points.join(part), &format!(",{old}]"), &format!(",{new}]"));
+        edits.iter().for_each(|(from, to)| edit_part(&points.join(&part), from, to));
     }
 }
 

@@ -71,6 +71,14 @@ async fn check_objects(server: &S3Server) {
         bucket.delete("node-1/b").await.unwrap();
         assert_eq!(bucket.list("node-1").await.unwrap(), ["a=1_2.sst"]);
     }
+    for (content, kind) in [("first", None), ("second", Some(ErrorKind::AlreadyExists))] {
+        assert_eq!(
+            bucket.put_if_absent("node-1/c", content.into()).await.err().map(|error| error.kind),
+            kind
+        );
+    }
+    assert_eq!(bucket.get("node-1/c", 9).await.unwrap(), "first");
+    assert_eq!(bucket.list_after("node-1", "a=1_2.sst").await.unwrap(), ["c"]);
     let top = open(server, "").await;
     top.put("top", "x".into()).await.unwrap();
     assert_eq!(top.list("").await.unwrap(), ["top"]);
@@ -83,6 +91,7 @@ async fn check_pages(moto: &S3Server) {
         bucket.put(name, "x".into()).await.unwrap();
     }
     assert_eq!(bucket.list("").await.unwrap(), names);
+    assert_eq!(bucket.list_after("", "12").await.unwrap(), names[3..]);
 }
 
 async fn check_object_lock(moto: &S3Server) {

@@ -1,81 +1,33 @@
-//! Runs the commands of docs/backup.md. Only their paths, URLs, addresses and times are replaced.
+//! Runs the commands of docs/backup.md and docs/regions.md.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    process::Command,
+    time::{Duration, Instant},
+};
 
 use crate::{
     cql::replicated_tables::{ask, create_keyspace},
     encryption::settings_with_new_key,
     harness::{
-        Server, ServerOptions, TestDir,
+        Program, Server, TestDir, assert_in_time,
         backups::{BackupTarget, check_exit},
         cluster::{LIMIT, settle},
         eventually,
         ports::free_address,
         raw_cql::QUORUM,
-        root,
+        s3::S3Server,
         server::binary,
+        source,
+        terminal::{Terminal, blocks_of},
     },
+    need_python,
 };
-
-/// The default of `--data-dir`.
-const DATA: &str = "holdfast-data";
-
-/// Runs blocks of the page on some machines. Each machine is a folder.
-struct Terminal<'a> {
-    machines: Vec<TestDir>,
-    /// Texts of the page, each with its replacement.
-    replacements: &'a [(String, String)],
-}
-
-impl<'a> Terminal<'a> {
-    fn new(machines: usize, replacements: &'a [(String, String)]) -> Terminal<'a> {
-        Terminal { machines: (0..machines).map(|_| TestDir::new("backup-page")).collect(), replacements }
-    }
-
-    /// Runs each line of a block, on the first machine unless a comment names another. Returns the nodes that the block
-    /// has started, when they are ready.
-    fn run(&self, block: &str) -> Vec<Server> {
-        let block =
-            self.replacements.iter().fold(block.to_owned(), |block, (from, to)| block.replace(from, to));
-        let (mut machine, mut nodes) = (self.machines[0].path(), Vec::new());
-        for line in block.replace("\\\n", "").lines() {
-            if let Some(number) = line.strip_prefix("# on machine ") {
-                machine = self.machines[number.parse::<usize>().unwrap() - 1].path();
-                continue;
-            }
-            match &line.split('#').next().unwrap().split_whitespace().collect::<Vec<_>>()[..] {
-                ["holdfast", "start", flags @ ..] => nodes.push(options(machine, flags).begin()),
-                ["holdfast", "snapshot", "fork", name, flags @ ..] => {
-                    nodes.push(options(machine, flags).fork(name, &machine.join(DATA)).start());
-                }
-                ["holdfast", arguments @ ..] => {
-                    let output =
-                        Command::new(binary()).args(arguments).current_dir(machine).output().unwrap();
-                    assert!(output.status.success(), "{line}: {output:?}");
-                }
-                _ => panic!("the test cannot run `{line}`"),
-            }
-        }
-        nodes.iter_mut().for_each(Server::wait_until_ready);
-        nodes
-    }
-}
-
-/// Returns the options of a node with these flags. The other listeners get free ports.
-fn options(machine: &Path, flags: &[&str]) -> ServerOptions {
-    let options = ServerOptions::new("backup-page-node").over(&machine.join(DATA));
-    flags.chunks(2).fold(options, |options, flag| match (flag[0], flag[1].split_once('=')) {
-        ("--data-dir", _) => options.over(&machine.join(flag[1])),
-        ("--listen", Some((listener, address))) => options.listen(listener, address),
-        _ => options.flags(flag),
-    })
-}
 
 /// Starts three nodes with a master key, which join with a token.
 fn start_cluster(terminal: &Terminal, settings: &str) -> Vec<Server> {
     let start = |at: usize, zone: &str, join: &[&str]| {
         let flags = [&["--config", settings, "--locality", zone], join].concat();
-        options(terminal.machines[at].path(), &flags).start()
+        terminal.options(terminal.machines[at].path(), &flags).start()
     };
     let first = start(0, "zone=a", &[]);
     let mut token = Command::new(binary());
@@ -96,10 +48,8 @@ fn check_orders(node: &Server, keyspace: &str) {
 #[test]
 #[ignore = "cargo xtask test --long clients"]
 fn the_commands_of_the_page_for_an_emergency_work() {
-    let page = fs::read_to_string(root().join("docs/backup.md")).unwrap();
-    let blocks: Vec<_> =
-        page.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap()).collect();
-    let [find, keyspace, all_nodes, one_node, finish, set_up, stop, snapshots] = blocks[..] else {
+    let blocks = blocks_of("docs/backup.md");
+    let [find, keyspace, all_nodes, one_node, finish, set_up, stop, snapshots] = &blocks[..] else {
         panic!("the page has {} blocks of commands, and this test must run all", blocks.len());
     };
     let scratch = TestDir::new("backup-page");
@@ -127,7 +77,7 @@ fn the_commands_of_the_page_for_an_emergency_work() {
     target.make_point(&old_nodes[0], &[]);
 
     let replacements = [&replacements[..], &[("2026-12-22T07:00Z".to_owned(), time)]].concat();
-    let old = Terminal { machines: old.machines, replacements: &replacements };
+    let old = Terminal { replacements: replacements.clone(), ..old };
     old.run(find);
     old.run(keyspace);
     check_orders(&old_nodes[1], "shop_old");
@@ -149,4 +99,54 @@ fn the_commands_of_the_page_for_an_emergency_work() {
     let single = laptop.run(one_node);
     check_orders(&single[0], "shop");
     check_orders(&laptop.run(snapshots)[0], "shop");
+}
+
+/// Time from the beginning of a promotion to the first sale in the other region.
+const PROMOTION_LIMIT: Duration = Duration::from_secs(30);
+
+/// Runs a promotion, and checks that the shop soon sells again. Returns the number of its orders.
+fn promote(terminal: &Terminal, block: &str, followers: &mut [Server]) -> u64 {
+    let began = Instant::now();
+    terminal.run(block);
+    followers.iter_mut().for_each(Server::wait_until_ready);
+    Program::run(&followers[0], "shop/shop.py", &["buy", "alice", "cup"]);
+    println!("the shop sells again after {:?}", began.elapsed());
+    assert_in_time("the shop sells again", began, PROMOTION_LIMIT);
+    Program::start(&followers[1], "backup/orders.py", &["check"]).expect("orders", 2 * LIMIT).parse().unwrap()
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clients"]
+fn the_shop_moves_to_the_standby_and_back_by_the_commands_of_the_page() {
+    need_python!();
+    let Some(minio) = S3Server::minio() else { return };
+    let blocks = blocks_of("docs/regions.md");
+    let [three_regions, set_up, planned, forced, way_back] = &blocks[..] else {
+        panic!("the page has {} blocks of commands, and this test must run all", blocks.len());
+    };
+    let scratch = TestDir::new("regions-page");
+    let settings = settings_with_new_key(scratch.path(), "master").display().to_string();
+    let mut replacements = vec![("holdfast.toml".to_owned(), settings)];
+    let addresses =
+        ["0.1", "0.2", "0.3", "1.1", "1.2", "1.3", "2.1", "3.1"].map(|host| format!("10.0.{host}:7071"));
+    replacements.extend(addresses.map(|address| (address, free_address().to_string())));
+    replacements.extend(["west", "east"].map(|bucket| (format!("s3://{bucket}/prod"), minio.url(bucket))));
+    let terminal = Terminal { environment: minio.environment().to_vec(), ..Terminal::new(6, &replacements) };
+
+    let first = terminal.run(three_regions);
+    Program::run(&first[0], "shop/shop.py", &["setup"]);
+    ask(&first[0], QUORUM, &source("docs/regions.md", "```sql\n", "```")).unwrap();
+    let mut second = terminal.begin(set_up);
+    let orders = Program::run(&first[1], "backup/orders.py", &["sell", "3"]).len() as u64;
+    assert_eq!(promote(&terminal, planned, &mut second), orders + 1);
+
+    drop(first);
+    let mut third = terminal.begin(way_back);
+    let mut seller = Program::start(&second[2], "backup/orders.py", &["sell", "90"]);
+    let time = seller.expect("sold", LIMIT);
+    BackupTarget::bucket(&minio, "east").wait_for_point(&time, &[1, 2, 3]);
+    drop((second, seller));
+    // The roles of the regions have changed.
+    let forced = forced.replace("west", "east").replace("machine 4", "machine 1");
+    assert!(promote(&terminal, &forced, &mut third) > orders + 2);
 }

@@ -6,7 +6,9 @@ use std::{
     process::{Command, Output},
 };
 
-use super::{Server, cluster::LIMIT, eventually, s3::S3Server, server::binary, users::operator};
+use super::{
+    Server, ServerOptions, cluster::LIMIT, eventually, http, s3::S3Server, server::binary, users::operator,
+};
 
 /// A directory or a bucket with the backups of one cluster.
 pub(crate) struct BackupTarget {
@@ -31,6 +33,29 @@ impl BackupTarget {
 
     pub(crate) fn bucket(server: &S3Server, prefix: &str) -> BackupTarget {
         BackupTarget { url: server.url(prefix), environment: server.environment().to_vec() }
+    }
+
+    /// Creates a bucket at a node of another cluster.
+    pub(crate) fn at_node(node: &Server) -> BackupTarget {
+        assert_eq!(http::request(node.address("s3"), "PUT", "/backups", &[]).unwrap().0, 200);
+        BackupTarget {
+            url: format!("s3://backups/prod?endpoint=http://{}", node.address("s3")),
+            environment: vec![
+                ("AWS_ACCESS_KEY_ID", "any"),
+                ("AWS_SECRET_ACCESS_KEY", "any"),
+                ("AWS_REGION", "us-east-1"),
+            ],
+        }
+    }
+
+    /// Turns the options of a node into those of the follower of the node `id`.
+    pub(crate) fn follower(&self, options: ServerOptions, id: u64) -> ServerOptions {
+        options.follow(&self.url).environment(&self.environment).flags(&["--node", &id.to_string()])
+    }
+
+    /// Runs `holdfast standby promote`. It waits long, because the machine may be busy.
+    pub(crate) fn promote(&self, flags: &[&str]) -> Output {
+        self.command(&["standby", "promote"]).args(["--wait", "120"]).args(flags).output().unwrap()
     }
 
     /// Returns the command `holdfast ARGUMENTS URL`.

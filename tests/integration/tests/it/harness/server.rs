@@ -29,7 +29,9 @@ const NODE: &str = "node";
 #[derive(Debug)]
 pub(crate) struct ServerOptions {
     test_dir: TestDir,
-    /// Arguments that replace `start` at the first start.
+    /// The first arguments: `start`, or those of a follower.
+    subcommand: Vec<String>,
+    /// Arguments that replace these at the first start.
     fork: Option<Vec<String>>,
     flags: Vec<String>,
     environment: BTreeMap<&'static str, String>,
@@ -51,6 +53,7 @@ impl ServerOptions {
         let data = scratch.path().join("data");
         ServerOptions {
             test_dir: scratch,
+            subcommand: vec!["start".to_owned()],
             fork: None,
             flags: Vec::new(),
             // A test must notice every panic, also one that would close only a connection.
@@ -80,6 +83,12 @@ impl ServerOptions {
     pub(crate) fn fork(mut self, name: &str, from: &Path) -> ServerOptions {
         self.fork =
             Some(["snapshot", "fork", name, "--from", from.to_str().unwrap()].map(str::to_owned).into());
+        self
+    }
+
+    /// Runs a follower of the backups at `url`, which becomes ready after a promotion. The flags must name its node.
+    pub(crate) fn follow(mut self, url: &str) -> ServerOptions {
+        self.subcommand = ["standby", "follow", url].map(str::to_owned).into();
         self
     }
 
@@ -189,7 +198,7 @@ impl ServerOptions {
                 command
             }
         };
-        command.args(self.fork.as_deref().unwrap_or(&["start".to_owned()])).envs(&self.environment);
+        command.args(self.fork.as_deref().unwrap_or(&self.subcommand)).envs(&self.environment);
         command.current_dir(self.test_dir.path()).stdin(Stdio::null());
         if self.in_memory {
             command.arg("--in-memory");
