@@ -15,8 +15,14 @@ const PAGE_POINTS = 20;
 
 export interface BackupReport {
   now_ms: number;
-  schedule: { url: string; every_s: number; keep_s: number } | null;
-  nodes: Record<string, { last_complete_ms: number | null; failure: { reason: string } | null }>;
+  schedule: { url: string; every_s: number; keep_s: number; has_standby: boolean } | null;
+  nodes: Record<string, Uploads>;
+}
+
+interface Uploads {
+  last_complete_ms: number | null;
+  failure: { reason: string } | null;
+  standby: { follower: { address: string; point_ms: number | null; failure: string | null } | null };
 }
 
 interface Point {
@@ -74,8 +80,23 @@ function Schedule({ report }: { report: BackupReport }) {
         <LastBackup report={report} />
         <Figure title="Kept for" value={duration(keep_s)} about={`In ${url}`} />
       </div>
+      {report.schedule.has_standby && <Followers report={report} />}
       <Points key={url} url={url} />
     </>
+  );
+}
+
+function Followers({ report }: { report: BackupReport }) {
+  const rows = Object.entries(report.nodes).map(([id, { standby }]) => {
+    const { follower } = standby;
+    if (!follower) return [id, <Badge tone="bad">none</Badge>, "–", "–"];
+    const lag = follower.point_ms ? duration((report.now_ms - follower.point_ms) / 1000) : "No point yet";
+    return [id, follower.address, lag, follower.failure ?? "–"];
+  });
+  return (
+    <Card title="Standby">
+      <Table titles={["Node", "Follower", "Behind by", "Last error"]} rows={rows} />
+    </Card>
   );
 }
 

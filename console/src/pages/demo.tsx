@@ -10,6 +10,8 @@ import { ThemeButton } from "../ui/theme";
 const POLL_MS = 500;
 /** Each fault, with the action that ends it. */
 const FAULTS = Object.entries({ kill: "start", pause: "resume", isolate: "reconnect" });
+/** The texts of the buttons if each node is a region. */
+const REGION_ACTIONS: Record<string, string | undefined> = { kill: "lose region", start: "bring back" };
 /** Each probe of the demo: its protocol, its request, and the nodes that the request needs. */
 const PROBES = {
   ONE: ["CQL", "write and read at ONE", "one replica"],
@@ -29,6 +31,7 @@ type Outcome = number | "fails" | "not the leader";
 
 interface DemoNode {
   number: number;
+  region: string | null;
   http: string;
   condition: string;
   actions: string[];
@@ -75,7 +78,10 @@ function NodeCard({ node }: { node: DemoNode }) {
   const tone = node.condition === "runs" ? "good" : node.condition === "killed" ? "bad" : "warning";
   const actions = FAULTS.map(([fault, end]) => (node.actions.includes(end) ? [end, "primary"] : [fault]));
   return (
-    <Card title={`Node ${node.number}`} tools={<Badge tone={tone}>{node.condition}</Badge>}>
+    <Card
+      title={node.region ? `Region ${node.region}: node ${node.number}` : `Node ${node.number}`}
+      tools={<Badge tone={tone}>{node.condition}</Badge>}
+    >
       <dl class="body">
         <dt>Console</dt>
         <dd>
@@ -96,7 +102,7 @@ function NodeCard({ node }: { node: DemoNode }) {
             disabled={!node.actions.includes(action)}
             onClick={() => run(() => post(`demo/${node.number}/${action}`))}
           >
-            {action}
+            {(node.region && REGION_ACTIONS[action]) ?? action}
           </button>
         ))}
       </footer>
@@ -112,7 +118,9 @@ function Outcomes({ nodes }: { nodes: DemoNode[] }) {
     <span class="muted">{needs}</span>,
     ...nodes.map((node) => <div class="outcome">{badge(node.outcomes[probe])}</div>),
   ]);
-  return <Table titles={["Request", "Needs", ...nodes.map((node) => `Node ${node.number}`)]} rows={rows} />;
+  return (
+    <Table titles={["Request", "Needs", ...nodes.map((node) => node.region ?? `Node ${node.number}`)]} rows={rows} />
+  );
 }
 
 function badge(outcome?: Outcome) {

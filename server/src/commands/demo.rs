@@ -3,10 +3,13 @@
 //! Each node is a process of its own. Clients of ZooKeeper ([`prober`]), CQL ([`row_prober`]) and other protocols
 //! ([`protocol_prober`]) use each node all the time. The terminal ([`screen`]) and a web page ([`web`]) show what works.
 //! The faults are real: nodes are killed with SIGKILL, paused with SIGSTOP, or isolated from the other nodes.
+//!
+//! With `--regions`, each node is a region, and the nodes reach each other through a [`long_link`].
 
 mod cql_client;
 mod frames;
 mod kafka_client;
+mod long_link;
 mod prober;
 mod protocol_prober;
 mod row_prober;
@@ -37,6 +40,7 @@ use self::{
     web::WebPage,
 };
 use crate::{
+    commands::common::node_client::exchange_async,
     exit::{ExitError, ExitReason, system},
     protocols::Protocol,
 };
@@ -49,6 +53,8 @@ const STOP_LIMIT: Duration = Duration::from_secs(10);
 const LOG_BYTES_MAX: u64 = 16 << 20;
 /// Difference between the ports of two nodes with the same IP address.
 const PORT_STEP: u16 = 10_000;
+/// The regions of `--regions`. The first one is the home.
+const REGIONS: [&str; 3] = ["eu", "us", "asia"];
 
 /// Arguments of `holdfast demo`.
 #[derive(Debug, clap::Args)]
@@ -56,6 +62,9 @@ pub(crate) struct DemoArgs {
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=5))]
     nodes: u8,
+    /// Put each of three nodes into its own region, with a round trip of 80 ms between them. The first region is the home.
+    #[arg(long, conflicts_with = "nodes")]
+    regions: bool,
     /// IP address of the first node. The other nodes use the next higher addresses. If the system does not have these
     /// addresses, all nodes use the first address with different ports.
     #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
@@ -72,8 +81,11 @@ pub(crate) fn demo(options: &DemoArgs) -> Result<(), ExitError> {
 async fn run(options: &DemoArgs) -> Result<(), ExitError> {
     let temp_dir = TempDir::new("holdfast-demo").map_err(system)?;
     let secret = Entropy::real().bytes();
-    let addresses = addresses(options.from, options.nodes).await;
-    let peers: Vec<String> = addresses.iter().map(|node| node.of(Protocol::Node).to_string()).collect();
+    let mut addresses = addresses(options.from, options.nodes).await;
+    for (node, region) in addresses.iter_mut().zip(REGIONS).filter(|_| options.regions) {
+        node.region = Some((region, long_link::open(node.of(Protocol::Node)).await.map_err(system)?));
+    }
+    let peers: Vec<String> = addresses.iter().map(|node| node.for_peers().to_string()).collect();
     let token = JoinToken::Bootstrap { secret }.to_string();
     let clock = Clock::real();
     let written_rows: Arc<[AtomicU64]> = addresses.iter().map(|_| AtomicU64::new(0)).collect();
@@ -99,6 +111,9 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
         };
         drop(runtime::task::spawn(row_prober.run()));
         nodes.push(node);
+    }
+    if options.regions {
+        drop(runtime::task::spawn(choose_home(addresses[0].of(Protocol::Http))));
     }
 
     let keyboard = RawTerminal::enable();
@@ -147,6 +162,14 @@ async fn run(options: &DemoArgs) -> Result<(), ExitError> {
     Ok(())
 }
 
+/// Makes the first region the home, as soon as its node can do so.
+async fn choose_home(http: SocketAddr) {
+    let path = format!("/settings/cluster.home_region/{}", REGIONS[0]);
+    while exchange_async(http, "POST", &path, &[]).await.is_err() {
+        runtime::time::sleep(FRAME).await;
+    }
+}
+
 /// Stops all nodes, within a time limit.
 async fn stop_all(mut nodes: Vec<Node>) {
     for node in &mut nodes {
@@ -167,9 +190,16 @@ async fn stop_all(mut nodes: Vec<Node>) {
 struct NodeAddresses {
     ip: Ipv4Addr,
     port_offset: u16,
+    /// The node's region, and the address of the long link that leads to it.
+    region: Option<(&'static str, SocketAddr)>,
 }
 
 impl NodeAddresses {
+    /// Returns the address at which the other nodes reach this one.
+    fn for_peers(self) -> SocketAddr {
+        self.region.map_or(self.of(Protocol::Node), |(_, link)| link)
+    }
+
     fn of(self, protocol: Protocol) -> SocketAddr {
         SocketAddr::new(IpAddr::V4(self.ip), protocol.standard_port() + self.port_offset)
     }
@@ -183,10 +213,10 @@ async fn addresses(from: Ipv4Addr, nodes: u8) -> Vec<NodeAddresses> {
     for at in 0..nodes {
         if runtime::net::listen((next(at), 0).into()).await.is_err() {
             return (0..nodes)
-                .map(|at| NodeAddresses { ip: from, port_offset: PORT_STEP * u16::from(at) })
+                .map(|at| NodeAddresses { ip: from, port_offset: PORT_STEP * u16::from(at), region: None })
                 .collect();
         }
-        addresses.push(NodeAddresses { ip: next(at), port_offset: 0 });
+        addresses.push(NodeAddresses { ip: next(at), port_offset: 0, region: None });
     }
     addresses
 }
@@ -220,6 +250,9 @@ impl Node {
             .collect();
         arguments.extend(["--data-dir".to_owned(), data.display().to_string()]);
         arguments.extend(["--locality".to_owned(), format!("zone=z{number}")]);
+        if let Some((region, link)) = addresses.region {
+            arguments.extend([format!("--locality=region={region}"), format!("--advertise=node={link}")]);
+        }
         for protocol in Protocol::all() {
             arguments
                 .extend(["--listen".to_owned(), format!("{}={}", protocol.name(), addresses.of(protocol))]);
@@ -228,8 +261,9 @@ impl Node {
         let program = ChildProcess::start_self(&arguments, &log).map_err(system)?;
         let (zookeeper, cql) =
             (addresses.of(Protocol::of(&zookeeper::PROTOCOL)), addresses.of(Protocol::of(&cql::PROTOCOL)));
-        let http = addresses.of(Protocol::Http);
-        let observed = Arc::new(Mutex::new(ObservedNode::new(number, zookeeper, cql, http)));
+        let (http, region) = (addresses.of(Protocol::Http), addresses.region.map(|(region, _)| region));
+        let observed =
+            Arc::new(Mutex::new(ObservedNode { region, ..ObservedNode::new(number, zookeeper, cql, http) }));
         drop(runtime::task::spawn(prober::watch(http, observed.clone(), clock.clone())));
         for probe in Probe::ALL {
             let (observed_node, clock) = (observed.clone(), clock.clone());

@@ -86,6 +86,8 @@ pub(super) enum Outcome {
 #[derive(Clone, Debug)]
 pub(super) struct ObservedNode {
     pub(super) number: u64,
+    /// Set with `--regions`.
+    pub(super) region: Option<&'static str>,
     /// Address of the node's ZooKeeper listener, which receives the test writes of a znode.
     pub(super) zookeeper: SocketAddr,
     /// Address of the node's CQL listener, which receives the test requests for rows.
@@ -107,6 +109,7 @@ impl ObservedNode {
     pub(super) fn new(number: u64, zookeeper: SocketAddr, cql: SocketAddr, http: SocketAddr) -> ObservedNode {
         ObservedNode {
             number,
+            region: None,
             zookeeper,
             cql,
             http,
@@ -280,7 +283,7 @@ impl Screen {
             let [one, quorum, all] = LEVELS.map(|level| outcome(node, node.rows.get(&level).copied()));
             rows.push([
                 if at == selected { ">" } else { "" }.to_owned(),
-                node.number.to_string(),
+                format!("{} {}", node.number, node.region.unwrap_or_default()).trim_end().to_owned(),
                 node.node_condition.name().to_owned(),
                 if leads.is_empty() { "-".to_owned() } else { leads.join(", ") },
                 outcome(node, node.znode_write(now)),

@@ -93,6 +93,7 @@ fn describe(node: &ObservedNode, screen: &Screen, now: Duration) -> Value {
     });
     json!({
         "number": node.number,
+        "region": node.region,
         "http": node.http,
         "condition": node.node_condition.name(),
         "actions": Vec::from_iter(actions(node).into_keys()),

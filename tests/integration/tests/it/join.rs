@@ -3,9 +3,9 @@
 use std::{fs, path::Path, process::Command, time::Duration};
 
 use crate::harness::{
-    Server, ServerOptions,
+    Program, Server, ServerOptions,
     cluster::{LIMIT, tool},
-    eventually,
+    eventually, http,
     ports::free_address,
     server::binary,
 };
@@ -166,4 +166,38 @@ fn the_demo_shows_what_each_node_can_do() {
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{text}{}", String::from_utf8_lossy(&output.stderr));
     assert!(text.trim_end().ends_with("stopping"), "{text}");
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clients"]
+fn the_demo_with_regions_has_delays_and_outlasts_the_loss_of_its_home() {
+    let [.., high, low] = std::process::id().to_be_bytes();
+    let ip = format!("127.74.{high}.{}", low.clamp(1, 250));
+    let mut demo = Command::new(binary());
+    demo.args(["demo", "--regions", "--from", &ip]);
+    let mut demo = Program::start_command("demo", demo);
+    let page = demo.expect("console: http://", 2 * LIMIT).trim_end_matches('/').parse().unwrap();
+    // Waits until SQL and S3 work at these nodes. Once all nodes vote, each write takes a round trip.
+    let await_writes = |indexes: &[usize], leads_all: Option<usize>| {
+        eventually("the regions take writes", 2 * LIMIT, || {
+            let state: serde_json::Value = serde_json::from_str(&http::get(page, "/demo").ok()?.1).ok()?;
+            let leads =
+                |at: usize| state["nodes"][at]["leads"].as_array().is_some_and(|groups| !groups.is_empty());
+            let outcomes = indexes.iter().flat_map(|at| {
+                ["sql_write", "s3_write"].map(|probe| state["nodes"][at]["outcomes"][probe].as_f64())
+            });
+            let fastest = outcomes.collect::<Option<Vec<_>>>()?.into_iter().reduce(f64::min);
+            fastest
+                .filter(|seconds| *seconds >= 0.08)
+                .filter(|_| leads_all.is_none_or(|home| (0..3).all(|at| leads(at) == (at == home))))
+        })
+    };
+    await_writes(&[0, 1, 2], Some(0));
+    assert_eq!(http::request(page, "POST", "/demo/1/kill", &[("x-holdfast-order", "1")]).unwrap().0, 200);
+    for event in ["node 1: killed", "leads, in term"] {
+        while !demo.line(LIMIT).contains(event) {}
+    }
+    // The outcomes from before the loss are replaced within this time.
+    std::thread::sleep(std::time::Duration::from_secs(4));
+    await_writes(&[1, 2], None);
 }
