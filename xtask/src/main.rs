@@ -59,7 +59,7 @@ const USAGE: &str = "usage: cargo xtask test [--more | --long [PART [FILTERS]] |
        cargo xtask application sql-dump [--megabytes N] [--binary FILE]
        cargo xtask application sql-regression --source FOLDER [SCRIPTS] [--binary FILE] [--record]
        cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
-       cargo xtask sim --servers [--objects | --files] [--seeds N | --hours N | --seed N]
+       cargo xtask sim --servers [--objects | --files | --regions] [--seeds N | --hours N | --seed N]
        cargo xtask sim --commits [--seeds N | --omissions | --without RULE | --lesson]
 
 test    installs the Python clients and runs the quick tests; --more runs those that CI adds, and --long the rest;

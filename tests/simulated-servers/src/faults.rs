@@ -167,7 +167,7 @@ impl ServerSimulation {
         }
     }
 
-    /// Ends all faults. Kills the server `absent`, if there is one, and starts all other servers that are not running.
+    /// Ends all faults. Kills the server `absent` with its region, and starts all other servers that are not running.
     pub(crate) fn relent(&self, absent: Option<&Host>) {
         self.network.heal();
         self.network.set_delay_ms(1);
@@ -177,7 +177,7 @@ impl ServerSimulation {
             host.stall(Duration::ZERO);
             host.pause(false);
             match absent {
-                Some(absent) if absent.number() == host.number() => host.kill(true),
+                Some(absent) if absent.fails_with(host) => host.kill(true),
                 _ => host.boot(),
             }
         }

@@ -116,6 +116,12 @@ impl Host {
         self.0.number
     }
 
+    /// Returns whether `other` is this host, or shares one of several regions with it.
+    pub(crate) fn fails_with(&self, other: &Host) -> bool {
+        let [own, others] = [self, other].map(|host| self.0.plan.region_of(host.number()));
+        self.number() == other.number() || own.is_some() && own == others
+    }
+
     pub(crate) fn address(&self) -> IpAddr {
         address(self.0.number)
     }
@@ -208,6 +214,9 @@ impl Host {
                         --set node.certificate=node.pem --set node.key=node.key --set node.ca=ca.pem"
             .to_owned();
         line += &format!(" --listen node={own}:7071 --set cluster.zone=z{own}");
+        line.extend(
+            self.0.plan.region_of(self.0.number).map(|region| format!(" --set cluster.region={region}")),
+        );
         for (name, protocol) in [
             ("zookeeper", ClientProtocol::ZooKeeper),
             ("etcd", ClientProtocol::Etcd),

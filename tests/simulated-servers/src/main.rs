@@ -17,8 +17,8 @@ use runtime::{Clock, simulation::OperatorFiles, task};
 use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
 
 const USAGE: &str =
-    "usage: simulated-servers [--seeds N | --sample N | --at-least N | --hours N] [--first N] [--objects | --files]
-       simulated-servers --seed N [--objects | --files]
+    "usage: simulated-servers [--seeds N | --sample N | --at-least N | --hours N] [--first N] [--objects | --files | --regions]
+       simulated-servers --seed N [--objects | --files | --regions]
        simulated-servers --bugs [--cores | --objects] [--seeds N]
 
 --seeds N    runs N seeds (default: 40); fails if a seed fails or a kind of fault never happened
@@ -29,6 +29,7 @@ const USAGE: &str =
 --seed N     runs one seed twice, and prints what happened
 --objects    selects the clients of S3 and the bugs of objects, instead of those of ZooKeeper and etcd
 --files      selects the clients of HDFS
+--regions    runs five servers in three regions, and loses one region when the status promises to survive it
 --bugs       injects the bugs of client protocols, and prints which seed finds each; fails if one is not found
 --cores      with --bugs: also injects the bugs of the simulator of nodes, which need not be found here";
 
@@ -50,6 +51,7 @@ struct Args {
     cores: bool,
     objects: bool,
     files: bool,
+    regions: bool,
 }
 
 impl Args {
@@ -59,6 +61,8 @@ impl Args {
             scenario.use_files();
         } else if self.objects {
             scenario.use_objects();
+        } else if self.regions {
+            scenario.use_regions();
         }
         scenario
     }
@@ -92,6 +96,7 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
         cores: false,
         objects: false,
         files: false,
+        regions: false,
     };
     while let Some(flag) = args.next() {
         let switches = [
@@ -99,6 +104,7 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
             ("--cores", &mut parsed.cores),
             ("--objects", &mut parsed.objects),
             ("--files", &mut parsed.files),
+            ("--regions", &mut parsed.regions),
         ];
         if let Some((_, switch)) = switches.into_iter().find(|(name, _)| flag == *name) {
             *switch = true;

@@ -175,6 +175,8 @@ pub struct ServerScenario {
     /// Kinds of faults that can happen.
     pub faults: BTreeSet<ServerFault>,
     pub(crate) servers: u64,
+    /// Region of each server, in the order of their joining. Empty if all have the same region.
+    pub(crate) regions: Vec<char>,
     /// True if the last server joins the cluster while faults are already happening.
     pub(crate) is_last_late: bool,
     /// A server without listeners for clients, if there is one. It may lead the Raft groups all the same.
@@ -212,6 +214,7 @@ impl ServerScenario {
                 .filter(|fault| *fault < ServerFault::LostDisk && entropy.below(10) < share)
                 .collect(),
             servers,
+            regions: Vec::new(),
             is_last_late: entropy.below(3) == 0,
             closed_server: None,
             protocol: if seed.is_multiple_of(2) { ClientProtocol::ZooKeeper } else { ClientProtocol::Etcd },
@@ -254,6 +257,23 @@ impl ServerScenario {
     pub fn use_files(&mut self) {
         self.use_objects();
         self.protocol = ClientProtocol::Hdfs;
+    }
+
+    /// Puts five servers into three regions, in a random order. Every third seed has clients of S3.
+    pub fn use_regions(&mut self) {
+        if self.seed % 3 == 2 {
+            self.use_objects();
+        }
+        let entropy = Entropy::seeded(self.seed);
+        let mut left = Vec::from_iter(["aabbc", "aaabc"][entropy.below(2) as usize].chars());
+        self.servers = left.len() as u64;
+        self.regions =
+            (1..=self.servers).rev().map(|count| left.swap_remove(entropy.below(count) as usize)).collect();
+    }
+
+    /// Returns the region of the server with this number, if the servers have regions.
+    pub(crate) fn region_of(&self, server: u64) -> Option<char> {
+        self.regions.get(server as usize - 1).copied()
     }
 
     /// Lets the operator take disks away as if `holdfast status` said nothing about Raft groups.
@@ -332,9 +352,11 @@ impl fmt::Display for ServerScenario {
         let late = if self.is_last_late { ", the last of which joins late" } else { "" };
         let closed = self.closed_server.map(|number| format!(", server {number} without clients"));
         let closed = closed.unwrap_or_default();
+        let regions = if self.regions.is_empty() { "" } else { " in the regions " }.to_owned()
+            + &String::from_iter(&self.regions);
         write!(
             f,
-            "seed {seed}: {servers} servers{late}{closed}, {clients} {protocol:?} clients, {} s of faults:",
+            "seed {seed}: {servers} servers{regions}{late}{closed}, {clients} {protocol:?} clients, {} s of faults:",
             storm_ms / 1_000
         )?;
         let mut faults = self.faults.iter().enumerate();

@@ -40,6 +40,9 @@ const BOUND: Duration = Duration::from_secs(60);
 /// Time after the failure of a link within which all servers must serve clients again.
 const LINK_BOUND: Duration = Duration::from_secs(15);
 
+/// Time after the loss of a region within which the other servers must serve clients again.
+const REGION_BOUND: Duration = Duration::from_secs(10);
+
 /// Time after which the session and the ephemeral znode of a client that has left must be gone: the session timeout,
 /// and some time for an election. The leases of etcd's clients are shorter.
 const CLEANUP_TIME: Duration = Duration::from_millis(SESSION_MS as u64 + 10_000);
@@ -254,7 +257,14 @@ impl ServerSimulation {
         let absent = self.any_host();
         self.tell(|| format!("server {} is taken away", absent.number()));
         self.relent(Some(&absent));
+        let lost_at = self.now();
         self.check_service(create).await?;
+        if !self.plan.regions.is_empty() && self.now() > lost_at + REGION_BOUND {
+            return Err(format!(
+                "the servers serve only {:?} after the loss of a region",
+                self.now() - lost_at
+            ));
+        }
         self.tell(|| "all servers are present".to_owned());
         self.relent(None);
         self.check_service(create).await?;
@@ -303,7 +313,7 @@ impl ServerSimulation {
 
     /// Waits until every server knows that all servers are members of every group, and that no group still depends on
     /// former members. Until then, the loss of a server could block a group, because a replica counts votes according
-    /// to the members that it has applied.
+    /// to the members that it has applied. With regions, trusts the status instead.
     async fn wait_for_membership(&mut self) -> Result<(), String> {
         let started = self.now();
         while !self.has_all_members().await {
@@ -313,7 +323,20 @@ impl ServerSimulation {
         Ok(())
     }
 
+    /// Returns whether `holdfast status` at a random server promises to survive the loss of any region.
+    async fn promises_regions(&self) -> bool {
+        let (sender, health) = tokio::sync::oneshot::channel();
+        self.any_host().ask_for_health(|answer| drop(sender.send(answer)));
+        let health = runtime::time::timeout(BOUND / 20, health).await.and_then(Result::ok);
+        health
+            .and_then(|health| health.survival)
+            .is_some_and(|survival| survival.summary.contains("any region"))
+    }
+
     async fn has_all_members(&self) -> bool {
+        if !self.plan.regions.is_empty() {
+            return self.promises_regions().await;
+        }
         for host in &self.hosts {
             let Some(node) = host.fabric() else { return false };
             let Ok(status) = node.status().await else { return false };

@@ -16,7 +16,7 @@ pub(crate) const SIMULATORS: [&str; 2] = ["simulator", "simulated-servers"];
 
 /// The command line of each batch, and its numbers of seeds in the three sizes. A long batch continues until it has
 /// reached all of its coverage points. No batch has a time limit, because a busy machine would then test less.
-const BATCHES: [(&str, [u64; 3]); 7] = [
+const BATCHES: [(&str, [u64; 3]); 8] = [
     ("simulator", [4, 4, 125]),
     ("simulator --transactions", [2, 2, 40]),
     ("simulator --kafka", [1, 1, 30]),
@@ -24,6 +24,7 @@ const BATCHES: [(&str, [u64; 3]); 7] = [
     ("simulated-servers", [1, 1, 10]),
     ("simulated-servers --objects", [0, 1, 10]),
     ("simulated-servers --files", [0, 1, 4]),
+    ("simulated-servers --regions", [0, 0, 9]),
 ];
 
 /// Factor by which the part `new-seeds` tries more seeds.
