@@ -16,23 +16,28 @@ def output(*command):
 
 
 class Node:
-    """A server on the address `network`.`number`, with the default ports. The command `wrapper` starts it."""
+    """A server on the address `network`.`number`, with the default ports. The command `wrapper` starts it.
 
-    def __init__(self, binary, folder, number, options=(), network="127.0.0", wrapper=()):
+    With the URL `followed`, it is a follower of those backups."""
+
+    def __init__(self, binary, folder, number, options=(), network="127.0.0", wrapper=(), followed=None):
         self.binary, self.data, self.host = binary, folder / str(number), f"{network}.{number}"
-        self.wrapper = wrapper
+        self.wrapper, self.followed = wrapper, followed
         ports = {"postgresql": 5432, "etcd": 2379, "s3": 9000, "http": 7070, "node": 7071}
         self.options = [*options, "--listen=all=off"]
         self.options += [f"--listen={name}={self.host}:{port}" for name, port in ports.items()]
         self.start()
 
     def start(self):
+        command = ["standby", "follow", self.followed] if self.followed else ["start"]
         with open(self.data.with_suffix(".log"), "a") as log:
             self.process = subprocess.Popen(
-                [*self.wrapper, self.binary, "start", "--data-dir", self.data, *self.options], stdout=log, stderr=log
+                [*self.wrapper, self.binary, *command, "--data-dir", self.data, *self.options], stdout=log, stderr=log
             )
         listeners = self.data / "listen.json"
-        while not (listeners.exists() and json.loads(listeners.read_text())["pid"] == self.process.pid):
+        while not self.followed and not (
+            listeners.exists() and json.loads(listeners.read_text())["pid"] == self.process.pid
+        ):
             assert self.process.poll() is None, self.data.with_suffix(".log").read_text()
             time.sleep(0.05)
 
