@@ -7,22 +7,23 @@
 //! upload needs no memory for the requests that are on their way, and the service limits their number for each node.
 //! A node accepts blocks only in their order, so those that execute the last request have the whole chunk.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+mod answers;
+
+use std::{collections::VecDeque, sync::Arc};
 
 use api::{ReplicaSet, VersionRange};
 use chunks::{BlockWriter, CHUNK_BLOCKS, ChunkId, TRANSFER_BLOCKS};
 use core_types::{Error, NodeId, is_injected};
-use futures_util::{StreamExt, future::join_all, stream::FuturesUnordered};
+use futures_util::future::join_all;
 use runtime::task::JoinHandle;
 use tokio::sync::mpsc;
 
+use self::answers::Answers;
 use crate::{
     context::Context, index::copies::WrittenChunk, message::Request, registration::Registration,
     settings::InjectedObjectBug,
 };
 
-/// Time for which a request waits for the other nodes after a majority has answered.
-const STRAGGLER_LIMIT: Duration = Duration::from_secs(1);
 /// Maximum number of requests of an upload that have no answer yet: 4 MiB.
 const MAX_IN_FLIGHT: usize = 16;
 /// Number of volumes that a new chunk tries.
@@ -39,7 +40,7 @@ pub(super) enum Fate {
 struct Chunk {
     /// Id and current size of the chunk, and the nodes that have written every block up to now.
     written: WrittenChunk,
-    volume: ReplicaSet,
+    answers: Arc<Answers>,
     /// Nodes that may have a file of the chunk.
     asked: Vec<NodeId>,
     /// Number of the next block. `None` after the last one was sent.
@@ -101,7 +102,8 @@ impl ChunkWrites {
             let id = ChunkId { volume, writer: registration.id, number };
             let asked: Vec<NodeId> = placement.nodes().filter(|node| cluster.is_live(*node)).collect();
             let written = WrittenChunk { id, size: 0, holders: asked.clone() };
-            self.chunks.push(Chunk { written, volume: placement.clone(), asked, next_block: Some(0) });
+            let answers = Arc::new(Answers::of(placement.clone()));
+            self.chunks.push(Chunk { written, answers, asked, next_block: Some(0) });
             let chunk_bytes = u64::from(CHUNK_BLOCKS) * chunks::BLOCK_DATA_BYTES as u64;
             self.start(Request::Begin { chunk: id, expected_bytes: self.expected_bytes.min(chunk_bytes) });
             match self.await_sent().await {
@@ -141,12 +143,12 @@ impl ChunkWrites {
     /// Sends a request to the holders of the last chunk.
     fn start(&mut self, request: Request) {
         debug_assert!(self.fate == Fate::Uncommitted, "a chunk that the index may name never changes");
-        let Chunk { written, volume, .. } = self.chunks.last().expect("a chunk was begun");
+        let Chunk { written, answers, .. } = self.chunks.last().expect("a chunk was begun");
         let (sender, sending) = mpsc::channel(1);
         let asked = ask_all(
             self.context.clone(),
             self.user.clone(),
-            volume.clone(),
+            answers.clone(),
             written.holders.clone(),
             (request, sender),
         );
@@ -154,7 +156,7 @@ impl ChunkWrites {
         self.sending = Some(sending);
     }
 
-    /// Waits until a majority has executed the latest request, and up to [`STRAGGLER_LIMIT`] for the other nodes.
+    /// Waits until a majority has executed the latest request, and up to a second for the other nodes.
     pub(super) async fn await_sent(&mut self) -> Result<(), Error> {
         self.await_answers(0).await
     }
@@ -237,7 +239,7 @@ async fn discard(context: &Context, mut chunks: Vec<Chunk>, in_flight: InFlight)
 async fn ask_all(
     context: Arc<Context>,
     user: Option<Arc<str>>,
-    volume: ReplicaSet,
+    answers: Arc<Answers>,
     nodes: Vec<NodeId>,
     (request, sending): (Request, mpsc::Sender<()>),
 ) -> Result<Vec<NodeId>, Error> {
@@ -245,37 +247,19 @@ async fn ask_all(
     if is_injected!(context.local.settings.injected_bug, InjectedObjectBug::SingleCopy) {
         return chunks.call(nodes[0], user, request).await.map(|_| nodes);
     }
-    let call = |node: NodeId, (request, sending)| async move {
-        let answer = chunks.start_call(node, user, request).await;
-        drop::<mpsc::Sender<()>>(sending);
-        answer.await.map(|_| node)
-    };
-    let copies = std::iter::repeat_n((request, sending), nodes.len());
-    let mut calls: FuturesUnordered<_> =
-        nodes.iter().zip(copies).map(|(node, copy)| call(*node, copy)).collect();
-    let (mut done, mut failure) = (Vec::new(), None);
-    while !volume.has_majority(|node| done.contains(&node))
-        && let Some(answer) = calls.next().await
-    {
-        match answer {
-            Ok(node) => done.push(node),
-            Err(cause) => failure = Some(cause.message),
-        }
-    }
-    let stragglers = async {
-        while let Some(answer) = calls.next().await {
-            done.extend(answer.ok());
+    let mut copies = std::iter::repeat_n((request, sending), nodes.len());
+    let call = |node: NodeId| {
+        let (request, sending) = copies.next().expect("each node has a copy");
+        async move {
+            let answer = chunks.start_call(node, user, request).await;
+            drop(sending);
+            answer.await.map(drop)
         }
     };
-    runtime::time::timeout(STRAGGLER_LIMIT, stragglers).await;
-    let has_majority = volume.has_majority(|node| done.contains(&node));
-    for node in nodes.into_iter().filter(|node| !has_majority || !done.contains(node)) {
+    let done = answers.collect(&nodes, call).await;
+    for node in nodes.into_iter().filter(|node| !done.as_ref().is_ok_and(|done| done.contains(node))) {
         let own = context.clone();
         context.start_job(async move { drop(own.chunks.call(node, None, Request::Abort(chunk)).await) });
     }
-    if has_majority {
-        Ok(done)
-    } else {
-        Err(Error::busy(failure.unwrap_or("too few nodes store the upload".into())))
-    }
+    done
 }
