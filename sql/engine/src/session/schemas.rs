@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// Returns `true` if a read from memory shows that the transaction sees this schema.
-fn sees(transaction: &KvTransaction, schema: &DatabaseSchema) -> bool {
+pub(super) fn sees(transaction: &KvTransaction, schema: &DatabaseSchema) -> bool {
     let version = schema_version(transaction, &schema.database, ReadTier::Memory);
     version
         .and_then(|shared| Ok(shared ^ temporary_version(transaction)?))

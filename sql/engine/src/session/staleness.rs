@@ -8,7 +8,7 @@ use std::time::Duration;
 use sql_syntax::ast::Statement;
 use sql_types::SqlResult;
 
-use super::SqlSession;
+use super::{SqlSession, schemas::sees};
 use crate::{interruption::sql_error, plan::Plan, variables::Isolation};
 
 /// Remembers what the next stale snapshot of a session must contain.
@@ -51,7 +51,12 @@ impl SqlSession {
                 self.open(transaction.map_err(sql_error)?);
             }
         }
-        self.load_schema().await
+        self.load_schema().await?;
+        // Current grants do not fit an older schema. For example, they would deny a table that was replaced since.
+        if self.transaction()?.latest_reader().is_some_and(|latest| !sees(&latest, &self.state.schema)) {
+            self.refresh().await?;
+        }
+        Ok(())
     }
 
     /// Returns whether a query has got a stale snapshot although it may have effects. Only its plan shows this, and a

@@ -78,6 +78,8 @@ async fn a_stale_read_misses_commits_but_no_revocation() {
     run(&mut ann, "SET holdfast.max_staleness = '1min'").await;
     run(&mut admin, "CREATE FUNCTION g() RETURNS int RETURN 1").await;
     assert_eq!(ask(&mut ann, "SELECT g()").await, "1");
+    run(&mut admin, "DROP TABLE u; CREATE TABLE u (a int); GRANT SELECT ON u TO ann").await;
+    assert_eq!(ask(&mut ann, count).await, "0");
     run(&mut admin, "REVOKE SELECT ON u FROM ann").await;
     assert_eq!(ask(&mut ann, count).await, DENIED);
 }
