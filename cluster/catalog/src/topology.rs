@@ -18,9 +18,10 @@ use crate::cluster_settings::home_region;
 pub(crate) struct Topology {
     /// The region and the zone of each node, also of those that have left.
     places: BTreeMap<NodeId, (usize, usize)>,
-    /// Limits the number of voters. It has the number of nodes in each of three or more regions, or else in each of three or
-    /// more zones of the only region. With two regions, it has only the number in the main one.
-    sizes: Vec<usize>,
+    /// The number of active nodes in each region that has some.
+    in_regions: BTreeMap<usize, usize>,
+    /// The same for zones.
+    in_zones: BTreeMap<usize, usize>,
     home: Option<usize>,
     /// The region that has all majorities, if there are fewer than three.
     main: Option<usize>,
@@ -46,6 +47,13 @@ fn number_of<T: PartialEq>(known: &mut Vec<T>, item: T) -> usize {
     })
 }
 
+/// Returns how often each number occurs.
+fn tally(numbers: impl Iterator<Item = usize>) -> BTreeMap<usize, usize> {
+    let mut counts = BTreeMap::new();
+    numbers.for_each(|number| *counts.entry(number).or_insert(0) += 1);
+    counts
+}
+
 impl Topology {
     pub(crate) fn of(cluster: &Cluster) -> Topology {
         let has_first_release = cluster.version < VersionRange::AFTER_FIRST_RELEASE;
@@ -55,14 +63,17 @@ impl Topology {
                 number_of(&mut regions, if has_first_release { "" } else { locality.region.as_str() });
             places.insert(*id, (region, number_of(&mut zones, locality)));
         }
-        // A node that joins counts already, so that the replacement of a node moves no majority.
-        let staying =
-            cluster.nodes.iter().filter(|node| matches!(node.state, NodeState::Active | NodeState::Joining));
-        let (mut by_region, mut by_zone) = (BTreeMap::new(), BTreeMap::new());
-        for (region, zone) in staying.map(|node| places[&node.id]) {
-            *by_region.entry(region).or_insert(0) += 1;
-            *by_zone.entry(zone).or_insert(0) += 1;
-        }
+        let places_if = |counts: fn(NodeState) -> bool| {
+            Vec::from_iter(
+                cluster.nodes.iter().filter(|node| counts(node.state)).map(|node| places[&node.id]),
+            )
+        };
+        let active = places_if(|state| state == NodeState::Active);
+        // A node that joins counts already, so that the replacement of a node moves no majority. A new region does not.
+        let mut staying = places_if(|state| matches!(state, NodeState::Active | NodeState::Joining));
+        let joined = places_if(|state| state != NodeState::Joining);
+        staying.retain(|place| joined.iter().any(|other| other.0 == place.0));
+        let by_region = tally(staying.iter().map(|place| place.0));
         let home =
             home_region(&cluster.settings).and_then(|home| regions.iter().position(|name| *name == home));
         let home = home.filter(|home| by_region.contains_key(home));
@@ -70,14 +81,9 @@ impl Topology {
         let rank = |(region, size): &(&usize, &usize)| (**size < 2, Some(**region) != home);
         let main =
             by_region.iter().min_by_key(rank).map(|(region, _)| *region).filter(|_| by_region.len() < 3);
-        let sizes = match (by_region.len(), main) {
-            _ if has_first_release => Vec::new(),
-            (1, _) if by_zone.len() < 3 => Vec::new(),
-            (1, _) => by_zone.into_values().collect(),
-            (_, Some(main)) => vec![by_region[&main]],
-            (_, None) => by_region.into_values().collect(),
-        };
-        Topology { places, sizes, home, main, has_first_release }
+        let (in_regions, in_zones) =
+            (tally(active.iter().map(|place| place.0)), tally(active.iter().map(|place| place.1)));
+        Topology { places, in_regions, in_zones, home, main, has_first_release }
     }
 
     fn region(&self, node: NodeId) -> Option<usize> {
@@ -92,12 +98,13 @@ impl Topology {
     /// Returns whether `count` voters can be spread as well as three. For example, five cannot if two of three regions
     /// have only one node.
     pub(crate) fn has_room_for(&self, count: usize) -> bool {
-        match self.sizes[..] {
-            _ if count <= 3 => true,
-            [] => true,
-            [of_main] => of_main > count / 2,
-            _ => self.sizes.iter().map(|size| (count / 2).min(*size)).sum::<usize>() >= count,
-        }
+        let can_share = |sizes: &BTreeMap<usize, usize>| {
+            sizes.len() < 3 || sizes.values().map(|size| (count / 2).min(*size)).sum::<usize>() >= count
+        };
+        let fits_main = self.main.is_none_or(|main| self.in_regions.get(&main) > Some(&(count / 2)));
+        count <= 3
+            || self.has_first_release
+            || fits_main && can_share(&self.in_regions) && can_share(&self.in_zones)
     }
 
     /// Returns whether most of `count` voters are among `nodes`, and in a region that should not have a majority.

@@ -77,6 +77,26 @@ fn groups_have_only_as_many_voters_as_the_regions_can_share() {
 }
 
 #[test]
+fn two_regions_give_no_zone_a_needless_majority() {
+    let mut state = nodes_in("");
+    [('a', 0), ('a', 0), ('a', 0), ('a', 1), ('b', 2)]
+        .into_iter()
+        .for_each(|(region, zone)| join(&mut state, region, Some(zone)));
+    assert_eq!(voters(&state, &[]), ["aab", "aab"]);
+}
+
+#[test]
+fn a_node_moves_no_majority_before_it_has_joined() {
+    for (nodes, expected, main) in [("aaabcb", ["abc", "abc"], None), ("aaabbbc", ["aaabb", "aab"], Some(0))]
+    {
+        let mut state = nodes_in(nodes);
+        state.nodes.last_mut().unwrap().state = NodeState::Joining;
+        assert_eq!(voters(&state, &[]), expected, "{nodes}");
+        assert_eq!(Topology::of(&cluster(&state)).main, main, "{nodes}");
+    }
+}
+
+#[test]
 fn the_replacement_of_the_oldest_nodes_moves_no_majority() {
     let mut state = nodes_in("aabbaa");
     (0..3).for_each(|at| state.nodes[[0, 1, 4][at]].state = NodeState::Removed);

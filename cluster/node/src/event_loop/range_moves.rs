@@ -49,9 +49,7 @@ impl EventLoop {
         let is_round = self.ranges.moves.ticks.is_multiple_of(ROUND_TICKS);
         let is_staying = cluster.local_node().is_some_and(|node| node.state == NodeState::Active)
             && !self.context.is_drained.load(Ordering::Relaxed);
-        let may_lead = is_staying
-            && !self.context.is_disk_full.load(Ordering::Relaxed)
-            && self.context.clock.time_since_boot() >= *self.context.resigned_until.lock();
+        let may_lead = is_staying && is_willing(&self.context);
         if may_lead && is_round {
             self.bring_leaders_home(&cluster);
         }
@@ -148,11 +146,18 @@ impl EventLoop {
     }
 }
 
+/// Returns `false` if the node is drained, has a full disk, or has just handed over its leaderships.
+fn is_willing(context: &NodeContext) -> bool {
+    !context.is_drained.load(Ordering::Relaxed)
+        && !context.is_disk_full.load(Ordering::Relaxed)
+        && context.clock.time_since_boot() >= *context.resigned_until.lock()
+}
+
 /// Asks for the leadership once the replica is current. A replica that lags would stop the writes while it catches up.
 fn request_leadership(context: &Arc<NodeContext>, replica: &mut RaftReplica, group: GroupId) {
     let context = context.clone();
     replica.barrier(on_completion(move |result: Result<(), Error>| {
-        if result.is_ok() {
+        if result.is_ok() && is_willing(&context) {
             let to = context.published.local;
             context.post(Event::TransferLeadership { group, to, completion: on_completion(drop) });
         }

@@ -63,6 +63,12 @@ pub(super) fn judge(census: &Census) -> Survival {
         survives = Some(domain);
     }
     let summary = match survives {
+        // The names show a node that was started without its region.
+        Some(FailureDomain::Region) => {
+            let regions =
+                BTreeSet::from_iter(census.cluster.remaining_nodes().map(|node| &node.locality.region));
+            format!("the cluster survives the loss of any region: {}", list_names(regions))
+        }
         Some(domain) => format!("the cluster survives the loss of any {}", domain.noun()),
         None => "the loss of one node can stop the cluster".to_owned(),
     };
@@ -181,6 +187,7 @@ mod tests {
         check(&nodes_in(&["ax", "ax", "ay"]), Some(Node), &["3 zones, but has 2"]);
         check(&nodes_in(&["ax", "ay", "bx"]), Some(Zone), &["3 regions, but has 2"]);
         check(&nodes_in(&["ax", "bx", "cx"]), Some(Region), &[]);
+        assert!(judge(&nodes_in(&["bx", "ax", "cx", "ay"])).summary.ends_with("any region: a, b, c"));
     }
 
     #[test]
