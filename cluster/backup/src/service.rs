@@ -96,8 +96,8 @@ impl BackupService {
         self.fence_watch.run(&|| self.standby_url()).await;
     }
 
-    /// Waits until [`BackupService::watch_fence`] has found no fence. If the target does not answer, waits for ten seconds,
-    /// and then as long as another node is fenced.
+    /// Waits until [`BackupService::watch_fence`] has found no fence. If the target does not answer, waits as long as another
+    /// node is fenced. Also waits for ten seconds, unless another node serves clients without the target.
     pub async fn wait_for_fence_check(&self) {
         let checked = async {
             while !self.is_fenced()
@@ -107,9 +107,16 @@ impl BackupService {
             }
         };
         let given_up = async {
+            let end = self.env.clock.time_since_boot() + FENCE_CHECK_LIMIT;
+            // A node has the report of its follower only after its own check.
+            let has_lost_target =
+                |it: &UploadStatus| it.standby.follower.is_some() && it.standby.failure.is_some();
             loop {
-                runtime::time::sleep(FENCE_CHECK_LIMIT).await;
-                if self.statuses().await.values().all(|status| status.standby.fence.is_none()) {
+                runtime::time::sleep(CHECK_INTERVAL).await;
+                let statuses = self.statuses().await;
+                if statuses.values().all(|status| status.standby.fence.is_none())
+                    && (self.env.clock.time_since_boot() >= end || statuses.values().any(has_lost_target))
+                {
                     return;
                 }
             }

@@ -248,8 +248,9 @@ impl Follower {
             .read_part(path.ok_or_else(|| Error::not_found(format!("the restore point {time} is missing")))?)
             .await?;
         let locality = self.standby.standby_part(&part)?.localities.get(&node).cloned();
-        let locality =
-            locality.ok_or_else(|| Error::invalid(format!("the promoted cluster has no node {node}")))?;
+        let locality = locality.ok_or_else(|| {
+            Error::invalid(format!("the promoted cluster has no node {node}: stop this follower"))
+        })?;
         let cluster = NewCluster {
             id: new_cluster_id(self.standby.cluster, *point_ms, peers, self.attempt),
             peers: peers.clone(),

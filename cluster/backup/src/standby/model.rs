@@ -203,13 +203,13 @@ fn search(bug: Option<PlantedBug>) -> Option<&'static str> {
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long models"]
 fn no_order_of_steps_loses_a_write_or_creates_two_clusters() {
     assert_eq!(search(None), None);
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long models"]
 fn each_planted_bug_is_found() {
     for (bug, violation) in [
         (PlantedBug::DecisionOverwritten, None),

@@ -91,8 +91,9 @@ impl Candidate {
         let is_behind = |follower: &FollowerReport| {
             follower.point_ms.is_none_or(|time_ms| time_ms.saturating_add(BEHIND_MS_MAX) < self.previous_ms)
         };
-        let (node, _) = self.followers.iter().find(|(_, follower)| is_behind(follower))?;
-        Some(format!("the follower of node {node} is more than a minute behind the restore points"))
+        let (node, follower) = self.followers.iter().find(|(_, follower)| is_behind(follower))?;
+        let why = follower.failure.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
+        Some(format!("the follower of node {node} has not reached a recent restore point{why}"))
     }
 
     fn refusal(&self, obstacle: &str, clock: &Clock) -> Error {

@@ -22,12 +22,12 @@ use crate::{
     harness::{
         Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit},
-        cluster::{Cluster, LIMIT, await_health, await_problem, launch},
-        http,
+        cluster::{Cluster, LIMIT, await_health, await_problem, launch, tool},
+        eventually, http,
         probes::{Probes, SMALL, client_protocols, megabytes, selected_protocols},
         root,
         server::can_mount,
-        skip,
+        skip, time_limit,
         users::{ADMIN, add_keys, operate},
     },
     need_python,
@@ -127,9 +127,9 @@ fn the_backup_of_a_cluster_has_everything() {
 #[ignore = "cargo xtask test --long clusters"]
 fn a_planned_promotion_of_the_standby_loses_nothing() {
     need_python!();
-    let store = Server::start("promise-standby-target");
+    let mut store = Server::start("promise-standby-target");
     let target = BackupTarget::at_node(&store);
-    let cluster = three_nodes("promise-standby", |options| options.environment(&target.environment));
+    let mut cluster = three_nodes("promise-standby", |options| options.environment(&target.environment));
     let mut probes = Probes::fill(&cluster.nodes);
     target.make_point(&cluster.nodes[0], &["--standby", "--plaintext"]);
     let mut followers = [1, 2, 3].map(|id| {
@@ -138,9 +138,20 @@ fn a_planned_promotion_of_the_standby_loses_nothing() {
     });
     probes.start_writing_slowly();
     await_health(&cluster.nodes[0]);
+    // Without the target, the primary goes on. A node that restarts does not wait for it either.
+    store.kill();
     followers[0].kill();
     followers[0].begin_restart();
+    eventually("the backups fail", LIMIT, || {
+        tool(&["status"], cluster.nodes[0].http()).1.contains("backups fail on node 1").then_some(())
+    });
+    cluster.nodes[1].kill();
+    let began = Instant::now();
+    cluster.nodes[1].restart();
+    assert!(began.elapsed() < time_limit(Duration::from_secs(9)));
     probes.advance(LIMIT);
+    store.restart();
+    await_health(&cluster.nodes[0]);
     check_exit(&target.promote(&[]), 0, "has all acknowledged writes");
     followers.iter_mut().for_each(Server::wait_until_ready);
     probes.stop_writing();
