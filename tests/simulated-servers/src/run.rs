@@ -244,6 +244,9 @@ impl ServerSimulation {
         if self.plan.protocol.has_objects() && self.plan.faults.contains(&ServerFault::ClockJump) {
             // Chunks that were released while a clock was ahead stay until that time.
             self.hosts.iter().for_each(Host::agree_on_time);
+        } else if !self.plan.regions.is_empty() {
+            // With a wrong clock, the status promises nothing.
+            self.hosts.iter().for_each(|host| host.set_clock(self.now(), 0));
         }
         self.relent(None);
         // A server that is stopping may serve clients for seconds. Later, nobody would start it again.
@@ -316,27 +319,28 @@ impl ServerSimulation {
     /// to the members that it has applied. With regions, trusts the status instead.
     async fn wait_for_membership(&mut self) -> Result<(), String> {
         let started = self.now();
-        while !self.has_all_members().await {
-            self.wait(started, || "not all servers are members of all groups".to_owned()).await?;
+        while let Some(obstacle) = self.obstacle_to_loss().await {
+            self.wait(started, || obstacle).await?;
         }
         self.tell(|| "all servers are members of all groups".to_owned());
         Ok(())
     }
 
-    /// Returns whether `holdfast status` at a random server promises to survive the loss of any region.
-    async fn promises_regions(&self) -> bool {
+    /// Says why no server may be lost yet. With regions, asks for `holdfast status` at a random server.
+    async fn obstacle_to_loss(&self) -> Option<String> {
+        if self.plan.regions.is_empty() {
+            return (!self.has_all_members().await)
+                .then(|| "not all servers are members of all groups".to_owned());
+        }
         let (sender, health) = tokio::sync::oneshot::channel();
         self.any_host().ask_for_health(|answer| drop(sender.send(answer)));
         let health = runtime::time::timeout(BOUND / 20, health).await.and_then(Result::ok);
-        health
-            .and_then(|health| health.survival)
-            .is_some_and(|survival| survival.summary.contains("any region"))
+        let survival = health.as_ref().and_then(|health| health.survival.as_ref());
+        let is_promised = survival.is_some_and(|survival| survival.summary.contains("any region"));
+        (!is_promised).then(|| format!("the status promises no region: {health:?}"))
     }
 
     async fn has_all_members(&self) -> bool {
-        if !self.plan.regions.is_empty() {
-            return self.promises_regions().await;
-        }
         for host in &self.hosts {
             let Some(node) = host.fabric() else { return false };
             let Ok(status) = node.status().await else { return false };

@@ -65,7 +65,7 @@ impl RestorePoints {
     }
 }
 
-/// Runs an operation of the crate `backup`.
+/// Runs an operation of the crate `backup`. Inside of a task, `tokio` would interrupt one that takes many permits.
 fn at_once<T>(operation: impl Future<Output = T>) -> T {
-    operation.now_or_never().expect("nothing waits for a disk in memory")
+    tokio::task::unconstrained(operation).now_or_never().expect("nothing waits for a disk in memory")
 }
