@@ -13,6 +13,7 @@ import os
 import pathlib
 import queue
 import random
+import re
 import socket
 import tempfile
 import threading
@@ -84,8 +85,8 @@ def put(nodes, kind, number, size):
 
 
 @contextlib.contextmanager
-def load(nodes, large_objects):
-    """Overwrites objects at 2 MB/s. Yields a list with the size of each write."""
+def load(nodes, large_objects, kinds=("large", "small")):
+    """Overwrites objects at 1 MB/s for each kind. Yields a list with the size of each write."""
     sizes, stop = [], threading.Event()
 
     def write(kind, objects, size, bytes_per_second):
@@ -97,7 +98,7 @@ def load(nodes, large_objects):
 
     writers = [("large", large_objects, LARGE_BYTES, 1e6)] + [("small", SMALL_OBJECTS, SMALL_BYTES, 0.25e6)] * 4
     with ThreadPoolExecutor(len(writers)) as pool:
-        results = [pool.submit(write, *writer) for writer in writers]
+        results = [pool.submit(write, *writer) for writer in writers if writer[0] in kinds]
         try:
             yield sizes
         finally:
@@ -122,6 +123,24 @@ def print_ages(name, seconds):
         + " | ".join(f"{seconds[int(share * (len(seconds) - 1))]:.1f}" for share in (0.5, 0.9, 0.99, 1))
         + " |"
     )
+
+
+def bytes_between_nodes():
+    """Returns the bytes that the nodes have sent on their open connections to each other."""
+    sockets = output("ss", "-tniH", f"src {NETWORK}.0/24:7071 or dst {NETWORK}.0/24:7071")
+    return sum(map(int, re.findall(r"bytes_sent:(\d+)", sockets)))
+
+
+def measure_traffic(nodes, link, large_objects):
+    """Writes one kind of object for a minute. If each node were a region, all bytes between nodes would cross a long link."""
+    print("| bytes for each written byte | to the target | between nodes |\n|---|--:|--:|")
+    for kind in "large", "small":
+        before = link.sent_bytes, bytes_between_nodes()
+        with load(nodes, large_objects, [kind]) as sizes:
+            time.sleep(60)
+        time.sleep(10)
+        sent = (after - earlier for after, earlier in zip((link.sent_bytes, bytes_between_nodes()), before))
+        print(f"| {kind} objects | " + " | ".join(f"{count / sum(sizes):.1f}" for count in sent) + " |", flush=True)
 
 
 def measure_lag(nodes, followers, link, large_objects, minutes):
@@ -192,6 +211,7 @@ def main():
             list(pool.map(lambda number: put(nodes, "small", number, SMALL_BYTES), range(SMALL_OBJECTS)))
         link, url = LongLink(store), "s3://backups/prod?endpoint="
         followers = follow(stack, nodes, url + link.endpoint, 4, f"{url}http://{store.host}:9000")
+        measure_traffic(nodes, link, large_objects)
         measure_lag(nodes, followers, link, large_objects, arguments.minutes)
         if arguments.force:
             [node.kill() for node in nodes]
