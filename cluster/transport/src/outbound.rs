@@ -6,7 +6,7 @@
 //! When a node that was down connects to this one, this node connects to it at once. Otherwise it could not answer the
 //! other node's requests until the next attempt.
 //!
-//! If a node cannot be reached, each attempt also asks another peer to [relay](crate::relay) the connection.
+//! If a node cannot be reached, each attempt also asks another peer to [`relay`] the connection.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 

@@ -298,6 +298,11 @@ impl ServerScenario {
             self.faults = [ServerFault::Kill, ServerFault::Stop].into();
             (self.clients, self.think_ms, self.calm_ms) = (6, 50, 500);
         }
+        if bug == ProtocolBug::Objects(InjectedObjectBug::EarlyGarbage) {
+            // Each restart begins a sweep, which must meet an upload between its last block and its commit.
+            self.faults = [ServerFault::Kill, ServerFault::Stop].into();
+            (self.clients, self.think_ms, self.sync_ms, self.delay_ms) = (6, 10, 20, 20);
+        }
         if bug == ProtocolBug::ZooKeeper(InjectedSessionBug::ExpireMoved) {
             // The sessions must outlive their timeout under one leader, because a new leader renews them.
             self.faults.clear();
