@@ -42,7 +42,7 @@ impl ListedPoint {
     }
 
     /// Returns whether a restore of the point loses no write that was acknowledged before it.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub fn is_whole(&self) -> bool {
         self.is_uploaded() && self.is_complete
     }
 
@@ -53,7 +53,7 @@ impl ListedPoint {
     }
 }
 
-/// Works like [`ListedPoint::is_ahead_of`], for the time of a point.
+/// Returns whether the time of a point is later than `now_ms` by more than clocks may differ.
 pub fn is_ahead(time_ms: u64, now_ms: u64) -> bool {
     time_ms > now_ms.saturating_add(CLOCKS_APART_MS)
 }

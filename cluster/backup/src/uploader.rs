@@ -23,7 +23,7 @@ use crate::{
     target::Target,
 };
 
-/// Number of pieces of the maximum length that the memory of an upload holds.
+/// Limits the memory of an upload to this many pieces of the maximum length.
 const LARGEST_PIECES: usize = 4;
 /// Number of unchanged files after which the upload lets other tasks run.
 const FILES_PER_TURN: usize = 256;

@@ -31,7 +31,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Longest time between the end of a search for unused pieces and the beginning of the next one.
 const CLEANUP_INTERVAL_MAX: Duration = Duration::from_secs(3_600);
-/// Shortest time for which the chunks stay unpinned after a refused change. The repair of chunks tries again meanwhile.
+/// Shortest pause before the next point, if a point has blocked the removal or repair of a chunk. These are retried meanwhile.
 const UNPINNED_MIN: Duration = Duration::from_millis(400);
 
 struct Uploads<'a> {

@@ -97,8 +97,8 @@ pub fn block_on<T>(future: impl Future<Output = T>) -> T {
     }
 }
 
-/// Lets all waits of [`block_on`] last until the process ends. Must be called before the async runtimes of the jobs end,
-/// because their timers panic from then on.
+/// Parks each thread that waits in [`block_on`] until the process ends.
+/// Call this before the async runtimes end, because their timers panic from then on.
 pub fn stop() {
     IS_STOPPED.store(true, Ordering::SeqCst);
 }

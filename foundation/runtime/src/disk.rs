@@ -37,7 +37,7 @@ pub use simulated::{CrashPoint, SimDisk};
 pub const LOCK_FILE: &str = "LOCK";
 /// Folder with hard links to files that a backup still needs. They keep their data key when keys are rotated.
 pub const BACKUP_FOLDER: &str = "backup";
-/// Folder with the files that say what a standby has made of the directory. They are not encrypted.
+/// Folder whose files mark a data directory as fenced, as that of a follower, or as promoted. They are not encrypted.
 pub const STANDBY_FOLDER: &str = "standby";
 /// Start of the name of each folder that contains a snapshot of the directory.
 pub const SNAPSHOT_PREFIX: &str = "snapshot-";
@@ -539,8 +539,8 @@ impl File {
         }
     }
 
-    /// Returns a value that outlasts a restart, and tells this file from later ones with its name: the number of its
-    /// inode, and the time of its last change. The file must be opened on [`Disk::below`].
+    /// Returns the inode number and the modification time. They distinguish this file from later ones with its name,
+    /// also after a restart. The file must be opened on [`Disk::below`].
     pub fn stamp(&self) -> Result<[u64; 2], DiskError> {
         match &self.kind {
             FileKind::Real(file) => file.stamp(),

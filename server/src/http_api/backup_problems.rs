@@ -41,7 +41,7 @@ pub(crate) fn problems(report: &BackupReport) -> Vec<String> {
     problems
 }
 
-/// Returns whether a point with the time `time_ms` should long have a successor.
+/// Returns whether `time_ms` is older than three intervals of the backups and the grace period.
 pub(super) fn is_overdue(report: &BackupReport, time_ms: u64) -> bool {
     let age_s = report.now_ms.saturating_sub(time_ms) / 1_000;
     report.schedule.as_ref().is_some_and(|schedule| age_s > 3 * schedule.every_s + GRACE_S)

@@ -38,7 +38,7 @@ const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Time in which the running requests may end after the node has stored a fence. A promotion waits meanwhile.
 const FENCE_LIMIT: Duration = Duration::from_secs(1);
 
-/// Says what follows when a node has stopped serving.
+/// Says whether the process exits or restarts after the node has stopped serving.
 pub(crate) enum Ending {
     Stop,
     /// The node has stored or removed a fence. Only a new process obeys this change.

@@ -65,7 +65,7 @@ impl RestorePoints {
     }
 }
 
-/// Runs an operation of the crate `backup`. Inside of a task, `tokio` would interrupt one that takes many permits.
+/// Runs an operation of the crate `backup` in one poll. Turns off the budget of `tokio`, which would make a long one yield.
 fn at_once<T>(operation: impl Future<Output = T>) -> T {
     tokio::task::unconstrained(operation).now_or_never().expect("nothing waits for a disk in memory")
 }

@@ -60,7 +60,7 @@ pub struct UploadStatus {
 /// Says what a node knows of the standby of its cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StandbyStatus {
-    /// Number of the attempt at a promotion because of which this run of the node serves no clients.
+    /// Number of the promotion attempt that has fenced this node. If it is set, this process serves no clients.
     pub fence: Option<u32>,
     /// `true` if this attempt has promoted the standby.
     pub is_promoted: bool,

@@ -22,8 +22,8 @@ use crate::{
     harness::{
         Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit},
-        cluster::{Cluster, LIMIT, await_health, await_problem, launch, tool},
-        eventually, http,
+        cluster::{Cluster, LIMIT, await_health, await_problem, await_status, launch},
+        http,
         probes::{Probes, SMALL, client_protocols, megabytes, selected_protocols},
         root,
         server::can_mount,
@@ -142,9 +142,7 @@ fn a_planned_promotion_of_the_standby_loses_nothing() {
     store.kill();
     followers[0].kill();
     followers[0].begin_restart();
-    eventually("the backups fail", LIMIT, || {
-        tool(&["status"], cluster.nodes[0].http()).1.contains("backups fail on node 1").then_some(())
-    });
+    await_status(&cluster.nodes[0], "backups fail on node 1");
     cluster.nodes[1].kill();
     let began = Instant::now();
     cluster.nodes[1].restart();

@@ -23,7 +23,7 @@ impl<N: SimulatedNode> Simulation<N> {
     pub(crate) fn choose_rollback(&self) -> Result<Option<Rollback>, Error> {
         let RestorePoints { target, moments, .. } = &self.points;
         let listed = at_once(list_points(target))?;
-        let complete = listed.iter().filter(|point| point.is_uploaded() && point.is_complete);
+        let complete = listed.iter().filter(|point| point.is_whole());
         let choices: Vec<_> =
             complete.filter_map(|point| Some((point.time_ms, (*moments.get(&point.time_ms)?)?))).collect();
         let chosen = choices.get(self.entropy.below(choices.len().max(1) as u64) as usize);

@@ -9,7 +9,7 @@ use crate::{
         Process, Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit, names_in},
         chain::{ChainWriter, check_chain},
-        cluster::{LIMIT, await_health, launch, tool},
+        cluster::{LIMIT, await_health, await_status, launch, tool},
         eventually, http,
         ports::free_address,
         signal,
@@ -17,10 +17,6 @@ use crate::{
     },
     need_python,
 };
-
-fn await_status(node: &Server, expected: &str) {
-    eventually(expected, LIMIT, || tool(&["status"], node.http()).1.contains(expected).then_some(()));
-}
 
 #[track_caller]
 fn check_refusal(options: &ServerOptions, code: i32, expected: &str) {

@@ -42,6 +42,11 @@ pub(crate) fn launch(name: &str, certificates: &Path, zone: &str, join: Option<S
     ServerOptions::new(name).flags(&flags)
 }
 
+/// Waits until the output of `holdfast status` contains `expected`.
+pub(crate) fn await_status(node: &Server, expected: &str) {
+    eventually(expected, LIMIT, || tool(&["status"], node.http()).1.contains(expected).then_some(()));
+}
+
 /// Runs `holdfast ARGUMENTS` for the running node at `http`. Returns whether the command succeeded, and its output.
 pub(crate) fn tool(arguments: &[&str], http: SocketAddr) -> (bool, String) {
     let output = Command::new(binary()).args(arguments).arg("--http").arg(http.to_string()).output().unwrap();
