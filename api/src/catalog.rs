@@ -403,19 +403,35 @@ pub struct SchemaEvent {
     pub schema: Arc<Schema>,
 }
 
-/// Location of a node. Nodes that are likely to fail together share a region or zone.
+/// Location of a node. Nodes that are likely to fail together share a region, a zone or a machine.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Locality {
     /// Region of the node, which is far from other regions. Cassandra calls it datacenter.
     pub region: String,
     /// Zone of the node: a part of the region whose nodes are likely to fail together. Cassandra calls it rack.
     pub zone: String,
+    /// Machine of the node within its zone. `None` if the node shares it with no other node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+}
+
+impl Locality {
+    /// Returns the location of a node that has a machine of its own.
+    pub fn new(region: &str, zone: &str) -> Locality {
+        Locality { region: region.to_owned(), zone: zone.to_owned(), machine: None }
+    }
+
+    /// Returns the location as the catalog stores it at this cluster version. Nodes of release 0.1.0 know no machines.
+    pub fn in_version(&self, version: u32) -> Locality {
+        let machine = self.machine.clone().filter(|_| version >= VersionRange::AFTER_FIRST_RELEASE);
+        Locality { machine, ..self.clone() }
+    }
 }
 
 impl Default for Locality {
     /// Returns Cassandra's default names.
     fn default() -> Locality {
-        Locality { region: "datacenter1".to_owned(), zone: "rack1".to_owned() }
+        Locality::new("datacenter1", "rack1")
     }
 }
 
@@ -459,7 +475,8 @@ impl VersionRange {
     pub const BUILD: VersionRange = VersionRange { min: 3, max: 4 };
 
     /// First cluster version without nodes of release 0.1.0. These cannot read a list of more than 64 learners, and
-    /// refuse the permission `Authorize` on objects, locks of intervals, and loads into several ranges.
+    /// refuse the permission `Authorize` on objects, locks of intervals, and loads into several ranges. They know
+    /// neither ranges of objects nor machines.
     pub const AFTER_FIRST_RELEASE: u32 = 4;
 
     /// Returns whether a build with this range can join a cluster of this `version`.
@@ -495,6 +512,11 @@ impl NodeDescriptor {
     /// Returns whether the node may get replicas of the partitions of topics.
     pub fn takes_partitions(&self) -> bool {
         self.state == NodeState::Active && self.addresses.contains_key(crate::LOGS_LISTENER)
+    }
+
+    /// Returns a value that is equal for exactly the nodes on one machine.
+    pub fn machine(&self) -> Result<&Locality, NodeId> {
+        self.locality.machine.as_ref().map(|_| &self.locality).ok_or(self.id)
     }
 
     /// Returns the key that adds a host name to a listener in [`NodeDescriptor::addresses`]: `LISTENER=HOST`. Its value
@@ -588,6 +610,23 @@ pub struct LiveNode {
     pub schema_version: u128,
 }
 
+/// Says how full the disk of a node is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum DiskLevel {
+    /// The node may get replicas.
+    #[default]
+    Roomy,
+    /// The node gets no replicas that a node with more room can take.
+    High,
+    /// The node also gives replicas away.
+    NearlyFull,
+}
+
+impl DiskLevel {
+    /// All levels, in their order.
+    pub const ALL: [DiskLevel; 3] = [DiskLevel::Roomy, DiskLevel::High, DiskLevel::NearlyFull];
+}
+
 /// Describes the latest restoration of a cluster. Clients may have seen later states than the restored one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restoration {
@@ -638,11 +677,13 @@ pub struct Cluster {
     pub live_nodes: BTreeMap<NodeId, LiveNode>,
     /// The nodes that have been down for so long that others take over their replicas. Each node finds this out for itself.
     pub failed_nodes: Vec<NodeId>,
+    /// The nodes whose disks are not [roomy](DiskLevel::Roomy), as they have last reported. This is not part of the catalog.
+    pub disk_levels: BTreeMap<NodeId, DiskLevel>,
     /// Nodes that keep replicas of the partitions of topics, ascending.
     pub partition_nodes: Vec<NodeId>,
     /// Volumes of objects, by their numbers. Empty until the first chunk is written.
     pub volumes: Arc<[crate::ReplicaSet]>,
-    /// Ranges of SQL's keys, by their numbers from 1 on. The first range is among `groups`.
+    /// Ranges of all [stores](crate::RangeStore), by their numbers from 1 on. The first range of each store is among `groups`.
     pub ranges: Arc<[crate::ReplicaSet]>,
     /// Set if the cluster was restored from a backup, or forked from a snapshot.
     pub restoration: Option<Restoration>,
@@ -663,6 +704,11 @@ impl Cluster {
         node == self.local || self.live_nodes.contains_key(&node)
     }
 
+    /// Returns how full the disk of a node is.
+    pub fn disk_level(&self, node: NodeId) -> DiskLevel {
+        self.disk_levels.get(&node).copied().unwrap_or_default()
+    }
+
     /// Returns whether a node stores rows of tables, partitions of topics, volumes of objects or ranges.
     pub fn stores_data_on(&self, schema: &Schema, node: NodeId) -> bool {
         schema.has_rows_on(node)
@@ -672,12 +718,17 @@ impl Cluster {
 
     /// Returns the range that has this Raft group.
     pub fn range(&self, group: GroupId) -> Option<&crate::ReplicaSet> {
-        self.ranges.get(crate::ReplicaSet::range_number(group)? as usize - 1)
+        self.ranges.get(crate::ReplicaSet::range_number(group)? as usize - 1).filter(|it| it.group == group)
     }
 
     /// Returns all nodes that have not left the cluster.
     pub fn remaining_nodes(&self) -> impl Iterator<Item = &NodeDescriptor> {
         self.nodes.iter().filter(|node| node.state != NodeState::Removed)
+    }
+
+    /// Returns all nodes that may get replicas.
+    pub fn active_nodes(&self) -> impl Iterator<Item = &NodeDescriptor> {
+        self.nodes.iter().filter(|node| node.state == NodeState::Active)
     }
 
     /// Returns all nodes that have joined the cluster and have not left it.

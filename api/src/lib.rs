@@ -39,9 +39,9 @@ pub use access::{
 pub use authorizer::{AccessObserver, Action, Authorizer, Login, Permit, Principal, Resource};
 pub use catalog::{
     AdvertisedAddresses, AnnouncedNode, BackupSchedule, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind,
-    DroppedColumn, GroupDescriptor, Index, Keyspace, LiveNode, Locality, MembershipChange, NewTable,
-    NodeDescriptor, NodeState, PeerHandler, Placement, ReplicationFactors, Restoration, Schema, SchemaChange,
-    SchemaEvent, Table, TableAlteration, UserType, VersionRange,
+    DiskLevel, DroppedColumn, GroupDescriptor, Index, Keyspace, LiveNode, Locality, MembershipChange,
+    NewTable, NodeDescriptor, NodeState, PeerHandler, Placement, ReplicationFactors, Restoration, Schema,
+    SchemaChange, SchemaEvent, Table, TableAlteration, UserType, VersionRange,
 };
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, future_of, on_completion};
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
@@ -66,7 +66,7 @@ pub use objects::{
     ObjectWrite, Objects, RetentionMode, RetentionPeriod, UploadId, VersionChange, VersionId, VersionLock,
     VersionRetention, Versioning, WriteConditions,
 };
-pub use replica_set::{ReplicaMoves, ReplicaSet};
+pub use replica_set::{RangeStore, ReplicaMoves, ReplicaSet};
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 pub use state_machines::{
     BlockingTask, CallHandler, EmptyStateStore, Proposal, RaftRole, RaftStatus, RangeMachines, ReadError,

@@ -3,9 +3,58 @@
 use core_types::{GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 
-use crate::Placement;
+use crate::{OBJECTS_GROUP, Placement};
 
-/// The replicas of a partition of a topic, of a volume of objects, or of a range of SQL's keys.
+/// Number of the low bits in the id of a range's Raft group that hold the number of the range.
+const RANGE_BITS: u32 = 16;
+
+/// A store whose keys are divided into ranges. Its first range is a state machine on all nodes.
+///
+/// The other ranges of all stores share one sequence of numbers. The id of a range's Raft group names its store.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RangeStore {
+    /// The rows and definitions of SQL.
+    #[default]
+    Sql = 1,
+    /// The index of objects.
+    Objects = 2,
+}
+
+impl RangeStore {
+    /// All stores.
+    pub const ALL: [RangeStore; 2] = [RangeStore::Sql, RangeStore::Objects];
+
+    /// Returns the store of the range that has this Raft group. It may be a first range.
+    pub fn of(group: GroupId) -> RangeStore {
+        let has_objects = group == OBJECTS_GROUP || group.0 >> RANGE_BITS == RangeStore::Objects as u64;
+        if has_objects { RangeStore::Objects } else { RangeStore::Sql }
+    }
+
+    /// Returns the Raft group of this store's range with this number, which is at least 1.
+    pub fn group_of_range(self, number: u32) -> GroupId {
+        GroupId((self as u64) << RANGE_BITS | u64::from(number))
+    }
+
+    /// Returns whether a range belongs to this store.
+    pub fn has(self, range: &ReplicaSet) -> bool {
+        RangeStore::of(range.group) == self
+    }
+
+    /// Returns the name that follows "range of" in messages.
+    pub fn name(self) -> &'static str {
+        match self {
+            RangeStore::Sql => "SQL",
+            RangeStore::Objects => "objects",
+        }
+    }
+
+    /// Returns the command with which an operator accepts that ranges of this store have lost commits.
+    pub fn accept_loss_command(self) -> String {
+        format!("holdfast repair accept-loss --{}", self.name().to_lowercase())
+    }
+}
+
+/// The replicas of a partition of a topic, of a volume of objects, or of a range of keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaSet {
     /// Raft group of a partition or range, whose id is never used again. A volume has no Raft group, and keeps its number here.
@@ -49,23 +98,21 @@ impl ReplicaMoves {
 impl ReplicaSet {
     /// The Raft groups of partitions have ids above this one. The lower ids belong to state machines.
     pub const GROUPS: GroupId = GroupId(1 << 32);
-    /// The range with the number `n` has the Raft group with this id plus `n`. The first range is a state machine on all nodes.
-    pub const RANGE_GROUPS: GroupId = GroupId(1 << 16);
     /// Maximum number of replicas of a set.
     pub const MAX_REPLICAS: usize = 9;
 
-    /// Maximum number of ranges besides the first one.
-    pub const MAX_RANGES: usize = 4_095;
-
-    /// Returns the Raft group of the range with this number, which is at least 1.
-    pub fn group_of_range(number: u32) -> GroupId {
-        GroupId(ReplicaSet::RANGE_GROUPS.0 + u64::from(number))
-    }
+    /// Maximum number of ranges in all stores together, besides their first ones.
+    pub const MAX_RANGES: usize = (1 << RANGE_BITS) - 1;
 
     /// Returns the number of the range that has this Raft group. Returns `None` for all other groups.
     pub fn range_number(group: GroupId) -> Option<u32> {
-        let number = group.0.checked_sub(ReplicaSet::RANGE_GROUPS.0)?;
-        (1..=ReplicaSet::MAX_RANGES as u64).contains(&number).then_some(number as u32)
+        let number = (group.0 & ReplicaSet::MAX_RANGES as u64) as u32;
+        (number > 0 && RangeStore::of(group).group_of_range(number) == group).then_some(number)
+    }
+
+    /// Returns a name such as `range 7 of SQL`, if this Raft group belongs to a range.
+    pub fn range_name(group: GroupId) -> Option<String> {
+        Some(format!("range {} of {}", ReplicaSet::range_number(group)?, RangeStore::of(group).name()))
     }
 
     /// Returns the Raft members for a list of replicas. The number of voters is odd, so the last replica may be a learner.

@@ -58,8 +58,8 @@ pub trait StateMachine: Send {
         None
     }
 
-    /// Returns the maker of the state machines of further ranges, if this one is the first range of its keys. At most one
-    /// state machine of a node may return it.
+    /// Returns the maker of the state machines of further ranges, if this one is the first range of a
+    /// [store](crate::RangeStore).
     fn range_machines(&self) -> Option<RangeMachines> {
         None
     }
@@ -371,17 +371,18 @@ pub trait StateMachines: Send + Sync {
         let _ = (group, handler);
     }
 
-    /// Returns the replicas of all [ranges](crate::Cluster::ranges), as far as this node knows them.
-    fn ranges(&self) -> Arc<[crate::ReplicaSet]> {
-        Arc::default()
-    }
-
-    /// Creates the empty Raft group of the range with this number, unless it exists. Needs an `Alter` permit on the cluster.
+    /// Creates an empty range of `store`, unless any store has one with this number. Needs an `Alter` permit on the cluster.
     ///
     /// Fails with `Invalid` unless all lower numbers exist, or if there are too many ranges. A store without ranges need not
     /// implement this method.
-    fn create_range(&self, permit: Permit, number: u32, completion: Completion<()>) {
-        let _ = (permit, number);
+    fn create_range(
+        &self,
+        permit: Permit,
+        store: crate::RangeStore,
+        number: u32,
+        completion: Completion<()>,
+    ) {
+        let _ = (permit, store, number);
         completion.complete(Err(Error::unsupported("this store has only one range")));
     }
 

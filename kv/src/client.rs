@@ -13,7 +13,7 @@
 //! Read this module first, then [`background`] with its [`gauges`]. The other submodules serve single features:
 //! [`commit_times`] is for commit timestamps and reads at a chosen time, and [`change_feed`] for `LISTEN`.
 //! [`queues`] is for the outbox, and [`range_admin`] for `SPLIT AT` and `SHOW RANGES`.
-//! [`recent_snapshot`] is for reads with a staleness.
+//! [`recent_snapshot`] is for reads with a staleness, and for background work.
 
 pub(crate) mod background;
 pub(crate) mod change_feed;
@@ -44,8 +44,8 @@ use crate::{
         report::ReportedLock,
     },
     machine::KvMachine,
-    replica::versions::Versions,
     settings::Settings,
+    split::size_limit::nodes_if_large,
     transaction::KvTransaction,
     uncommitted::private_keys::{PrivateChanges, PrivateKeys},
 };
@@ -65,16 +65,6 @@ impl KvStore {
     /// Returns the state machine of the first range, which exactly one Raft group must run. It makes those of the other ranges.
     pub fn state_machine(&self) -> Box<dyn StateMachine> {
         Box::new(KvMachine::new(&self.node, RangeId::FIRST))
-    }
-
-    /// Returns whether the first range has a key with `from <= key < to`. May wait for the disk.
-    ///
-    /// # Errors
-    /// If the keys cannot be read.
-    pub fn has_keys(&self, from: &[u8], to: &[u8]) -> Result<bool, KvError> {
-        let replica = self.node.replica.clone();
-        let versions = Versions { timestamp: replica.newest(), replica, tier: api::ReadTier::Disk };
-        Ok(versions.scan(api::ScanDirection::Forward, from, to)?.next().transpose()?.is_some())
     }
 
     /// Lists the locks for which transactions of this node wait, and their locks of tables whose keys begin with one of
@@ -168,6 +158,11 @@ impl KvClient {
     pub async fn restore_lock(&self, holder: TransactionId, key: &[u8], mode: LockMode) {
         let request = LockRequest { transaction: holder, number: 0, waits: false, locks: vec![(key, mode)] };
         let _ = self.link.request_locks(LockNote::Acquire(request).encode()).await;
+    }
+
+    /// Returns whether the cluster is so large that each node has only some of the ranges.
+    pub fn is_cluster_large(&self) -> bool {
+        nodes_if_large(&self.link.group.cluster()).is_some()
     }
 
     /// Returns the reader of all queues.

@@ -120,7 +120,7 @@ impl Footprint {
     /// Returns whether the commit may be prepared in parts. This requires a store that can split, because only such a
     /// store cleans up the parts of abandoned commits.
     pub(crate) fn may_be_large(&self, link: &GroupLink) -> bool {
-        link.node.settings.splits.is_some() && self.fields.is_empty()
+        link.splits().is_some() && self.fields.is_empty()
     }
 
     /// Fails if the commit has timestamp fields, and is too large or could put a key into the wrong range.
@@ -415,7 +415,7 @@ impl<'a> Committer<'a> {
         if !is_large {
             commit.writes = changes.writes.in_memory(&[]).collect();
         }
-        if self.link.node.settings.splits.is_some() {
+        if self.link.splits().is_some() {
             shrinkable_bytes = shrinkable_bytes.max(changes.writes.entry_bytes());
         }
         // No key begins with a longer prefix.

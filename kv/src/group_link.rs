@@ -7,7 +7,10 @@ use std::{
     time::Duration,
 };
 
-use api::{CompletionFuture, DecidingGroup, Principal, Proposal, completion, future_of, on_completion};
+use api::{
+    CompletionFuture, DecidingGroup, Principal, Proposal, RangeStore, ReplicaSet, completion, future_of,
+    on_completion,
+};
 use bytes::Bytes;
 use core_types::Error;
 use futures_util::future::join_all;
@@ -24,6 +27,7 @@ use crate::{
     local_node::{LastSnapshot, LocalNode},
     locks::notes::LockNote,
     replica::Replica,
+    settings::SplitSettings,
 };
 
 /// Time for which a request is repeated. An election takes a second or two.
@@ -94,6 +98,17 @@ pub(crate) struct GroupLink {
 }
 
 impl GroupLink {
+    /// Returns the rules for further ranges, if the store may have some. Nodes of release 0.1.0 lead only ranges of SQL.
+    pub(crate) fn splits(&self) -> Option<&SplitSettings> {
+        let is_known = || self.group.range_store() == RangeStore::Sql || !self.group.has_first_release();
+        self.node.settings.splits.as_ref().filter(|_| is_known())
+    }
+
+    /// Returns the replicas of this store's range with this id. The first range has no such record.
+    pub(crate) fn replica_set(&self, range: RangeId) -> Option<ReplicaSet> {
+        self.group.cluster().range(self.group.range_store().group_of_range(range.0)).cloned()
+    }
+
     pub(crate) fn group_of(&self, range: RangeId) -> Cow<'_, GroupClient> {
         if range == RangeId::FIRST {
             Cow::Borrowed(&self.group)
@@ -286,7 +301,7 @@ impl GroupLink {
     ) -> Result<Verdict, Error> {
         let first = &self.node.replica;
         // A node whose clock is not confirmed gets the time from the leader, if the leader issues timestamps.
-        let has_time = time_us > 0 || self.node.settings.splits.is_none();
+        let has_time = time_us > 0 || self.splits().is_none();
         if range == RangeId::FIRST && has_time && time_us.max(first.newest() + 1) > first.authority().bound {
             return self.propose(range, proposal).await;
         }

@@ -1,5 +1,7 @@
 //! Divides the keys into ranges. Ranges only split, so one list tells which range had a key at any timestamp.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 
@@ -60,26 +62,38 @@ impl Range {
 
 /// All ranges but the first as their splits have created them, in the order of their keys.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RangeMap(Vec<Range>);
+pub(crate) struct RangeMap {
+    ranges: Vec<Range>,
+    starts: BTreeMap<RangeId, Bytes>,
+}
 
 impl RangeMap {
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.ranges.is_empty()
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.ranges.len()
+    }
+
+    pub(crate) fn ids(&self) -> impl Iterator<Item = RangeId> {
+        self.starts.keys().copied()
     }
 
     pub(crate) fn add(&mut self, range: Range) {
         debug_assert!(self.start_of(range.id).is_none(), "one split creates each range");
-        self.0.insert(self.0.partition_point(|other| other.start < range.start), range);
+        self.starts.insert(range.id, range.start.clone());
+        self.ranges.insert(self.ranges.partition_point(|other| other.start < range.start), range);
     }
 
     /// Returns the first key of a range, unless no split has created it.
     pub(crate) fn start_of(&self, id: RangeId) -> Option<&Bytes> {
-        self.0.iter().find(|range| range.id == id).map(|range| &range.start)
+        self.starts.get(&id)
     }
 
     /// Returns the range that has `key` at `timestamp`, with its bounds of that time.
     pub(crate) fn of_key(&self, key: &[u8], timestamp: u64) -> Range {
-        let (before, after) = self.0.split_at(self.0.partition_point(|range| range.start <= key));
+        let (before, after) = self.ranges.split_at(self.ranges.partition_point(|range| range.start <= key));
         let exists = |range: &&Range| range.since <= timestamp;
         let end = after.iter().find(exists).map_or_else(Bytes::new, |next| next.start.clone());
         Range { end, ..before.iter().rfind(exists).cloned().unwrap_or(Range::WHOLE) }
@@ -98,6 +112,6 @@ impl RangeMap {
 
     /// Returns the timestamps of the splits with `after < timestamp <= until`.
     pub(crate) fn splits_in(&self, (after, until): (u64, u64)) -> impl Iterator<Item = u64> {
-        self.0.iter().map(|range| range.since).filter(move |since| after < *since && *since <= until)
+        self.ranges.iter().map(|range| range.since).filter(move |since| after < *since && *since <= until)
     }
 }

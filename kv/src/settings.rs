@@ -30,11 +30,13 @@ impl Default for Settings {
     }
 }
 
-/// Says when and where ranges are split. Only one store of a node may have several ranges.
+/// Says when and where ranges are split. The Raft group of the first range decides to which [`api::RangeStore`] they belong.
 #[derive(Clone, Debug)]
 pub struct SplitSettings {
     /// Size of the keys and values beyond which a range is split, in bytes.
     pub range_bytes: u64,
+    /// A large cluster splits smaller ranges too, so that each node gets several. It splits none below this size, in bytes.
+    pub min_range_bytes: u64,
     /// All lower keys stay in the first range, which is on all nodes.
     pub lowest_split: Vec<u8>,
     /// All lower keys are *metadata*: most transactions check them, and few change them. Such a check does not make the
@@ -82,4 +84,6 @@ pub enum InjectedKvBug {
     CheckOneLoad,
     /// A node proposes its system clock for a timestamp before a majority has confirmed the time.
     ProposeUnconfirmedTime,
+    /// A range whose leader does not answer reads as empty.
+    ReadUnreachableAsEmpty,
 }

@@ -11,9 +11,10 @@
 //! For example, a range with the keys from `a` to `z` is split at `m`, with the timestamp 20. Later snapshots read `p`
 //! from the new range. Earlier snapshots read `p` from the old range, which keeps it until the horizon has passed 20.
 //!
-//! Read [`splitter`] and [`split_point`] first, which decide when and where to split, then this
+//! Read [`splitter`], [`size_limit`] and [`split_point`] first, which decide when and where to split, then this
 //! module. [`crate::machine::split_changes`] applies the entries.
 
+pub(crate) mod size_limit;
 pub(crate) mod split_point;
 pub(crate) mod splitter;
 
@@ -109,13 +110,17 @@ impl RangeCopy<'_> {
         let map = self.link.node.replica.map();
         for number in 1.. {
             self.moving.id = RangeId(number);
-            if map.start_of(self.moving.id).is_some()
-                || link.group.ranges().get(number as usize - 1).is_some_and(|it| it.moves.is_lost)
-            {
+            if map.start_of(self.moving.id).is_some() {
                 continue;
             }
-            let create = || future_of(|completion| link.group.create_range(number, completion));
-            with_patience(&link.node.clock, create).await?;
+            if link.group.cluster().ranges.len() < number as usize {
+                let create = || future_of(|completion| link.group.create_range(number, completion));
+                with_patience(&link.node.clock, create).await?;
+            }
+            // The number may belong to another store.
+            if link.replica_set(self.moving.id).is_none_or(|range| range.moves.is_lost) {
+                continue;
+            }
             // A range is in use without being in the map if the first range has lost commits.
             loop {
                 match self.propose(&[]).await? {

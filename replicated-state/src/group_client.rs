@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api::{
-    Action, Authorizer, CallHandler, Catalog, Completion, Permit, Principal, Proposal, RaftStatus,
-    ReplicaSet, Resource, ResourceName, StateMachines, Store, VersionRange,
+    Action, Authorizer, CallHandler, Catalog, Cluster, Completion, Permit, Principal, Proposal, RaftStatus,
+    RangeStore, Resource, ResourceName, StateMachines, Store, VersionRange,
 };
 use bytes::Bytes;
 use core_types::{Error, GroupId};
@@ -80,20 +80,25 @@ impl GroupClient {
         self.state_machines.serve_calls(self.group, handler);
     }
 
-    /// Returns the client of the range with this number, which is at least 1.
+    /// Returns the store to which this group belongs, if it is a range.
+    pub fn range_store(&self) -> RangeStore {
+        RangeStore::of(self.group)
+    }
+
+    /// Returns the client of the same store's range with this number, which is at least 1.
     pub fn of_range(&self, number: u32) -> GroupClient {
-        GroupClient { group: ReplicaSet::group_of_range(number), ..self.clone() }
+        GroupClient { group: self.range_store().group_of_range(number), ..self.clone() }
     }
 
-    /// Returns the replicas of all ranges but the first; see [`StateMachines::ranges`].
-    pub fn ranges(&self) -> Arc<[ReplicaSet]> {
-        self.state_machines.ranges()
+    /// Returns the cluster as this node knows it.
+    pub fn cluster(&self) -> Arc<Cluster> {
+        self.catalog.cluster()
     }
 
-    /// Creates the Raft group of a range; see [`StateMachines::create_range`].
+    /// Creates a range of the same store; see [`StateMachines::create_range`].
     pub fn create_range(&self, number: u32, completion: Completion<()>) {
         match self.authorizer.authorize(&Principal::Node, Action::Alter, Resource::Cluster) {
-            Ok(permit) => self.state_machines.create_range(permit, number, completion),
+            Ok(permit) => self.state_machines.create_range(permit, self.range_store(), number, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
     }

@@ -85,6 +85,8 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         section.read("name", &mut node.cluster_name, |name| !name.is_empty())?;
         section.read("region", &mut node.locality.region, is_name)?;
         section.read("zone", &mut node.locality.zone, is_name)?;
+        node.locality.machine = section.get("machine", is_name)?;
+        section.read("nearly_full_percent", &mut node.nearly_full_percent, within(20, 100))?;
         node.catch_up_bytes = section.get("catch_up_bytes", within(64 << 10, usize::MAX))?;
         if let Some(rate) = section.get("snapshot_bytes_per_second", within(64 << 10, 1u64 << 40))? {
             node.groups.snapshot_tick_bytes = (rate as f64 * node::TICK.as_secs_f64()) as usize;
@@ -107,6 +109,7 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         if let Some(ms) = section.get("erasure_interval_ms", within(1_000, 365 * 86_400_000))? {
             node.erasure_interval = Duration::from_millis(ms);
         }
+        section.read("read_threads", &mut node.read_threads, within(2, 256))?;
         read_engine(section, &mut node.tree)
     })?;
     read_section(all, "objects", |section| {
@@ -115,6 +118,7 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
             objects.release_delay = Duration::from_millis(ms);
         }
         section.read("history_ms", &mut objects.history_ms, within(1_000, 86_400_000))?;
+        section.read("range_bytes", &mut objects.range_bytes, within(64 << 10, 1 << 40))?;
         if let Some(count) = section.get("writes_at_once", within(1, 16))? {
             objects.writes_at_once = count as usize;
         }

@@ -66,11 +66,20 @@ const REPLACE_AFTER: ClusterSetting = ClusterSetting {
     name: "replicas.replace_after_seconds",
     default: 600,
     range: (0, 30 * 86_400),
-    description: "time for which a node must be down before others take over its votes, ranges of SQL, \
+    description: "time for which a node must be down before others take over its votes, ranges, \
                   partitions and volumes; 0: never",
 };
 
-pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REPLACE_AFTER, REBALANCE, MOVE_PERCENT];
+/// 1 if nodes remove the chunk files that the index of objects does not name, otherwise 0.
+pub const SWEEPS: ClusterSetting = ClusterSetting {
+    name: "objects.sweeps",
+    default: 1,
+    range: (0, 1),
+    description: "1: nodes remove the chunks that the index of objects does not name; 0: they keep these, as they do \
+                  after `holdfast repair accept-loss --objects`",
+};
+
+pub const CLUSTER_SETTINGS: &[ClusterSetting] = &[VOTERS, REPLACE_AFTER, REBALANCE, MOVE_PERCENT, SWEEPS];
 
 /// Name of the only setting that is no number: see [`home_region`].
 pub const HOME_REGION: &str = "cluster.home_region";

@@ -5,8 +5,8 @@
 use std::net::IpAddr;
 
 use api::{
-    AccessChange, AccessRules, BackupSchedule, Completion, NodeDescriptor, NodeState, Placement, Restoration,
-    Schema, SchemaChange, TableAlteration, TopicChange,
+    AccessChange, AccessRules, BackupSchedule, Completion, NodeDescriptor, NodeState, Placement, RangeStore,
+    Restoration, Schema, SchemaChange, TableAlteration, TopicChange,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId};
@@ -67,10 +67,19 @@ pub enum CatalogCommand {
     MoveReplicas(Vec<crate::replica_moves::MoveStep>),
     /// Creates the volumes of objects on these nodes, unless the cluster has volumes.
     CreateVolumes(Vec<Vec<NodeId>>),
-    /// Creates the range with this number on these nodes, unless it exists.
-    CreateRange { number: u32, replicas: Vec<NodeId> },
-    /// Lets the ranges serve again that have lost most of their replicas.
+    /// Adds volumes on these nodes, if the cluster still has `existing` volumes.
+    AddVolumes { existing: usize, replicas: Vec<Vec<NodeId>> },
+    /// Creates a range on these nodes, unless one with this number exists.
+    CreateRange {
+        #[serde(default)]
+        store: RangeStore,
+        number: u32,
+        replicas: Vec<NodeId>,
+    },
+    /// Lets the ranges of SQL serve again that have lost most of their replicas.
     AcceptLostRanges,
+    /// Does the same for the index of objects, and turns [sweeps](crate::SWEEPS) off.
+    AcceptLostObjects,
 }
 
 /// Names the share of memory in which a command needs room.
@@ -136,7 +145,9 @@ impl CatalogCommand {
             | CatalogCommand::MoveReplicas(_)
             | CatalogCommand::CreateVolumes(_)
             | CatalogCommand::CreateRange { .. }
+            | CatalogCommand::AddVolumes { .. }
             | CatalogCommand::AcceptLostRanges
+            | CatalogCommand::AcceptLostObjects
             | CatalogCommand::StepRing { .. } => Growth::Unlimited,
         }
     }

@@ -16,7 +16,8 @@
 //! t  keyspace id u64  name      table
 //! u  keyspace id u64  name      user-defined type
 //! v                             all volumes of objects
-//! w                             all ranges but the first
+//! w                             the ranges as they were before cluster version 4
+//! x  position u64               a range that was created or changed since
 //! ```
 //!
 //! Values are [records](crate::record). Numbers in keys are big-endian. Keys are read in ascending order, so a keyspace
@@ -25,8 +26,8 @@
 use std::{collections::BTreeMap, mem, sync::Arc};
 
 use api::{
-    AnnouncedNode, GroupDescriptor, Keyspace, NodeDescriptor, Ring, Role, StateChanges, Table, Topic,
-    UserType,
+    AnnouncedNode, GroupDescriptor, Keyspace, NodeDescriptor, ReplicaSet, Ring, Role, StateChanges, Table,
+    Topic, UserType,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Error, KeyspaceId, MAX_TOKEN, NodeId, RoleId};
@@ -51,6 +52,7 @@ const TABLE: u8 = b't';
 const USER_TYPE: u8 = b'u';
 const VOLUMES: u8 = b'v';
 const RANGES: u8 = b'w';
+const RANGE: u8 = b'x';
 
 fn numbered(kind: u8, number: u64) -> Vec<u8> {
     let mut key = vec![kind];
@@ -133,8 +135,12 @@ pub(crate) fn put_volumes(state: &CatalogState, changes: &mut StateChanges) {
     changes.put([VOLUMES], encode(&state.volumes));
 }
 
-pub(crate) fn put_ranges(state: &CatalogState, changes: &mut StateChanges) {
-    changes.put([RANGES], encode(&state.ranges));
+pub(crate) fn put_all_ranges(ranges: &[ReplicaSet], changes: &mut StateChanges) {
+    changes.put([RANGES], encode(&ranges));
+}
+
+pub(crate) fn put_range(position: usize, range: &ReplicaSet, changes: &mut StateChanges) {
+    changes.put(numbered(RANGE, position as u64), encode(range));
 }
 
 fn setting_key(name: &str) -> Vec<u8> {
@@ -240,10 +246,22 @@ pub(crate) fn restore(
 ) -> Result<CatalogState, Error> {
     let mut state = CatalogState::default();
     let mut names: BTreeMap<KeyspaceId, String> = BTreeMap::new();
+    let mut changed_ranges = BTreeMap::new();
     for entry in entries {
         let (key, value) = entry?;
-        take(&mut state, &mut names, &key, &value)?;
+        match &key[..] {
+            [RANGE, position @ ..] => {
+                changed_ranges.insert(take_number(&mut Decoder::new(position))?, decode(&value, "range")?);
+            }
+            _ => take(&mut state, &mut names, &key, &value)?,
+        }
     }
+    let mut ranges = BTreeMap::from_iter((0..).zip(state.ranges.iter().cloned()));
+    ranges.append(&mut changed_ranges);
+    if ranges.keys().next_back().is_some_and(|last| *last >= ranges.len() as u64) {
+        return Err(DecodeError("position of a range").into());
+    }
+    state.ranges = ranges.into_values().collect();
     Ok(state)
 }
 

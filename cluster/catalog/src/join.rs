@@ -470,7 +470,7 @@ mod tests {
         ) {
             let (host_uuid, node, cluster) = ids;
             let identity = (node % 2 == 0).then_some((cluster, NodeId(node)));
-            let locality = Locality { region: names.0.clone(), zone: names.1.clone() };
+            let locality = Locality::new(&names.0, &names.1);
             let version_range = VersionRange { min: versions.0, max: versions.1 };
             let replaces = (node > 9).then_some(NodeId(node));
             let (addresses, now_us) = (listener_at(7071), node);

@@ -55,7 +55,7 @@ mod topology;
 mod volumes;
 
 pub use cluster_settings::{
-    CLUSTER_SETTINGS, ClusterSetting, HOME_REGION, check as check_setting, home_region, move_percent,
+    CLUSTER_SETTINGS, ClusterSetting, HOME_REGION, SWEEPS, check as check_setting, home_region, move_percent,
     replace_after,
 };
 pub use command::{CatalogCommand, CommandProposer, Growth, decode_result};

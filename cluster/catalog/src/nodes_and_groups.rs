@@ -94,7 +94,8 @@ impl CatalogState {
             [] => token_placement::place(&self.nodes, &node.locality.region),
             known => known.to_vec(),
         };
-        let updated = NodeDescriptor { state, tokens, ..node };
+        let locality = node.locality.in_version(self.version);
+        let updated = NodeDescriptor { state, tokens, locality, ..node };
         if updated != known {
             self.put_node(updated, changes);
         }
@@ -111,7 +112,8 @@ impl CatalogState {
         locality: &Locality,
         changes: &mut StateChanges,
     ) -> Result<(), Error> {
-        if known.locality == *locality {
+        // Drivers know no machines, so rows can follow a node to another machine.
+        if (&known.locality.region, &known.locality.zone) == (&locality.region, &locality.zone) {
             return Ok(());
         }
         // A former owner may change its locality: it only has to remove rows.
@@ -156,7 +158,7 @@ impl CatalogState {
             self.check_node_count()?;
         }
         // Several nodes may have passed this check together, before their commands. Older versions do not repeat it.
-        if self.version >= VersionRange::AFTER_FIRST_RELEASE && replaces.is_none() {
+        if !self.has_first_release() && replaces.is_none() {
             let remaining = self.nodes.iter().filter(|node| node.state != NodeState::Removed);
             crate::join::check_room(remaining.count(), self.version)?;
         }
@@ -174,7 +176,8 @@ impl CatalogState {
         }
         let id = reserved_id.unwrap_or_else(|| self.assign_node_id(changes));
         self.withdraw_announcement(id, changes);
-        self.put_node(NodeDescriptor { id, state: NodeState::Joining, tokens, ..node }, changes);
+        let locality = node.locality.in_version(self.version);
+        self.put_node(NodeDescriptor { id, state: NodeState::Joining, tokens, locality, ..node }, changes);
         Ok(id)
     }
 
@@ -414,6 +417,7 @@ impl CatalogState {
             settings: self.settings.clone(),
             live_nodes: BTreeMap::new(),
             failed_nodes: Vec::new(),
+            disk_levels: BTreeMap::new(),
             partition_nodes: self.topics.nodes().collect(),
             volumes: self.volumes.clone(),
             ranges: self.ranges.clone(),
@@ -459,6 +463,7 @@ impl CatalogState {
 fn check_node_limits(node: &NodeDescriptor) -> Result<(), Error> {
     check_name_length(&node.locality.region)?;
     check_name_length(&node.locality.zone)?;
+    node.locality.machine.iter().try_for_each(|machine| check_name_length(machine))?;
     node.addresses.keys().try_for_each(|listener| check_name_length(listener))?;
     if node.addresses.len() > 64
         || node.tokens.len() > 4096

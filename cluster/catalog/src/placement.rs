@@ -175,7 +175,7 @@ pub(crate) mod tests {
         NodeDescriptor {
             id: NodeId(id),
             host_uuid: u128::from(id),
-            locality: Locality { region: "r".to_owned(), zone: zone.to_owned() },
+            locality: Locality::new("r", zone),
             state,
             version_range: VersionRange::BUILD,
             tokens: Vec::new(),

@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use api::{Cluster, LiveNode, Schema, SchemaEvent, Topics};
+use api::{Cluster, DiskLevel, LiveNode, Schema, SchemaEvent, Topics};
 use core_types::NodeId;
 use runtime::sync::RwLock;
 use tokio::sync::broadcast;
@@ -84,11 +84,12 @@ impl PublishedCatalog {
         *self.schema.write() = schema;
     }
 
-    /// Publishes what the catalog says about the cluster. The live and the failed nodes stay the same.
+    /// Publishes what the catalog says about the cluster. What this node has found out for itself stays the same.
     pub(crate) fn publish_cluster(&self, cluster: Cluster) {
         self.change_cluster(|before| Cluster {
             live_nodes: before.live_nodes.clone(),
             failed_nodes: before.failed_nodes.clone(),
+            disk_levels: before.disk_levels.clone(),
             ..cluster
         });
     }
@@ -104,6 +105,18 @@ impl PublishedCatalog {
     pub fn publish_failed_nodes(&self, failed_nodes: Vec<NodeId>) {
         if self.cluster().failed_nodes != failed_nodes {
             self.change_cluster(|before| Cluster { failed_nodes, ..before.clone() });
+        }
+    }
+
+    /// Publishes how full the disk of a node is.
+    pub fn publish_disk_level(&self, node: NodeId, level: DiskLevel) {
+        if self.cluster().disk_level(node) != level {
+            self.change_cluster(|before| {
+                let mut cluster = before.clone();
+                cluster.disk_levels.insert(node, level);
+                cluster.disk_levels.retain(|_, level| *level != DiskLevel::Roomy);
+                cluster
+            });
         }
     }
 

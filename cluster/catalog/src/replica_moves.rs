@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn a_volume_without_a_majority_keeps_all_its_survivors() {
         let (mut state, changes) = (state_with(&[&[2]]), &mut StateChanges::new());
-        state.create_volumes(vec![ids(&[1, 2, 3])], changes).unwrap();
+        state.add_volumes(0, vec![ids(&[1, 2, 3])], changes).unwrap();
         let (group, action) = (state.volumes[0].group, MoveAction::Begin(ids(&[1, 2])));
         state
             .move_partitions(vec![MoveStep { topic: None, partition: 0, group, number: 0, action }], changes);

@@ -5,15 +5,23 @@
 //! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes and ranges need no listener.
 //!    A node that has [failed](Cluster::failed_nodes) loses its replicas if other nodes can take them, unless a region gains
 //!    the majority by this.
-//! 2. Its replicas are spread over the regions and zones, and its preferred leader is at home: see `topology`.
-//! 3. The nodes have equally many replicas: first of each topic, then of all topics together, within 5 %.
-//! 4. The same holds for the preferred leaders of partitions and ranges.
+//! 2. No machine has two of its replicas, unless there are too few machines.
+//! 3. No replica goes to a node whose [disk](DiskLevel) is fuller than that of others. A nearly full node gives its replicas
+//!    away, one at a time, but only if their spread stays as good.
+//! 4. Its replicas are spread over the regions and zones, and its preferred leader is at home: see `topology`.
+//! 5. The nodes have equally many replicas: first of each topic, then of all topics together, within 5 %.
+//! 6. The same holds for the preferred leaders of partitions and ranges.
 //!
 //! Only numbers count, not sizes or traffic. A move begins only if all its nodes are alive.
 
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
-use api::{Cluster, NewPartitions, NodeDescriptor, NodeState, ReplicaSet, Topics};
+use api::{
+    Cluster, DiskLevel, NewPartitions, NodeDescriptor, NodeState, RangeStore, ReplicaSet, Topic, Topics,
+};
 use core_types::{Error, NodeId};
 
 use crate::{
@@ -25,8 +33,13 @@ use crate::{
 
 /// Maximum number of moves that make progress at the same time.
 const MAX_MOVES: usize = 128;
-/// The same limit for ranges. Each of their moves copies up to 512 MiB.
-const MAX_RANGE_MOVES: usize = 4;
+/// Maximum number of volumes, and of ranges, that one node copies at the same time. If further nodes join soon after it,
+/// the node has then got no more than its final share.
+const MAX_COPIES_PER_NODE: usize = 4;
+/// Number of the volumes that a cluster has at least.
+const MIN_VOLUMES: usize = 64;
+/// Number of the replicas of volumes that each node should have.
+const VOLUMES_PER_NODE: usize = 16;
 /// Lets the numbers of replicas or leaders on two nodes differ by this percentage without a move.
 /// Clients notice each move, so a few new or deleted partitions should not move others.
 const TOLERANCE_PERCENT: i64 = 5;
@@ -38,7 +51,7 @@ pub fn place(
     count: usize,
     replication_factor: Option<usize>,
 ) -> Result<NewPartitions, Error> {
-    let mut planner = Planner::new(cluster, NodeDescriptor::takes_partitions, &Family::of_topics(topics));
+    let mut planner = Planner::new(cluster, Movable::Partitions(topics));
     let brokers = planner.candidates.len();
     let wanted = replication_factor.unwrap_or(brokers.clamp(1, DEFAULT_REPLICAS));
     if wanted > brokers.min(MAX_REPLICAS) {
@@ -52,59 +65,85 @@ pub fn place(
     Ok(NewPartitions { replicas, is_assigned: false })
 }
 
-/// Chooses the nodes of `count` new volumes. Each has three replicas, or one on each node of a smaller cluster.
-pub fn place_volumes(cluster: &Cluster, count: usize) -> Vec<Vec<NodeId>> {
-    place_on_active_nodes(cluster, &[], count)
+/// Chooses the nodes of the volumes that the cluster lacks. Each has three replicas, or one on each node of a smaller cluster.
+pub fn place_volumes(cluster: &Cluster) -> Vec<Vec<NodeId>> {
+    let for_nodes = (VOLUMES_PER_NODE * cluster.active_nodes().count()).div_ceil(DEFAULT_REPLICAS);
+    let count = for_nodes.max(MIN_VOLUMES).saturating_sub(cluster.volumes.len());
+    place_on_active_nodes(cluster, Movable::Volumes, Family::of_volumes(cluster), count)
 }
 
 /// Chooses the nodes of a new range: three, or each node of a smaller cluster.
-pub fn place_range(cluster: &Cluster) -> Vec<NodeId> {
-    place_on_active_nodes(cluster, &[Family::of_ranges(cluster)], 1).concat()
+pub fn place_range(cluster: &Cluster, store: RangeStore) -> Vec<NodeId> {
+    place_on_active_nodes(cluster, Movable::Ranges, Family::of_ranges(cluster, store), 1).concat()
 }
 
-fn place_on_active_nodes(cluster: &Cluster, existing: &[Family<'_>], count: usize) -> Vec<Vec<NodeId>> {
-    let mut planner = Planner::new(cluster, is_active, existing);
+fn place_on_active_nodes(
+    cluster: &Cluster,
+    kind: Movable<'_>,
+    family: Family<'_>,
+    count: usize,
+) -> Vec<Vec<NodeId>> {
+    let mut planner = Planner::new(cluster, kind);
+    planner.family = family.load();
     let replicas = planner.candidates.len().min(DEFAULT_REPLICAS);
     if replicas == 0 { Vec::new() } else { planner.place(count, replicas) }
 }
 
-fn is_active(node: &NodeDescriptor) -> bool {
-    node.state == NodeState::Active
+/// A kind of replica sets whose moves are planned together.
+#[derive(Clone, Copy)]
+pub enum Movable<'a> {
+    Partitions(&'a Topics),
+    Volumes,
+    Ranges,
 }
 
-/// Returns the moves of partitions that should begin now.
-pub fn next_moves(cluster: &Cluster, topics: &Topics) -> Vec<MoveStep> {
-    plan_moves(cluster, NodeDescriptor::takes_partitions, &Family::of_topics(topics), MAX_MOVES)
+impl<'a> Movable<'a> {
+    fn families(self, cluster: &'a Cluster) -> Vec<Family<'a>> {
+        match self {
+            Movable::Partitions(topics) => topics.iter().map(|topic| Family::of_topic(topic)).collect(),
+            Movable::Volumes => vec![Family::of_volumes(cluster)],
+            Movable::Ranges => RangeStore::ALL.map(|store| Family::of_ranges(cluster, store)).into(),
+        }
+    }
 }
 
-/// Returns the moves of volumes that should begin now.
-pub fn next_volume_moves(cluster: &Cluster) -> Vec<MoveStep> {
-    let volumes = Family { sets: &cluster.volumes, has_leaders: false, ..Family::of_ranges(cluster) };
-    plan_moves(cluster, is_active, &[volumes], MAX_MOVES)
+/// Returns the moves that should begin now.
+pub fn next_moves(cluster: &Cluster, kind: Movable<'_>) -> Vec<MoveStep> {
+    // A cluster may have thousands of small partitions, which would take too long a few at a time.
+    let per_node = if matches!(kind, Movable::Partitions(_)) { MAX_MOVES } else { MAX_COPIES_PER_NODE };
+    plan_moves(cluster, kind, MAX_MOVES, per_node)
 }
 
-/// Returns the moves of ranges that should begin now.
-pub fn next_range_moves(cluster: &Cluster) -> Vec<MoveStep> {
-    plan_moves(cluster, is_active, &[Family::of_ranges(cluster)], MAX_RANGE_MOVES)
+/// Returns the moves that would begin now if their number had no limit.
+pub fn pending_moves(cluster: &Cluster, kind: Movable<'_>) -> Vec<MoveStep> {
+    plan_moves(cluster, kind, usize::MAX, usize::MAX)
 }
 
-fn plan_moves(
-    cluster: &Cluster,
-    is_candidate: fn(&NodeDescriptor) -> bool,
-    families: &[Family<'_>],
-    max_moves: usize,
-) -> Vec<MoveStep> {
-    let mut planner = Planner::new(cluster, is_candidate, families);
-    let all = families.iter().flat_map(|family| family.sets);
-    let running = all.filter(|set| set.is_moving() && planner.can_move(set, set.wanted()));
-    let (room, mut steps) = (max_moves.saturating_sub(running.count()), Vec::new());
+fn plan_moves(cluster: &Cluster, kind: Movable<'_>, max_moves: usize, max_per_node: usize) -> Vec<MoveStep> {
+    let families = kind.families(cluster);
+    let mut planner = Planner::new(cluster, kind);
+    let mut room = max_moves;
+    for (_, set) in families.iter().flat_map(Family::sets) {
+        if set.is_moving() && planner.can_move(set, set.wanted()) {
+            room = room.saturating_sub(1);
+            planner.count_move(set, set.wanted());
+        }
+    }
+    let mut steps = Vec::new();
     // Missing replicas come first, in all families.
-    for plan in [Planner::repair, Planner::replace_failed, Planner::improve] {
-        for family in families {
-            planner.family = Load::of(family.sets.iter());
-            for (index, set) in family.sets.iter().enumerate() {
+    for plan in [Planner::repair, Planner::replace_failed, Planner::relieve, Planner::improve] {
+        for family in &families {
+            planner.family = family.load();
+            for (index, set) in family.sets() {
                 let target = if steps.len() < room { plan(&planner, family, set) } else { None };
                 let Some(target) = target.filter(|target| planner.can_move(set, target)) else { continue };
+                let is_busy = |node: &NodeId| {
+                    set.added_by(*node).is_none() && planner.copies.get(node) >= Some(&max_per_node)
+                };
+                if target.iter().any(is_busy) {
+                    continue;
+                }
+                planner.count_move(set, &target);
                 planner.count(set.wanted(), -1);
                 planner.count(&target, 1);
                 let (group, number, action) = (set.group, set.moves.number, MoveAction::Begin(target));
@@ -118,36 +157,56 @@ fn plan_moves(
     steps
 }
 
-/// Replica sets that are spread evenly: the partitions of one topic, all volumes, or all ranges. See [`api::Topic`] for the fields.
+/// Replica sets that are spread evenly: the partitions of one topic, all volumes, or the ranges of one store. See [`Topic`]
+/// for the fields.
 struct Family<'a> {
     /// `None` for the volumes and the ranges.
     topic: Option<u128>,
-    sets: &'a [ReplicaSet],
+    /// The list in the catalog that has the sets.
+    list: &'a [ReplicaSet],
+    /// Selects the ranges of one store from `list`.
+    store: Option<RangeStore>,
     replication_factor: Option<usize>,
     is_assigned: bool,
     has_leaders: bool,
 }
 
-impl Family<'_> {
-    fn of_topics(topics: &Topics) -> Vec<Family<'_>> {
-        let families = topics.iter().map(|topic| Family {
-            topic: Some(topic.id),
-            sets: &topic.partitions,
-            replication_factor: topic.replication_factor,
-            is_assigned: topic.is_assigned,
-            has_leaders: true,
-        });
-        families.collect()
-    }
-
-    fn of_ranges(cluster: &Cluster) -> Family<'_> {
+impl<'a> Family<'a> {
+    fn of_topic(topic: &'a Topic) -> Family<'a> {
+        let Topic { id, replication_factor, is_assigned, .. } = *topic;
         Family {
-            topic: None,
-            sets: &cluster.ranges,
-            replication_factor: None,
-            is_assigned: false,
+            topic: Some(id),
+            list: &topic.partitions,
+            store: None,
+            replication_factor,
+            is_assigned,
             has_leaders: true,
         }
+    }
+
+    fn of_volumes(cluster: &'a Cluster) -> Family<'a> {
+        let list = &cluster.volumes;
+        Family {
+            topic: None,
+            list,
+            store: None,
+            replication_factor: None,
+            is_assigned: false,
+            has_leaders: false,
+        }
+    }
+
+    fn of_ranges(cluster: &'a Cluster, store: RangeStore) -> Family<'a> {
+        Family { list: &cluster.ranges, store: Some(store), has_leaders: true, ..Family::of_volumes(cluster) }
+    }
+
+    /// Returns the sets, each with its position in the catalog's list.
+    fn sets(&self) -> impl Iterator<Item = (usize, &'a ReplicaSet)> {
+        self.list.iter().enumerate().filter(|(_, set)| self.store.is_none_or(|store| store.has(set)))
+    }
+
+    fn load(&self) -> Load {
+        Load::of(self.sets().map(|(_, set)| set))
     }
 }
 
@@ -189,17 +248,30 @@ struct Planner<'a> {
     /// Load of the family that is being planned.
     family: Load,
     total: Load,
+    /// Level of the live candidate with the most room.
+    lowest_level: DiskLevel,
+    /// For each node, the number of replicas that running and planned moves give to it.
+    copies: BTreeMap<NodeId, usize>,
+    /// The nodes from which running and planned moves take a replica.
+    giving: BTreeSet<NodeId>,
 }
 
 impl<'a> Planner<'a> {
-    fn new(
-        cluster: &'a Cluster,
-        is_candidate: fn(&NodeDescriptor) -> bool,
-        families: &[Family<'_>],
-    ) -> Planner<'a> {
-        let candidates = cluster.nodes.iter().filter(|node| is_candidate(node)).collect();
-        let total = Load::of(families.iter().flat_map(|family| family.sets));
-        Planner { cluster, topology: Topology::of(cluster), candidates, family: Load::default(), total }
+    fn new(cluster: &'a Cluster, kind: Movable<'_>) -> Planner<'a> {
+        let needs_listener = matches!(kind, Movable::Partitions(_));
+        let candidates =
+            Vec::from_iter(cluster.active_nodes().filter(|node| !needs_listener || node.takes_partitions()));
+        let live = candidates.iter().filter(|node| cluster.is_live(node.id));
+        Planner {
+            cluster,
+            topology: Topology::of(cluster),
+            family: Load::default(),
+            total: Load::of(kind.families(cluster).iter().flat_map(Family::sets).map(|(_, set)| set)),
+            lowest_level: live.map(|node| cluster.disk_level(node.id)).min().unwrap_or_default(),
+            copies: BTreeMap::new(),
+            giving: BTreeSet::new(),
+            candidates,
+        }
     }
 
     /// Chooses `replicas` nodes for each of `count` new sets.
@@ -208,7 +280,8 @@ impl<'a> Planner<'a> {
         for _ in 0..count {
             let ids = self.candidates.iter().map(|node| node.id);
             let leader = ids.min_by_key(|&id| {
-                (!self.is_live(id), self.topology.is_away(id), self.leaders_on(id), self.replicas_on(id))
+                let load = (self.leaders_on(id), self.replicas_on(id));
+                (!self.is_live(id), self.lacks_room(id), self.topology.is_away(id), load)
             });
             let mut nodes = self.fill(leader.into_iter().collect(), replicas, |_| true);
             // A node that is down gets no vote if another one can have it.
@@ -238,6 +311,19 @@ impl<'a> Planner<'a> {
         self.total.count(replicas, amount);
     }
 
+    /// Notes which nodes get and lose a replica if `set` moves to `target`.
+    fn count_move(&mut self, set: &ReplicaSet, target: &[NodeId]) {
+        for node in target.iter().filter(|node| !set.replicas.contains(node)) {
+            *self.copies.entry(*node).or_default() += 1;
+        }
+        self.giving.extend(set.replicas.iter().filter(|node| !target.contains(node)));
+    }
+
+    /// Returns whether the disk of a node is fuller than that of another node that could take its replicas.
+    fn lacks_room(&self, node: NodeId) -> bool {
+        self.cluster.disk_level(node) > self.lowest_level
+    }
+
     fn replicas_on(&self, node: NodeId) -> Counts {
         [&self.family, &self.total].map(|load| load.replicas.get(&node).copied().unwrap_or(0)).into()
     }
@@ -265,11 +351,16 @@ impl<'a> Planner<'a> {
     /// Adds the best nodes for which `may_add` is true, until there are `count` replicas or no such nodes are left.
     fn fill(&self, mut replicas: Vec<NodeId>, count: usize, may_add: impl Fn(NodeId) -> bool) -> Vec<NodeId> {
         while replicas.len() < count {
-            let free = self.candidates.iter().filter(|node| !replicas.contains(&node.id) && may_add(node.id));
+            let shares_machine = |node: &NodeDescriptor| self.topology.shares_machine(node.id, &replicas);
+            // A machine that is down counts too, because a second copy on another one would add no safety.
+            let may_share = self.candidates.iter().all(|node| shares_machine(node));
+            let free = self.candidates.iter().filter(|node| {
+                !replicas.contains(&node.id) && may_add(node.id) && (may_share || !shares_machine(node))
+            });
             let best = free.min_by_key(|node| {
                 let crowding =
                     self.topology.crowding(&[&replicas[..], &[node.id]].concat(), voters_among(count));
-                (crowding, !self.is_live(node.id), self.replicas_on(node.id))
+                (self.lacks_room(node.id), crowding, !self.is_live(node.id), self.replicas_on(node.id))
             });
             let Some(best) = best else { break };
             replicas.push(best.id);
@@ -325,6 +416,22 @@ impl<'a> Planner<'a> {
             .filter(|target| is_wrong(wanted) || !is_wrong(target))
     }
 
+    /// Returns new nodes for a partition that has a replica on a nearly full node, unless that node gives another one away.
+    fn relieve(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
+        let replicas = &partition.replicas;
+        let must_give = |node: &NodeId| {
+            self.cluster.disk_level(*node) == DiskLevel::NearlyFull && !self.giving.contains(node)
+        };
+        let index =
+            replicas.iter().position(must_give).filter(|_| !family.is_assigned && !partition.is_moving())?;
+        let exchanged = |to: NodeId| [&replicas[..index], &[to], &replicas[index + 1..]].concat();
+        let free = self.candidates.iter().map(|node| node.id).filter(|id| {
+            !replicas.contains(id) && self.is_live(*id) && self.cluster.disk_level(*id) == DiskLevel::Roomy
+        });
+        let best = free.min_by_key(|id| (self.crowding(&exchanged(*id)), self.replicas_on(*id)))?;
+        Some(exchanged(best)).filter(|target| self.crowding(target) <= self.crowding(replicas))
+    }
+
     /// Returns new nodes for a partition if its replicas are spread better by this, or the load gets more even.
     fn improve(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
         if family.is_assigned || partition.is_moving() {
@@ -347,7 +454,7 @@ impl<'a> Planner<'a> {
         };
         let mut changed = replicas.clone();
         let ids = self.candidates.iter().map(|node| node.id);
-        let free = ids.filter(|id| !replicas.contains(id) && self.is_live(*id));
+        let free = ids.filter(|id| !replicas.contains(id) && self.is_live(*id) && !self.lacks_room(*id));
         let exchanges = free.flat_map(|to| (0..replicas.len()).map(move |index| (index, to)));
         let exchanges = exchanges.filter_map(|(index, to)| {
             changed.copy_from_slice(&replicas);
@@ -416,7 +523,7 @@ pub(crate) mod tests {
     pub(crate) fn settle(state: &mut CatalogState) -> usize {
         let mut moves = 0;
         loop {
-            let steps = next_moves(&cluster(state), &state.topics);
+            let steps = next_moves(&cluster(state), Movable::Partitions(&state.topics));
             moves += steps.len();
             assert!(moves < 5000, "the moves must end");
             if steps.is_empty() {
@@ -466,7 +573,7 @@ pub(crate) mod tests {
             let mut cluster = cluster(state);
             cluster.live_nodes.retain(|node, _| !down.contains(&node.0));
             cluster.failed_nodes = failed.iter().copied().map(NodeId).collect();
-            next_moves(&cluster, &state.topics)
+            next_moves(&cluster, Movable::Partitions(&state.topics))
         };
         assert_eq!(planned(&state, &[3], &[3]), [], "no other node is free");
         add_node(&mut state, 0);
@@ -496,7 +603,7 @@ pub(crate) mod tests {
                 let id = u128::from(state.created_partitions);
                 create(&mut state, count, Some(factor));
                 // The move of an older partition could make further moves useful.
-                let steps = next_moves(&cluster(&state), &state.topics);
+                let steps = next_moves(&cluster(&state), Movable::Partitions(&state.topics));
                 prop_assert!(steps.first().is_none_or(|step| step.topic != Some(id)));
                 settle(&mut state);
             }

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use api::{Keyspace, ReplicaSet, ReplicationFactors, Ring, Topics};
+use api::{Keyspace, RangeStore, ReplicaSet, ReplicationFactors, Ring, Topics};
 use core_types::NodeId;
 use serde::{Deserialize, Serialize};
 
@@ -48,6 +48,8 @@ pub enum Loss {
     VolumeMajority,
     /// A range of SQL cannot elect a leader.
     RangeMajority,
+    /// A range of the index of objects cannot elect a leader.
+    ObjectRangeMajority,
 }
 
 impl Loss {
@@ -72,6 +74,9 @@ impl fmt::Display for Losses {
                 Loss::PartitionMajority => "the majority, and perhaps the only copy of records, of the topic",
                 Loss::VolumeMajority => "the majority, and perhaps the only copy of objects, of the volume",
                 Loss::RangeMajority => "the majority, and perhaps the only copy of rows of SQL, of the range",
+                Loss::ObjectRangeMajority => {
+                    "the majority, and perhaps the only copy of objects, of the range"
+                }
             };
             format!("{what} {}", list_names(names))
         };
@@ -132,8 +137,12 @@ impl ReplicaSets<'_> {
         for volume in self.volumes.iter().filter(|volume| loses_majority(volume)) {
             add(Loss::VolumeMajority, volume.group.to_string());
         }
-        for (number, _) in (1..).zip(self.ranges).filter(|(_, range)| loses_majority(range)) {
-            add(Loss::RangeMajority, format!("{number}"));
+        for (number, range) in (1..).zip(self.ranges).filter(|(_, range)| loses_majority(range)) {
+            let loss = match RangeStore::of(range.group) {
+                RangeStore::Sql => Loss::RangeMajority,
+                RangeStore::Objects => Loss::ObjectRangeMajority,
+            };
+            add(loss, format!("{number}"));
         }
         losses
     }

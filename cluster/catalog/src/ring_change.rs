@@ -353,7 +353,7 @@ mod tests {
 
     /// Adds an active node with tokens.
     fn add_node(nodes: &mut Vec<NodeDescriptor>, region: &str, zone: &str) {
-        let locality = Locality { region: region.to_owned(), zone: zone.to_owned() };
+        let locality = Locality::new(region, zone);
         let tokens = token_placement::place(nodes, region);
         let id = nodes.len() as u64 + 1;
         nodes.push(NodeDescriptor { locality, tokens, ..node(id, zone, NodeState::Active) });

@@ -8,6 +8,9 @@
 //! - `NetworkTopologyStrategy` takes a number of nodes from each datacenter (here: region), and prefers racks (here:
 //!   zones) that have no replica yet.
 //!
+//! Both skip a node whose machine has a replica already, unless there are too few machines. Cassandra has no such rule. So a
+//! driver may send a request to a node that passes it on.
+//!
 //! If other nodes should own the ranges, [`joint`] returns the ring with which the change begins, and [`ended`] the one
 //! with which it ends. The steps in between are in [`ring_change`](crate::ring_change).
 
@@ -167,6 +170,12 @@ struct Copies {
     count: usize,
     /// Number of copies that may be in the same zone as another one.
     in_used_zones: usize,
+    /// Number of copies that may be on the same machine as another one.
+    on_used_machines: usize,
+}
+
+fn count_machines<'n>(nodes: impl IntoIterator<Item = &'n NodeDescriptor>) -> usize {
+    BTreeSet::from_iter(nodes.into_iter().map(NodeDescriptor::machine)).len()
 }
 
 /// Returns how many copies each row has, by region. If the regions do not matter, the only key is `None`.
@@ -182,13 +191,15 @@ fn copies(
         let count = nodes.len().min(factor as usize);
         if count > 0 {
             let in_used_zones = count.saturating_sub(zones.len());
-            copies.insert(Some(region), Copies { count, in_used_zones });
+            let on_used_machines = count.saturating_sub(count_machines(nodes.into_iter().copied()));
+            copies.insert(Some(region), Copies { count, in_used_zones, on_used_machines });
         }
     }
     // The settings may name only regions without nodes.
     if copies.is_empty() {
         let count = members.len().min(total as usize);
-        copies.insert(None, Copies { count, in_used_zones: count });
+        let on_used_machines = count.saturating_sub(count_machines(members.iter().copied()));
+        copies.insert(None, Copies { count, in_used_zones: count, on_used_machines });
     }
     copies
 }
@@ -213,16 +224,22 @@ fn owners<'n>(
 fn owners_in_region<'n>(walk: impl Iterator<Item = &'n NodeDescriptor>, copies: &Copies) -> BTreeSet<NodeId> {
     let mut repeats = copies.in_used_zones;
     let (mut owners, mut used_zones) = (BTreeSet::new(), BTreeSet::new());
+    let mut machine_repeats = copies.on_used_machines;
+    let mut used_machines = BTreeSet::new();
     for node in walk {
-        if owners.contains(&node.id) {
+        let has_used_zone = used_zones.contains(node.locality.zone.as_str());
+        let has_used_machine = used_machines.contains(&node.machine());
+        if owners.contains(&node.id)
+            || (has_used_zone && repeats == 0)
+            || (has_used_machine && machine_repeats == 0)
+        {
             continue;
         }
-        if used_zones.insert(node.locality.zone.as_str()) {
-            owners.insert(node.id);
-        } else if repeats > 0 {
-            repeats -= 1;
-            owners.insert(node.id);
-        }
+        repeats -= usize::from(has_used_zone);
+        machine_repeats -= usize::from(has_used_machine);
+        used_zones.insert(node.locality.zone.as_str());
+        used_machines.insert(node.machine());
+        owners.insert(node.id);
         if owners.len() == copies.count {
             break;
         }
@@ -248,7 +265,7 @@ pub(crate) mod tests {
     use crate::placement::tests::node;
 
     fn member(id: u64, region: &str, zone: &str, tokens: &[Token]) -> NodeDescriptor {
-        let locality = Locality { region: region.to_owned(), zone: zone.to_owned() };
+        let locality = Locality::new(region, zone);
         NodeDescriptor { locality, tokens: tokens.to_vec(), ..node(id, zone, NodeState::Active) }
     }
 

@@ -83,7 +83,7 @@ impl CatalogState {
             AccessChange::Grant { resource, permissions, .. }
                 if resource.is_objects()
                     && permissions.contains(api::Permission::Authorize)
-                    && self.version < api::VersionRange::AFTER_FIRST_RELEASE =>
+                    && self.has_first_release() =>
             {
                 return Err(Error::invalid(
                     "AUTHORIZE on objects can be granted when no node has version 0.1.0",

@@ -85,7 +85,10 @@ mod tests {
 
     use super::*;
     use crate::{
-        placement::tests::node, replica_placement::next_moves, ring_placement::tests::settings, testing::ids,
+        placement::tests::node,
+        replica_placement::{Movable, next_moves},
+        ring_placement::tests::settings,
+        testing::ids,
         topics::tests::create,
     };
 
@@ -134,7 +137,10 @@ mod tests {
         state.change_topics(create("t", 1, &replicas), changes).unwrap();
         state.shrink_to(NodeId(1), &ids(&[1, 2]), changes).unwrap();
         let live_nodes = [(NodeId(2), LiveNode { serves_clients: false, schema_version: 0 })].into();
-        let steps = next_moves(&Cluster { live_nodes, ..state.cluster(NodeId(1)) }, &state.topics);
+        let steps = next_moves(
+            &Cluster { live_nodes, ..state.cluster(NodeId(1)) },
+            Movable::Partitions(&state.topics),
+        );
         state.move_partitions(steps, changes);
         for partition in &state.topics.named("t").unwrap().partitions {
             assert_eq!(partition.wanted(), ids(&[1]), "{partition:?}");

@@ -112,11 +112,17 @@ impl CatalogStateMachine {
                 self.publish_topics_and_cluster();
                 return Ok(0);
             }
-            CatalogCommand::CreateVolumes(replicas) => state.create_volumes(replicas, changes)?,
-            CatalogCommand::CreateRange { number, replicas } => {
-                state.create_range(number, replicas, changes)?
+            CatalogCommand::CreateVolumes(replicas) => state.add_volumes(0, replicas, changes)?,
+            CatalogCommand::AddVolumes { existing, replicas } => {
+                state.add_volumes(existing, replicas, changes)?
             }
-            CatalogCommand::AcceptLostRanges => state.accept_lost_ranges(changes),
+            CatalogCommand::CreateRange { store, number, replicas } => {
+                state.create_range(store, number, replicas, changes)?
+            }
+            CatalogCommand::AcceptLostRanges => state.accept_lost_ranges(api::RangeStore::Sql, changes)?,
+            CatalogCommand::AcceptLostObjects => {
+                state.accept_lost_ranges(api::RangeStore::Objects, changes)?
+            }
             CatalogCommand::RestoreBackup(records) => {
                 *state = durable_state::restore_backup(state, &records, changes)?;
             }

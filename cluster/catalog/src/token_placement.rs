@@ -95,7 +95,7 @@ mod tests {
         let mut nodes: Vec<NodeDescriptor> = Vec::new();
         for id in 1..=12 {
             let region = if id % 4 == 0 { "q" } else { "r" };
-            let locality = Locality { region: region.to_owned(), zone: "a".to_owned() };
+            let locality = Locality::new(region, "a");
             let tokens = place(&nodes, region);
             assert_eq!(tokens.len() as u128, TOKENS_PER_NODE);
             nodes.push(NodeDescriptor { locality, tokens, ..node(id, "a", NodeState::Active) });

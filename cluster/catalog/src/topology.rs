@@ -1,11 +1,12 @@
-//! Rates how well replicas are spread over regions and zones. Each kind of placement uses this one rating.
+//! Rates how well replicas are spread over machines, regions and zones. Each kind of placement uses this one rating.
 //!
 //! The goals are, in this order:
 //!
-//! 1. *Regions.* With three or more, no region has a majority of the voters. With two, the same region has all majorities, so
+//! 1. *Machines.* No two replicas share one.
+//! 2. *Regions.* With three or more, no region has a majority of the voters. With two, the same region has all majorities, so
 //!    the cluster survives the loss of the other one. The [home](crate::home_region) has a voter.
-//! 2. *Zones.* A zone gets no more replicas than necessary.
-//! 3. The preferred leader is at home.
+//! 3. *Zones.* A zone gets no more replicas than necessary.
+//! 4. The preferred leader is at home.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,14 +15,16 @@ use core_types::NodeId;
 
 use crate::cluster_settings::home_region;
 
-/// The regions and zones of a cluster. Both are numbered in the order of their oldest nodes.
+/// The regions, zones and machines of a cluster. They are numbered in the order of their oldest nodes.
 pub(crate) struct Topology {
-    /// The region and the zone of each node, also of those that have left.
-    places: BTreeMap<NodeId, (usize, usize)>,
+    /// The region, the zone and the machine of each node, also of those that have left.
+    places: BTreeMap<NodeId, (usize, usize, usize)>,
     /// The number of active nodes in each region that has some.
     in_regions: BTreeMap<usize, usize>,
     /// The same for zones.
     in_zones: BTreeMap<usize, usize>,
+    /// The same for machines.
+    on_machines: BTreeMap<usize, usize>,
     home: Option<usize>,
     /// The region that has all majorities, if there are fewer than three.
     main: Option<usize>,
@@ -33,6 +36,8 @@ pub(crate) struct Topology {
 /// Measures the flaws of a list of replicas. A lower value is better, and the first field counts most.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Crowding {
+    /// Number of the pairs of replicas on one machine.
+    on_machines: usize,
     /// Crowding of the voters in regions, and in zones.
     of_voters: (usize, usize),
     /// The same for all replicas.
@@ -58,10 +63,12 @@ impl Topology {
     pub(crate) fn of(cluster: &Cluster) -> Topology {
         let has_first_release = cluster.version < VersionRange::AFTER_FIRST_RELEASE;
         let (mut regions, mut zones, mut places) = (Vec::new(), Vec::new(), BTreeMap::new());
-        for NodeDescriptor { id, locality, .. } in &cluster.nodes {
+        let mut machines = Vec::new();
+        for node @ NodeDescriptor { id, locality, .. } in &cluster.nodes {
             let region =
                 number_of(&mut regions, if has_first_release { "" } else { locality.region.as_str() });
-            places.insert(*id, (region, number_of(&mut zones, locality)));
+            let zone = number_of(&mut zones, (&locality.region, &locality.zone));
+            places.insert(*id, (region, zone, number_of(&mut machines, node.machine())));
         }
         let places_if = |counts: fn(NodeState) -> bool| {
             Vec::from_iter(
@@ -83,11 +90,18 @@ impl Topology {
             by_region.iter().min_by_key(rank).map(|(region, _)| *region).filter(|_| by_region.len() < 3);
         let (in_regions, in_zones) =
             (tally(active.iter().map(|place| place.0)), tally(active.iter().map(|place| place.1)));
-        Topology { places, in_regions, in_zones, home, main, has_first_release }
+        let on_machines = tally(active.iter().map(|place| place.2));
+        Topology { places, in_regions, in_zones, on_machines, home, main, has_first_release }
     }
 
     fn region(&self, node: NodeId) -> Option<usize> {
-        self.places.get(&node).map(|(region, _)| *region)
+        self.places.get(&node).map(|(region, ..)| *region)
+    }
+
+    /// Returns whether a node is on the machine of one of `others`.
+    pub(crate) fn shares_machine(&self, node: NodeId, others: &[NodeId]) -> bool {
+        let machine = |node: &NodeId| self.places.get(node).map(|(.., machine)| *machine);
+        others.iter().any(|other| machine(other) == machine(&node))
     }
 
     /// Returns whether the cluster has a home, and the node is elsewhere.
@@ -104,7 +118,7 @@ impl Topology {
         let fits_main = self.main.is_none_or(|main| self.in_regions.get(&main) > Some(&(count / 2)));
         count <= 3
             || self.has_first_release
-            || fits_main && can_share(&self.in_regions) && can_share(&self.in_zones)
+            || fits_main && [&self.in_regions, &self.in_zones, &self.on_machines].into_iter().all(can_share)
     }
 
     /// Returns whether most of `count` voters are among `nodes`, and in a region that should not have a majority.
@@ -114,16 +128,17 @@ impl Topology {
         regions.into_iter().any(|region| region != self.main && has_most(region))
     }
 
-    /// Rates `replicas`, of which the first `voters` vote. Each pair of them in one region or zone adds to the result.
+    /// Rates `replicas`, of which the first `voters` vote. Each pair of them in one region, zone or machine adds to the result.
     pub(crate) fn crowding(&self, replicas: &[NodeId], voters: usize) -> Crowding {
         let mut crowding = Crowding::default();
         let place = |node: &NodeId| self.places.get(node).copied().unwrap_or_default();
-        for (position, (region, zone)) in replicas.iter().map(place).enumerate() {
+        for (position, (region, zone, machine)) in replicas.iter().map(place).enumerate() {
             let earlier = replicas[..position].iter().map(place);
             // Among regions with equally many replicas, the next one goes to the preferred region.
             let is_second = self.main.or(self.home).is_some_and(|preferred| preferred != region);
             let in_region =
                 2 * earlier.clone().filter(|other| other.0 == region).count() + usize::from(is_second);
+            crowding.on_machines += earlier.clone().filter(|other| other.2 == machine).count();
             crowding.of_all.0 += in_region;
             crowding.of_all.1 += earlier.filter(|other| other.1 == zone).count();
             if position < voters || self.has_first_release {

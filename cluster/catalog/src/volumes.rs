@@ -6,20 +6,22 @@ use core_types::{Error, GroupId, NodeId};
 use crate::{durable_state, state::CatalogState};
 
 impl CatalogState {
-    /// Applies [`CatalogCommand::CreateVolumes`](crate::CatalogCommand::CreateVolumes).
-    pub(crate) fn create_volumes(
+    /// Applies [`CatalogCommand::AddVolumes`](crate::CatalogCommand::AddVolumes).
+    pub(crate) fn add_volumes(
         &mut self,
+        existing: usize,
         replicas: Vec<Vec<NodeId>>,
         changes: &mut StateChanges,
     ) -> Result<(), Error> {
-        if self.volumes.is_empty() {
+        if self.volumes.len() == existing {
             replicas.iter().try_for_each(|replicas| self.check_replicas(replicas))?;
             let volume = |(number, replicas)| ReplicaSet {
                 group: GroupId(number),
                 replicas,
                 moves: ReplicaMoves::default(),
             };
-            self.put_volumes((0..).zip(replicas).map(volume).collect(), changes);
+            let added = (existing as u64..).zip(replicas).map(volume);
+            self.put_volumes(self.volumes.iter().cloned().chain(added).collect(), changes);
         }
         Ok(())
     }

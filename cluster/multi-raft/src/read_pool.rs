@@ -5,6 +5,8 @@
 //! worker, the WAL's thread or the event loop. So this read fails on the calling thread, and is then repeated in this
 //! pool. (Running every read in the pool would cost two thread wake-ups per read. These wake-ups would take about as
 //! long as all the rest of the request.)
+//!
+//! Repairs and moves read much at once. They may take only half of the threads, so that requests do not wait for them.
 
 use std::{collections::VecDeque, sync::Arc, thread::JoinHandle};
 
@@ -12,9 +14,6 @@ use api::BlockingTask;
 use core_types::Error;
 use runtime::sync::{Condvar, Mutex};
 
-/// Number of threads, and therefore of concurrent disk reads on one node. Disks have a higher throughput with several
-/// concurrent reads.
-const THREADS: usize = 4;
 /// Maximum number of reads that wait for a thread. Further reads are rejected as busy.
 const WAITING_MAX: usize = 16_384;
 
@@ -27,7 +26,10 @@ pub struct ReadPool {
 
 #[derive(Default)]
 struct Queue {
-    jobs: VecDeque<BlockingTask>,
+    /// The waiting jobs of requests, and those of background work.
+    jobs: [VecDeque<BlockingTask>; 2],
+    /// Number of the threads that do background work now.
+    in_background: usize,
     /// The worker threads. Manual nodes, which tests drive step by step, have none. If there are no threads,
     /// [`ReadPool::submit`] runs each job on the calling thread.
     threads: Vec<JoinHandle<()>>,
@@ -35,9 +37,9 @@ struct Queue {
 }
 
 impl ReadPool {
-    /// Starts the threads.
-    pub fn start(self: &Arc<Self>) -> std::io::Result<()> {
-        for _ in 0..THREADS {
+    /// Starts this number of threads. Disks have a higher throughput with several concurrent reads.
+    pub fn start(self: &Arc<Self>, threads: usize) -> std::io::Result<()> {
+        for _ in 0..threads {
             let own = self.clone();
             let thread = runtime::task::spawn_thread("holdfast-read", move || own.serve())?;
             self.lock().threads.push(thread);
@@ -53,18 +55,28 @@ impl ReadPool {
     /// Queues `job` for one of the threads. If the queue is full or the pool has stopped, calls `job` with an error
     /// instead.
     pub fn submit(&self, job: BlockingTask) {
+        self.enqueue(job, false);
+    }
+
+    /// Works like [`ReadPool::submit`], for work that no client waits for.
+    pub fn submit_background(&self, job: BlockingTask) {
+        self.enqueue(job, true);
+    }
+
+    fn enqueue(&self, job: BlockingTask, is_background: bool) {
         let mut queue = self.lock();
         if queue.closed || queue.threads.is_empty() {
             let outcome = if queue.closed { Err(stopping()) } else { Ok(()) };
             drop(queue);
             return job(outcome);
         }
-        if queue.jobs.len() >= WAITING_MAX {
+        let jobs = &mut queue.jobs[usize::from(is_background)];
+        if jobs.len() >= WAITING_MAX {
             drop(queue);
             metrics::counter!("holdfast_refused_total", "why" => "reads").increment(1);
             return job(Err(Error::busy("too many reads wait for the disk")));
         }
-        queue.jobs.push_back(job);
+        jobs.push_back(job);
         drop(queue);
         self.wakeup.notify_one();
     }
@@ -77,7 +89,7 @@ impl ReadPool {
             (std::mem::take(&mut queue.jobs), std::mem::take(&mut queue.threads))
         };
         self.wakeup.notify_all();
-        for job in jobs {
+        for job in jobs.into_iter().flatten() {
             job(Err(stopping()));
         }
         for thread in threads {
@@ -89,7 +101,14 @@ impl ReadPool {
     fn serve(&self) {
         let mut queue = self.lock();
         loop {
-            if let Some(job) = queue.jobs.pop_front() {
+            let has_turn = queue.in_background < queue.threads.len().div_ceil(2);
+            if let Some(job) = queue.jobs[1].pop_front_if(|_| has_turn) {
+                queue.in_background += 1;
+                drop(queue);
+                job(Ok(()));
+                queue = self.lock();
+                queue.in_background -= 1;
+            } else if let Some(job) = queue.jobs[0].pop_front() {
                 drop(queue);
                 job(Ok(()));
                 queue = self.lock();

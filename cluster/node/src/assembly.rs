@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Authorizer, CATALOG_GROUP, OBJECTS_GROUP, ObjectName, StateMachine, Store};
+use api::{Authorizer, CATALOG_GROUP, OBJECTS_GROUP, ObjectName, RangeStore, StateMachine, Store};
 use catalog::{CatalogStateMachine, CommandProposer, FIRST_NODE, PublishedCatalog};
 use core_types::{Error, GroupId, NodeId};
 use logs::{LogsContext, LogsHandle, Partitions};
@@ -41,7 +41,7 @@ use crate::{
 pub(crate) fn assemble<L>(
     env: &Env,
     settings: Settings,
-    machines: Vec<(GroupId, Box<dyn StateMachine>)>,
+    mut machines: Vec<(GroupId, Box<dyn StateMachine>)>,
     bootstrap_config: BootstrapConfig,
     run_log: impl FnOnce(Log) -> Result<(LogWriter, L), Error>,
 ) -> Result<(NodeCore, EventLoop, L), Error> {
@@ -92,7 +92,8 @@ pub(crate) fn assemble<L>(
         RaftTransport::new(transport, node_start.clone(), identity.node, known, peers, time)
     });
     let state_machines = Arc::new(StateMachinesHandle::new(context.clone()));
-    let reporter = Reporter { context: context.clone(), log: log.clone(), disk: env.disk.clone() };
+    let reporter =
+        Reporter { context: context.clone(), log: log.clone(), disk: env.disk.clone(), logs: Arc::default() };
     let catalog = Arc::new(CatalogHandle::new(reporter.clone(), state_machines.clone()));
     let logs = LogsContext::new(
         env,
@@ -106,8 +107,11 @@ pub(crate) fn assemble<L>(
     let partitions = Partitions::new(logs.clone(), log.clone(), start, on_disk, restored);
     let starter =
         ReplicaStarter { context: context.clone(), incarnation: start, entropy: env.entropy.clone() };
-    let range_machines = machines.iter().find_map(|(_, machine)| machine.range_machines());
-    let ranges = Ranges::new(range_machines, starter.clone(), catalog.clone(), recovered.take_ranges());
+    machines.extend(context.objects.as_ref().map(|local| (OBJECTS_GROUP, local.state_machine())));
+    let range_machines =
+        machines.iter().filter_map(|(id, machine)| Some((RangeStore::of(*id), machine.range_machines()?)));
+    let ranges =
+        Ranges::new(range_machines.collect(), starter.clone(), catalog.clone(), recovered.take_ranges());
     let mut event_loop =
         EventLoop::new(context.clone(), log.clone(), paxos, partitions, ranges, raft_transport);
     let catalog_machine: (GroupId, Box<dyn StateMachine>) = (
@@ -118,8 +122,7 @@ pub(crate) fn assemble<L>(
             context.settings.version_range,
         )),
     );
-    let index_of_objects = context.objects.as_ref().map(|local| (OBJECTS_GROUP, local.state_machine()));
-    for (id, machine) in std::iter::once(catalog_machine).chain(machines).chain(index_of_objects) {
+    for (id, machine) in std::iter::once(catalog_machine).chain(machines) {
         // A node that has joined must get the catalog from its cluster.
         let may_create = id != CATALOG_GROUP || identity.node == FIRST_NODE;
         let replica = starter.start(ReplicaStart {
@@ -147,7 +150,7 @@ pub(crate) fn assemble<L>(
 
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
-    context.rpc.register(ServiceId::Census, Arc::new(reporter));
+    context.rpc.register(ServiceId::Census, Arc::new(reporter.clone()));
     context.rpc.register(ServiceId::SkipEntry, Arc::new(EntrySkipper(context.clone())));
     let requested_check = Arc::<RequestedCheck>::default();
     let scrub_service = ScrubService { list: context.damage.clone(), requested: requested_check.clone() };
@@ -161,6 +164,7 @@ pub(crate) fn assemble<L>(
         objects: None,
         deciding_keys: None,
     };
+    reporter.logs.get_or_init(|| Arc::downgrade(&store.logs));
     let objects = context.objects.clone().map(|local| {
         let host = ObjectsHost {
             group: GroupClient::new(&store, OBJECTS_GROUP, || ObjectName::default().prefix_resource()),

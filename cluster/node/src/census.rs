@@ -7,6 +7,7 @@
 //! So no report is older than the catalog or the question, and the result does not depend on the node that asks. Both
 //! steps have a time limit: a replica or node that is late counts as missing. A census needs no leader and no async runtime.
 
+pub(crate) mod moves;
 pub(crate) mod report;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};

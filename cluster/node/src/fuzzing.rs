@@ -319,6 +319,7 @@ fn frames() -> Vec<Vec<u8>> {
         oldest_batch: Some(Hlc(76 << 20)),
         lives: vec![77, 76],
         confirmed_micros: Some(79 << 20),
+        disk_level: api::DiskLevel::High,
     };
     [NodeFrame::GroupMessages(groups), alive].iter().map(|frame| incarnation.frame(frame).to_vec()).collect()
 }

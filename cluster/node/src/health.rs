@@ -16,6 +16,8 @@ mod survival;
 pub(crate) mod tests;
 mod volumes;
 
+use std::time::Duration;
+
 use catalog::removal_guard::losses_with;
 use core_types::{Error, NodeId};
 use serde::{Deserialize, Serialize};
@@ -23,8 +25,11 @@ use serde::{Deserialize, Serialize};
 use self::survival::Survival;
 use crate::{
     Node,
-    census::{self, Census, report::DiskReport},
+    census::{self, Census, moves::describe_bytes, report::DiskReport},
 };
+
+/// Time for which the health waits for the index of objects.
+const INDEX_LIMIT: Duration = Duration::from_secs(2);
 
 /// The health of a cluster, in sentences for its operator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,15 +58,36 @@ pub struct NodeUsage {
 }
 
 impl Node {
-    /// Asks all nodes, and returns the health of the cluster. Takes up to five seconds if nodes or replicas are late.
+    /// Asks all nodes, and returns the health of the cluster. Takes up to seven seconds if nodes or replicas are late.
     ///
     /// # Errors
     /// If the node has stopped.
     pub async fn health(&self) -> Result<Health, Error> {
-        let census = api::future_of(|done| census::take(&self.node_core.catalog.reporter, done)).await?;
-        let health = judge(&census);
+        let mut census = api::future_of(|done| census::take(&self.node_core.catalog.reporter, done)).await?;
+        let has_read_index = self.add_missed_chunks(&mut census).await;
+        let mut health = judge(&census);
+        if health.problems.is_empty() && !has_read_index {
+            health.problems.push("the index of objects has not answered in time".to_owned());
+        }
         let survival = health.problems.is_empty().then(|| survival::judge(&census));
         Ok(Health { survival, nodes: usage(&census, &*self.store().logs), ..health })
+    }
+
+    /// Marks the nodes that must still fetch chunks according to the index of objects. Returns `false` if it cannot be read.
+    async fn add_missed_chunks(&self, census: &mut Census) -> bool {
+        let cluster = &census.cluster;
+        let Some(objects) = self.node_core.objects.as_ref().filter(|_| !cluster.volumes.is_empty()) else {
+            return true;
+        };
+        // The read would only use up its time limit.
+        if !census.has_leader(api::OBJECTS_GROUP) {
+            return false;
+        }
+        let read = runtime::time::timeout(INDEX_LIMIT, objects.nodes_with_missed_chunks()).await;
+        let Some(Ok(nodes)) = read else { return false };
+        let reports = census.reports.iter_mut().filter(|(id, _)| nodes.contains(id));
+        reports.for_each(|(_, report)| report.chunks.is_behind = true);
+        true
     }
 }
 
@@ -83,17 +109,25 @@ fn judge(census: &Census) -> Health {
         clocks::problems,
         groups::problems,
         rows::problems,
-        replica_sets::problems_of_partitions,
-        replica_sets::problems_of_ranges,
-        volumes::problems,
     ];
     let mut problems: Vec<String> = kinds.iter().flat_map(|find| find(census)).collect();
+    let moves = census.pending_moves();
+    let of_sets = [replica_sets::problems_of_partitions, replica_sets::problems_of_ranges, volumes::problems];
+    problems.extend(of_sets.iter().flat_map(|find| find(census, &moves)));
+    let moving_bytes = census.incoming_bytes(&moves).values().sum();
+    if moving_bytes > 0 {
+        problems.push(format!(
+            "about {} of partitions, ranges and volumes must still move",
+            describe_bytes(moving_bytes)
+        ));
+    }
     if problems.is_empty() && !census.is_catalog_current {
         problems.push("the leader of the catalog has not answered in time".to_owned());
     }
     problems.extend(catch_up::progress(census));
     let mut warnings = if problems.is_empty() { warnings(census) } else { Vec::new() };
     warnings.extend(nodes::warnings(census).chain(clocks::warnings(census)).chain(groups::warnings(census)));
+    warnings.extend(volumes::warning(census));
     let advice = nodes::advice(census).into_iter().chain(damage::advice(census)).collect();
     Health { problems, warnings, advice, ..Health::default() }
 }

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use api::{CallHandler, Completion, ReplicaSet, on_completion};
+use api::{CallHandler, Completion, RangeStore, ReplicaSet, on_completion};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 use rpc::{Responder, Service, ServiceId};
@@ -80,8 +80,8 @@ impl LeaderCalls {
         if let Some(number) = ReplicaSet::range_number(group) {
             if published.cluster().range(group).is_some_and(|range| range.moves.is_lost) {
                 return Err(Error::corrupt(format!(
-                    "the range {number} has lost most of its replicas, and with them perhaps rows: restore a backup, or run \
-                     `holdfast repair accept-loss --sql`"
+                    "the range {number} has lost most of its replicas, and with them perhaps data: restore a backup, or run `{}`",
+                    RangeStore::of(group).accept_loss_command()
                 )));
             }
             if self.known_leader(group) != Some(published.local) {

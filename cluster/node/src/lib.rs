@@ -52,6 +52,7 @@ mod cluster_time;
 mod collector;
 mod context;
 mod damage_list;
+mod disk_gauge;
 mod entry_skipping;
 mod erasure;
 mod event_loop;
@@ -385,7 +386,7 @@ fn start_threads(
     event_loop: EventLoop,
 ) -> std::io::Result<Vec<JoinHandle<()>>> {
     let context = &node_core.context;
-    context.read_pool.start()?;
+    context.read_pool.start(context.settings.read_threads)?;
     context.tables.start_write_throttle()?;
     let maintenance_worker = MaintenanceWorker::new(context.clone(), node_core.log.clone(), env);
     let scrubber = scrubber::start(Scrubber::new(node_core))?;

@@ -30,8 +30,8 @@ use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
 use wal::LogWriter;
 
 use crate::{
-    NodeStart, cluster_time::ClusterTime, context::NodeContext, event_loop::Event, identity::outdated_disk,
-    outages::Outages,
+    NodeStart, cluster_time::ClusterTime, context::NodeContext, disk_gauge::DiskGauge, event_loop::Event,
+    identity::outdated_disk, outages::Outages,
 };
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
@@ -183,10 +183,11 @@ impl RaftTransport {
         }
     }
 
-    /// Sends a heartbeat to the node `to`. The heartbeat also says whether the disk of this node hangs, whether this
+    /// Sends a heartbeat to the node `to`. The heartbeat also says whether the disk of this node hangs or fills, whether this
     /// node serves clients, which schema it has, what its clocks show, and how old its unfinished batches are.
     pub(crate) fn send_heartbeat(&self, context: &NodeContext, to: NodeId) {
-        let has_only_new_nodes = context.published.cluster().version >= VersionRange::AFTER_FIRST_RELEASE;
+        let cluster = context.published.cluster();
+        let has_only_new_nodes = cluster.version >= VersionRange::AFTER_FIRST_RELEASE;
         let frame = self.incarnation.frame(&NodeFrame::Heartbeat {
             stalled: self.unsynced > 0 && self.ticks - self.synced_at >= STALLED_AFTER_TICKS,
             serves_clients: context.serves_clients.load(Ordering::Relaxed),
@@ -196,6 +197,7 @@ impl RaftTransport {
             oldest_batch: context.tables.unfinished_batches.oldest_of(self.node),
             lives: self.lives.clone(),
             confirmed_micros: context.clock.confirmed_micros().filter(|_| has_only_new_nodes),
+            disk_level: cluster.disk_level(self.node),
         });
         self.put((to, MessageClass::Control), frame);
     }
@@ -221,6 +223,7 @@ impl RaftTransport {
             // only such writes: this node would otherwise continue to count from old subtotals of counters.
             let tables_at = context.tables.tables_at.load(Ordering::Acquire);
             self.incarnation.log_durable = self.incarnation.log_durable.max(tables_at);
+            context.published.publish_disk_level(self.node, DiskGauge::poll(context));
             self.send_heartbeats(context, groups);
             let failed = self.outages.observe(&context.published.cluster(), context.clock.time_since_boot());
             context.published.publish_failed_nodes(failed);
@@ -319,9 +322,11 @@ impl RaftTransport {
                 wall_micros,
                 oldest_batch,
                 confirmed_micros,
+                disk_level,
                 ..
             } => {
                 self.peers.on_heartbeat(from, stalled, self.ticks);
+                context.published.publish_disk_level(from, disk_level);
                 let was_unconfirmed = context.clock.confirmed_micros().is_none();
                 self.time.on_heartbeat(from, wall_micros, confirmed_micros);
                 context.tables.unfinished_batches.set(from, oldest_batch);

@@ -35,6 +35,10 @@ pub struct Settings {
     pub cluster_name: String,
     /// Location of this node. The default is the datacenter and rack that Cassandra uses if nothing is configured.
     pub locality: Locality,
+    /// Share of the disk from which on this node gives replicas away, in percent. Default 85.
+    pub nearly_full_percent: u64,
+    /// Number of the threads for reads that wait for the disk. Default 4; at least 2.
+    pub read_threads: usize,
     /// Cluster versions that this node supports. Tests change this range to simulate different builds.
     pub version_range: VersionRange,
     /// Number of other nodes for which this node has file descriptors. Default `None`, which stands for no limit.
@@ -72,6 +76,8 @@ impl Default for Settings {
             log: wal::LogSettings::default(),
             cluster_name: "holdfast".to_owned(),
             locality: Locality::default(),
+            nearly_full_percent: 85,
+            read_threads: 4,
             version_range: VersionRange::BUILD,
             max_peers: None,
             groups: RaftSettings::default(),

@@ -3,7 +3,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use api::{
-    Action, CATALOG_GROUP, CallHandler, Completion, Permit, Proposal, RaftStatus, ReplicaSet, Resource,
+    Action, CATALOG_GROUP, CallHandler, Completion, Permit, Proposal, RaftStatus, RangeStore, Resource,
     on_completion,
 };
 use bytes::Bytes;
@@ -123,19 +123,15 @@ impl api::StateMachines for StateMachinesHandle {
         self.calls.add(group, handler);
     }
 
-    fn ranges(&self) -> Arc<[ReplicaSet]> {
-        self.context.published.cluster().ranges.clone()
-    }
-
-    fn create_range(&self, permit: Permit, number: u32, completion: Completion<()>) {
+    fn create_range(&self, permit: Permit, store: RangeStore, number: u32, completion: Completion<()>) {
         if let Err(cause) = permit.check(Action::Alter, Resource::Cluster) {
             return completion.complete(Err(cause));
         }
-        let replicas = place_range(&self.context.published.cluster());
+        let replicas = place_range(&self.context.published.cluster(), store);
         if replicas.is_empty() {
             return completion.complete(Err(Error::busy("this node knows no active node yet")));
         }
-        let entry = CatalogCommand::CreateRange { number, replicas }.encode().into();
+        let entry = CatalogCommand::CreateRange { store, number, replicas }.encode().into();
         let decode = move |result: Result<Bytes, Error>| {
             completion.complete(result.and_then(|result| decode_result(&result)?.map(drop)));
         };

@@ -21,9 +21,6 @@ use crate::{
     registration::{Registration, Registrations},
 };
 
-/// Number of volumes. It limits the number of nodes over which the objects are spread evenly.
-const VOLUMES: usize = 64;
-
 /// The parts of a node that the objects need.
 pub struct ObjectsHost {
     /// The Raft group [`api::OBJECTS_GROUP`].
@@ -86,11 +83,16 @@ impl Context {
         applied.await.map(drop).map_err(|cause| Error::busy(cause.message))
     }
 
+    /// Returns once this node's catalog has all commands that were committed before.
+    pub(crate) async fn await_catalog(&self) -> Result<(), Error> {
+        future_of(|completion| self.host.catalog.await_committed(completion)).await
+    }
+
     /// Copies the placements of the volumes from the catalog to the index. They never return to an older state,
     /// because the catalog is read after the index.
     pub(crate) async fn copy_placements(&self) -> Result<(), Error> {
         let before = self.index.run_task(Freshness::Current, |it| copies::placements(it)).await?;
-        future_of(|completion| self.host.catalog.await_committed(completion)).await?;
+        self.await_catalog().await?;
         let after = self.cluster().volumes.clone();
         self.index.run_task(Freshness::Local, move |it| copies::set_placements(it, &before, &after)).await
     }
@@ -102,14 +104,12 @@ impl Context {
             return Ok(current);
         }
         if self.cluster().volumes.is_empty() {
-            self.propose(CatalogCommand::CreateVolumes(replica_placement::place_volumes(
-                &self.cluster(),
-                VOLUMES,
-            )))
-            .await?;
+            self.propose(CatalogCommand::CreateVolumes(replica_placement::place_volumes(&self.cluster())))
+                .await?;
         }
         self.copy_placements().await?;
-        let registration = self.registrations.create(self.host.entropy.id());
+        let volumes = self.index.run_task(Freshness::Local, |it| Ok(copies::placements(it)?.len())).await?;
+        let registration = self.registrations.create(self.host.entropy.id(), volumes);
         let (id, node) = (registration.id, self.host.published.local);
         self.index.run_task(Freshness::Local, move |it| copies::open_writer(it, id, node)).await?;
         self.registrations.set_current(registration.clone());

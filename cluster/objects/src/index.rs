@@ -1,7 +1,7 @@
 //! Runs transactions on the index, and repeats them after conflicts.
 //!
-//! The modules below contain the bodies of the transactions. A body first runs on the calling thread. If it needs the
-//! disk or many records, it runs again on a compute thread.
+//! The modules below contain the bodies of the transactions. A body first runs on the calling thread. If it needs a record
+//! from another node, it runs again when this has arrived. If it needs the disk or many records, it runs on a compute thread.
 
 pub(crate) mod access;
 pub(crate) mod buckets;
@@ -13,6 +13,7 @@ pub(crate) mod files;
 mod key_lengths;
 pub(crate) mod listing;
 mod locks;
+pub(crate) mod metadata;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transaction;
@@ -27,10 +28,12 @@ use api::{ObjectError, ObjectResult, ReadTier};
 use core_types::Error;
 use kv::{KvClient, KvError, KvTransaction};
 use runtime::{Clock, Entropy, compute::ComputeQueue};
-use transaction::{IndexError, IndexResult, IndexState, IndexTransaction};
+use transaction::{IndexError, IndexResult, IndexState, IndexTransaction, Inputs};
 
 /// Number of bodies that run on compute threads at the same time.
 const THREADS: usize = 4;
+/// Number of answers from other nodes for which a body runs again. Then it waits for further ones on a compute thread.
+const MAX_FETCHES: usize = 16;
 /// Time for which a transaction is repeated after conflicts.
 const PATIENCE: Duration = Duration::from_secs(20);
 /// Upper bound of the random pause after a conflict, in microseconds. It doubles from the first value to the second.
@@ -44,7 +47,7 @@ type Body = Arc<dyn Fn(&mut IndexTransaction) -> IndexResult<Output> + Send + Sy
 pub(crate) enum Freshness {
     /// The snapshot has all acknowledged commits.
     Current,
-    /// The snapshot has all commits that earlier transactions of this process have seen.
+    /// The snapshot has all commits that earlier transactions of this process have seen. It usually lags by a second at most.
     Local,
 }
 
@@ -87,6 +90,11 @@ impl Index {
     /// attempt has committed.
     pub(crate) fn repeating_unknown(self) -> Index {
         Index { repeats_unknown: true, ..self }
+    }
+
+    /// Returns the timestamp of the snapshot that [`Freshness::Local`] selects now.
+    pub(crate) fn local_snapshot(&self) -> u64 {
+        self.kv.latest()
     }
 
     /// Runs `body` and commits its changes. An error of `body` discards them.
@@ -143,13 +151,18 @@ impl Index {
         };
         let start = kv.savepoint();
         let is_time_confirmed = self.clock.confirmed_micros().is_some();
-        let times_us = (self.clock.wall_micros(), self.clock.expiry_micros());
-        let state = self.state.clone();
+        let inputs = Inputs {
+            state: self.state.clone(),
+            caller: self.caller.clone(),
+            now_us: self.clock.wall_micros(),
+            expiry_us: self.clock.expiry_micros(),
+            first_id: self.state.reserve_ids(),
+            spreads_contents: self.kv.is_cluster_large(),
+        };
         let body = body.clone();
-        let caller = self.caller.clone();
         let execute = move |kv: KvTransaction, tier| {
-            let mut transaction = IndexTransaction::new(kv, tier, times_us, state.clone(), caller.clone());
-            let mut output = body(&mut transaction);
+            let mut transaction = IndexTransaction::new(kv, tier, inputs.clone());
+            let mut output = transaction.find_metadata().and_then(|()| body(&mut transaction));
             // A stored time that is years off would make an object expire at once, or lock it for too long.
             if output.is_ok()
                 && !is_time_confirmed
@@ -162,10 +175,20 @@ impl Index {
             (output, transaction.kv)
         };
         let (mut output, mut kv) = execute(kv, ReadTier::Memory);
-        if matches!(output, Err(IndexError::Kv(KvError::WouldBlock))) {
+        let mut fetches = 0;
+        let mut needs_thread = false;
+        while matches!(output, Err(IndexError::Kv(KvError::WouldBlock))) {
             kv.undo(start);
-            let executed = self.threads.run(self.user.as_deref(), move || execute(kv, ReadTier::Disk)).await;
-            (output, kv) = executed.ok_or_else(|| Error::busy("the transaction was interrupted"))?;
+            fetches += 1;
+            needs_thread |= !Box::pin(kv.fetch_missing()).await? || fetches > MAX_FETCHES;
+            (output, kv) = if needs_thread {
+                let execute = execute.clone();
+                let executed =
+                    self.threads.run(self.user.as_deref(), move || execute(kv, ReadTier::Disk)).await;
+                executed.ok_or_else(|| Error::busy("the transaction was interrupted"))?
+            } else {
+                execute(kv, ReadTier::Memory)
+            };
         }
         let output = output?;
         kv.commit().await?;

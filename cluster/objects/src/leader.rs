@@ -1,13 +1,16 @@
-//! Does the work of the index's leader. It stores nothing between its steps, so another node can continue at any time.
+//! Does the work of the node that leads the index's first range. It stores nothing between its steps, so another node can continue at any time.
 
 use std::{collections::BTreeMap, time::Duration};
 
+use api::{Cluster, ReplicaSet, VersionRange};
 use catalog::{
     CatalogCommand,
+    move_timer::MoveTimer,
     replica_moves::{MoveAction, MoveStep},
-    replica_placement::next_volume_moves,
+    replica_placement::{Movable, next_moves, place_volumes},
 };
 use core_types::Error;
+use runtime::sync::Mutex;
 
 use crate::{
     context::Context,
@@ -15,6 +18,7 @@ use crate::{
         Freshness, contents, copies,
         expiry::{self, Position},
         files::{calls, leases, purge},
+        metadata,
         transaction::IndexTransaction,
         uploads,
     },
@@ -22,6 +26,8 @@ use crate::{
 
 /// Time between two steps of the moves.
 const MOVE_INTERVAL: Duration = Duration::from_millis(250);
+/// Length of the ticks that a [`MoveTimer`] counts.
+const PLAN_TICK: Duration = Duration::from_millis(50);
 /// Time between two searches for released content, and for new expiry rules.
 const GARBAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Time between two searches for leases that have expired.
@@ -57,10 +63,11 @@ async fn repeat<F: Future<Output = Result<bool, Error>>>(
 
 /// Moves volumes until it is dropped. See [`copies`] for the steps.
 pub(crate) async fn move_volumes(context: &Context) {
-    repeat(context, MOVE_INTERVAL, || move_step(context)).await;
+    let timer = Mutex::default();
+    repeat(context, MOVE_INTERVAL, || move_step(context, &timer)).await;
 }
 
-async fn move_step(context: &Context) -> Result<bool, Error> {
+async fn move_step(context: &Context, timer: &Mutex<MoveTimer>) -> Result<bool, Error> {
     let cluster = context.cluster();
     if cluster.volumes.is_empty() {
         return Ok(false);
@@ -76,17 +83,30 @@ async fn move_step(context: &Context) -> Result<bool, Error> {
         }
         Ok((placements, finished))
     };
-    let (placements, mut steps) = context.index.run_task(Freshness::Local, read).await?;
+    let (placements, steps) = context.index.run_task(Freshness::Local, read).await?;
     if placements[..] != cluster.volumes[..] {
         return context.copy_placements().await.map(|()| true);
     }
-    if steps.is_empty() {
-        steps = next_volume_moves(&cluster);
+    let command = if steps.is_empty() {
+        let tick = context.host.clock.time_since_boot().div_duration_f64(PLAN_TICK) as u64;
+        timer.lock().take_turn(&[cluster.clone() as _], tick).then(|| plan(&cluster)).flatten()
+    } else {
+        Some(CatalogCommand::MoveReplicas(steps))
+    };
+    let Some(command) = command else { return Ok(false) };
+    context.propose(command).await.inspect_err(|_| *timer.lock() = MoveTimer::default()).map(|()| true)
+}
+
+/// Returns the command that begins moves. Once the existing volumes are spread evenly, it may add further ones.
+fn plan(cluster: &Cluster) -> Option<CatalogCommand> {
+    let steps = next_moves(cluster, Movable::Volumes);
+    if !steps.is_empty() {
+        return Some(CatalogCommand::MoveReplicas(steps));
     }
-    if steps.is_empty() {
-        return Ok(false);
-    }
-    context.propose(CatalogCommand::MoveReplicas(steps)).await.map(|()| true)
+    let is_settled = !cluster.volumes.iter().any(ReplicaSet::is_moving);
+    let may_add = is_settled && cluster.version >= VersionRange::AFTER_FIRST_RELEASE;
+    let replicas = may_add.then(|| place_volumes(cluster)).filter(|replicas| !replicas.is_empty())?;
+    Some(CatalogCommand::AddVolumes { existing: cluster.volumes.len(), replicas })
 }
 
 /// Releases deleted content, and forgets removed nodes, until it is dropped.
@@ -102,11 +122,15 @@ pub(crate) async fn collect_garbage(context: &Context) {
     repeat(context, GARBAGE_INTERVAL, step).await;
 }
 
-/// Purges deleted directories, forgets old calls, and aborts expired uploads, until it is dropped.
+/// Migrates the metadata, purges deleted directories, forgets old calls, and aborts expired uploads, until it is dropped.
 pub(crate) async fn remove_leftovers(context: &Context) {
     let step = || {
-        context.index.run_task(Freshness::Local, |it| {
-            Ok(calls::drop_old(it)? || uploads::abort_expired(it)? || purge::step(it)?)
+        let may_migrate = !context.host.group.has_first_release();
+        context.index.run_task(Freshness::Local, move |it| {
+            Ok((may_migrate && metadata::migrate(it)?)
+                || calls::drop_old(it)?
+                || uploads::abort_expired(it)?
+                || purge::step(it)?)
         })
     };
     repeat(context, GARBAGE_INTERVAL, step).await;
@@ -132,7 +156,7 @@ pub(crate) async fn expire_leases(context: &Context) {
 /// Applies the expiry rules of all buckets until it is dropped: new rules at once, and then once an hour.
 pub(crate) async fn expire(context: &Context) {
     // For each bucket, its encoded rules and the time at which they are due again.
-    let schedule = runtime::sync::Mutex::new(BTreeMap::new());
+    let schedule = Mutex::new(BTreeMap::new());
     let step = || async {
         let buckets = context.index.run_task(Freshness::Local, |it| expiry::buckets_with_rules(it)).await?;
         schedule.lock().retain(|name, _| buckets.binary_search_by(|(it, _)| it.cmp(name)).is_ok());

@@ -1,9 +1,9 @@
-//! Implements [`api::Objects`] with an index on every node, and chunks on three nodes (`docs/adr/0047-objects.md`).
+//! Implements [`api::Objects`] with an index in ranges, and chunks on three nodes (`docs/adr/0047-objects.md`).
 //!
 //! ```text
 //! writer --blocks--> chunk files on the nodes of a volume     a majority syncs them
 //!    |
-//!    +--one transaction--> index: a store of `kv`, in a Raft group of its own
+//!    +--one transaction--> index: a store of `kv`, whose ranges split and move
 //! ```
 //!
 //! | modules | task |

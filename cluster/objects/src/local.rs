@@ -1,23 +1,23 @@
-//! Holds what one node stores of the objects: its replica of the index, and its chunks.
+//! Holds what one node stores of the objects: its ranges of the index, and its chunks.
 
 use std::{
     collections::BTreeMap,
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use api::StateMachine;
+use api::{Cluster, StateMachine};
 use chunks::{ChunkFolder, ChunkId};
-use core_types::{Error, NodeId};
 use kv::KvStore;
 use runtime::{Env, sync::Mutex};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    index::store_error,
-    records::{self, Task},
-    settings::Settings,
+    index::metadata,
+    settings::{InjectedObjectBug, Settings},
 };
 
+/// A large cluster splits ranges from [`Settings::range_bytes`] divided by this number on: 4 MiB by default.
+const MIN_RANGE_DIVISOR: u64 = 128;
 /// Maximum number of defects that a node remembers. It finds further ones again later.
 const MAX_DEFECTS: usize = 10_000;
 /// Maximum number of objects that [`ChunkStatus::lost_objects`] names.
@@ -53,7 +53,19 @@ impl LocalObjects {
         settings: Settings,
         report_damage: impl Fn(ChunkId) + Send + Sync + 'static,
     ) -> LocalObjects {
-        let kv_settings = kv::Settings { history_ms: settings.history_ms, ..kv::Settings::default() };
+        let splits = kv::SplitSettings {
+            range_bytes: settings.range_bytes,
+            min_range_bytes: settings.range_bytes / MIN_RANGE_DIVISOR,
+            lowest_split: metadata::END.to_vec(),
+            metadata_end: metadata::END.to_vec(),
+        };
+        let has_bug = settings.injected_bug == Some(InjectedObjectBug::UnreachableIsEmpty);
+        let kv_settings = kv::Settings {
+            history_ms: settings.history_ms,
+            splits: Some(splits),
+            injected_bug: has_bug.then_some(kv::InjectedKvBug::ReadUnreachableAsEmpty),
+            ..kv::Settings::default()
+        };
         LocalObjects {
             kv: KvStore::new(env.clock.clone(), env.entropy.clone(), kv_settings),
             folder: ChunkFolder::new(env.disk.clone(), env.entropy.id(), settings.max_open_files),
@@ -64,7 +76,7 @@ impl LocalObjects {
         }
     }
 
-    /// Returns the state machine of the index, which the group [`api::OBJECTS_GROUP`] must run.
+    /// Returns the state machine of the index's first range, which the group [`api::OBJECTS_GROUP`] must run.
     pub fn state_machine(&self) -> Box<dyn StateMachine> {
         self.kv.state_machine()
     }
@@ -74,22 +86,17 @@ impl LocalObjects {
         &self.folder
     }
 
-    /// Returns what this node, whose id is `node`, lacks according to its replica of the index. May wait for the disk.
-    ///
-    /// # Errors
-    /// If the index cannot be read.
-    pub fn status(&self, node: NodeId) -> Result<ChunkStatus, Error> {
-        let has_keys =
-            |prefix: &[u8]| self.kv.has_keys(prefix, &records::end_of(prefix)).map_err(store_error);
-        let has_tasks = has_keys(&records::tasks(Task::Fetch, node))?
-            || (self.is_checking.load(Ordering::Relaxed) && has_keys(records::PLACEMENTS)?);
+    /// Returns what this node knows that it lacks. The index may name further chunks: see
+    /// [`ObjectStore::nodes_with_missed_chunks`](crate::ObjectStore::nodes_with_missed_chunks).
+    pub fn status(&self, cluster: &Cluster) -> ChunkStatus {
+        let is_checking = self.is_checking.load(Ordering::Relaxed) && !cluster.volumes.is_empty();
         let defects = self.defects.lock();
         let lost = defects.values().flatten();
-        Ok(ChunkStatus {
-            is_behind: has_tasks || defects.values().any(Option::is_none),
+        ChunkStatus {
+            is_behind: is_checking || defects.values().any(Option::is_none),
             lost_chunks: lost.clone().count(),
             lost_objects: lost.take(MAX_NAMED).cloned().collect(),
-        })
+        }
     }
 
     /// Asks for a good copy of a damaged chunk. Returns `false` if an earlier attempt has shown that no node has one.

@@ -33,6 +33,8 @@
 //! Q                                           first period whose results are kept
 //! S                                           the signing key
 //! ```
+//!
+//! The records of the kinds [`METADATA_KINDS`] are stored under a further prefix: see [`crate::index::metadata`].
 
 use api::{BucketInfo, CallId, FileAttributes, KeyInterval, ObjectVersion, UploadId};
 use bytes::Bytes;
@@ -46,6 +48,7 @@ pub(crate) const RULES: &[u8] = b"l";
 pub(crate) const RELEASES: &[u8] = b"r";
 pub(crate) const PLACEMENTS: &[u8] = b"v";
 pub(crate) const PLACEMENTS_VERSION: &[u8] = b"V";
+pub(crate) const FETCHES: &[u8] = b"f";
 pub(crate) const MARKS: &[u8] = b"m";
 pub(crate) const WRITERS: &[u8] = b"w";
 pub(crate) const CLOSED_WRITERS: &[u8] = b"W";
@@ -57,6 +60,9 @@ pub(crate) const RENEWALS: &[u8] = b"H";
 pub(crate) const CALLS: &[u8] = b"q";
 pub(crate) const FIRST_CALL_PERIOD: &[u8] = b"Q";
 pub(crate) const SIGNING_KEY: &[u8] = b"S";
+
+/// First bytes of the keys that every node stores: buckets and their settings, placements, writers and the signing key.
+pub(crate) const METADATA_KINDS: &[u8] = b"BSVWbglmvw";
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Bucket {
@@ -136,7 +142,7 @@ pub(crate) struct ChunkRecord {
 }
 
 /// Work that a node must do for a chunk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Task {
     Fetch,
     Remove,
@@ -144,7 +150,7 @@ pub(crate) enum Task {
 
 /// Returns the first key after all keys with this prefix.
 pub(crate) fn end_of(prefix: &[u8]) -> Vec<u8> {
-    KeyInterval::prefix(prefix).end.expect("each key begins with a letter")
+    KeyInterval::prefix(prefix).end.expect("no key begins with the highest byte")
 }
 
 fn key(kind: u8, id: u128, rest: &[u8]) -> Vec<u8> {
@@ -255,7 +261,11 @@ pub(crate) fn chunks_of(volume: u32) -> Vec<u8> {
 }
 
 pub(crate) fn tasks(task: Task, node: NodeId) -> Vec<u8> {
-    [if task == Task::Fetch { b"f" } else { b"d" }, &node.0.to_be_bytes()[..]].concat()
+    [if task == Task::Fetch { FETCHES } else { b"d" }, &node.0.to_be_bytes()[..]].concat()
+}
+
+pub(crate) fn node_of_task(key: &[u8]) -> NodeId {
+    NodeId(key[1..].first_chunk().map_or(0, |id| u64::from_be_bytes(*id)))
 }
 
 pub(crate) fn task(task: Task, node: NodeId, chunk: ChunkId) -> Vec<u8> {

@@ -17,6 +17,8 @@ use runtime::sync::Mutex;
 /// A writer that the index lists, or is about to list. The repairer closes it after this value is dropped.
 pub(crate) struct Registration {
     pub(crate) id: u64,
+    /// Number of the volumes that the index has had before this writer. The catalog may have later ones.
+    pub(crate) volumes: usize,
     next_chunk: AtomicU64,
 }
 
@@ -40,9 +42,9 @@ impl Registrations {
     }
 
     /// Creates a writer, which the caller adds to the index before it calls [`Registrations::set_current`].
-    pub(crate) fn create(&self, id: u64) -> Arc<Registration> {
+    pub(crate) fn create(&self, id: u64, volumes: usize) -> Arc<Registration> {
         let (registration, mut all) =
-            (Arc::new(Registration { id, next_chunk: AtomicU64::new(0) }), self.all.lock());
+            (Arc::new(Registration { id, volumes, next_chunk: AtomicU64::new(0) }), self.all.lock());
         all.retain(|_, known| known.strong_count() > 0);
         all.insert(id, Arc::downgrade(&registration));
         registration

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use api::ReplicaSet;
+use api::{Cluster, RangeStore, ReplicaSet};
 use chunks::{ChunkFolder, ChunkId};
 use core_types::{Error, ErrorKind, NodeId, is_injected};
 use futures_util::{StreamExt, stream};
@@ -60,6 +60,10 @@ struct Repairer {
     /// The local chunks that the sweep has not judged yet.
     unswept: Vec<ChunkId>,
     is_sweep_due: bool,
+    /// `true` if a sweep has kept chunks only because sweeps were off.
+    has_kept_garbage: bool,
+    /// For each kind of task, the latest snapshot that had none. Reading it again would ask another node in vain.
+    drained_at: BTreeMap<Task, u64>,
     /// The chunk after which the next page of fetch tasks begins, so that tasks that fail hold up no others.
     fetched_until: Option<ChunkId>,
     /// Earliest time of the next sweep.
@@ -81,6 +85,8 @@ pub(crate) async fn run(context: Arc<Context>) {
         is_routine: false,
         unswept: Vec::new(),
         is_sweep_due: false,
+        has_kept_garbage: false,
+        drained_at: BTreeMap::new(),
         fetched_until: None,
         sweep_at: Duration::ZERO,
         retry_at: Duration::ZERO,
@@ -159,12 +165,19 @@ impl Repairer {
         Ok(())
     }
 
-    async fn tasks(&self, task: Task, after: Option<ChunkId>) -> Result<Vec<ChunkId>, Error> {
+    async fn tasks(&mut self, task: Task, after: Option<ChunkId>) -> Result<Vec<ChunkId>, Error> {
+        let index = &self.context.index;
         let node = self.node;
-        self.context
-            .index
-            .run_task(Freshness::Local, move |it| copies::tasks(it, (task, node), after, PAGE))
-            .await
+        let snapshot = index.local_snapshot();
+        if self.drained_at.get(&task) == Some(&snapshot) {
+            return Ok(Vec::new());
+        }
+        let chunks =
+            index.run_task(Freshness::Local, move |it| copies::tasks(it, (task, node), after, PAGE)).await?;
+        if chunks.is_empty() && after.is_none() {
+            self.drained_at.insert(task, snapshot);
+        }
+        Ok(chunks)
     }
 
     async fn end_tasks(&self, task: Task, chunks: Vec<ChunkId>) -> Result<(), Error> {
@@ -186,8 +199,13 @@ impl Repairer {
     }
 
     async fn sweep(&mut self) -> Result<bool, Error> {
+        if self.has_kept_garbage && may_sweep(&self.context.cluster()) {
+            self.has_kept_garbage = false;
+            self.is_sweep_due = true;
+        }
         if self.unswept.is_empty() && self.is_sweep_due && self.now() >= self.sweep_at {
-            let list = |folder: &ChunkFolder| folder.remove_unfinished().and_then(|()| folder.list());
+            let list =
+                |folder: &ChunkFolder| folder.remove_unfinished().and_then(|()| folder.list_and_measure());
             let chunks = self.context.chunks.on_disk(None, list).await?;
             // The index must be at least as new as the list, or the writer of a new file would seem closed.
             self.context.index.run_task(Freshness::Current, |_| Ok(())).await?;
@@ -205,22 +223,41 @@ impl Repairer {
     }
 
     /// Removes those of `chunks` that this node need not have. `were_committed` says that the index has named them.
-    async fn remove_garbage(&self, chunks: Vec<ChunkId>, were_committed: bool) -> Result<(), Error> {
-        let is_final = were_committed
-            || is_injected!(self.context.local.settings.injected_bug, InjectedObjectBug::EarlyGarbage);
+    async fn remove_garbage(&mut self, chunks: Vec<ChunkId>, were_committed: bool) -> Result<(), Error> {
+        let Context { index, local, .. } = &*self.context;
+        let bug = local.settings.injected_bug;
+        let is_final = were_committed || is_injected!(bug, InjectedObjectBug::EarlyGarbage);
+        let mut unnamed_earlier = Vec::new();
+        if is_injected!(bug, InjectedObjectBug::TwoSnapshots) {
+            unnamed_earlier = self.find_unnamed_and_pause(chunks.clone()).await?;
+        }
         let node = self.node;
+        // A commit may name a chunk until its writer is closed, so all three records must come from one snapshot.
         let select = move |it: &mut IndexTransaction| {
-            let (placements, mut garbage) = (copies::placements(it)?, Vec::new());
-            for &chunk in &chunks {
-                let is_garbage = match copies::find(it, chunk)? {
-                    Some(_) => !is_owner(&placements, chunk.volume, node),
-                    None => is_final || !copies::is_writer_open(it, chunk.writer)?,
-                };
-                garbage.extend(is_garbage.then_some(chunk));
+            let placements = copies::placements(it)?;
+            let mut garbage = Vec::new();
+            let mut unnamed = Vec::new();
+            for (&chunk, is_named) in chunks.iter().zip(copies::are_named(it, &chunks)?) {
+                if is_named && !unnamed_earlier.contains(&chunk) {
+                    garbage.extend((!is_owner(&placements, chunk.volume, node)).then_some(chunk));
+                } else if is_final {
+                    garbage.push(chunk);
+                } else if !copies::is_writer_open(it, chunk.writer)? {
+                    unnamed.push(chunk);
+                }
             }
-            Ok(garbage)
+            Ok((garbage, unnamed))
         };
-        let garbage = self.context.index.run_task(Freshness::Local, select).await?;
+        let (mut garbage, unnamed) = index.run_task(Freshness::Local, select).await?;
+        if !unnamed.is_empty() {
+            // The range that has answered may know of an accepted loss earlier than this node.
+            self.context.await_catalog().await?;
+            if may_sweep(&self.context.cluster()) {
+                garbage.extend(unnamed);
+            } else {
+                self.has_kept_garbage = true;
+            }
+        }
         let count = garbage.len() as u64;
         self.context
             .chunks
@@ -228,6 +265,17 @@ impl Repairer {
             .await?;
         metrics::counter!("holdfast_objects_removed_chunks_total").increment(count);
         Ok(())
+    }
+
+    /// Makes the first of the two reads of [`InjectedObjectBug::TwoSnapshots`]. A slow node could pause as long.
+    async fn find_unnamed_and_pause(&self, chunks: Vec<ChunkId>) -> Result<Vec<ChunkId>, Error> {
+        let find = move |it: &mut IndexTransaction| {
+            let all = chunks.iter().zip(copies::are_named(it, &chunks)?);
+            Ok(Vec::from_iter(all.filter(|(_, is_named)| !is_named).map(|(chunk, _)| *chunk)))
+        };
+        let unnamed = self.context.index.run_task(Freshness::Local, find).await?;
+        runtime::time::sleep(RETRY_INTERVAL).await;
+        Ok(unnamed)
     }
 
     async fn replace_defects(&mut self) {
@@ -363,4 +411,10 @@ impl Repairer {
 
 fn is_owner(placements: &[ReplicaSet], volume: u32, node: NodeId) -> bool {
     placements.get(volume as usize).is_some_and(|placement| placement.added_by(node).is_some())
+}
+
+/// Returns whether a chunk without a record counts as garbage. It does not if the index may have lost records.
+fn may_sweep(cluster: &Cluster) -> bool {
+    let is_lost = |range: &ReplicaSet| range.moves.is_lost && RangeStore::Objects.has(range);
+    catalog::SWEEPS.value_in(&cluster.settings) == 1 && !cluster.ranges.iter().any(is_lost)
 }

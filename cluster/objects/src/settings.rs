@@ -9,6 +9,8 @@ pub struct Settings {
     pub release_delay: Duration,
     /// Time for which the index keeps replaced names and small objects, in milliseconds. Default one minute.
     pub history_ms: u64,
+    /// Size beyond which a range of the index is split, in bytes. A large cluster splits earlier. Default 512 MiB.
+    pub range_bytes: u64,
     /// Maximum number of chunk files that uploads and downloads keep open. Default 4,096.
     pub max_open_files: usize,
     /// Maximum number of writes to chunks that are in progress, each of 256 KiB. Default 2.
@@ -22,6 +24,7 @@ impl Default for Settings {
         Settings {
             release_delay: Duration::from_secs(600),
             history_ms: 60_000,
+            range_bytes: 512 << 20,
             max_open_files: 4_096,
             writes_at_once: 2,
             injected_bug: None,
@@ -44,4 +47,8 @@ pub enum InjectedObjectBug {
     StaleIndex,
     /// An appender reports a flush as done although its commit has failed.
     UncheckedFlush,
+    /// A sweep reads the record of a chunk on one snapshot, and its writer on a later one.
+    TwoSnapshots,
+    /// A range of the index whose leader does not answer reads as empty.
+    UnreachableIsEmpty,
 }

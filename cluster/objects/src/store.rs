@@ -18,7 +18,7 @@ use crate::{
     client::Client,
     context::{Context, ObjectsHost},
     files::Files,
-    index::{Freshness, access::Caller},
+    index::{Freshness, access::Caller, copies},
     leader,
     local::LocalObjects,
     message::Request,
@@ -51,6 +51,7 @@ impl ObjectStore {
             let mut work: Vec<BoxFuture<'_, ()>> = vec![
                 Box::pin(stream::poll_fn(move |it| jobs.poll_recv(it)).for_each_concurrent(None, |job| job)),
                 Box::pin(kv.run_background(|| false)),
+                Box::pin(kv.follow_commits()),
                 Box::pin(repairer::run(context.clone())),
                 Box::pin(leader::move_volumes(context)),
                 Box::pin(leader::collect_garbage(context)),
@@ -62,6 +63,14 @@ impl ObjectStore {
             }
             join_all(work).await;
         })
+    }
+
+    /// Returns the nodes that have missed the write of a chunk, and have not fetched it yet.
+    ///
+    /// # Errors
+    /// If the index cannot be read.
+    pub fn nodes_with_missed_chunks(&self) -> BoxFuture<'_, Result<Vec<NodeId>, Error>> {
+        Box::pin(self.context.index.run_task(Freshness::Current, |it| copies::nodes_that_must_fetch(it)))
     }
 }
 

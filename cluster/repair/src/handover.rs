@@ -148,7 +148,7 @@ pub fn receive(
         Err(cause) => respond(JoinResponse::rejection(&cause).encode()),
     });
     let (own, tables) = (context.clone(), Arc::downgrade(tables));
-    context.read_pool.submit(Box::new(move |turn| {
+    context.read_pool.submit_background(Box::new(move |turn| {
         // Without the tables, the node is stopping. Dropping the completion reports this.
         let Some(tables) = tables.upgrade() else { return };
         match turn.and_then(|()| new_writes(&own, &request)) {

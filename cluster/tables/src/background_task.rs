@@ -75,7 +75,7 @@ impl RunningTask {
 
     fn submit_step(self: Arc<Self>) {
         let read_pool = self.context.read_pool.clone();
-        read_pool.submit(Box::new(move |turn| match turn {
+        read_pool.submit_background(Box::new(move |turn| match turn {
             Ok(()) => self.step(),
             // The next tick tries again.
             Err(_) => self.wakeups.store(0, SeqCst),

@@ -122,7 +122,7 @@ impl Delivery {
     /// Reads a page of rows on a thread that may wait for the disk, and sends it.
     fn send_page(mut self) {
         let read_pool = self.context.read_pool.clone();
-        read_pool.submit(Box::new(move |turn| match turn.and_then(|()| self.read_page()) {
+        read_pool.submit_background(Box::new(move |turn| match turn.and_then(|()| self.read_page()) {
             Ok((mutations, schema)) => self.send(&mutations, &schema),
             Err(cause) => self.fail(cause),
         }));

@@ -78,7 +78,7 @@ impl IndexBuild {
     /// Takes the next step, on a thread that may wait.
     fn take_step(self) {
         let read_pool = self.context.read_pool.clone();
-        read_pool.submit(Box::new(move |turn| match turn {
+        read_pool.submit_background(Box::new(move |turn| match turn {
             Ok(()) => (self.step)(self),
             Err(cause) => self.on_error(cause),
         }));

@@ -44,7 +44,7 @@ pub(crate) async fn run(link: &Arc<GroupLink>, is_stopped: impl Fn() -> bool + S
                 link.report_pins();
                 link.node.replicas().iter().for_each(|replica| replica.free_written_batch());
                 if link.node.settings.splits.is_some() {
-                    gauges::publish(&link.node);
+                    gauges::publish(&link.node, link.group.range_store());
                 }
             }
             time::sleep(INTERVAL / STOP_CHECKS).await;

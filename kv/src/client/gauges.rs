@@ -1,25 +1,44 @@
-//! Publishes the metrics of the ranges of SQL on this node.
+//! Publishes the metrics of a store's ranges on this node.
 
+use api::RangeStore;
 use metrics::gauge;
 
-use crate::local_node::LocalNode;
+use crate::{local_node::LocalNode, replica::Replica};
+
+/// The names of the gauges, in the order of their values in [`publish`].
+const SQL: &[&str] = &[
+    "holdfast_sql_range_replicas",
+    "holdfast_sql_range_leaders",
+    "holdfast_sql_range_bytes",
+    "holdfast_sql_prepared_parts",
+    "holdfast_sql_pending_decisions",
+    "holdfast_sql_locks",
+];
+/// The index of objects has neither a deciding group nor locks.
+const OBJECTS: &[&str] = &[
+    "holdfast_objects_range_replicas",
+    "holdfast_objects_range_leaders",
+    "holdfast_objects_range_bytes",
+    "holdfast_objects_prepared_parts",
+];
 
 /// Sets all gauges. Only leaders count sizes and transactions, so that the values of all nodes can be added.
-pub(crate) fn publish(node: &LocalNode) {
+pub(crate) fn publish(node: &LocalNode, store: RangeStore) {
+    let names = match store {
+        RangeStore::Sql => SQL,
+        RangeStore::Objects => OBJECTS,
+    };
     let mut replicas = node.replicas();
-    gauge!("holdfast_sql_range_replicas").set(replicas.len() as f64);
+    let count = replicas.len();
     replicas.retain(|replica| replica.is_leader());
-    gauge!("holdfast_sql_range_leaders").set(replicas.len() as f64);
-    let mut bytes = 0;
-    let mut prepared = 0;
-    let mut pending = 0;
-    for replica in replicas {
-        bytes += replica.progress().bytes;
-        prepared += replica.prepared().len();
-        pending += replica.decisions(|_, decision| decision.is_pending).len();
-    }
-    gauge!("holdfast_sql_range_bytes").set(bytes as f64);
-    gauge!("holdfast_sql_prepared_parts").set(prepared as f64);
-    gauge!("holdfast_sql_pending_decisions").set(pending as f64);
-    gauge!("holdfast_sql_locks").set(node.locks.count() as f64);
+    let sum = |of_replica: fn(&Replica) -> usize| replicas.iter().map(|it| of_replica(it)).sum();
+    let values = [
+        count,
+        replicas.len(),
+        sum(|replica| replica.progress().bytes as usize),
+        sum(|replica| replica.prepared().len()),
+        sum(|replica| replica.decisions(|_, decision| decision.is_pending).len()),
+        node.locks.count(),
+    ];
+    names.iter().zip(values).for_each(|(name, value)| gauge!(*name).set(value as f64));
 }

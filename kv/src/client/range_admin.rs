@@ -69,7 +69,7 @@ impl GroupLink {
         check_cancel: impl Fn() -> Result<(), KvError>,
     ) -> Result<(), KvError> {
         check_sizes(key, &[])?;
-        if self.node.settings.splits.as_ref().is_none_or(|splits| key < &splits.lowest_split[..]) {
+        if self.splits().is_none_or(|splits| key < &splits.lowest_split[..]) {
             return Err(KvError::TooLarge("this key must stay in the first range".into()));
         }
         let key = Bytes::copy_from_slice(key);
@@ -77,10 +77,11 @@ impl GroupLink {
         let mut has_asked = false;
         loop {
             check_cancel()?;
-            let range = current_map(self).await?.of_key(&key, u64::MAX);
+            let map = current_map(self).await?;
+            let range = map.of_key(&key, u64::MAX);
             if range.start == key {
                 return Ok(());
-            } else if !has_asked && self.group.ranges().len() + 1 >= MAX_RANGES_ON_REQUEST {
+            } else if !has_asked && map.len() + 1 >= MAX_RANGES_ON_REQUEST {
                 return Err(KvError::TooLarge(format!(
                     "the cluster has {MAX_RANGES_ON_REQUEST} ranges or more, so they split only because of their size"
                 )));
@@ -112,8 +113,7 @@ async fn describe(link: &GroupLink, Range { id, start, end, .. }: Range) -> Rang
     let answer = time::timeout(DESCRIBE_LIMIT, link.call_repeatedly(id, Call::Describe)).await;
     let leader =
         answer.and_then(|answer| answer.ok()?.numbers().ok()).map(|[bytes, node]| (NodeId(node), bytes));
-    let set = (id.0 as usize).checked_sub(1).and_then(|position| link.group.ranges().get(position).cloned());
-    let mut replicas = set.map(|set| set.replicas).unwrap_or_default();
+    let mut replicas = link.replica_set(id).map(|set| set.replicas).unwrap_or_default();
     replicas.sort_unstable();
     RangeStatus { number: id.0, start, end, replicas, leader }
 }

@@ -15,6 +15,8 @@ use crate::{client::KvClient, error::KvError, group_link::GroupLink};
 
 /// Time for which a renewal waits for the leaders of other ranges. Their readers must then ask themselves.
 const RANGES_LIMIT: Duration = Duration::from_secs(1);
+/// Time between two questions of [`KvClient::follow_commits`].
+const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
 
 impl KvClient {
     /// Returns the timestamp of a snapshot with every commit that was acknowledged `max_age` before the call.
@@ -40,6 +42,24 @@ impl KvClient {
         let renewed = ask(&self.link).await?;
         remember(&self.link, renewed);
         Ok(renewed.1)
+    }
+
+    /// Keeps the snapshots of [`KvClient::begin_local`] at most about a second behind. Never returns.
+    ///
+    /// The log of the first range does not show the commits of other ranges, but it shows a bound of their timestamps.
+    /// Once the clock has passed this bound, no commit can happen without a new one. So an idle node asks nobody.
+    pub async fn follow_commits(&self) {
+        let node = &*self.link.node;
+        let mut asked_at_us = 0;
+        loop {
+            time::sleep(FOLLOW_INTERVAL).await;
+            let bound = node.replica.authority().bound;
+            let now_us = node.time_us();
+            let may_lag = node.latest() < bound && asked_at_us < bound + runtime::CLOCK_DIFFERENCE_MAX_US;
+            if may_lag && self.link.learn_latest().await.is_ok() {
+                asked_at_us = now_us;
+            }
+        }
     }
 }
 

@@ -38,7 +38,7 @@ const RELEASED_PER_ENTRY: usize = 32;
 /// Finishes decided transactions and ends orphans whenever `replica` leads. Never returns.
 pub(crate) async fn end_transactions(link: &Arc<GroupLink>, replica: &Replica) {
     // A single range needs these tasks only once it prepares a transaction. Until then, its entries do not wake them.
-    while link.group.ranges().is_empty()
+    while !link.node.replica.has_splits()
         && replica.prepared().is_empty()
         && replica.decisions(|_, _| true).is_empty()
     {

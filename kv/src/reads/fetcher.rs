@@ -12,6 +12,7 @@ use std::{
 
 use api::ReadTier;
 use bytes::Bytes;
+use core_types::is_injected;
 use runtime::{
     compute::{block_on, is_compute_thread},
     sync::Mutex,
@@ -27,6 +28,7 @@ use crate::{
     },
     group_link::GroupLink,
     replica::Replica,
+    settings::InjectedKvBug,
 };
 
 /// Size of the kept answers at which they are forgotten, in bytes.
@@ -210,5 +212,9 @@ pub(crate) async fn get_answer(
     link: &GroupLink,
     (range, timestamp, query): Question,
 ) -> Result<Bytes, KvError> {
-    Ok(link.call_repeatedly(range, Call::Query { timestamp, query }).await?.content)
+    let call = Call::Query { timestamp, query };
+    if is_injected!(link.node.settings.injected_bug, InjectedKvBug::ReadUnreachableAsEmpty) {
+        return Ok(link.call(range, call).await.map_or_else(|_| Page::default().encode(), |it| it.content));
+    }
+    Ok(link.call_repeatedly(range, call).await?.content)
 }

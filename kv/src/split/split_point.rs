@@ -92,16 +92,34 @@ fn unused_prefixes(replica: &Replica) -> Result<UnusedPrefixes, KvError> {
     prefixes.collect()
 }
 
+/// Returns the part of a range that a split may give away.
+fn movable_part(replica: &Replica, settings: &SplitSettings) -> Result<Range, KvError> {
+    let bounds = replica.bounds().ok_or_else(|| KvError::Unavailable("the range is not in use".into()))?;
+    Ok(Range { start: bounds.start.clone().max(settings.lowest_split.clone().into()), ..bounds })
+}
+
+/// Returns whether a range has any key that a split may give away.
+pub(super) async fn has_movable_keys(
+    replica: &Arc<Replica>,
+    settings: &SplitSettings,
+) -> Result<bool, KvError> {
+    let part = movable_part(replica, settings)?;
+    if part.start == part.end {
+        return Ok(false);
+    }
+    let source = replica.clone();
+    let last =
+        read_blocking(&replica.store(), move |_| measure_end(&source, &part, &Arc::default(), 0)).await??;
+    Ok(!last.start.is_empty())
+}
+
 /// Returns the key of a split, and the size of the keys in use that it has measured.
 async fn search(
     replica: &Arc<Replica>,
     settings: &SplitSettings,
     unused: &UnusedPrefixes,
 ) -> Result<(Option<Bytes>, u64), KvError> {
-    let Some(mut rest) = replica.bounds() else {
-        return Err(KvError::Unavailable("the range is not in use".into()));
-    };
-    rest.start = rest.start.max(settings.lowest_split.clone().into());
+    let mut rest = movable_part(replica, settings)?;
     let slice_bytes = settings.range_bytes / SLICES + 1;
     let mut slices = Vec::new();
     let mut slice = Slice::default();

@@ -1,4 +1,6 @@
 //! Decides when and where the leader of a range splits it: at a key that a client has named, or because of its size.
+//!
+//! In a large cluster, the first range also gives away all keys that it may, because each of its writes reaches all nodes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,12 +16,16 @@ use crate::{
     ranges::Range,
     replica::Replica,
     settings::SplitSettings,
-    split::{split, split_point::SplitPoints},
+    split::{
+        size_limit::{SizeLimit, nodes_if_large},
+        split,
+        split_point::{SplitPoints, has_movable_keys},
+    },
 };
 
 /// Time between two checks of the size of the range.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// Number of intervals for which a range that is too large is left alone, after it could not be split.
+/// Number of intervals for which a range is left alone, after it could not be split.
 const PAUSE_INTERVALS: u32 = 10;
 
 #[derive(Default)]
@@ -28,6 +34,17 @@ struct Request {
     key: Option<Bytes>,
     /// The key and the error of the last failed try, until a client has got it.
     failure: Option<(Bytes, Error)>,
+}
+
+/// Holds what earlier checks of the range have found.
+#[derive(Default)]
+struct SplitPlans {
+    limit: SizeLimit,
+    points: SplitPoints,
+    /// The key of a split that has failed, so that the next try need not read the range again.
+    chosen: Option<Bytes>,
+    /// The newest commit with which the first range had no keys that may move.
+    was_empty_at: u64,
 }
 
 pub(crate) struct Splitter<'a> {
@@ -55,12 +72,10 @@ impl<'a> Splitter<'a> {
         Ok(())
     }
 
-    /// Splits the range when a client asks for it, or when it is too large. Never returns.
+    /// Splits the range when a client asks for it, when it is too large, or when it is on too many nodes. Never returns.
     pub(crate) async fn run(&self) {
-        let Some(settings) = &self.link.node.settings.splits else { return std::future::pending().await };
         let mut pause = 0_u32;
-        let mut points = SplitPoints::default();
-        let mut chosen = None;
+        let mut plans = SplitPlans::default();
         loop {
             time::timeout(INTERVAL, self.requested.notified()).await;
             let requested = self.request.lock().key.clone();
@@ -68,39 +83,65 @@ impl<'a> Splitter<'a> {
                 let failure =
                     split(self.link, self.replica, key.clone()).await.err().map(|error| (key, error.into()));
                 *self.request.lock() = Request { key: None, failure };
-            } else if self.replica.is_leader() {
+            } else if let Some(settings) = self.link.splits().filter(|_| self.replica.is_leader()) {
                 // After an error, the next interval tries again.
                 let _ = self.adopt_bounds().await;
-                if self.replica.progress().bytes <= settings.range_bytes {
-                    (points, chosen) = Default::default();
-                }
                 pause = pause.saturating_sub(1);
-                while pause == 0 && self.replica.progress().bytes > settings.range_bytes {
-                    if !matches!(self.split_by_size(settings, &mut points, &mut chosen).await, Ok(true)) {
-                        pause = PAUSE_INTERVALS;
+                while pause == 0 {
+                    match self.split_if_due(settings, &mut plans).await {
+                        Ok(true) => {}
+                        Ok(false) => break,
+                        Err(_) => pause = PAUSE_INTERVALS,
                     }
                 }
             }
         }
     }
 
-    /// Moves the highest keys to a new range if there are too many. Returns `false` if there was no split.
-    /// `chosen` keeps the key after a failure, so that the next try need not read the range again.
-    async fn split_by_size(
-        &self,
-        settings: &SplitSettings,
-        points: &mut SplitPoints,
-        chosen: &mut Option<Bytes>,
-    ) -> Result<bool, KvError> {
+    /// Returns `false` if no split is due.
+    async fn split_if_due(&self, settings: &SplitSettings, plans: &mut SplitPlans) -> Result<bool, KvError> {
+        let range_bytes = plans.limit.get(self.link, settings, self.replica.progress().bytes).await;
+        let is_too_large = self.replica.progress().bytes > range_bytes;
+        if !is_too_large {
+            plans.points = SplitPoints::default();
+            plans.chosen = None;
+        }
         // A range with intents refuses a split, so copying its keys now would be wasted.
         if self.replica.prepared().iter().any(|part| part.intents.is_some()) {
             return Ok(false);
-        } else if chosen.is_none() {
-            *chosen = points.find(self.replica, settings).await?;
         }
-        let Some(key) = chosen.clone() else { return Ok(false) };
-        split(self.link, self.replica, key).await?;
-        Ok(self.replica.bounds().map(|bounds| bounds.end) == chosen.take())
+        if is_too_large && plans.chosen.is_none() {
+            let settings = SplitSettings { range_bytes, ..settings.clone() };
+            plans.chosen = plans.points.find(self.replica, &settings).await?;
+        }
+        let key = match plans.chosen.clone() {
+            Some(key) => key,
+            None if self.is_on_too_many_nodes(settings, plans).await? => settings.lowest_split.clone().into(),
+            None => return Ok(false),
+        };
+        split(self.link, self.replica, key.clone()).await?;
+        plans.chosen = None;
+        Ok(self.replica.bounds().is_some_and(|bounds| bounds.end == key))
+    }
+
+    /// Returns whether this is the first range of a large cluster, and has keys that three nodes could store.
+    async fn is_on_too_many_nodes(
+        &self,
+        settings: &SplitSettings,
+        plans: &mut SplitPlans,
+    ) -> Result<bool, KvError> {
+        let newest = self.replica.newest();
+        if self.replica.id != RangeId::FIRST
+            || plans.was_empty_at == newest
+            || nodes_if_large(&self.link.group.cluster()).is_none()
+        {
+            return Ok(false);
+        }
+        let has_keys = has_movable_keys(self.replica, settings).await?;
+        if !has_keys {
+            plans.was_empty_at = newest;
+        }
+        Ok(has_keys)
     }
 
     /// Gives the range the bounds that the first range has for it. They differ only if one of both has lost a split with most

@@ -9,8 +9,12 @@ use crate::{KvError, Settings, SplitSettings};
 
 #[tokio::test]
 async fn a_late_cancel_lets_the_commit_succeed_and_other_writers_wait_for_its_finish() {
-    let splits =
-        Some(SplitSettings { range_bytes: u64::MAX, lowest_split: Vec::new(), metadata_end: Vec::new() });
+    let splits = Some(SplitSettings {
+        range_bytes: u64::MAX,
+        min_range_bytes: u64::MAX,
+        lowest_split: Vec::new(),
+        metadata_end: Vec::new(),
+    });
     let cluster = TestCluster::with(Settings { splits, part_keys: 1, ..Settings::default() }, 1);
     let writing = async |keys: &[&str], value| {
         let mut transaction = cluster.begin(0).await;

@@ -54,8 +54,12 @@ struct Replicas {
 impl Replicas {
     /// Creates the replicas after the first `count` of the [`split_entries`].
     fn during_split(count: usize) -> Replicas {
-        let splits =
-            Some(SplitSettings { range_bytes: u64::MAX, lowest_split: Vec::new(), metadata_end: Vec::new() });
+        let splits = Some(SplitSettings {
+            range_bytes: u64::MAX,
+            min_range_bytes: u64::MAX,
+            lowest_split: Vec::new(),
+            metadata_end: Vec::new(),
+        });
         let new_store = || {
             KvStore::new(
                 Clock::simulated(0),

@@ -17,7 +17,12 @@ fn value() -> String {
 
 /// Returns the key of a split, and the number of scans that its search has taken.
 async fn find(cluster: &TestCluster, points: &mut SplitPoints) -> (Option<String>, u64) {
-    let settings = SplitSettings { range_bytes: 16_000, lowest_split: Vec::new(), metadata_end: Vec::new() };
+    let settings = SplitSettings {
+        range_bytes: 16_000,
+        min_range_bytes: 16_000,
+        lowest_split: Vec::new(),
+        metadata_end: Vec::new(),
+    };
     let scans = || cluster.group().nodes[0].disk.reads().1;
     let before = scans();
     let key = points.find(&cluster.client(0).link.node.replica, &settings).await.unwrap();

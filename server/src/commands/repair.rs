@@ -53,11 +53,14 @@ pub(crate) struct QuorumLossArgs {
 #[derive(Debug, clap::Args)]
 pub(crate) struct AcceptLossArgs {
     /// Name of the keyspace.
-    #[arg(required_unless_present = "sql", conflicts_with = "sql")]
+    #[arg(required_unless_present_any = ["sql", "objects"], conflicts_with_all = ["sql", "objects"])]
     keyspace: Option<String>,
     /// Accept instead that ranges of SQL have lost commits. Transactions over several ranges may then be incomplete.
     #[arg(long)]
     sql: bool,
+    /// Accept instead that ranges of the index of objects have lost commits. Objects may then be missing or unreadable.
+    #[arg(long, conflicts_with = "sql")]
+    objects: bool,
     #[command(flatten)]
     node_args: NodeArgs,
 }
@@ -142,8 +145,17 @@ fn rows(replicas: &[SurvivingReplica], name: impl Fn(GroupId) -> &'static str) -
     rows
 }
 
+/// Tells the operator what follows an accepted loss in the index of objects.
+pub(super) const AFTER_LOST_OBJECTS: &str = "Nodes now keep the chunks that the index does not name, but no longer repair or move \
+    them. Copy the objects that you need, and then run `holdfast settings objects.sweeps=1`";
+
 /// Lets clients read the ranges of a keyspace whose rows were lost.
 fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {
+    if options.objects {
+        NodeClient::new(&options.node_args)?.post("/objects/accept-loss")?;
+        say!("clients can use all objects that still exist. {AFTER_LOST_OBJECTS}");
+        return Ok(());
+    }
     let Some(keyspace) = &options.keyspace else {
         NodeClient::new(&options.node_args)?.post("/ranges/accept-loss")?;
         say!(

@@ -111,7 +111,8 @@ fn parse_command(parts: &[&str]) -> Option<AdminCommand> {
         },
         ["leaders", "move"] => AdminCommand::MoveLeaders,
         ["keyspaces", name, "accept-loss"] => AdminCommand::AcceptLoss(name.to_owned()),
-        ["ranges", "accept-loss"] => AdminCommand::AcceptLostRanges,
+        ["ranges", "accept-loss"] => AdminCommand::AcceptLostRanges(api::RangeStore::Sql),
+        ["objects", "accept-loss"] => AdminCommand::AcceptLostRanges(api::RangeStore::Objects),
         ["groups", id, "skip-entry", index] => {
             AdminCommand::SkipEntry { group: GroupId(id.parse().ok()?), index: index.parse().ok()? }
         }

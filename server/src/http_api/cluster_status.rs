@@ -54,6 +54,7 @@ impl ClusterStatus {
                 "wall_clock_ahead_ms": peer.map(|peer| peer.wall_clock_ahead_us / 1_000),
                 "region": node.locality.region,
                 "zone": node.locality.zone,
+                "machine": node.locality.machine,
                 "host": format!("{:032x}", node.host_uuid),
                 "versions": [node.version_range.min, node.version_range.max],
                 "addresses": Value::Object(addresses.collect()),

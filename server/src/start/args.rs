@@ -46,10 +46,10 @@ pub(crate) struct StartArgs {
     /// Id of a permanently dead node that this node replaces. Not needed if this node has the address of the dead one.
     #[arg(long, value_name = "ID", requires = "join", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) replace: Option<u64>,
-    /// Region and zone of the node, such as `region=eu,zone=a`. Replicas are spread over zones.
+    /// Region, zone and machine of the node, such as `region=eu,zone=a`. Replicas are spread over them.
     ///
-    /// The same as the settings `cluster.region` and `cluster.zone`.
-    #[arg(long, value_name = "region=R,zone=Z", value_delimiter = ',')]
+    /// Only nodes that share a machine must name it. The same as the settings `cluster.region`, `cluster.zone` and `cluster.machine`.
+    #[arg(long, value_name = "region=R,zone=Z,machine=M", value_delimiter = ',')]
     pub(crate) locality: Vec<String>,
     /// Settings file in TOML. See docs/settings.md.
     #[arg(long, value_name = "FILE")]

@@ -109,6 +109,8 @@ impl SqlEngine {
     pub fn new(clock: Clock, entropy: Entropy, disk: Disk, settings: Settings) -> SqlEngine {
         let splits = Some(kv::SplitSettings {
             range_bytes: settings.range_bytes,
+            // A transaction within one range needs no two-phase commit, so small tables stay together.
+            min_range_bytes: settings.range_bytes,
             lowest_split: STORAGES.into(),
             metadata_end: DEFINITIONS_END.into(),
         });

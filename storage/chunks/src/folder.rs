@@ -7,7 +7,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed},
     },
 };
 
@@ -26,6 +26,8 @@ use crate::{
 
 /// End of the name of an unfinished file.
 const UNFINISHED: &str = ".new";
+/// Maximum number of chunks from which the size of all is estimated.
+const MEASURED_CHUNKS: usize = 1_000;
 
 /// The chunks of one node. Clones refer to the same folder.
 #[derive(Clone, Debug)]
@@ -48,6 +50,8 @@ struct Shared {
     pins: Mutex<BTreeMap<u64, Vec<ChunkId>>>,
     /// See [`ChunkFolder::take_refusal`].
     has_refused: AtomicBool,
+    /// See [`ChunkFolder::estimated_bytes`].
+    bytes: AtomicI64,
 }
 
 /// A chunk that is being written. Dropping it before its end removes its file.
@@ -88,6 +92,7 @@ impl ChunkFolder {
             changes,
             pins,
             has_refused,
+            bytes: AtomicI64::new(0),
         }))
     }
 
@@ -162,7 +167,32 @@ impl ChunkFolder {
     /// `Busy` while the chunks are pinned.
     pub fn remove(&self, chunk: ChunkId) -> Result<(), Error> {
         let _changes = self.lock_unless_pinned().ok_or_else(pinned)?;
-        unless_missing(self.0.disk.remove(&chunk.path())).map(drop)
+        let bytes = self.size_of(chunk);
+        unless_missing(self.0.disk.remove(&chunk.path()))?;
+        self.0.bytes.fetch_sub(bytes as i64, Relaxed);
+        Ok(())
+    }
+
+    /// Returns the size of a chunk's file, or 0 if it cannot be opened.
+    fn size_of(&self, chunk: ChunkId) -> u64 {
+        self.0.disk.below().open(&chunk.path()).and_then(|file| file.len()).unwrap_or(0)
+    }
+
+    /// Returns the size of all chunks, as [`ChunkFolder::list_and_measure`] has estimated it, with the changes since.
+    pub fn estimated_bytes(&self) -> u64 {
+        self.0.bytes.load(Relaxed).max(0) as u64
+    }
+
+    /// Returns all finished chunks in ascending order, and estimates their size from a sample.
+    pub fn list_and_measure(&self) -> Result<Vec<ChunkId>, Error> {
+        let before = self.0.bytes.load(Relaxed);
+        let mut chunks = self.list()?;
+        chunks.sort_unstable();
+        let sample = chunks.iter().step_by(chunks.len().div_ceil(MEASURED_CHUNKS).max(1));
+        let scale = chunks.len() as f64 / sample.len().max(1) as f64;
+        let bytes = sample.map(|chunk| self.size_of(*chunk)).sum::<u64>() as f64 * scale;
+        self.0.bytes.fetch_add(bytes as i64 - before, Relaxed);
+        Ok(chunks)
     }
 
     /// Makes the names of the chunks durable.
@@ -233,6 +263,7 @@ impl NewChunk {
         self.file.write_at(&blocks.stored, offset)?;
         self.file.sync_data()?;
         self.rename()?;
+        self.folder.0.bytes.fetch_add(offset as i64 + blocks.stored.len() as i64, Relaxed);
         Ok(self.folder.0.disk.sync_folder(FOLDER)?)
     }
 

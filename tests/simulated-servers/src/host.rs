@@ -137,6 +137,11 @@ impl Host {
         (self.0.plan.closed_server != Some(self.0.number)).then(|| SocketAddr::new(self.address(), port))
     }
 
+    /// Returns the address for clients of PostgreSQL. Only a run at scale opens it.
+    pub(crate) fn sql_listener(&self) -> SocketAddr {
+        SocketAddr::new(self.address(), 5432)
+    }
+
     pub(crate) fn disk(&self) -> SimDisk {
         self.lock().disk.clone()
     }
@@ -209,11 +214,13 @@ impl Host {
     /// Returns the server's command line.
     fn arguments(&self) -> Vec<String> {
         let own = self.address();
-        let mut line = "start --insecure --listen cql=off --listen kafka=off --listen postgresql=off \
+        let mut line = "start --insecure --listen cql=off --listen kafka=off \
                         --listen http=off --listen spanner=off --listen gcs=off --listen webhdfs=off \
                         --set node.certificate=node.pem --set node.key=node.key --set node.ca=ca.pem"
             .to_owned();
         line += &format!(" --listen node={own}:7071 --set cluster.zone=z{own}");
+        let sql = if self.0.plan.is_at_scale { self.sql_listener().to_string() } else { "off".to_owned() };
+        line += &format!(" --listen postgresql={sql}");
         line.extend(
             self.0.plan.region_of(self.0.number).map(|region| format!(" --set cluster.region={region}")),
         );
@@ -362,7 +369,7 @@ impl Host {
 }
 
 pub(crate) fn address(number: u64) -> IpAddr {
-    [10, 0, 0, number as u8].into()
+    [10, 0, (number >> 8) as u8, number as u8].into()
 }
 
 /// Creates the certificates that all servers use, as files.

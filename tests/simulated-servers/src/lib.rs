@@ -19,8 +19,12 @@ mod plan;
 mod run;
 mod s3_checker;
 mod s3_client;
+mod sql_client;
 mod zookeeper_client;
 
 pub use host::certificates;
 pub use plan::{ProtocolBug, ServerFault, ServerScenario};
-pub use run::{ServerRunReport, run};
+pub use run::{
+    ServerRunReport, run,
+    scale::{ScaleReport, run_at_scale},
+};

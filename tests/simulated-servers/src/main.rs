@@ -14,12 +14,15 @@ use std::{
 
 use runtime::sync::Mutex;
 use runtime::{Clock, simulation::OperatorFiles, task};
-use simulated_servers::{ProtocolBug, ServerFault, ServerRunReport, ServerScenario, certificates, run};
+use simulated_servers::{
+    ProtocolBug, ScaleReport, ServerFault, ServerRunReport, ServerScenario, certificates, run, run_at_scale,
+};
 
 const USAGE: &str =
     "usage: simulated-servers [--seeds N | --sample N | --at-least N | --hours N] [--first N] [--objects | --files | --regions]
        simulated-servers --seed N [--objects | --files | --regions]
        simulated-servers --bugs [--cores | --objects] [--seeds N]
+       simulated-servers --scale N...
 
 --seeds N    runs N seeds (default: 40); fails if a seed fails or a kind of fault never happened
 --sample N   runs N seeds; fails only if a seed fails
@@ -31,6 +34,7 @@ const USAGE: &str =
 --files      selects the clients of HDFS
 --regions    runs five servers in three regions, and loses one region when the status promises to survive it
 --bugs       injects the bugs of client protocols, and prints which seed finds each; fails if one is not found
+--scale N... counts the cost of writes with each number of servers; fails if it grows too much from six servers on
 --cores      with --bugs: also injects the bugs of the simulator of nodes, which need not be found here";
 
 /// One in this many seeds is run twice, to check that both runs have the same trace. The number is odd, because every
@@ -38,6 +42,8 @@ const USAGE: &str =
 const TWICE_EVERY: u64 = 7;
 /// Number of failed seeds after which the simulator stops.
 const FAILURES_MAX: usize = 5;
+/// Factor by which the cost of a write may grow beyond six servers. A larger cluster has more leaders on other nodes.
+const MAX_GROWTH: f64 = 1.5;
 
 #[derive(Clone, Copy)]
 struct Args {
@@ -69,7 +75,13 @@ impl Args {
 }
 
 fn main() -> ExitCode {
-    let Some(args) = parse(std::env::args().skip(1)) else {
+    let words = Vec::from_iter(std::env::args().skip(1));
+    if let Some(sizes) = parse_scale(&words) {
+        let Err(violation) = compare_sizes(&sizes) else { return ExitCode::SUCCESS };
+        println!("VIOLATION: {violation}");
+        return ExitCode::FAILURE;
+    }
+    let Some(args) = parse(words.into_iter()) else {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
     };
@@ -122,6 +134,34 @@ fn parse(mut args: impl Iterator<Item = String>) -> Option<Args> {
         }
     }
     Some(parsed)
+}
+
+fn parse_scale(words: &[String]) -> Option<Vec<u64>> {
+    let (_, sizes) = words.split_first().filter(|(flag, _)| *flag == "--scale")?;
+    sizes.iter().map(|size| size.parse().ok().filter(|size| *size >= 3)).collect()
+}
+
+/// Prints the costs with each number of servers, and compares those of the large clusters with the first of them.
+fn compare_sizes(sizes: &[u64]) -> Result<(), String> {
+    let certificates = certificates();
+    let mut first_large = None;
+    println!("{}", ScaleReport::HEADER);
+    for &servers in sizes {
+        let report = run_at_scale(servers, &certificates)?;
+        println!("{report}");
+        if servers < 6 {
+            continue;
+        }
+        let first = first_large.get_or_insert(report.clone());
+        for (write, cost, first) in
+            [("an INSERT", report.insert, first.insert), ("a put", report.put, first.put)]
+        {
+            if cost.bytes > MAX_GROWTH * first.bytes || cost.entries > MAX_GROWTH * first.entries {
+                return Err(format!("with {servers} servers, {write} costs {cost:?} instead of {first:?}"));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Runs one seed twice, and prints the result.

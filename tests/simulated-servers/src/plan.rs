@@ -15,6 +15,10 @@ use zookeeper::InjectedSessionBug;
 
 /// Number of entries that a leader of a run with etcd or S3 clients keeps for replicas that lag behind.
 const RETAINED_ENTRIES: usize = 200;
+/// Size of the ranges of objects in most runs with faults, in bytes. The index then has about five.
+const SMALL_RANGE_BYTES: u64 = 4 << 10;
+/// Size of the ranges of objects in a run at scale, in bytes. Its few objects then split like 500 times as many.
+const SCALE_RANGE_BYTES: u64 = 1 << 20;
 /// Time for which the chunks of a replaced object stay.
 pub(crate) const RELEASE_DELAY: Duration = Duration::from_secs(2);
 
@@ -112,7 +116,7 @@ pub enum ProtocolBug {
 }
 
 impl ProtocolBug {
-    pub const ALL: [ProtocolBug; 14] = [
+    pub const ALL: [ProtocolBug; 16] = [
         ProtocolBug::ZooKeeper(InjectedSessionBug::ExpireMoved),
         ProtocolBug::ZooKeeper(InjectedSessionBug::StateWithoutSessions),
         ProtocolBug::ZooKeeper(InjectedSessionBug::ForgetMissedEvents),
@@ -127,6 +131,8 @@ impl ProtocolBug {
         ProtocolBug::Objects(InjectedObjectBug::UncheckedBlocks),
         ProtocolBug::Objects(InjectedObjectBug::StaleIndex),
         ProtocolBug::Objects(InjectedObjectBug::UncheckedFlush),
+        ProtocolBug::Objects(InjectedObjectBug::TwoSnapshots),
+        ProtocolBug::Objects(InjectedObjectBug::UnreachableIsEmpty),
     ];
 }
 
@@ -159,6 +165,8 @@ impl fmt::Display for ProtocolBug {
                 InjectedObjectBug::EarlyGarbage => "a node removes the chunks of a running upload",
                 InjectedObjectBug::UncheckedBlocks => "a node sends blocks without checking them",
                 InjectedObjectBug::StaleIndex => "a node reads objects without asking the leader",
+                InjectedObjectBug::TwoSnapshots => "a node removes a chunk on reads from two snapshots",
+                InjectedObjectBug::UnreachableIsEmpty => "a range that cannot be reached reads as empty",
                 InjectedObjectBug::UncheckedFlush => {
                     "a flush of a file is acknowledged although its commit has failed"
                 }
@@ -195,6 +203,10 @@ pub struct ServerScenario {
     pub(crate) calm_ms: u64,
     /// See [`ServerScenario::ignore_groups`].
     pub(crate) ignores_groups: bool,
+    /// Size beyond which a range of the index of objects is split, in bytes.
+    range_bytes: u64,
+    /// See [`ServerScenario::at_scale`].
+    pub(crate) is_at_scale: bool,
     /// A bug that is injected into all nodes.
     pub bug: Option<Bug>,
     /// A bug that is injected into the client protocols of all servers.
@@ -225,6 +237,8 @@ impl ServerScenario {
             storm_ms: pick(&[10_000, 20_000]),
             calm_ms: pick(&[500, 2_000]),
             ignores_groups: false,
+            range_bytes: u64::MAX,
+            is_at_scale: false,
             bug: None,
             protocol_bug: None,
         };
@@ -251,6 +265,26 @@ impl ServerScenario {
         self.think_ms = self.think_ms.max(50);
         // With a fourth server, volumes move when it joins, and servers read chunks that they do not have.
         self.servers += u64::from(self.seed % 4 == 3);
+        // With seven servers, the first range keeps only the metadata, and each server lacks most other ranges.
+        self.servers += 4 * u64::from(self.seed % 8 == 6);
+        if !self.seed.is_multiple_of(4) {
+            self.range_bytes = SMALL_RANGE_BYTES;
+        }
+    }
+
+    /// Returns a scenario without faults, in which this many servers with the usual limits serve S3 and PostgreSQL.
+    pub fn at_scale(servers: u64) -> ServerScenario {
+        ServerScenario {
+            servers,
+            faults: BTreeSet::new(),
+            is_last_late: false,
+            closed_server: None,
+            protocol: ClientProtocol::S3,
+            sync_ms: 2,
+            range_bytes: SCALE_RANGE_BYTES,
+            is_at_scale: true,
+            ..ServerScenario::of(0)
+        }
     }
 
     /// Works like [`ServerScenario::use_objects`], for clients of HDFS.
@@ -298,7 +332,12 @@ impl ServerScenario {
             self.faults = [ServerFault::Kill, ServerFault::Stop].into();
             (self.clients, self.think_ms, self.calm_ms) = (6, 50, 500);
         }
-        if bug == ProtocolBug::Objects(InjectedObjectBug::EarlyGarbage) {
+        if bug == ProtocolBug::Objects(InjectedObjectBug::UnreachableIsEmpty) {
+            self.faults = [ServerFault::Kill, ServerFault::Isolate].into();
+            self.servers = 4;
+            self.range_bytes = SMALL_RANGE_BYTES;
+        }
+        if let ProtocolBug::Objects(InjectedObjectBug::EarlyGarbage | InjectedObjectBug::TwoSnapshots) = bug {
             // Each restart begins a sweep, which must meet an upload between its last block and its commit.
             self.faults = [ServerFault::Kill, ServerFault::Stop].into();
             (self.clients, self.think_ms, self.sync_ms, self.delay_ms) = (6, 10, 20, 20);
@@ -317,6 +356,10 @@ impl ServerScenario {
         zookeeper: &mut zookeeper::Settings,
         etcd: &mut etcd::Settings,
     ) {
+        node.objects.get_or_insert_default().range_bytes = self.range_bytes;
+        if self.is_at_scale {
+            return;
+        }
         let mut scenario = simulator::Scenario::of(self.seed, self.servers);
         if self.protocol != ClientProtocol::ZooKeeper {
             scenario.limits = LimitProfile::Small;

@@ -2,6 +2,7 @@
 //! must serve clients again.
 
 mod objects;
+pub(crate) mod scale;
 
 use std::{
     collections::BTreeMap,
@@ -46,6 +47,9 @@ const REGION_BOUND: Duration = Duration::from_secs(10);
 /// Time after which the session and the ephemeral znode of a client that has left must be gone: the session timeout,
 /// and some time for an election. The leases of etcd's clients are shorter.
 const CLEANUP_TIME: Duration = Duration::from_millis(SESSION_MS as u64 + 10_000);
+
+/// The number in the address of the first client. The servers have lower ones.
+const FIRST_CLIENT: u64 = 1_000;
 
 /// Number of clients that watch all keys of etcd during a run.
 const WATCHES: usize = 2;
@@ -292,7 +296,7 @@ impl ServerSimulation {
         let servers = hosts.iter().filter_map(|host| host.listener(self.plan.protocol)).collect();
         ClientHost {
             number: self.clients,
-            process: self.network.boot(host::address(100 + self.clients), OperatorFiles::new()),
+            process: self.network.boot(host::address(FIRST_CLIENT + self.clients), OperatorFiles::new()),
             servers,
             entropy: Entropy::seeded(self.entropy.u64()),
             clock: self.clock.clone(),
@@ -332,19 +336,31 @@ impl ServerSimulation {
             return (!self.has_all_members().await)
                 .then(|| "not all servers are members of all groups".to_owned());
         }
-        let (sender, health) = tokio::sync::oneshot::channel();
-        self.any_host().ask_for_health(|answer| drop(sender.send(answer)));
-        let health = runtime::time::timeout(BOUND / 20, health).await.and_then(Result::ok);
+        let health = self.health().await;
         let survival = health.as_ref().and_then(|health| health.survival.as_ref());
         let is_promised = survival.is_some_and(|survival| survival.summary.contains("any region"));
         (!is_promised).then(|| format!("the status promises no region: {health:?}"))
+    }
+
+    /// Asks a random server for `holdfast status`.
+    async fn health(&self) -> Option<node::Health> {
+        let (sender, health) = tokio::sync::oneshot::channel();
+        self.any_host().ask_for_health(|answer| drop(sender.send(answer)));
+        runtime::time::timeout(BOUND / 20, health).await?.ok()
     }
 
     async fn has_all_members(&self) -> bool {
         for host in &self.hosts {
             let Some(node) = host.fabric() else { return false };
             let Ok(status) = node.status().await else { return false };
-            if !self.lists_all_members(&status) {
+            let ranges = node.store().catalog.cluster().ranges.clone();
+            let is_settled = |range: &api::ReplicaSet| range.replicas.len() == 3 && !range.is_moving();
+            let has_voters =
+                |it: &node::ReplicaStatus| it.members.voters.len() == 3 && it.outgoing_voters.is_empty();
+            if !(self.lists_all_members(&status)
+                && ranges.iter().all(is_settled)
+                && status.ranges.iter().all(has_voters))
+            {
                 return false;
             }
         }
@@ -356,10 +372,10 @@ impl ServerSimulation {
         let is_complete = |id| {
             let group = node_status.groups.iter().find(|group| group.group == GroupId(id));
             group.is_some_and(|group| {
-                // A group has an odd number of voters, so one of four servers is a learner.
                 let (voters, learners) = (&group.members.voters, &group.members.learners);
                 voters | learners == running
-                    && learners.len() == 1 - running.len() % 2
+                    && voters.len() >= 3
+                    && voters.len() % 2 == 1
                     && group.outgoing_voters.is_empty()
             })
         };

@@ -120,7 +120,7 @@ impl ObjectHistory {
         }
     }
 
-    fn fail(&mut self, violation: String) {
+    pub(crate) fn fail(&mut self, violation: String) {
         self.violation.get_or_insert(violation);
     }
 

@@ -65,6 +65,24 @@ impl S3Client {
         Some((self.history.lock().read(key, known, bytes), condition))
     }
 
+    /// Lists the bucket. No key is ever deleted, so the list must have each one that is known.
+    async fn list(&mut self) -> Option<()> {
+        let known = Vec::from_iter((0..KEYS).filter(|key| self.history.lock().newest(*key).is_some()));
+        let listed = self.list_keys("").await?;
+        let is_listed = |key: &u64| listed.iter().any(|name| path_of(*key) == format!("/bucket/{name}"));
+        if let Some(key) = known.into_iter().find(|key| !is_listed(key)) {
+            self.history.lock().fail(format!("a list lacks the key {key}"));
+        }
+        Some(())
+    }
+
+    /// Returns the first page of the keys that follow `after`.
+    pub(crate) async fn list_keys(&mut self, after: &str) -> Option<Vec<String>> {
+        let response = self.ask(&format!("GET /bucket?list-type=2&start-after={after}"), "", &[]).await?;
+        let text = String::from_utf8(response.body).ok().filter(|_| response.status == 200)?;
+        text.split("<Key>").skip(1).map(|rest| Some(rest.split_once('<')?.0.to_owned())).collect()
+    }
+
     /// Writes the next generation of a key. Returns `None` unless it has succeeded.
     async fn replace(&mut self, key: u64) -> Option<()> {
         let (generation, condition) = self.read(key).await?;
@@ -126,7 +144,7 @@ impl S3Client {
         }
     }
 
-    async fn status_of(&mut self, target: &str, headers: &str, body: &[u8]) -> Option<u16> {
+    pub(crate) async fn status_of(&mut self, target: &str, headers: &str, body: &[u8]) -> Option<u16> {
         self.ask(target, headers, body).await.map(|response| response.status)
     }
 
@@ -157,6 +175,9 @@ impl Client for S3Client {
     async fn step(&mut self) {
         let keys = if self.host.entropy.below(2) == 0 { 2 } else { KEYS };
         self.replace(self.host.entropy.below(keys)).await;
+        if self.host.entropy.below(8) == 0 {
+            self.list().await;
+        }
     }
 
     async fn look_at_everything(&mut self) {

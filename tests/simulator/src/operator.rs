@@ -125,7 +125,7 @@ impl<N: SimulatedNode> Simulation<N> {
         let others = self.plan.splits.len() as u64;
         match if others == 0 { 0 } else { self.between(0, others) } {
             0 => GROUP,
-            number => api::ReplicaSet::group_of_range(number as u32),
+            number => api::RangeStore::Sql.group_of_range(number as u32),
         }
     }
 

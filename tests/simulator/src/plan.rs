@@ -463,6 +463,7 @@ impl Scenario {
         let metadata_end = self.splits.first()?.clone().min(b"r\x01".to_vec());
         Some(kv::SplitSettings {
             range_bytes: self.range_bytes,
+            min_range_bytes: self.range_bytes,
             lowest_split: metadata_end.clone(),
             metadata_end,
         })

@@ -11,7 +11,7 @@ use crate::{
     placement::{place_catalog, place_group},
     replica_moves::MoveAction,
     replica_placement::{
-        next_moves, place_range, place_volumes,
+        Movable, next_moves, place_range, place_volumes,
         tests::{add_node, cluster, create, settle},
     },
     state::CatalogState,
@@ -114,7 +114,7 @@ fn the_replacement_of_a_failed_node_gives_no_region_a_majority() {
     let targets = |failed: &[u64]| {
         let mut cluster = Cluster { local: NodeId(6), failed_nodes: ids(failed), ..cluster(&state) };
         cluster.live_nodes.retain(|node, _| !failed.contains(&node.0));
-        let steps = next_moves(&cluster, &state.topics).into_iter();
+        let steps = next_moves(&cluster, Movable::Partitions(&state.topics)).into_iter();
         Vec::from_iter(steps.map(|step| match step.action {
             MoveAction::Begin(target) => regions(&state, &ReplicaSet::placement_of(&target).voters),
             other => panic!("{other:?}"),
@@ -159,9 +159,9 @@ proptest! {
         }
         let cluster = cluster(&state);
         let topology = Topology::of(&cluster);
-        let range = place_range(&cluster);
+        let range = place_range(&cluster, api::RangeStore::Sql);
         prop_assert!(partitions(&state).chain([&range[..]]).all(|replicas| !topology.is_away(replicas[0])));
-        let volumes = place_volumes(&cluster, 8);
+        let volumes = place_volumes(&cluster);
         let sets = partitions(&state).chain(volumes.iter().chain([&range]).map(|set| &set[..]));
         for Placement { voters, .. } in sets.map(ReplicaSet::placement_of).chain(placements) {
             prop_assert!(voters.len() >= 3 && voters.iter().any(|node| !topology.is_away(*node)));

@@ -97,7 +97,7 @@ impl Partitions {
         }
         drop(log);
         let context = self.context.clone();
-        self.context.read_pool.submit(Box::new(move |ready| {
+        self.context.read_pool.submit_background(Box::new(move |ready| {
             match ready.and_then(|()| read_runs(&context, group, &mut fetched)) {
                 Ok(()) => context.post(Event::Send(
                     to,

@@ -143,7 +143,7 @@ impl Partitions {
         let group = pass.group;
         let limits =
             PassLimits { memory_bytes: settings.file_bytes, batch_bytes: settings.max_batch_bytes() };
-        self.context.read_pool.submit(Box::new(move |ready| {
+        self.context.read_pool.submit_background(Box::new(move |ready| {
             let result = ready.and_then(|()| Ok(pass.step(limits, |run| context.read_run(group, run))?));
             context.post(Event::PassStepped(pass, result));
         }));

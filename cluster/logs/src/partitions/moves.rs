@@ -58,7 +58,11 @@ impl Partitions {
         }
         let catalog = self.context.catalog.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            let steps = ready.map(|()| replica_placement::next_moves(&cluster, &topics)).unwrap_or_default();
+            let steps = ready
+                .map(|()| {
+                    replica_placement::next_moves(&cluster, replica_placement::Movable::Partitions(&topics))
+                })
+                .unwrap_or_default();
             if !steps.is_empty() {
                 catalog.propose_command(&CatalogCommand::MoveReplicas(steps), on_completion(drop));
             }

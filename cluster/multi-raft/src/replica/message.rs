@@ -23,6 +23,7 @@
 //! Frames have their own encoding, so that the protobuf decoder of the `raft` crate never reads bytes from a socket.
 //! One frame can contain messages of many groups, so even a node with many groups sends few frames.
 
+use api::DiskLevel;
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, GroupId, Hlc};
 use raft::eraftpb::{ConfState, Entry, Message, MessageType, Snapshot, SnapshotMetadata};
@@ -71,6 +72,8 @@ pub enum NodeFrame {
         lives: Vec<u64>,
         /// The sender's node time, if it is confirmed. Nodes of release 0.1.0 cannot decode it.
         confirmed_micros: Option<u64>,
+        /// Level of the sender's disk. Nodes of release 0.1.0 can decode only the lowest one.
+        disk_level: DiskLevel,
     },
     /// Tells the receiver that its frames are rejected, because it has been replaced by a later process or its disk was
     /// restored to an older state.
@@ -225,9 +228,10 @@ impl Incarnation {
                 oldest_batch,
                 lives,
                 confirmed_micros,
+                disk_level,
             } => {
                 self.put(ALIVE, &mut out);
-                out.u8(u8::from(*stalled));
+                out.u8((*disk_level as u8) << 1 | u8::from(*stalled));
                 out.u8(u8::from(*serves_clients));
                 out.u128(*schema_version);
                 out.u64(time.0);
@@ -265,7 +269,9 @@ pub fn decode(bytes: &[u8]) -> Result<(Incarnation, NodeFrame), DecodeError> {
             NodeFrame::GroupMessages(messages)
         }
         ALIVE => {
-            let stalled = flag(&mut reader, "stalled")?;
+            let disk = reader.u8("disk")?;
+            let stalled = disk & 1 == 1;
+            let disk_level = *DiskLevel::ALL.get(usize::from(disk >> 1)).ok_or(DecodeError("disk"))?;
             let serves_clients = flag(&mut reader, "serves clients")?;
             let schema_version = reader.u128("schema version")?;
             let time = Hlc(reader.u64("time")?);
@@ -283,6 +289,7 @@ pub fn decode(bytes: &[u8]) -> Result<(Incarnation, NodeFrame), DecodeError> {
                 oldest_batch,
                 lives,
                 confirmed_micros,
+                disk_level,
             }
         }
         REJECTED => NodeFrame::Rejected {
@@ -549,6 +556,7 @@ pub(crate) mod tests {
                     oldest_batch: stalled.then_some(Hlc(numbers[4])),
                     lives: numbers.clone(),
                     confirmed_micros: stalled.then_some(numbers[3]),
+                    disk_level: DiskLevel::ALL[numbers[2] as usize % 3],
                 },
                 NodeFrame::Rejected { start: numbers[4], life: numbers[5] },
             ] {

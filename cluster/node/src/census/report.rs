@@ -2,16 +2,17 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
-use api::{Cluster, Completion, Placement, ReplicaSet, on_completion};
-use core_types::{Error, ErrorKind, GroupId, NodeId};
+use api::{Cluster, Completion, Logs, Placement, ReplicaSet, on_completion};
+use core_types::{Error, GroupId, NodeId};
 use logs::{LogsEvent, ReplicaFault};
+use lsm::TableStore;
 use multi_raft::replica::catch_up::LagStatus;
 use rpc::{Responder, Service};
-use runtime::Disk;
+use runtime::{Disk, DiskSpace};
 use serde::{Deserialize, Serialize};
 use transport::IncomingMessage;
 use wal::LogWriter;
@@ -19,10 +20,13 @@ use wal::LogWriter;
 use crate::{
     NodeStatus, PeerStatus, ReplicaStatus, collector::collect, context::NodeContext,
     damage_list::DamagedFile, event_loop::Event, has_majority_of_voters, record_calls::encode_answer,
+    replica_ids::range_of,
 };
 
 /// Time within which a replica must apply the committed entries to count as current. An election fits into this time.
 pub(super) const BARRIER_LIMIT: Duration = Duration::from_secs(2);
+/// Size below which a report leaves out the size of a replica, in bytes. A node may have very many of these.
+const MIN_REPORTED_BYTES: u64 = 64 << 10;
 
 /// The state of one node. Nodes exchange it as a [record](catalog::record).
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -62,6 +66,17 @@ pub(crate) struct NodeReport {
     pub(crate) relays: BTreeMap<NodeId, NodeId>,
     #[serde(default)]
     pub(crate) damaged: Vec<DamagedFile>,
+    #[serde(default)]
+    pub(crate) sizes: DataSizes,
+}
+
+/// Estimates the size of the data that a node shares with only some others, in bytes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct DataSizes {
+    pub(crate) rows: u64,
+    pub(crate) chunks: u64,
+    /// The replicas of partitions and ranges that have at least [`MIN_REPORTED_BYTES`].
+    pub(crate) replicas: BTreeMap<GroupId, u64>,
 }
 
 /// The size of the device with a node's data directory: see [`runtime::DiskSpace`].
@@ -69,6 +84,18 @@ pub(crate) struct NodeReport {
 pub(crate) struct DiskReport {
     total_bytes: u64,
     free_bytes: u64,
+}
+
+impl From<DiskSpace> for DiskReport {
+    fn from(DiskSpace { total_bytes, free_bytes }: DiskSpace) -> DiskReport {
+        DiskReport { total_bytes, free_bytes }
+    }
+}
+
+impl DiskReport {
+    pub(crate) fn space(self) -> DiskSpace {
+        DiskSpace { total_bytes: self.total_bytes, free_bytes: self.free_bytes }
+    }
 }
 
 /// Time by which the clocks of another node are ahead: see [`PeerStatus::clock_ahead_us`].
@@ -102,6 +129,8 @@ pub(crate) struct Reporter {
     pub(crate) context: Arc<NodeContext>,
     pub(crate) log: LogWriter,
     pub(crate) disk: Disk,
+    /// Set once the partitions exist, which need the catalog, and with it this reporter.
+    pub(crate) logs: Arc<OnceLock<Weak<dyn Logs>>>,
 }
 
 impl Service for Reporter {
@@ -137,29 +166,46 @@ impl Reporter {
 
     pub(super) fn report(&self, completion: Completion<NodeReport>) {
         let own = self.clone();
-        self.await_replicas(|_| true, move |current| own.report_now(current, own.adding_chunks(completion)));
+        self.await_replicas(|_| true, move |current| own.report_now(current, own.adding_disk(completion)));
     }
 
-    /// Returns a completion that adds the status of the chunks and of the disk to a report, and passes it on.
-    fn adding_chunks(&self, completion: Completion<NodeReport>) -> Completion<NodeReport> {
-        let Some(local) = self.context.objects.clone() else { return completion };
-        let read_pool = self.context.read_pool.clone();
-        let node = self.context.published.local;
-        let disk = Some(self.disk.clone()).filter(Disk::is_real);
+    /// Returns a completion that adds the facts about the disk to a report, and passes it on.
+    fn adding_disk(&self, completion: Completion<NodeReport>) -> Completion<NodeReport> {
+        if !self.disk.is_real() {
+            return completion;
+        }
+        let own = self.clone();
         on_completion(move |report: Result<NodeReport, Error>| {
-            read_pool.submit(Box::new(move |ready| {
-                let chunks = ready.and_then(|()| local.status(node)).or_else(|cause| match cause.kind {
-                    // The report must arrive, because it names the damaged file.
-                    ErrorKind::Corrupt => Ok(objects::ChunkStatus { is_behind: true, ..Default::default() }),
-                    _ => Err(cause),
-                });
-                let space = disk.and_then(|disk| disk.space().ok());
-                let disk =
-                    space.map(|it| DiskReport { total_bytes: it.total_bytes, free_bytes: it.free_bytes });
-                completion
-                    .complete(report.and_then(|report| Ok(NodeReport { chunks: chunks?, disk, ..report })));
+            own.context.read_pool.clone().submit(Box::new(move |ready| {
+                let disk = own.disk.space().ok().map(DiskReport::from);
+                completion.complete(ready.and(report).map(|report| NodeReport {
+                    disk,
+                    sizes: own.sizes(),
+                    ..report
+                }));
             }));
         })
+    }
+
+    fn sizes(&self) -> DataSizes {
+        let NodeContext { published, tables, objects, .. } = &*self.context;
+        let chunks = objects.as_ref().map_or(0, |objects| objects.folder().estimated_bytes());
+        let mut sizes = DataSizes { chunks, ..DataSizes::default() };
+        for (tree, bytes) in tables.store.tree_sizes() {
+            match TableStore::state_machine_of(tree) {
+                None => sizes.rows += bytes,
+                Some((id, _)) => sizes.replicas.extend(range_of(id).map(|(group, _)| (group, bytes))),
+            }
+        }
+        if let Some(logs) = self.logs.get().and_then(Weak::upgrade) {
+            let size_of =
+                |partition: &ReplicaSet| Some((partition.group, logs.replica_bytes(partition.group)?));
+            sizes
+                .replicas
+                .extend(published.topics().iter().flat_map(|topic| &topic.partitions).filter_map(size_of));
+        }
+        sizes.replicas.retain(|_, bytes| *bytes >= MIN_REPORTED_BYTES);
+        sizes
     }
 
     fn report_now(&self, current: BTreeSet<GroupId>, completion: Completion<NodeReport>) {
@@ -178,7 +224,7 @@ impl Reporter {
         self.context.post(Event::GetStatus { completion: on_status });
     }
 
-    /// Returns the report without the partitions and chunks.
+    /// Returns the report without the partitions and the disk.
     fn describe(&self, status: NodeStatus, current: &BTreeSet<GroupId>) -> NodeReport {
         let replica = |status: ReplicaStatus| {
             let ReplicaStatus {
@@ -216,6 +262,7 @@ impl Reporter {
         let is_led = |replica: &&ReplicaStatus| replica.leader == Some(self.context.published.local);
         let all = status.groups.iter().chain(&status.ranges);
         let clock = &self.context.clock;
+        let cluster = self.context.published.cluster();
         NodeReport {
             system_clock_ahead_us: clock.system_micros().wrapping_sub(clock.wall_micros()).cast_signed(),
             is_time_unconfirmed: clock.confirmed_micros().is_none(),
@@ -228,9 +275,10 @@ impl Reporter {
             is_disk_full: self.context.lacks_space(&self.log),
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),
             replicas: status.groups.into_iter().map(replica).collect(),
-            replica_faults: range_faults(&self.context.published.cluster(), &status.ranges, current),
+            replica_faults: range_faults(&cluster, &status.ranges, current),
             owners_behind: self.context.tables.hints.owners_behind(),
-            chunks: objects::ChunkStatus::default(),
+            chunks: self.context.objects.as_ref().map(|objects| objects.status(&cluster)).unwrap_or_default(),
+            sizes: DataSizes::default(),
         }
     }
 }

@@ -15,13 +15,16 @@ use catalog::{
     move_timer::MoveTimer,
     reconcile::{self, MembershipStep, ObservedGroup},
     replica_moves::{MoveAction, MoveStep, awaits_survivor},
-    replica_placement::next_range_moves,
+    replica_placement::{Movable, next_moves},
 };
 use core_types::{Error, GroupId, NodeId};
 use multi_raft::replica::RaftReplica;
 
 use super::{Event, EventLoop, Ranges};
-use crate::{context::NodeContext, replica_ids::find_replica};
+use crate::{
+    context::NodeContext,
+    replica_ids::{find_replica, group_of},
+};
 
 /// Number of ticks between two steps of the moves: a tenth of a second.
 const STEP_TICKS: u64 = 2;
@@ -58,10 +61,10 @@ impl EventLoop {
         }
         let mut unconfirmed = Vec::new();
         let mut reports = Vec::new();
-        for (position, range) in self.ranges.known.iter().enumerate() {
-            let id = find_replica(&self.groups, range.group);
-            let Some(replica) = self.groups.get_mut(&id) else { continue };
-            self.driver.touch(id);
+        for (&id, replica) in &mut self.groups {
+            let Some(number) = ReplicaSet::range_number(group_of(id)) else { continue };
+            let position = number as usize - 1;
+            let range = &self.ranges.known[position];
             let is_preferred = may_lead && !range.is_moving() && range.replicas[0] == cluster.local;
             let report = match replica.leading_term() {
                 _ if self.ranges.survivors.contains(&position) => None,
@@ -70,10 +73,14 @@ impl EventLoop {
                     None
                 }
                 Some(_) if !replica.is_changing() && (range.is_moving() || !is_staying) => {
+                    self.driver.touch(id);
                     lead(replica, range, &cluster, is_staying)
                 }
-                None if is_preferred && !replica.is_leader() && !replica.campaign_if_new() && is_round => {
-                    request_leadership(&self.context, replica, range.group);
+                None if is_preferred && !replica.is_leader() => {
+                    self.driver.touch(id);
+                    if !replica.campaign_if_new() && is_round {
+                        request_leadership(&self.context, replica, range.group);
+                    }
                     None
                 }
                 _ => None,
@@ -138,7 +145,7 @@ impl EventLoop {
         }
         let catalog = self.ranges.catalog.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            let steps = ready.map(|()| next_range_moves(&cluster)).unwrap_or_default();
+            let steps = ready.map(|()| next_moves(&cluster, Movable::Ranges)).unwrap_or_default();
             if !steps.is_empty() {
                 catalog.propose_command(&CatalogCommand::MoveReplicas(steps), on_completion(drop));
             }

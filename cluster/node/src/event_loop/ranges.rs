@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, mem, sync::Arc};
 
-use api::{RangeMachines, ReplicaSet, on_completion};
+use api::{RangeMachines, RangeStore, ReplicaSet, on_completion};
 use catalog::{CommandProposer, replica_moves::survivor_of};
 use core_types::{Error, GroupId, Lsn, NodeId};
 use lsm::TableStore;
@@ -19,8 +19,7 @@ use crate::replica_ids::{find_replica, range_of, replica_id};
 
 /// The state of the event loop that concerns ranges. Their replicas are among those of the other state machines.
 pub(crate) struct Ranges {
-    /// `None` if this node has no state machine with ranges.
-    machines: Option<RangeMachines>,
+    machines: Vec<(RangeStore, RangeMachines)>,
     starter: ReplicaStarter,
     pub(super) catalog: Arc<dyn CommandProposer>,
     /// The replicas in the WAL by their ids, until the catalog is current.
@@ -37,7 +36,7 @@ pub(crate) struct Ranges {
 
 impl Ranges {
     pub(crate) fn new(
-        machines: Option<RangeMachines>,
+        machines: Vec<(RangeStore, RangeMachines)>,
         starter: ReplicaStarter,
         catalog: Arc<dyn CommandProposer>,
         recovered: BTreeMap<GroupId, RecoveredReplica>,
@@ -143,8 +142,8 @@ impl EventLoop {
         range: &ReplicaSet,
         recovered: RecoveredReplica,
     ) -> Result<(), Error> {
-        let (Some(machines), Some(number)) = (&self.ranges.machines, ReplicaSet::range_number(range.group))
-        else {
+        let machines = self.ranges.machines.iter().find(|(store, _)| store.has(range));
+        let (Some((_, machines)), Some(number)) = (machines, ReplicaSet::range_number(range.group)) else {
             return Err(Error::invalid("the cluster has ranges, which this build does not know"));
         };
         let local = self.context.published.local;

@@ -17,7 +17,7 @@ pub(crate) fn run(context: &Arc<NodeContext>, group: GroupId, snapshot_task: Sna
     let own = context.clone();
     match snapshot_task {
         SnapshotTask::ReadChunk { to, cut: snapshot_tree, chunk_request, bytes } => {
-            context.read_pool.submit(Box::new(move |turn| {
+            context.read_pool.submit_background(Box::new(move |turn| {
                 let snapshot_tree = with_injected_bug(&own, snapshot_tree);
                 let chunk = turn.and_then(|()| {
                     let share_before =
@@ -30,7 +30,7 @@ pub(crate) fn run(context: &Arc<NodeContext>, group: GroupId, snapshot_task: Sna
             }))
         }
         SnapshotTask::StageChunk { mut staging_ticket, entries, last } => {
-            context.read_pool.submit(Box::new(move |turn| {
+            context.read_pool.submit_background(Box::new(move |turn| {
                 let outcome = turn.and_then(|()| Ok(stage(&mut staging_ticket, entries, last)?));
                 own.post(Event::ChunkStaged { group, staging_ticket, outcome });
             }))

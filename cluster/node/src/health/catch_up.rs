@@ -23,8 +23,8 @@ pub(super) fn progress(census: &Census) -> Vec<String> {
 }
 
 fn name_of(census: &Census, group: GroupId) -> String {
-    match (ReplicaSet::range_number(group), census.group_names().get(&group)) {
-        (Some(number), _) => format!("range {number} of SQL"),
+    match (ReplicaSet::range_name(group), census.group_names().get(&group)) {
+        (Some(name), _) => name,
         (None, Some(name)) => format!("the Raft group {name}"),
         (None, None) => format!("the Raft group {group}"),
     }

@@ -37,6 +37,6 @@ pub(super) fn describe(census: &Census, group: GroupId) -> String {
         Some(format!("partition {number} of the topic {}", topic.name))
     });
     let name = || census.group_names().remove(&group).unwrap_or_else(|| group.to_string());
-    let range = api::ReplicaSet::range_number(group).map(|number| format!("the range {number} of SQL"));
+    let range = api::ReplicaSet::range_name(group).map(|name| format!("the {name}"));
     partition.or(range).unwrap_or_else(|| format!("the Raft group {}", name()))
 }

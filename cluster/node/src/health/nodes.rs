@@ -1,10 +1,13 @@
 //! Finds the problems of the nodes themselves: their state, their connections and their disks.
 
-use api::NodeState;
+use api::{DiskLevel, NodeState};
 use catalog::replica_sets::list_names;
 use core_types::NodeId;
 
-use crate::census::{Census, report::NodeReport};
+use crate::{
+    census::{Census, report::NodeReport},
+    disk_gauge::used_percent,
+};
 
 pub(super) fn problems(census: &Census) -> Vec<String> {
     let mut problems = Vec::new();
@@ -25,13 +28,27 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     problems
 }
 
-/// Names the nodes that have too few file descriptors for the connections with all others.
+/// Names the nodes that have too few file descriptors for the connections with all others, or less room than others.
 pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
     let peers = census.cluster.remaining_nodes().count().saturating_sub(1);
-    census.reports.iter().filter_map(move |(id, report)| {
+    let of_descriptors = census.reports.iter().filter_map(move |(id, report)| {
         let max = report.max_peers.filter(|max| *max < peers)?;
         Some(format!("node {id} has file descriptors for only {max} of its {peers} peers: raise its limit of open files"))
-    })
+    });
+    let cluster = &census.cluster;
+    let has_roomy_node = cluster.active_nodes().any(|node| cluster.disk_level(node.id) == DiskLevel::Roomy);
+    let of_disks = census.reports.iter().filter(move |_| has_roomy_node).filter_map(|(id, report)| {
+        let effect = match cluster.disk_level(*id) {
+            DiskLevel::Roomy => return None,
+            DiskLevel::High => "gets no new replicas",
+            DiskLevel::NearlyFull => "gives away the replicas that other nodes can take",
+        };
+        Some(format!(
+            "the disk of node {id} is {} % full, so this node {effect}",
+            used_percent(report.disk?.space())
+        ))
+    });
+    of_descriptors.chain(of_disks)
 }
 
 /// Says what to do about the nodes that no other node hears from.

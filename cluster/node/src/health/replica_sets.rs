@@ -1,56 +1,59 @@
-//! Finds the problems of the partitions of topics, and of the ranges of SQL.
+//! Finds the problems of the partitions of topics, and of the ranges of SQL and of objects.
 
-use std::collections::BTreeSet;
-
-use api::ReplicaSet;
+use api::{RangeStore, ReplicaSet};
 use catalog::{
     removal_guard::remains,
-    replica_moves::MoveStep,
-    replica_placement::{next_moves, next_range_moves},
     replica_sets::{count_of, list_names},
 };
 use logs::ReplicaFault;
 
 use super::inflect;
-use crate::census::Census;
+use crate::census::{Census, moves::PendingMoves};
 
 /// Says whether a replica set has a certain problem.
 type Test<'a> = &'a dyn Fn(&ReplicaSet) -> bool;
 
-pub(super) fn problems_of_partitions(census: &Census) -> Vec<String> {
+pub(super) fn problems_of_partitions(census: &Census, moves: &PendingMoves) -> Vec<String> {
     let describe = |problem: &str, has_problem: Test<'_>| describe_partitions(census, problem, has_problem);
-    problems(
-        census,
-        &next_moves(&census.cluster, &census.topics),
-        "start or add a node that serves Kafka",
-        describe,
-    )
+    problems(census, moves, "start or add a node that serves Kafka", describe)
 }
 
-pub(super) fn problems_of_ranges(census: &Census) -> Vec<String> {
-    let describe = |problem: &str, has_problem: Test<'_>| {
-        let found = (1..).zip(&*census.cluster.ranges).filter(|(_, range)| has_problem(range));
-        let numbers: Vec<u32> = found.map(|(number, _)| number).collect();
-        let ranges = count_of(numbers.len(), "range");
-        let problem = inflect(problem, numbers.len());
-        (!numbers.is_empty()).then(|| format!("{ranges} of SQL (number {}) {problem}", list_names(numbers)))
+pub(super) fn problems_of_ranges(census: &Census, moves: &PendingMoves) -> Vec<String> {
+    let of_store = |store: RangeStore| {
+        let describe = |problem: &str, has_problem: Test<'_>| {
+            let found = (1..)
+                .zip(&*census.cluster.ranges)
+                .filter(|(_, range)| store.has(range) && has_problem(range));
+            let numbers: Vec<u32> = found.map(|(number, _)| number).collect();
+            let ranges = count_of(numbers.len(), "range");
+            let problem = inflect(problem, numbers.len());
+            (!numbers.is_empty())
+                .then(|| format!("{ranges} of {} (number {}) {problem}", store.name(), list_names(numbers)))
+        };
+        let remedy = store.accept_loss_command();
+        let lost = format!(
+            "have lost most replicas, and will refuse all requests: restore a backup, or run `{remedy}`"
+        );
+        describe(&lost, &|range| range.moves.is_lost).into_iter().chain(problems(
+            census,
+            moves,
+            "add a node",
+            describe,
+        ))
     };
-    let lost = "have lost most replicas, and will refuse all requests: restore a backup, or run `holdfast repair accept-loss --sql`";
-    let others = problems(census, &next_range_moves(&census.cluster), "add a node", describe);
-    describe(lost, &|range| range.moves.is_lost).into_iter().chain(others).collect()
+    RangeStore::ALL.into_iter().flat_map(of_store).collect()
 }
 
 /// `describe` names the sets that have a problem, if there are any. `remedy` tells the operator how to replace a replica.
 fn problems(
     census: &Census,
-    planned: &[MoveStep],
+    moves: &PendingMoves,
     remedy: &str,
     describe: impl Fn(&str, Test<'_>) -> Option<String>,
 ) -> Vec<String> {
-    let planned: BTreeSet<_> = planned.iter().map(|step| step.group).collect();
     let lacks_leader =
         |it: &ReplicaSet| faults(census, it).all(|fault| fault == Some(ReplicaFault::NoLeader));
-    let is_moving = |it: &ReplicaSet| it.is_moving() || planned.contains(&it.group);
+    let is_moving = |it: &ReplicaSet| moves.groups.contains_key(&it.group);
     let needs_node = |it: &ReplicaSet| {
         !is_moving(it) && !it.replicas.iter().all(|node| remains(&census.cluster.nodes, *node))
     };

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{Keyspace, NodeDescriptor, ReplicaSet, ReplicationFactors};
+use api::{Keyspace, NodeDescriptor, RangeStore, ReplicaSet, ReplicationFactors};
 use catalog::replica_sets::list_names;
 use core_types::NodeId;
 use serde::{Deserialize, Serialize};
@@ -19,6 +19,7 @@ const MORE_ZONES: &str = "give each region several zones";
 #[serde(rename_all = "lowercase")]
 enum FailureDomain {
     Node,
+    Machine,
     Zone,
     Region,
 }
@@ -27,6 +28,7 @@ impl FailureDomain {
     fn noun(self) -> &'static str {
         match self {
             FailureDomain::Node => "node",
+            FailureDomain::Machine => "machine",
             FailureDomain::Zone => "zone",
             FailureDomain::Region => "region",
         }
@@ -35,6 +37,10 @@ impl FailureDomain {
     fn name_of(self, node: &NodeDescriptor) -> String {
         match self {
             FailureDomain::Node => node.id.to_string(),
+            FailureDomain::Machine => match &node.locality.machine {
+                Some(machine) => format!("{}/{machine}", FailureDomain::Zone.name_of(node)),
+                None => format!("of node {}", node.id),
+            },
             FailureDomain::Zone => format!("{}/{}", node.locality.region, node.locality.zone),
             FailureDomain::Region => node.locality.region.clone(),
         }
@@ -55,7 +61,9 @@ pub struct Survival {
 pub(super) fn judge(census: &Census) -> Survival {
     let mut survives = None;
     let mut found = Vec::new();
-    for domain in [FailureDomain::Node, FailureDomain::Zone, FailureDomain::Region] {
+    let has_machines = census.cluster.remaining_nodes().any(|node| node.locality.machine.is_some());
+    let domains = [FailureDomain::Node, FailureDomain::Machine, FailureDomain::Zone, FailureDomain::Region];
+    for domain in domains.into_iter().filter(|domain| has_machines || *domain != FailureDomain::Machine) {
         found = obstacles(census, domain);
         if !found.is_empty() {
             break;
@@ -103,10 +111,11 @@ fn obstacles(census: &Census, domain: FailureDomain) -> Vec<String> {
             let remedy = if domain == FailureDomain::Node { "set `groups.voters` to 3" } else { MORE_ZONES };
             add("the Raft group", remedy, group.name.as_str());
         }
-        for (name, sets) in [("objects", &census.cluster.volumes), ("SQL", &census.cluster.ranges)] {
-            if stops(sets) {
-                add("some data of", MORE_ZONES, name);
-            }
+        if stops(&census.cluster.volumes) {
+            add("some data of", MORE_ZONES, RangeStore::Objects.name());
+        }
+        for range in census.cluster.ranges.iter().filter(|range| !range.has_majority(is_left)) {
+            add("some data of", MORE_ZONES, RangeStore::of(range.group).name());
         }
         for topic in census.topics.iter().filter(|topic| stops(&topic.partitions)) {
             add("the topic", "reassign its partitions to three replicas in different places", &topic.name);
@@ -135,6 +144,7 @@ fn remedy_for(keyspace: &Keyspace, domain: FailureDomain) -> &'static str {
             "add nodes, because it asks for more copies than they can have"
         }
         FailureDomain::Node => "raise its replication factor to 3",
+        FailureDomain::Machine => "give it three copies, in a region with three machines",
         _ if by_region.is_empty() => {
             "replace SimpleStrategy, which ignores zones and regions, by NetworkTopologyStrategy"
         }
@@ -162,7 +172,7 @@ mod tests {
         for (node, (region, zone)) in
             census.cluster.nodes.iter_mut().zip(places.iter().map(|place| place.split_at(1)))
         {
-            node.locality = Locality { region: region.to_owned(), zone: zone.to_owned() };
+            node.locality = Locality::new(region, zone);
         }
         census
     }

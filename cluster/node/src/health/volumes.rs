@@ -5,17 +5,22 @@ use std::collections::BTreeSet;
 use api::ReplicaSet;
 use catalog::{
     removal_guard::remains,
-    replica_placement::next_volume_moves,
     replica_sets::{count_of, list_names},
 };
 
 use super::inflect;
-use crate::census::Census;
+use crate::census::{Census, moves::PendingMoves};
 
-pub(super) fn problems(census: &Census) -> Vec<String> {
+pub(super) fn warning(census: &Census) -> Option<String> {
+    let name = catalog::SWEEPS.name;
+    (catalog::SWEEPS.value_in(&census.cluster.settings) == 0).then(|| {
+        format!("nodes keep the chunks that the index of objects does not name, until you run `holdfast settings {name}=1`")
+    })
+}
+
+pub(super) fn problems(census: &Census, moves: &PendingMoves) -> Vec<String> {
     let cluster = &census.cluster;
-    let planned: BTreeSet<_> = next_volume_moves(cluster).iter().map(|step| step.group).collect();
-    let is_moving = |it: &ReplicaSet| it.is_moving() || planned.contains(&it.group);
+    let is_moving = |it: &ReplicaSet| moves.volumes.contains_key(&it.group);
     let needs_node =
         |it: &ReplicaSet| !is_moving(it) && !it.replicas.iter().all(|node| remains(&cluster.nodes, *node));
     let is_down = |it: &ReplicaSet| !needs_node(it) && !it.replicas.iter().all(|node| cluster.is_live(*node));

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use api::{Action, Keyspace, Permit, Resource};
+use api::{Action, Keyspace, Permit, RangeStore, Resource};
 use catalog::{CatalogCommand, check_setting, removal_guard::AcceptedLosses, ring_change::RingStep};
 use core_types::{Error, GroupId, NodeId};
 use logs::LogsEvent;
@@ -54,8 +54,8 @@ pub enum AdminCommand {
     },
     /// Lets clients read the ranges of this keyspace whose rows were lost, and lets repairs of its damaged rows go on.
     AcceptLoss(String),
-    /// Lets clients use the ranges of SQL that have lost most of their replicas.
-    AcceptLostRanges,
+    /// Lets clients use the ranges of this store that have lost most of their replicas.
+    AcceptLostRanges(RangeStore),
     /// Transfers the leadership of Raft groups from the node that executes the command to other nodes.
     MoveLeaders,
     /// Discards the entry before which a Raft group is halted, on all nodes.
@@ -94,7 +94,13 @@ impl Node {
                 return skipped.await;
             }
             AdminCommand::Decommission(id) => decommission(&self.store().catalog.cluster(), id)?,
-            AdminCommand::AcceptLostRanges => Some(CatalogCommand::AcceptLostRanges),
+            AdminCommand::AcceptLostRanges(RangeStore::Sql) => Some(CatalogCommand::AcceptLostRanges),
+            AdminCommand::AcceptLostRanges(store @ RangeStore::Objects) => {
+                self.store().catalog_barrier().await?;
+                // Nodes of release 0.1.0 do not know this command, and their clusters have no such ranges.
+                let has_ranges = self.store().catalog.cluster().ranges.iter().any(|range| store.has(range));
+                has_ranges.then_some(CatalogCommand::AcceptLostObjects)
+            }
             AdminCommand::AcceptLoss(name) => {
                 self.store().catalog_barrier().await?;
                 let schema = self.store().catalog.schema();

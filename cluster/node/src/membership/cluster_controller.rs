@@ -139,7 +139,8 @@ impl Node {
                 // If the node's addresses have changed, another node may have registered the new addresses. This node
                 // gets its tokens when it registers itself.
                 let is_whole = state != NodeState::Joining && !tokens.is_empty();
-                is_whole && *known == NodeDescriptor { state, tokens, ..self.own.clone() }
+                let locality = self.own.locality.in_version(cluster.version);
+                is_whole && *known == NodeDescriptor { state, tokens, locality, ..self.own.clone() }
             })
     }
 

@@ -2,7 +2,7 @@
 //! replacement of a node, and etcd's removal of a member.
 //!
 //! The catalog does not know the actual voters of the Raft groups, nor which nodes are down. A [census]
-//! provides both. It also names the damaged copies, which do not count.
+//! provides both. It also names the damaged copies, which do not count, and says how much room the disks have.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use api::{Completion, NodeDescriptor, NodeState, on_completion};
 use catalog::{
     CatalogCommand, CommandProposer,
     removal_guard::{AcceptedLosses, check_decommission, check_removal, losses_with, remains},
-    replica_sets::{GroupVoters, Loss, Losses},
+    replica_sets::{GroupVoters, Loss, Losses, list_names},
 };
 use core_types::{Error, ErrorKind, NodeId};
 
 use crate::{
-    census::{self, Census, report::Reporter},
+    census::{self, Census, moves::describe_bytes, report::Reporter},
     health::damage::damaged_copies,
 };
 
@@ -67,7 +67,33 @@ fn decommission(census: &Census, id: NodeId) -> Result<CatalogCommand, Error> {
         );
         return Err(Error::new(ErrorKind::Conflict, message));
     }
+    check_room(census, id)?;
     Ok(CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning })
+}
+
+/// Fails with `Conflict` if the disk of another node lacks room for its share of the data of the nodes that would be leaving.
+fn check_room(census: &Census, id: NodeId) -> Result<(), Error> {
+    let mut after = census.clone();
+    let leaving = after.cluster.nodes.iter_mut().filter(|node| node.id == id);
+    leaving.for_each(|node| node.state = NodeState::Decommissioning);
+    let incoming = after.incoming_bytes(&after.pending_moves());
+    let row_bytes = after.incoming_row_bytes();
+    let shortages = after.cluster.active_nodes().filter_map(|node| {
+        let needed = incoming.get(&node.id).unwrap_or(&0) + row_bytes;
+        let room = after.reports.get(&node.id)?.disk?.space().spare_bytes();
+        let [needed_text, room_text] = [needed, room].map(describe_bytes);
+        (needed > room)
+            .then(|| format!("node {} would get about {needed_text} and has room for {room_text}", node.id))
+    });
+    match list_names(shortages) {
+        none if none.is_empty() => Ok(()),
+        shortages => Err(Error::new(
+            ErrorKind::Conflict,
+            format!(
+                "the other disks lack room for the data of node {id}: {shortages}. Add a node or free some space first"
+            ),
+        )),
+    }
 }
 
 /// Returns what the cluster would lose with the node `id`, among the data whose copy is damaged on another node.
@@ -166,7 +192,7 @@ mod tests {
         let mut census = healthy(5);
         let replicas = ids(&[3, 4, 5]);
         let set = |group| ReplicaSet { group, replicas: replicas.clone(), moves: Default::default() };
-        let range = ReplicaSet::group_of_range(1);
+        let range = api::RangeStore::Sql.group_of_range(1);
         add_topic(&mut census, &[3, 4, 5]);
         census.cluster.ranges = vec![set(range)].into();
         census.cluster.volumes = vec![set(GroupId(0))].into();

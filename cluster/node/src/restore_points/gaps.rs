@@ -1,6 +1,6 @@
 //! Finds the data that a restore point may lack, because some nodes took no part.
 
-use api::{Ring, Schema, Topics};
+use api::{RangeStore, Ring, Schema, Topics};
 use core_types::NodeId;
 use multi_raft::replica::ReplicaStatus;
 
@@ -25,7 +25,7 @@ fn has_majority<'a>(
 }
 
 /// Names the keyspaces and topics in which a range or a partition lacks a majority of its replicas. Adds "objects" if a
-/// volume lacks one, and "ranges of SQL" if one of these does.
+/// volume or a range of their index lacks one, and "ranges of SQL" if one of these does.
 pub(super) fn find(
     schema: &Schema,
     topics: &Topics,
@@ -39,9 +39,10 @@ pub(super) fn find(
         has_majority(&set.replicas, is_present) && has_majority(set.wanted(), is_present)
     };
     let topics = topics.iter().filter(|topic| !topic.partitions.iter().all(is_complete));
-    let others = [(&cluster.volumes, api::OBJECTS), (&cluster.ranges, "ranges of SQL")].into_iter();
-    let others =
-        others.filter(|(sets, _)| !sets.iter().all(is_complete)).map(|(_, name)| name.to_owned()).collect();
+    let has_ranges = |store: RangeStore| cluster.ranges.iter().filter(|it| store.has(it)).all(is_complete);
+    let has_objects = has_ranges(RangeStore::Objects) && cluster.volumes.iter().all(is_complete);
+    let others = [(has_objects, api::OBJECTS), (has_ranges(RangeStore::Sql), "ranges of SQL")].into_iter();
+    let others = others.filter(|(is_there, _)| !is_there).map(|(_, name)| name.to_owned()).collect();
     let keyspaces = keyspaces.map(|keyspace| format!("keyspace {}", keyspace.name));
     let topics = topics.map(|topic| format!("topic {}", topic.name));
     [shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics"), others].concat()

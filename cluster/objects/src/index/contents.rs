@@ -25,7 +25,7 @@ pub(crate) fn create(transaction: &mut IndexTransaction, layout: Layout) -> Inde
         !matches!(&layout, Layout::Inline(bytes) if bytes.len() as u64 > api::INLINE_OBJECT_BYTES),
         "only small content is inline"
     );
-    let id = transaction.new_id();
+    let id = transaction.new_content_id();
     transaction.put(records::content(id), &Content { uses: 1, layout })?;
     Ok(id)
 }
@@ -125,9 +125,12 @@ pub(super) fn release_file(transaction: &mut IndexTransaction, stored: &StoredVe
 
 /// Ends a use of `size` bytes of a content. Inline content has only one use, and is deleted at once.
 pub(super) fn release_one(transaction: &mut IndexTransaction, id: u128, size: u64) -> IndexResult<()> {
-    match open(transaction, id, size)? {
-        ObjectContent::Inline(_) => transaction.delete(records::content(id)),
-        ObjectContent::Stored(_) => release(transaction, &[id]),
+    let key = records::content(id);
+    let content = if size <= api::INLINE_OBJECT_BYTES { transaction.get::<Content>(&key)? } else { None };
+    // The content is missing if its range was lost. Its object must still be deletable.
+    match content.map(|content| content.layout) {
+        Some(Layout::Inline(_)) => transaction.delete(key),
+        _ => release(transaction, &[id]),
     }
 }
 

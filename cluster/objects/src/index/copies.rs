@@ -7,14 +7,19 @@
 use std::sync::Arc;
 
 use api::ReplicaSet;
+use bytes::Bytes;
 use chunks::ChunkId;
 use core_types::{Error, NodeId};
 
 use super::transaction::{IndexResult, IndexTransaction};
-use crate::records::{self, CLOSED_WRITERS, ChunkRecord, PLACEMENTS, PLACEMENTS_VERSION, Task, WRITERS};
+use crate::records::{
+    self, CLOSED_WRITERS, ChunkRecord, FETCHES, PLACEMENTS, PLACEMENTS_VERSION, Task, WRITERS,
+};
 
 /// Number of tasks of a removed node that one transaction deletes.
 const DELETED_TASKS: usize = 500;
+/// Number of records that [`are_named`] reads at once. They fit into the first page that another node sends.
+const NAMED_PAGE: usize = 32;
 
 /// The nodes that were removed from the cluster. They get no tasks.
 pub(crate) type RemovedNodes = Vec<NodeId>;
@@ -149,6 +154,22 @@ pub(crate) fn find(transaction: &IndexTransaction, chunk: ChunkId) -> IndexResul
     transaction.get(&records::chunk(chunk))
 }
 
+/// Returns for each of `chunks` whether it has a record. Takes few requests to other nodes if the chunks ascend.
+pub(crate) fn are_named(transaction: &IndexTransaction, chunks: &[ChunkId]) -> IndexResult<Vec<bool>> {
+    let mut are_named = Vec::new();
+    // The keys of all records from the first one of the pair on, up to the last one in the list.
+    let mut page = (Vec::new(), Vec::<Bytes>::new());
+    for chunk in chunks {
+        let key = records::chunk(*chunk);
+        if key < page.0 || page.1.last().is_none_or(|last| *last < key) {
+            let found = transaction.scan(&records::chunks_of(chunk.volume), &key)?.take(NAMED_PAGE);
+            page = (key.clone(), found.map(|found| Ok(found?.0)).collect::<IndexResult<_>>()?);
+        }
+        are_named.push(page.1.iter().any(|found| *found == key));
+    }
+    Ok(are_named)
+}
+
 /// Returns up to `limit` chunks of a volume, in their order.
 pub(crate) fn of_volume(
     transaction: &IndexTransaction,
@@ -172,6 +193,18 @@ pub(crate) fn tasks(
         after.map(|it| records::task(task, node, it)),
         limit,
     )
+}
+
+/// Returns the nodes that have a task to fetch a chunk.
+pub(crate) fn nodes_that_must_fetch(transaction: &IndexTransaction) -> IndexResult<Vec<NodeId>> {
+    let mut nodes = Vec::new();
+    let mut from = Vec::new();
+    while let Some((key, _)) = transaction.scan(FETCHES, &from)?.next().transpose()? {
+        let node = records::node_of_task(&key);
+        from = records::end_of(&records::tasks(Task::Fetch, node));
+        nodes.push(node);
+    }
+    Ok(nodes)
 }
 
 fn chunks_in_keys(

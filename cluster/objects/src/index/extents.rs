@@ -194,7 +194,7 @@ pub(crate) fn append(
             }
         }
         _ => {
-            extents = Extents::new(transaction.new_id(), 1);
+            extents = Extents::new(transaction.new_content_id(), 1);
             extents.push_all(transaction, Prefix { size: offset, ..file })?;
             contents::release(transaction, &[file.content])?;
         }
@@ -208,7 +208,7 @@ pub(crate) fn concat(transaction: &mut IndexTransaction, prefixes: &[Prefix]) ->
     if prefixes.iter().all(|prefix| prefix.size == 0) {
         return Ok(Prefix { content: contents::create(transaction, Layout::Inline(Bytes::new()))?, size: 0 });
     }
-    let mut extents = Extents::new(transaction.new_id(), 1);
+    let mut extents = Extents::new(transaction.new_content_id(), 1);
     prefixes.iter().try_for_each(|prefix| extents.push_all(transaction, *prefix))?;
     extents.store(transaction)
 }
@@ -221,7 +221,7 @@ pub(crate) fn compose(
     if found.iter().all(|(_, size)| *size == 0) {
         return concat(transaction, &[]);
     }
-    let mut extents = Extents::new(transaction.new_id(), 1);
+    let mut extents = Extents::new(transaction.new_content_id(), 1);
     for (content, size) in found.iter().filter(|(_, size)| *size > 0) {
         match content {
             ObjectContent::Inline(bytes) => {

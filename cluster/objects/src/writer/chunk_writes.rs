@@ -86,11 +86,15 @@ impl ChunkWrites {
             None => self.registration.insert(self.context.registration().await?).clone(),
         };
         let (cluster, bug) = (self.context.cluster(), self.context.local.settings.injected_bug);
-        let mut volumes: Vec<(u32, &ReplicaSet)> = (0..).zip(cluster.volumes.iter()).collect();
+        let mut volumes: Vec<(u32, &ReplicaSet)> =
+            (0..).zip(cluster.volumes.iter()).take(registration.volumes).collect();
         let first = self.context.host.entropy.below(volumes.len().max(1) as u64);
         volumes.rotate_left(first as usize);
         volumes.retain(|(_, volume)| volume.has_majority(|node| cluster.is_live(node)));
-        volumes.sort_by_key(|(_, volume)| volume.nodes().filter(|node| !cluster.is_live(*node)).count());
+        volumes.sort_by_cached_key(|(_, volume)| {
+            let down = volume.nodes().filter(|node| !cluster.is_live(*node)).count();
+            (down, volume.wanted().iter().map(|node| cluster.disk_level(*node)).max())
+        });
 
         let mut failure = Error::busy("too few nodes are alive to store an object");
         for (volume, placement) in volumes.into_iter().take(VOLUME_ATTEMPTS) {

@@ -138,7 +138,7 @@ impl Repairer {
             }
             RequestContent::Chunk(rows) => {
                 let context = self.context.clone();
-                self.context.read_pool.submit(Box::new(move |turn| {
+                self.context.read_pool.submit_background(Box::new(move |turn| {
                     completion.complete(turn.and_then(|()| rows.read_chunk(&context, table)));
                 }));
             }
@@ -241,7 +241,7 @@ fn find_decrees(
     completion: Completion<Bytes>,
 ) {
     let read_pool = context.read_pool.clone();
-    read_pool.submit(Box::new(move |turn| {
+    read_pool.submit_background(Box::new(move |turn| {
         let spec = search.next_page(table);
         let page = turn.and_then(|()| Ok(context.store.read(&spec, ReadTier::Disk)?));
         let row_age_max = context.settings.row_age_max.as_micros() as u64;
@@ -269,7 +269,7 @@ fn add_pages(
     completion: Completion<Bytes>,
 ) {
     let read_pool = context.read_pool.clone();
-    read_pool.submit(Box::new(move |turn| {
+    read_pool.submit_background(Box::new(move |turn| {
         let spec = digest.next_page(table);
         match turn.and_then(|()| Ok(context.store.read_raw(&spec, ReadTier::Disk)?)) {
             Ok(page) => digest.add_page(page),
@@ -284,7 +284,7 @@ fn add_pages(
 
 fn read_page(context: Arc<TablesContext>, spec: ReadSpec, completion: Completion<Bytes>) {
     let read_pool = context.read_pool.clone();
-    read_pool.submit(Box::new(move |turn| {
+    read_pool.submit_background(Box::new(move |turn| {
         let page = turn.and_then(|()| match context.read_raw(&spec, ReadTier::Disk) {
             // Another owner with damaged rows must wait for this copy, and not count it as lost.
             Err(error @ TreeError::Withheld) => Err(Error::busy(error.to_string())),

@@ -57,12 +57,14 @@ impl SurveyRequest {
     ) {
         let Some(table) = self.tables.get(done.len()).copied() else { return completion.complete(Ok(done)) };
         let read_pool = context.read_pool.clone();
-        read_pool.submit(Box::new(move |turn| match turn.and_then(|()| self.survey(&context, table)) {
-            Ok(survey) => {
-                done.push(survey);
-                self.answer(context, done, completion);
+        read_pool.submit_background(Box::new(move |turn| {
+            match turn.and_then(|()| self.survey(&context, table)) {
+                Ok(survey) => {
+                    done.push(survey);
+                    self.answer(context, done, completion);
+                }
+                Err(cause) => completion.complete(Err(cause)),
             }
-            Err(cause) => completion.complete(Err(cause)),
         }));
     }
 

@@ -56,6 +56,7 @@ pub(super) struct Net {
     delay_ms: u64,
     trace: DefaultHasher,
     arrived: u64,
+    arrived_bytes: u64,
     /// Tasks to wake after the lock is released.
     woken: Vec<Waker>,
 }
@@ -138,6 +139,7 @@ impl Network {
             delay_ms: 1,
             trace: DefaultHasher::new(),
             arrived: 0,
+            arrived_bytes: 0,
             woken: Vec::new(),
         };
         let network = Network { net: Arc::new(Mutex::new(net)), sooner: Arc::default() };
@@ -192,6 +194,11 @@ impl Network {
     /// show that two runs were identical.
     pub fn trace(&self) -> (u64, u64) {
         self.with(|net| (net.trace.finish(), net.arrived))
+    }
+
+    /// Returns the number of the segments that have arrived, and the size of their data in bytes.
+    pub fn traffic(&self) -> [u64; 2] {
+        self.with(|net| [net.arrived, net.arrived_bytes])
     }
 
     /// Closes all connections and listeners of a host's process. If the host loses power, its peers are not informed.
@@ -365,6 +372,9 @@ impl Net {
         self.trace.write_u64(at.connection);
         self.trace.write(&[at.side as u8, kind]);
         self.arrived += 1;
+        if let Segment::Data(bytes) = segment {
+            self.arrived_bytes += bytes.len() as u64;
+        }
     }
 
     fn wake(&mut self, endpoint_id: EndpointId) {

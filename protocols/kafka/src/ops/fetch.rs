@@ -368,6 +368,6 @@ impl<'a> Pass<'a> {
     }
 }
 
-fn is_in_rack(Locality { region, zone }: &Locality, rack: &str) -> bool {
+fn is_in_rack(Locality { region, zone, .. }: &Locality, rack: &str) -> bool {
     rack == zone || rack == region || rack.split_once('/') == Some((region, zone))
 }

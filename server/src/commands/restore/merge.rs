@@ -6,7 +6,9 @@
 
 use std::path::Path;
 
-use api::{Action, Keyspace, Principal, ReplicationFactors, Resource, Schema, TopicChange, completion};
+use api::{
+    Action, Keyspace, Principal, RangeStore, ReplicationFactors, Resource, Schema, TopicChange, completion,
+};
 use backup::EmptyDirectory;
 use core_types::Error;
 use node::{AdminCommand, Members, has_majority_of_voters};
@@ -32,7 +34,7 @@ pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path)
     let cluster = TemporaryCluster::start(source, data_dir).await?;
     check_majorities(&cluster).await?;
     let before = cluster.store().catalog.schema();
-    move_data(&cluster).await?;
+    let has_lost_objects = move_data(&cluster).await?;
     remove_other_nodes(&cluster).await?;
     let after = cluster.store().catalog.schema();
     let has_lost_range = cluster.store().catalog.cluster().ranges.iter().any(|range| range.moves.is_lost);
@@ -43,6 +45,9 @@ pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path)
         say!(
             "ranges of SQL may have lost rows, so they refuse requests until you run `holdfast repair accept-loss --sql`"
         );
+    }
+    if has_lost_objects {
+        say!("the index of objects may have lost objects. {}", crate::commands::repair::AFTER_LOST_OBJECTS);
     }
     Ok(())
 }
@@ -63,23 +68,30 @@ async fn check_majorities(cluster: &TemporaryCluster) -> Result<(), ExitError> {
 }
 
 /// Moves all rows, partitions, volumes and ranges to the main node. The other nodes stay members until [`remove_other_nodes`] runs.
-async fn move_data(cluster: &TemporaryCluster) -> Result<(), ExitError> {
+/// Returns whether the point lacks most replicas of a range of objects.
+async fn move_data(cluster: &TemporaryCluster) -> Result<bool, ExitError> {
     let move_percent = cluster.store().catalog.cluster().settings.get(MOVE_PERCENT).cloned();
     set_move_percent(cluster, Some("100".to_owned())).await?;
     let running = || cluster.nodes().keys().copied().collect();
     cluster.wait_until(async || cluster.main_node().shrink_cluster(running()).await).await?;
+    // Volumes can move only while the index of objects answers.
+    let is_lost = |range: &api::ReplicaSet| range.moves.is_lost && RangeStore::Objects.has(range);
+    let has_lost_objects = cluster.store().catalog.cluster().ranges.iter().any(is_lost);
+    execute(cluster, AdminCommand::AcceptLostRanges(RangeStore::Objects)).await?;
     cluster.wait_until(async || check_moves(cluster)).await?;
     cluster.wait_until(async || check_batches(cluster)).await?;
     cluster.wait_until(async || allow_single_replicas(cluster).await).await?;
-    set_move_percent(cluster, move_percent).await
+    set_move_percent(cluster, move_percent).await.map(|()| has_lost_objects)
 }
 
 async fn set_move_percent(cluster: &TemporaryCluster, value: Option<String>) -> Result<(), ExitError> {
-    let set = async || {
-        let command = AdminCommand::SetSetting { name: MOVE_PERCENT.to_owned(), value: value.clone() };
-        cluster.main_node().execute(permit_to_alter(cluster)?, command).await
-    };
-    cluster.wait_until(set).await
+    execute(cluster, AdminCommand::SetSetting { name: MOVE_PERCENT.to_owned(), value }).await
+}
+
+async fn execute(cluster: &TemporaryCluster, command: AdminCommand) -> Result<(), ExitError> {
+    cluster
+        .wait_until(async || cluster.main_node().execute(permit_to_alter(cluster)?, command.clone()).await)
+        .await
 }
 
 fn permit_to_alter(cluster: &TemporaryCluster) -> Result<api::Permit, Error> {
@@ -99,16 +111,16 @@ fn check_moves(cluster: &TemporaryCluster) -> Result<(), Error> {
     let is_elsewhere = |set: &&api::ReplicaSet| set.is_moving() || set.replicas != [main];
     let partitions = partitions.filter(is_elsewhere).count();
     let catalog = store.catalog.cluster();
-    let [volumes, sql_ranges] =
+    let [volumes, key_ranges] =
         [&catalog.volumes, &catalog.ranges].map(|sets| sets.iter().filter(is_elsewhere).count());
-    if keyspaces.is_empty() && partitions == 0 && volumes == 0 && sql_ranges == 0 {
+    if keyspaces.is_empty() && partitions == 0 && volumes == 0 && key_ranges == 0 {
         return Ok(());
     }
     let ranges = keyspaces.iter().map(|keyspace| keyspace.ring.copied_ranges());
     let ranges: usize = ranges.map(|(copied, all)| all - copied).sum();
     Err(Error::busy(format!(
         "merging the nodes: {ranges} token ranges of {} keyspaces, {partitions} partitions of topics, {volumes} \
-         volumes of objects and {sql_ranges} ranges of SQL are left",
+         volumes of objects and {key_ranges} ranges of SQL or objects are left",
         keyspaces.len()
     )))
 }

@@ -19,7 +19,7 @@ use super::{
     row_key::{first_key, key_after, partition_of, token_of_key},
     row_scan::damaged,
 };
-use crate::tree::{ReadTier, ReadView, SstKeys, TreeError};
+use crate::tree::{ReadTier, ReadView, SstKeys, TreeError, TreeId};
 
 /// Number of partitions that are counted in the memtables for each range. With 100, the error of an extrapolated result
 /// is about 10 %.
@@ -50,6 +50,14 @@ impl TableStore {
             memory_bytes: view.memory_bytes(),
             disk_bytes: view.disk_bytes(),
         })
+    }
+
+    /// Returns the bytes that each tree has in SSTs and in memtables.
+    pub fn tree_sizes(&self) -> impl Iterator<Item = (TreeId, u64)> {
+        let size_of = |tree| {
+            self.lsm().inner.view(tree, None).map(|view| (tree, view.disk_bytes() + view.memory_bytes()))
+        };
+        self.lsm().trees().into_iter().filter_map(size_of)
     }
 
     /// Returns the number of rows in the SSTs of a table, and how many of them are dead at the time `now_seconds`, in

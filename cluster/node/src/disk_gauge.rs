@@ -1,0 +1,88 @@
+//! Measures how full the disk of this node is, so that heartbeats can report it.
+//!
+//! ```text
+//! default   the node …
+//! 85 %      gives replicas away
+//! 80 %      gets no new ones
+//! 70 %      gets new ones again
+//! ```
+//! The gaps keep a replica from moving back and forth.
+
+use std::{sync::Arc, time::Duration};
+
+use api::{DiskLevel, VersionRange};
+use runtime::{Disk, DiskSpace, sync::Mutex};
+
+use crate::context::NodeContext;
+
+/// Time between two measurements.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// Percentage points below [`crate::Settings::nearly_full_percent`] at which a disk stops being roomy.
+const HIGH_GAP: u64 = 5;
+/// Percentage points below the same setting at which it becomes roomy again.
+const ROOMY_GAP: u64 = 15;
+
+pub(crate) struct DiskGauge {
+    disk: Disk,
+    level: Mutex<DiskLevel>,
+    /// Time since boot of the next measurement.
+    due_at: Mutex<Duration>,
+}
+
+impl DiskGauge {
+    pub(crate) fn new(disk: Disk) -> DiskGauge {
+        DiskGauge { disk, level: Mutex::default(), due_at: Mutex::default() }
+    }
+
+    /// Returns the last measured level, and begins the next measurement on another thread if it is due.
+    pub(crate) fn poll(context: &Arc<NodeContext>) -> DiskLevel {
+        if context.published.cluster().version < VersionRange::AFTER_FIRST_RELEASE {
+            return DiskLevel::Roomy;
+        }
+        let gauge = &context.disk_gauge;
+        let now = context.clock.time_since_boot();
+        if now >= *gauge.due_at.lock() {
+            *gauge.due_at.lock() = now + INTERVAL;
+            let own = context.clone();
+            context.read_pool.submit(Box::new(move |ready| {
+                if let (Ok(()), Ok(space)) = (ready, own.disk_gauge.disk.space()) {
+                    let mut level = own.disk_gauge.level.lock();
+                    *level = next_level(*level, space, own.settings.nearly_full_percent);
+                }
+            }));
+        }
+        *gauge.level.lock()
+    }
+}
+
+/// Returns the share of a device that is not free, in percent.
+pub(crate) fn used_percent(DiskSpace { total_bytes, free_bytes }: DiskSpace) -> u64 {
+    (u128::from(total_bytes.saturating_sub(free_bytes)) * 100 / u128::from(total_bytes.max(1))) as u64
+}
+
+fn next_level(before: DiskLevel, space: DiskSpace, nearly_full_percent: u64) -> DiskLevel {
+    let gap = if before == DiskLevel::Roomy { HIGH_GAP } else { ROOMY_GAP };
+    match used_percent(space) {
+        used if used >= nearly_full_percent => DiskLevel::NearlyFull,
+        used if used + gap >= nearly_full_percent => DiskLevel::High,
+        _ => DiskLevel::Roomy,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::DiskLevel::{High, NearlyFull, Roomy};
+
+    use super::*;
+
+    #[test]
+    fn a_disk_becomes_roomy_only_well_below_the_level_at_which_it_stopped() {
+        let mut level = Roomy;
+        let levels = [79, 80, 85, 84, 70, 69, 79].map(|used: u64| {
+            level =
+                next_level(level, DiskSpace { total_bytes: 100 << 50, free_bytes: (100 - used) << 50 }, 85);
+            level
+        });
+        assert_eq!(levels, [Roomy, High, NearlyFull, High, High, Roomy, Roomy]);
+    }
+}
