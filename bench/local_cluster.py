@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import subprocess
 import tempfile
 import time
@@ -58,6 +59,11 @@ class Node:
         fields = pathlib.Path(f"/proc/{self.process.pid}/stat").read_text().split()
         return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
 
+    def own_memory_bytes(self):
+        """Returns the resident memory without the pages of the binary, which all nodes of a machine share."""
+        status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
+        return 1024 * int(re.search(r"RssAnon:\s+(\d+)", status)[1])
+
 
 @contextlib.contextmanager
 def cluster(binary, size, options=(), first=1, network="127.0.0"):
@@ -69,3 +75,21 @@ def cluster(binary, size, options=(), first=1, network="127.0.0"):
             join = join or nodes[0].join_options()
         nodes[0].await_health()
         yield nodes
+
+
+def pgbench(node, script, clients, seconds, options=()):
+    command = ["pgbench", "-n", "-Mprepared", f"-c{clients}", f"-T{seconds}", *options, "-f-"]
+    command += ["-h", node.host, "-U", "postgres", "postgres"]
+    process = subprocess.Popen(
+        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
+    )
+    process.stdin.write(script + ";\n")
+    process.stdin.close()
+    return process
+
+
+def finish(processes):
+    """Waits for runs of pgbench, and returns the number of their transactions."""
+    reports = [process.stdout.read() for process in processes]
+    assert not any(process.wait() for process in processes), reports
+    return sum(int(re.search(r"processed: (\d+)", report)[1]) for report in reports)

@@ -4,13 +4,11 @@ It needs `psql` and `pgbench`, and prints tables in Markdown. With an earlier bi
 instead.
 """
 
-import re
 import signal
-import subprocess
 import sys
 import time
 
-from local_cluster import cluster
+from local_cluster import cluster, finish, pgbench
 
 SECONDS = 4
 ROWS = 20_000
@@ -33,40 +31,11 @@ def create(node, table):
     )
 
 
-def pgbench(node, script, clients, seconds=SECONDS):
-    command = [
-        "pgbench",
-        "-n",
-        "-Mprepared",
-        f"-c{clients}",
-        f"-T{seconds}",
-        "-f-",
-        "-h",
-        node.host,
-        "-U",
-        "postgres",
-        "postgres",
-    ]
-    process = subprocess.Popen(
-        command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
-    )
-    process.stdin.write(script + ";\n")
-    process.stdin.close()
-    return process
-
-
-def finish(processes):
-    """Waits for runs of pgbench, and returns the number of their transactions."""
-    reports = [process.stdout.read() for process in processes]
-    assert not any(process.wait() for process in processes), reports
-    return sum(int(re.search(r"processed: (\d+)", report)[1]) for report in reports)
-
-
 def measure(clusters, statement):
     """Loads all clusters at once, each with 24 clients. Returns their rates, and each node's microseconds for a
     transaction."""
     before = {node: node.cpu_seconds() for nodes in clusters for node in nodes}
-    runs = [[pgbench(node, KEY + statement, 24 // len(nodes)) for node in nodes] for nodes in clusters]
+    runs = [[pgbench(node, KEY + statement, 24 // len(nodes), SECONDS) for node in nodes] for nodes in clusters]
     counts = [finish(processes) for processes in runs]
     return [
         (count / SECONDS, [(node.cpu_seconds() - before[node]) / count * 1e6 for node in nodes])
@@ -81,7 +50,9 @@ def print_cases(binary, size):
         nodes[0].sql(f"ALTER TABLE split SPLIT AT VALUES (0), ({ROWS // 2 + 1})")
         nodes[0].await_health()
         for name, statement in CASES.items():
-            milliseconds = 1000 * SECONDS * size / sum(finish([pgbench(node, KEY + statement, 1)]) for node in nodes)
+            milliseconds = (
+                1000 * SECONDS * size / sum(finish([pgbench(node, KEY + statement, 1, SECONDS)]) for node in nodes)
+            )
             [(rate, cpu)] = measure([nodes], statement)
             each = " + ".join(f"{time:.0f}" for time in cpu)
             print(f"| {size} | {name} | {milliseconds:.2f} | {rate:,.0f} | {sum(cpu):.0f} | {each} |", flush=True)

@@ -616,9 +616,9 @@ pub enum DiskLevel {
     /// The node may get replicas.
     #[default]
     Roomy,
-    /// The node gets no replicas that a node with more room can take.
+    /// The node gets only the replicas that must be in its zone or region.
     High,
-    /// The node also gives replicas away.
+    /// The node gets no replicas that others can take, and gives some away.
     NearlyFull,
 }
 

@@ -41,10 +41,7 @@ use self::{
     catalog::CatalogCommand,
     certificate::CertificateArgs,
     check::CheckCommand,
-    common::{
-        data_directory_args::DataDirectoryArgs,
-        node_args::{NodeArgs, TargetNodeArgs},
-    },
+    common::{data_directory_args::DataDirectoryArgs, node_args::NodeArgs},
     demo::DemoArgs,
     encryption::EncryptionCommand,
     etcd::EtcdCommand,
@@ -179,8 +176,8 @@ pub(crate) enum Command {
     /// Move all data away from a node, then remove the node.
     ///
     /// Moving the rows of tables may take hours. The cluster continues if this command is interrupted, and a repeated
-    /// command waits for the same work.
-    Decommission(TargetNodeArgs),
+    /// command waits for the same work. Nodes that leave together move less data than nodes that leave in turn.
+    Decommission(decommission::DecommissionArgs),
     /// Remove a node that is permanently dead or has never joined.
     ///
     /// The rows that it has stored are copied from their other replicas.

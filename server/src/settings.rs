@@ -86,7 +86,7 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         section.read("region", &mut node.locality.region, is_name)?;
         section.read("zone", &mut node.locality.zone, is_name)?;
         node.locality.machine = section.get("machine", is_name)?;
-        section.read("nearly_full_percent", &mut node.nearly_full_percent, within(20, 100))?;
+        section.read("nearly_full_percent", &mut node.nearly_full_percent, within(30, 100))?;
         node.catch_up_bytes = section.get("catch_up_bytes", within(64 << 10, usize::MAX))?;
         if let Some(rate) = section.get("snapshot_bytes_per_second", within(64 << 10, 1u64 << 40))? {
             node.groups.snapshot_tick_bytes = (rate as f64 * node::TICK.as_secs_f64()) as usize;

@@ -76,8 +76,8 @@ impl Cluster {
             cluster.servers.push(server);
         }
         if nodes > 1 {
-            wait_until("all nodes are voters", || {
-                cluster.servers.iter().all(|server| server.sees_voters(nodes.into()))
+            wait_until("the groups have their voters", || {
+                cluster.servers.iter().all(|server| server.sees_voters(nodes.min(3).into()))
             })?;
         }
         Ok(cluster)
@@ -235,11 +235,11 @@ impl Server {
         answer["groups"].as_array().cloned().unwrap_or_default()
     }
 
-    /// Returns whether every Raft group has a leader and `count` voters.
+    /// Returns whether every Raft group has a leader and at least `count` voters.
     fn sees_voters(&self, count: usize) -> bool {
         let groups = self.groups();
         let is_complete = |group: &Value| {
-            group["voters"].as_array().is_some_and(|voters| voters.len() == count)
+            group["voters"].as_array().is_some_and(|voters| voters.len() >= count)
                 && group["leaving"].as_array().is_some_and(Vec::is_empty)
                 && group["leader"].is_u64()
         };

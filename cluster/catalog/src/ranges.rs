@@ -66,3 +66,43 @@ impl CatalogState {
         self.version < VersionRange::AFTER_FIRST_RELEASE
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use std::collections::BTreeMap;
+
+    use api::NodeState;
+
+    use super::*;
+    use crate::testing::{cluster, ids};
+
+    #[test]
+    fn the_ranges_of_both_stores_are_stored_across_an_upgrade_and_their_losses_accepted_apart() {
+        let nodes = cluster(&[NodeState::Active; 3]).nodes;
+        let mut state = CatalogState { nodes, version: 3, ..CatalogState::default() };
+        let changes = &mut StateChanges::new();
+        state.create_range(RangeStore::Sql, 1, ids(&[1]), changes).unwrap();
+        state.create_range(RangeStore::Sql, 2, ids(&[2]), changes).unwrap();
+        state.version = 4;
+        state.create_range(RangeStore::Objects, 2, ids(&[3]), changes).unwrap();
+        state.create_range(RangeStore::Objects, 3, ids(&[2]), changes).unwrap();
+        let stores = Vec::from_iter(state.ranges.iter().map(|range| RangeStore::of(range.group).name()));
+        assert_eq!(stores, ["SQL", "SQL", "objects"]);
+
+        state.set_node_state(NodeId(2), NodeState::Removed, changes).unwrap();
+        let mut accept = |store| {
+            state.accept_lost_ranges(store, changes).unwrap();
+            (
+                state.ranges.iter().filter(|range| range.moves.is_lost).count(),
+                SWEEPS.value_in(&state.settings),
+            )
+        };
+        assert_eq!([accept(RangeStore::Sql), accept(RangeStore::Objects)], [(1, 1), (0, 0)]);
+
+        let records = BTreeMap::from_iter(changes.drain().filter_map(|(key, value)| Some((key, value?))));
+        let restored = durable_state::restore(&mut records.into_iter().map(Ok)).unwrap();
+        assert_eq!(restored.ranges, state.ranges);
+    }
+}

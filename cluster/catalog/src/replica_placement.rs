@@ -6,10 +6,10 @@
 //!    A node that has [failed](Cluster::failed_nodes) loses its replicas if other nodes can take them, unless a region gains
 //!    the majority by this.
 //! 2. No machine has two of its replicas, unless there are too few machines.
-//! 3. No replica goes to a node whose [disk](DiskLevel) is fuller than that of others. A nearly full node gives its replicas
-//!    away, one at a time, but only if their spread stays as good.
+//! 3. No replica goes to a node whose [disk](DiskLevel) is nearly full, if another one can take it. Such a node gives its
+//!    replicas away, one at a time, but only if their spread stays as good.
 //! 4. Its replicas are spread over the regions and zones, and its preferred leader is at home: see `topology`.
-//! 5. The nodes have equally many replicas: first of each topic, then of all topics together, within 5 %.
+//! 5. The nodes with the most room have equally many replicas: first of each topic, then of all topics together, within 5 %.
 //! 6. The same holds for the preferred leaders of partitions and ranges.
 //!
 //! Only numbers count, not sizes or traffic. A move begins only if all its nodes are alive.
@@ -324,6 +324,11 @@ impl<'a> Planner<'a> {
         self.cluster.disk_level(node) > self.lowest_level
     }
 
+    /// Returns whether a node is nearly full, while another one is not.
+    fn is_spared(&self, node: NodeId) -> bool {
+        self.lacks_room(node) && self.cluster.disk_level(node) == DiskLevel::NearlyFull
+    }
+
     fn replicas_on(&self, node: NodeId) -> Counts {
         [&self.family, &self.total].map(|load| load.replicas.get(&node).copied().unwrap_or(0)).into()
     }
@@ -357,13 +362,28 @@ impl<'a> Planner<'a> {
             let free = self.candidates.iter().filter(|node| {
                 !replicas.contains(&node.id) && may_add(node.id) && (may_share || !shares_machine(node))
             });
-            let best = free.min_by_key(|node| {
-                let crowding =
-                    self.topology.crowding(&[&replicas[..], &[node.id]].concat(), voters_among(count));
-                (self.lacks_room(node.id), crowding, !self.is_live(node.id), self.replicas_on(node.id))
-            });
+            let voters = voters_among(count);
+            let rate = |id: NodeId| {
+                let with_node = [&replicas[..], &[id]].concat();
+                let crowding = self.topology.crowding(&with_node, voters);
+                (crowding, !self.is_live(id), self.lacks_room(id), self.replicas_on(id))
+            };
+            // Sparing a nearly full node may cost a zone, but must neither give a region the majority nor take a dead node.
+            let can_stand_in = |id: NodeId| {
+                let with_node = [&replicas[..], &[id]].concat();
+                let is_wrong =
+                    with_node.len() <= voters && self.topology.has_wrong_majority(&with_node, voters);
+                !self.is_spared(id) && self.is_live(id) && !is_wrong
+            };
+            let free = free.map(|node| node.id);
+            let best = match free.clone().min_by_key(|id| rate(*id)) {
+                Some(best) if self.is_spared(best) => {
+                    free.filter(|id| can_stand_in(*id)).min_by_key(|id| rate(*id)).or(Some(best))
+                }
+                best => best,
+            };
             let Some(best) = best else { break };
-            replicas.push(best.id);
+            replicas.push(best);
         }
         replicas
     }
@@ -454,12 +474,13 @@ impl<'a> Planner<'a> {
         };
         let mut changed = replicas.clone();
         let ids = self.candidates.iter().map(|node| node.id);
-        let free = ids.filter(|id| !replicas.contains(id) && self.is_live(*id) && !self.lacks_room(*id));
+        let free = ids.filter(|id| !replicas.contains(id) && self.is_live(*id) && !self.is_spared(*id));
         let exchanges = free.flat_map(|to| (0..replicas.len()).map(move |index| (index, to)));
         let exchanges = exchanges.filter_map(|(index, to)| {
             changed.copy_from_slice(&replicas);
             changed[index] = to;
-            Some((rate(&changed, gain(self.replicas_on(replicas[index]), self.replicas_on(to)))?, index, to))
+            let load_gain = gain(self.replicas_on(replicas[index]), self.replicas_on(to));
+            Some((rate(&changed, load_gain.filter(|_| !self.lacks_room(to)))?, index, to))
         });
         let exchange = exchanges.max();
         let swaps = (1..replicas.len()).flat_map(|second| (0..second).map(move |first| (first, second)));
@@ -486,6 +507,9 @@ impl<'a> Planner<'a> {
 fn voters_among(count: usize) -> usize {
     count - usize::from(count.is_multiple_of(2))
 }
+
+#[cfg(test)]
+mod scale_tests;
 
 #[cfg(test)]
 pub(crate) mod tests {

@@ -1,6 +1,6 @@
 //! Says how far the change of a keyspace's owners is, which nodes it waits for, and which tables have lost rows.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::{ChangeStage, Cluster, Keyspace, NodeState, ReplicationFactors, Ring, RingChange};
 use core_types::{MAX_TOKEN, MIN_TOKEN, NodeId};
@@ -22,6 +22,27 @@ pub fn lacks_copies(keyspace: &Keyspace, cluster: &Cluster) -> bool {
     let copies = |ring: &Ring| ring.ranges.iter().map(|range| ring.readers(range).len()).min();
     copies(&keyspace.ring)
         < copies(&ring_placement::place(&cluster.nodes, &keyspace.replication, keyspace.ring.version))
+}
+
+/// Returns the share of all stored copies of a keyspace's rows that each node must still get for the present members.
+pub fn shares_to_copy(keyspace: &Keyspace, cluster: &Cluster) -> BTreeMap<NodeId, f64> {
+    let ring = &keyspace.ring;
+    let target = ring_placement::place(&cluster.nodes, &keyspace.replication, ring.version);
+    let mut shares = BTreeMap::new();
+    let mut stored = 0.0;
+    let mut first = MIN_TOKEN;
+    for last in BTreeSet::from_iter(ring.ranges.iter().chain(&target.ranges).map(|range| range.last)) {
+        let range = ring.range_of(last);
+        let copied = range.change.iter().filter(|change| change.is_copied).flat_map(|change| &change.new);
+        let holders = BTreeSet::from_iter(ring.readers(range).iter().chain(copied));
+        let tokens = last.abs_diff(std::mem::replace(&mut first, last)) as f64;
+        stored += tokens * holders.len() as f64;
+        for node in target.range_of(last).owners.iter().filter(|node| !holders.contains(node)) {
+            *shares.entry(*node).or_default() += tokens;
+        }
+    }
+    shares.values_mut().for_each(|tokens| *tokens /= stored);
+    shares
 }
 
 /// Returns the nodes that are down, and without which the change or the removal of old rows cannot begin or go on.

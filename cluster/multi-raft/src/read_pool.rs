@@ -128,3 +128,29 @@ impl ReadPool {
 fn stopping() -> Error {
     Error::busy("the node is stopping")
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::channel;
+
+    use super::*;
+
+    #[test]
+    fn background_work_leaves_half_of_the_threads_to_requests() {
+        let pool = Arc::new(ReadPool::default());
+        pool.start(2).expect("the threads start");
+        let (begun, begins) = channel();
+        let releases = ["first", "second"].map(|name| {
+            let (release, released) = channel::<()>();
+            let begun = begun.clone();
+            pool.submit_background(Box::new(move |_| _ = (begun.send(name), released.recv())));
+            release
+        });
+        assert_eq!(begins.recv(), Ok("first"));
+        pool.submit(Box::new(move |_| _ = begun.send("request")));
+        assert_eq!(begins.recv(), Ok("request"));
+        drop(releases);
+        assert_eq!(begins.recv(), Ok("second"));
+        pool.stop();
+    }
+}

@@ -46,7 +46,7 @@ pub(crate) struct NodeContext {
     /// LSN before which the log must drop its records, because one of its segments is damaged.
     pub(crate) wanted_log_floor: AtomicU64,
     pub(crate) damage: Arc<DamageList>,
-    pub(crate) disk_gauge: DiskGauge,
+    pub(crate) disk_gauge: Arc<DiskGauge>,
     pub(crate) read_pool: Arc<ReadPool>,
     /// Calls to other nodes.
     pub(crate) rpc: Arc<Rpc>,
@@ -121,7 +121,7 @@ impl NodeContext {
         let report_chunk = move |chunk| of_chunks.add(DataFile::Chunk(chunk));
         NodeContext {
             damage,
-            disk_gauge: DiskGauge::new(env.disk.clone()),
+            disk_gauge: DiskGauge::new(env.disk.clone(), settings.nearly_full_percent),
             wanted_log_floor: AtomicU64::new(0),
             state_shares: StateShares::new(&settings, tables.clone()),
             objects: settings

@@ -4,54 +4,49 @@
 //! default   the node …
 //! 85 %      gives replicas away
 //! 80 %      gets no new ones
-//! 70 %      gets new ones again
+//! 60 %      gets new ones again
 //! ```
 //! The gaps keep a replica from moving back and forth.
 
 use std::{sync::Arc, time::Duration};
 
-use api::{DiskLevel, VersionRange};
+use api::DiskLevel;
+use multi_raft::read_pool::ReadPool;
 use runtime::{Disk, DiskSpace, sync::Mutex};
-
-use crate::context::NodeContext;
 
 /// Time between two measurements.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Percentage points below [`crate::Settings::nearly_full_percent`] at which a disk stops being roomy.
 const HIGH_GAP: u64 = 5;
 /// Percentage points below the same setting at which it becomes roomy again.
-const ROOMY_GAP: u64 = 15;
+const ROOMY_GAP: u64 = 25;
 
 pub(crate) struct DiskGauge {
     disk: Disk,
+    nearly_full_percent: u64,
     level: Mutex<DiskLevel>,
     /// Time since boot of the next measurement.
     due_at: Mutex<Duration>,
 }
 
 impl DiskGauge {
-    pub(crate) fn new(disk: Disk) -> DiskGauge {
-        DiskGauge { disk, level: Mutex::default(), due_at: Mutex::default() }
+    pub(crate) fn new(disk: Disk, nearly_full_percent: u64) -> Arc<DiskGauge> {
+        Arc::new(DiskGauge { disk, nearly_full_percent, level: Mutex::default(), due_at: Mutex::default() })
     }
 
-    /// Returns the last measured level, and begins the next measurement on another thread if it is due.
-    pub(crate) fn poll(context: &Arc<NodeContext>) -> DiskLevel {
-        if context.published.cluster().version < VersionRange::AFTER_FIRST_RELEASE {
-            return DiskLevel::Roomy;
-        }
-        let gauge = &context.disk_gauge;
-        let now = context.clock.time_since_boot();
-        if now >= *gauge.due_at.lock() {
-            *gauge.due_at.lock() = now + INTERVAL;
-            let own = context.clone();
-            context.read_pool.submit(Box::new(move |ready| {
-                if let (Ok(()), Ok(space)) = (ready, own.disk_gauge.disk.space()) {
-                    let mut level = own.disk_gauge.level.lock();
-                    *level = next_level(*level, space, own.settings.nearly_full_percent);
+    /// Returns the last measured level, and begins the next measurement in `pool` if it is due. `now` is the time since boot.
+    pub(crate) fn poll(self: &Arc<Self>, now: Duration, pool: &ReadPool) -> DiskLevel {
+        if now >= *self.due_at.lock() {
+            *self.due_at.lock() = now + INTERVAL;
+            let gauge = self.clone();
+            pool.submit(Box::new(move |ready| {
+                if let (Ok(()), Ok(space)) = (ready, gauge.disk.space()) {
+                    let mut level = gauge.level.lock();
+                    *level = next_level(*level, space, gauge.nearly_full_percent);
                 }
             }));
         }
-        *gauge.level.lock()
+        *self.level.lock()
     }
 }
 
@@ -78,7 +73,7 @@ mod tests {
     #[test]
     fn a_disk_becomes_roomy_only_well_below_the_level_at_which_it_stopped() {
         let mut level = Roomy;
-        let levels = [79, 80, 85, 84, 70, 69, 79].map(|used: u64| {
+        let levels = [79, 80, 85, 84, 60, 59, 79].map(|used: u64| {
             level =
                 next_level(level, DiskSpace { total_bytes: 100 << 50, free_bytes: (100 - used) << 50 }, 85);
             level

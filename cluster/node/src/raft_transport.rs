@@ -30,8 +30,8 @@ use transport::{IncomingMessage, MessageClass, MessageHandler, Transport};
 use wal::LogWriter;
 
 use crate::{
-    NodeStart, cluster_time::ClusterTime, context::NodeContext, disk_gauge::DiskGauge, event_loop::Event,
-    identity::outdated_disk, outages::Outages,
+    NodeStart, cluster_time::ClusterTime, context::NodeContext, event_loop::Event, identity::outdated_disk,
+    outages::Outages,
 };
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
@@ -223,7 +223,10 @@ impl RaftTransport {
             // only such writes: this node would otherwise continue to count from old subtotals of counters.
             let tables_at = context.tables.tables_at.load(Ordering::Acquire);
             self.incarnation.log_durable = self.incarnation.log_durable.max(tables_at);
-            context.published.publish_disk_level(self.node, DiskGauge::poll(context));
+            if context.published.cluster().version >= VersionRange::AFTER_FIRST_RELEASE {
+                let level = context.disk_gauge.poll(context.clock.time_since_boot(), &context.read_pool);
+                context.published.publish_disk_level(self.node, level);
+            }
             self.send_heartbeats(context, groups);
             let failed = self.outages.observe(&context.published.cluster(), context.clock.time_since_boot());
             context.published.publish_failed_nodes(failed);

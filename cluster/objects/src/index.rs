@@ -144,6 +144,17 @@ impl Index {
         }
     }
 
+    fn inputs(&self) -> Inputs {
+        Inputs {
+            state: self.state.clone(),
+            caller: self.caller.clone(),
+            now_us: self.clock.wall_micros(),
+            expiry_us: self.clock.expiry_micros(),
+            first_id: self.state.reserve_ids(),
+            spreads_contents: self.kv.is_cluster_large(),
+        }
+    }
+
     async fn attempt(&self, freshness: Freshness, body: &Body) -> IndexResult<Output> {
         let mut kv = match freshness {
             Freshness::Current => self.kv.begin().await?,
@@ -151,14 +162,7 @@ impl Index {
         };
         let start = kv.savepoint();
         let is_time_confirmed = self.clock.confirmed_micros().is_some();
-        let inputs = Inputs {
-            state: self.state.clone(),
-            caller: self.caller.clone(),
-            now_us: self.clock.wall_micros(),
-            expiry_us: self.clock.expiry_micros(),
-            first_id: self.state.reserve_ids(),
-            spreads_contents: self.kv.is_cluster_large(),
-        };
+        let inputs = self.inputs();
         let body = body.clone();
         let execute = move |kv: KvTransaction, tier| {
             let mut transaction = IndexTransaction::new(kv, tier, inputs.clone());

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::common::{
-    node_args::TargetNodeArgs,
+    node_args::NodeArgs,
     node_client::NodeClient,
     output::{list, text},
     owner_changes::{keyspaces, progress},
@@ -23,10 +23,32 @@ const CHECK_EVERY: Duration = Duration::from_millis(500);
 /// Number of checks without progress after which the command fails. 240 checks take two minutes.
 const MAX_CHECKS: u32 = 240;
 
-/// Moves all data away from a node, reports the progress, and waits until the cluster has removed the node.
-pub(crate) fn decommission(target: &TargetNodeArgs) -> Result<(), ExitError> {
-    let (client, node) = (NodeClient::new(&target.node_args)?, target.node);
-    client.post(&format!("/nodes/{node}/decommission"))?;
+/// Arguments of `holdfast decommission`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct DecommissionArgs {
+    /// Ids of the nodes to remove, without the node that executes the command. `holdfast nodes` lists the ids.
+    #[arg(required = true, value_name = "NODE")]
+    nodes: Vec<u64>,
+    #[command(flatten)]
+    node_args: NodeArgs,
+}
+
+/// Lets all nodes begin to leave before it waits for any, so that they give each other no data.
+pub(crate) fn decommission(options: &DecommissionArgs) -> Result<(), ExitError> {
+    let client = NodeClient::new(&options.node_args)?;
+    for (position, node) in options.nodes.iter().enumerate() {
+        let earlier = node::list_names(&options.nodes[..position]);
+        client.post(&format!("/nodes/{node}/decommission")).inspect_err(|_| {
+            if position > 0 {
+                say!("node {earlier} will still leave");
+            }
+        })?;
+    }
+    options.nodes.iter().try_for_each(|node| await_removal(&client, *node))
+}
+
+/// Reports the progress of a node that leaves, and waits until the cluster has removed it.
+fn await_removal(client: &NodeClient, node: u64) -> Result<(), ExitError> {
     let runtime = runtime::task::runtime(1).map_err(system)?;
     let (mut reported, mut checks) = (String::new(), 0);
     while !is_removed(&client.get_json("/nodes")?, node) {

@@ -1,13 +1,15 @@
 //! Implements `holdfast forget`, which removes a dead node.
 
-use super::common::{node_args::TargetNodeArgs, node_client::NodeClient};
+use super::common::{node_args::NodeArgs, node_client::NodeClient};
 use crate::{exit::ExitError, report::say};
 
 /// Arguments of `holdfast forget`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ForgetArgs {
+    /// Id of the node to remove, which must not be the node that executes the command. `holdfast nodes` lists the ids.
+    node: u64,
     #[command(flatten)]
-    target_node_args: TargetNodeArgs,
+    node_args: NodeArgs,
     /// Remove the node even if rows or partitions of topics lose their last copy, or most copies. Writes may be lost.
     #[arg(long)]
     discard_rows: bool,
@@ -20,10 +22,9 @@ pub(crate) struct ForgetArgs {
 
 /// Removes a dead node from the cluster.
 pub(crate) fn forget(options: &ForgetArgs) -> Result<(), ExitError> {
-    let target = &options.target_node_args;
     let rows = if options.discard_rows { "/discard-rows" } else { "" };
     let groups = if options.discard_groups { "/discard-groups" } else { "" };
-    NodeClient::new(&target.node_args)?.post(&format!("/nodes/{}/forget{rows}{groups}", target.node))?;
-    say!("node {} was removed from the cluster", target.node);
+    NodeClient::new(&options.node_args)?.post(&format!("/nodes/{}/forget{rows}{groups}", options.node))?;
+    say!("node {} was removed from the cluster", options.node);
     Ok(())
 }

@@ -109,7 +109,7 @@ fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
     if !options.yes {
         say!(
             "\nNothing was changed. With --yes, this node continues as a new cluster. Later entries than these, which \
-             other nodes\nmay have acknowledged, are then lost, and so are all rows that only other nodes store.\n\
+             other nodes\nmay have acknowledged, are then lost, and so are all rows and objects that only other nodes store.\n\
              If several nodes have survived, first start them all, and export the tables at the level ONE. Then choose \
              the node\nwith the highest term, and among equal terms the highest last entry. Stop all others first, \
              because they would continue\nas the old cluster. Later they can join the new cluster with empty \
@@ -147,7 +147,8 @@ fn rows(replicas: &[SurvivingReplica], name: impl Fn(GroupId) -> &'static str) -
 
 /// Tells the operator what follows an accepted loss in the index of objects.
 pub(super) const AFTER_LOST_OBJECTS: &str = "Nodes now keep the chunks that the index does not name, but no longer repair or move \
-    them. Copy the objects that you need, and then run `holdfast settings objects.sweeps=1`";
+    them. Download the objects that you need, and upload them again: a copy within the cluster shares their chunks. \
+    Then run `holdfast settings objects.sweeps=1`";
 
 /// Lets clients read the ranges of a keyspace whose rows were lost.
 fn accept_loss(options: &AcceptLossArgs) -> Result<(), ExitError> {

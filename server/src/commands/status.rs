@@ -79,6 +79,7 @@ pub(crate) fn status(options: &StatusArgs) -> Result<(), ExitError> {
 fn describe_cluster(client: &NodeClient) -> Result<String, ExitError> {
     let (nodes, groups) = (client.get_json("/nodes")?, client.get_json("/groups")?);
     let (tables, backups) = (client.get_json("/tables")?, backup_status::fetch(client)?);
+    let topics = client.get_json("/topics")?;
     let group_names: Vec<_> =
         groups["groups"].as_array().into_iter().flatten().map(|group| text(&group["name"])).collect();
     let present =
@@ -90,16 +91,16 @@ fn describe_cluster(client: &NodeClient) -> Result<String, ExitError> {
         nodes["version"],
         nodes["seen_by"],
         group_names.join(", "),
-        describe_ranges(&client.get_json("/topics")?),
+        describe_ranges(&topics["ranges"], "SQL") + &describe_ranges(&topics["object_ranges"], "objects"),
         backup_status::describe(&backups),
         describe_replicas(&tables),
         owner_changes::describe(&tables)
     ))
 }
 
-/// Says how many ranges of SQL each node has, if the first one was split. `topics` is the response to `/topics`.
-fn describe_ranges(topics: &Value) -> String {
-    let Some(ranges) = topics["ranges"].as_array().filter(|ranges| !ranges.is_empty()) else {
+/// Says how many ranges of a store each node has, if the first one was split. `ranges` is from the response to `/topics`.
+fn describe_ranges(ranges: &Value, store: &str) -> String {
+    let Some(ranges) = ranges.as_array().filter(|ranges| !ranges.is_empty()) else {
         return String::new();
     };
     let mut counts: BTreeMap<u64, usize> = BTreeMap::new();
@@ -109,7 +110,7 @@ fn describe_ranges(topics: &Value) -> String {
     }
     let counts = Vec::from_iter(counts.iter().map(|(node, count)| format!("{count} on node {node}")));
     format!(
-        "ranges of SQL: the first on all nodes, and {} more with replicas {}\n",
+        "ranges of {store}: the first on all nodes, and {} more with replicas {}\n",
         ranges.len(),
         counts.join(", ")
     )

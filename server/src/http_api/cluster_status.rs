@@ -123,15 +123,16 @@ impl ClusterStatus {
     }
 
     /// Returns the topics as JSON, each with the numbers of its partitions that lack a leader or a replica, or move.
-    /// The nodes of the volumes of objects and of the ranges of SQL follow.
+    /// The nodes of the volumes of objects and of the ranges of SQL and of objects follow.
     pub(crate) fn topics(&self) -> String {
         let (logs, cluster) = (&*self.store().logs, self.store().catalog.cluster());
         let topics: Vec<_> =
             logs.topics().iter().map(|topic| TopicStatus::of(topic, logs, &cluster)).collect();
         let set = |it: &api::ReplicaSet| json!({ "nodes": Vec::from_iter(it.nodes().map(|node| node.0)), "moving": it.is_moving() });
-        let [volumes, ranges] =
-            [&cluster.volumes, &cluster.ranges].map(|sets| Vec::from_iter(sets.iter().map(set)));
-        json!({ "seen_by": cluster.local.0, "topics": topics, "volumes": volumes, "ranges": ranges })
+        let volumes = Vec::from_iter(cluster.volumes.iter().map(set));
+        let [ranges, object_ranges] = api::RangeStore::ALL
+            .map(|store| Vec::from_iter(cluster.ranges.iter().filter(|it| store.has(it)).map(set)));
+        json!({ "seen_by": cluster.local.0, "topics": topics, "volumes": volumes, "ranges": ranges, "object_ranges": object_ranges })
             .to_string()
             + "\n"
     }

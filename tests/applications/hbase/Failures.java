@@ -1,6 +1,6 @@
 // Runs HBase with its files on Holdfast's HDFS and its state in Holdfast's ZooKeeper, and kills servers under load.
 //
-// The argument is a folder for logs. HOLDFAST_HDFS, HOLDFAST_ZOOKEEPER and HOLDFAST_PIDS list the nodes. Of three nodes,
+// The argument is a folder for logs. HOLDFAST_HDFS, HOLDFAST_ZOOKEEPER and HOLDFAST_PIDS list the nodes. Of several nodes,
 // the first one leads the files' Raft group and is killed.
 
 import java.io.*;

@@ -17,8 +17,8 @@ use zookeeper::InjectedSessionBug;
 const RETAINED_ENTRIES: usize = 200;
 /// Size of the ranges of objects in most runs with faults, in bytes. The index then has about five.
 const SMALL_RANGE_BYTES: u64 = 4 << 10;
-/// Size of the ranges of objects in a run at scale, in bytes. Its few objects then split like 500 times as many.
-const SCALE_RANGE_BYTES: u64 = 1 << 20;
+/// Size of the ranges of objects in a run at scale, in bytes. Its few objects then split like 128 times as many.
+const SCALE_RANGE_BYTES: u64 = 4 << 20;
 /// Time for which the chunks of a replaced object stay.
 pub(crate) const RELEASE_DELAY: Duration = Duration::from_secs(2);
 

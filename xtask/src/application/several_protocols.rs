@@ -1,4 +1,4 @@
-//! Runs an application that uses several protocols, on one node and then on three.
+//! Runs an application that uses several protocols, on one node, on three, and on six.
 
 use std::{
     error::Error,
@@ -13,6 +13,9 @@ use crate::{
     test::programs,
 };
 
+/// The setting with which the index of objects splits while an application runs.
+const SMALL_RANGES: &str = "objects.range_bytes=65536";
+
 /// Runs the program that `program_in` returns for a new folder in `home`. Without a `binary`, builds the server.
 ///
 /// Variables such as `HOLDFAST_HDFS` list the addresses of all nodes. The first node leads the Raft group of the files.
@@ -24,9 +27,9 @@ pub(super) fn run(
     program_in: impl Fn(&Path) -> Command,
 ) -> Result<(), Box<dyn Error>> {
     let binary = binary.map_or_else(|| programs::build_release(root), |path| Ok(PathBuf::from(path)))?;
-    let protocols: Vec<_> =
-        listeners.iter().map(|name| ClientProtocol { name, port: 0, settings: &[] }).collect();
-    for nodes in [1, 3] {
+    for (nodes, settings) in [(1, &[][..]), (3, &[]), (6, &[SMALL_RANGES])] {
+        let protocols =
+            Vec::from_iter(listeners.iter().map(|name| ClientProtocol { name, port: 0, settings }));
         let folder = home.join(format!("nodes-{nodes}"));
         crate::empty_folder(&folder)?;
         let mut cluster = Cluster::start_with_protocols(&binary, &folder, &protocols, nodes)?;

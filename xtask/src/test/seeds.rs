@@ -22,7 +22,7 @@ const BATCHES: [(&str, [u64; 3]); 8] = [
     ("simulator --kafka", [1, 1, 30]),
     ("simulator --restores", [2, 2, 60]),
     ("simulated-servers", [1, 1, 10]),
-    ("simulated-servers --objects", [0, 1, 10]),
+    ("simulated-servers --objects", [0, 1, 16]),
     ("simulated-servers --files", [0, 1, 4]),
     ("simulated-servers --regions", [0, 0, 9]),
 ];
@@ -50,6 +50,7 @@ pub(crate) fn jobs(folder: &Path) -> Vec<Job> {
     for flags in ["--bugs", "--objects --bugs"] {
         jobs.push(job(folder, Size::Long(BUGS), format!("simulated-servers {flags}")));
     }
+    jobs.push(job(folder, Size::Long(MODELS), "simulated-servers --scale 6 16".to_owned()));
     jobs
 }
 

@@ -36,11 +36,12 @@ pub(crate) const MODELS: LongPart = LongPart { name: "models", profile: Profile:
 pub(crate) const BUGS: LongPart = LongPart { name: "bugs", profile: Profile::Sim };
 pub(crate) const NEW_SEEDS: LongPart = LongPart { name: "new-seeds", profile: Profile::Sim };
 
-pub(crate) const LONG_PARTS: [LongPart; 8] = [
+pub(crate) const LONG_PARTS: [LongPart; 9] = [
     RELEASE,
     LongPart { name: "clients", profile: Profile::Release },
     LongPart { name: "clusters", profile: Profile::Release },
     LongPart { name: "delays", profile: Profile::Release },
+    LongPart { name: "scale", profile: Profile::Release },
     LongPart { name: "soak", profile: Profile::Release },
     MODELS,
     BUGS,

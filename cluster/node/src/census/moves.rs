@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use api::{NodeState, ReplicaSet, Topics};
+use api::{ReplicaSet, Topics};
 use catalog::{
     replica_moves::MoveAction,
     replica_placement::{Movable, pending_moves},
+    ring_status,
 };
 use core_types::{GroupId, NodeId};
 
@@ -39,7 +40,7 @@ impl Census {
         PendingMoves { groups, volumes: targets(Movable::Volumes, &mut cluster.volumes.iter()) }
     }
 
-    /// Returns the bytes that each node gets by `moves`. A replica that is being copied counts in full.
+    /// Returns the bytes that each node gets by `moves`, and as rows of tables. A replica that is being copied counts in full.
     pub(crate) fn incoming_bytes(&self, moves: &PendingMoves) -> BTreeMap<NodeId, u64> {
         let cluster = &self.cluster;
         let mut incoming = BTreeMap::new();
@@ -60,14 +61,17 @@ impl Census {
         for volume in cluster.volumes.iter() {
             add(volume, moves.volumes.get(&volume.group), &|_| Some(chunk_bytes / replicas as u64));
         }
+        for keyspace in self.schema.keyspaces.values().filter(|it| ring_status::stage(it, cluster).is_some())
+        {
+            let ids = keyspace.tables.values().flat_map(|table| table.data_ids());
+            let sizes = ids
+                .flat_map(|id| self.reports.values().filter_map(move |report| report.sizes.tables.get(&id)));
+            let stored_bytes = sizes.sum::<u64>() as f64;
+            for (node, share) in ring_status::shares_to_copy(keyspace, cluster) {
+                *incoming.entry(node).or_default() += (share * stored_bytes) as u64;
+            }
+        }
         incoming
-    }
-
-    /// Returns the bytes of rows that each active node gets from the nodes that leave. Tokens spread these rows evenly.
-    pub(crate) fn incoming_row_bytes(&self) -> u64 {
-        let leaving = self.cluster.nodes.iter().filter(|node| node.state == NodeState::Decommissioning);
-        let bytes: u64 = leaving.filter_map(|node| Some(self.reports.get(&node.id)?.sizes.rows)).sum();
-        bytes / self.cluster.active_nodes().count().max(1) as u64
     }
 }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use api::{Cluster, Completion, Logs, Placement, ReplicaSet, on_completion};
-use core_types::{Error, GroupId, NodeId};
+use core_types::{Error, GroupId, NodeId, TableId};
 use logs::{LogsEvent, ReplicaFault};
 use lsm::TableStore;
 use multi_raft::replica::catch_up::LagStatus;
@@ -25,7 +25,7 @@ use crate::{
 
 /// Time within which a replica must apply the committed entries to count as current. An election fits into this time.
 pub(super) const BARRIER_LIMIT: Duration = Duration::from_secs(2);
-/// Size below which a report leaves out the size of a replica, in bytes. A node may have very many of these.
+/// Size below which a report leaves out the size of a table or replica, in bytes. A node may have very many of these.
 const MIN_REPORTED_BYTES: u64 = 64 << 10;
 
 /// The state of one node. Nodes exchange it as a [record](catalog::record).
@@ -73,9 +73,10 @@ pub(crate) struct NodeReport {
 /// Estimates the size of the data that a node shares with only some others, in bytes.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DataSizes {
-    pub(crate) rows: u64,
+    /// The tables and indexes that have at least [`MIN_REPORTED_BYTES`].
+    pub(crate) tables: BTreeMap<TableId, u64>,
     pub(crate) chunks: u64,
-    /// The replicas of partitions and ranges that have at least [`MIN_REPORTED_BYTES`].
+    /// The same for the replicas of partitions and ranges.
     pub(crate) replicas: BTreeMap<GroupId, u64>,
 }
 
@@ -193,7 +194,7 @@ impl Reporter {
         let mut sizes = DataSizes { chunks, ..DataSizes::default() };
         for (tree, bytes) in tables.store.tree_sizes() {
             match TableStore::state_machine_of(tree) {
-                None => sizes.rows += bytes,
+                None => sizes.tables.extend(TableStore::table_of(tree).map(|table| (table, bytes))),
                 Some((id, _)) => sizes.replicas.extend(range_of(id).map(|(group, _)| (group, bytes))),
             }
         }
@@ -204,6 +205,7 @@ impl Reporter {
                 .replicas
                 .extend(published.topics().iter().flat_map(|topic| &topic.partitions).filter_map(size_of));
         }
+        sizes.tables.retain(|_, bytes| *bytes >= MIN_REPORTED_BYTES);
         sizes.replicas.retain(|_, bytes| *bytes >= MIN_REPORTED_BYTES);
         sizes
     }

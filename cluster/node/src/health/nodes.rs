@@ -40,7 +40,7 @@ pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
     let of_disks = census.reports.iter().filter(move |_| has_roomy_node).filter_map(|(id, report)| {
         let effect = match cluster.disk_level(*id) {
             DiskLevel::Roomy => return None,
-            DiskLevel::High => "gets no new replicas",
+            DiskLevel::High => "gets fewer new replicas",
             DiskLevel::NearlyFull => "gives away the replicas that other nodes can take",
         };
         Some(format!(

@@ -77,9 +77,8 @@ fn check_room(census: &Census, id: NodeId) -> Result<(), Error> {
     let leaving = after.cluster.nodes.iter_mut().filter(|node| node.id == id);
     leaving.for_each(|node| node.state = NodeState::Decommissioning);
     let incoming = after.incoming_bytes(&after.pending_moves());
-    let row_bytes = after.incoming_row_bytes();
     let shortages = after.cluster.active_nodes().filter_map(|node| {
-        let needed = incoming.get(&node.id).unwrap_or(&0) + row_bytes;
+        let needed = *incoming.get(&node.id)?;
         let room = after.reports.get(&node.id)?.disk?.space().spare_bytes();
         let [needed_text, room_text] = [needed, room].map(describe_bytes);
         (needed > room)
@@ -221,6 +220,23 @@ mod tests {
             );
             census.reports.get_mut(&nodes[0]).unwrap().damaged.clear();
         }
+    }
+
+    #[test]
+    fn a_decommission_needs_room_on_the_nodes_that_would_get_the_data() {
+        const MIB: u64 = 1 << 20;
+        let mut census = healthy(4);
+        add_topic(&mut census, &[1, 2, 3]);
+        let partition = census.topics.iter().next().unwrap().partitions[0].group;
+        for (id, report) in &mut census.reports {
+            report.sizes.replicas.extend((id.0 < 4).then_some((partition, 300 * MIB)));
+            report.disk = Some(runtime::DiskSpace { total_bytes: 1_000 * MIB, free_bytes: 328 * MIB }.into());
+        }
+        let refusal = decommission(&census, NodeId(3)).unwrap_err().message;
+        assert!(refusal.contains("node 4 would get about 300 MiB and has room for 200 MiB"), "{refusal}");
+        assert!(decommission(&census, NodeId(4)).is_ok(), "this node has no data");
+        census.cluster.nodes[3].state = NodeState::Removed;
+        assert!(decommission(&census, NodeId(3)).is_ok(), "the two other nodes have all data");
     }
 
     #[test]

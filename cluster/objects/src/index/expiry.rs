@@ -95,15 +95,16 @@ fn expired_versions(
 ) -> IndexResult<Vec<Option<VersionId>>> {
     let newest = &entry.newest.version;
     let now_us = transaction.expiry_us;
-    let mut older = transaction.scan(&records::older_versions(key), &[])?.peekable();
+    let older = records::older_versions(key);
     let is_old = is_due(now_us, newest.modified_us, rule.days)
         || rule.from_us.is_some_and(|from_us| from_us <= now_us);
     let mut expired = Vec::new();
-    if newest.is_delete_marker && older.peek().is_none() && (rule.removes_markers || is_old) {
+    if newest.is_delete_marker && (rule.removes_markers || is_old) && !transaction.has_any(&older, &[])? {
         expired.push(Some(newest.id));
     }
     let mut replaced_us = newest.modified_us;
-    for (newer, found) in (0..).zip(older).take_while(|_| rule.noncurrent_days.is_some()) {
+    let older = rule.noncurrent_days.map(|_| transaction.scan(&older, &[])).transpose()?;
+    for (newer, found) in (0..).zip(older.into_iter().flatten()) {
         let version = decode::<StoredVersion>(&found?.1)?.version;
         if newer >= rule.kept_versions
             && is_due(now_us, replaced_us, rule.noncurrent_days)

@@ -5,21 +5,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::{
     BucketChange, BucketLock, ExpiryRule, ListQuery, ListedItem, ObjectContent, ObjectDeletion, ObjectName,
-    ObjectWrite, ResourceName, RetentionMode, RetentionPeriod, VersionId,
+    ObjectWrite, ReadTier, ResourceName, RetentionMode, RetentionPeriod, VersionId,
 };
 use bytes::Bytes;
-use core_types::GroupId;
-use kv::KvStore;
+use core_types::{GroupId, NodeId};
+use kv::{KvError, KvStore};
 use replicated_state::GroupClient;
 use runtime::{Clock, Entropy, TimeSource};
 
 use super::{
-    Freshness, Index, buckets, contents,
+    Freshness, Index, buckets, contents, copies,
     expiry::{self, Position},
     listing::{self, Shown},
+    metadata,
     transaction::{IndexResult, IndexTransaction},
     uploads, versions,
 };
+use crate::records;
 
 const BUCKET: &str = "bucket";
 pub(super) const DAY_US: u64 = 86_400_000_000;
@@ -286,5 +288,42 @@ fn a_node_that_does_not_know_the_time_makes_only_changes_that_need_none() {
             .run_task(Freshness::Current, move |it| super::copies::open_writer(it, 7, node))
             .await
             .unwrap();
+    });
+}
+
+#[test]
+fn the_migration_keeps_all_answers_and_stops_the_transactions_that_began_before() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        fixture.put("a/b").await;
+        fixture.change(BucketChange::Document("cors", Some(Bytes::from_static(b"rules")))).await;
+        let answers = async || {
+            let read = |it: &mut IndexTransaction| {
+                Ok((
+                    buckets::list(it)?.len(),
+                    buckets::document(it, BUCKET, "cors")?,
+                    it.get_or_put(records::SIGNING_KEY, it.new_id())?,
+                ))
+            };
+            (fixture.run(read).await, fixture.list("", "", 10, Shown::Objects).await)
+        };
+        let before = answers().await;
+
+        // This transaction writes a new key in the old place, and reads no metadata.
+        let mut late =
+            IndexTransaction::new(fixture.index.kv.begin_local(), ReadTier::Disk, fixture.index.inputs());
+        late.find_metadata().unwrap();
+        copies::open_writer(&mut late, 7, NodeId(1)).unwrap();
+        assert_eq!(
+            [fixture.run(metadata::migrate).await, fixture.run(metadata::migrate).await],
+            [true, false]
+        );
+        assert_eq!(late.kv.commit().await, Err(KvError::Conflict));
+
+        assert_eq!(answers().await, before);
+        let stored = fixture.index.kv.begin_local();
+        let kinds =
+            stored.scan(metadata::END, &[0x80], ReadTier::Disk).unwrap().map(|found| found.unwrap().0[0]);
+        assert_eq!(BTreeSet::from_iter(kinds), BTreeSet::from(*b"Dce"));
     });
 }

@@ -107,7 +107,11 @@ pub(crate) fn abort_expired(transaction: &mut IndexTransaction) -> IndexResult<b
     let first = transaction.records::<(u128, String, UploadId)>(records::UPLOAD_EXPIRIES, &[], 1)?.pop();
     let due =
         first.filter(|(key, _)| key[..] < records::upload_expiry(transaction.expiry_us, UploadId(0))[..]);
-    let Some((_, (root, key, id))) = due else { return Ok(false) };
+    let Some((expiry, (root, key, id))) = due else { return Ok(false) };
+    // The upload is missing if its range was lost.
+    if transaction.get::<MultipartUpload>(&records::upload(root, &key, id))?.is_none() {
+        return transaction.delete(expiry).map(|()| true);
+    }
     abort(transaction, root, &key, id).map(|()| true)
 }
 

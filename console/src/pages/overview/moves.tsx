@@ -21,6 +21,7 @@ interface ReplicaSets {
   topics: { name: string; partitions: number; moving: number }[];
   volumes: { moving: boolean }[];
   ranges: { moving: boolean }[];
+  object_ranges: { moving: boolean }[];
 }
 
 export function Moves() {
@@ -53,12 +54,13 @@ function keyspaceRow({ name, stage, copied, ranges, seconds_left, waits_for }: K
   ];
 }
 
-function replicaRows({ topics, volumes, ranges }: ReplicaSets) {
+function replicaRows({ topics, volumes, ranges, object_ranges }: ReplicaSets) {
   const row = (title: string, moving: number, all: number, unit: string) =>
     moving > 0 ? [[title, "moving", progress(all - moving, all, unit, "in place"), "–"]] : [];
   return [
     ...topics.flatMap((topic) => row(`Topic ${topic.name}`, topic.moving, topic.partitions, "partition")),
     ...row("Objects", volumes.filter((set) => set.moving).length, volumes.length, "volume"),
+    ...row("Index of objects", object_ranges.filter((set) => set.moving).length, object_ranges.length, "range"),
     ...row("SQL", ranges.filter((set) => set.moving).length, ranges.length, "range"),
   ];
 }

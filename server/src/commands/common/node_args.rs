@@ -33,12 +33,3 @@ impl NodeArgs {
         self.data_dir.as_deref().unwrap_or(Path::new("holdfast-data"))
     }
 }
-
-/// Arguments of commands that remove a node.
-#[derive(Debug, clap::Args)]
-pub(crate) struct TargetNodeArgs {
-    /// Id of the node to remove, which must not be the node that executes the command. `holdfast nodes` lists the ids.
-    pub(crate) node: u64,
-    #[command(flatten)]
-    pub(crate) node_args: NodeArgs,
-}

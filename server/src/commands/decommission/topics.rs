@@ -20,7 +20,8 @@ pub(super) fn partitions_on(topics: &Value, node: u64) -> Option<String> {
 }
 
 /// Lists the replica sets other than partitions. Each entry has the JSON field, the noun for one set, and the data that it stores.
-const SETS: [(&str, &str, &str); 2] = [("volumes", "volume", "objects"), ("ranges", "range", "SQL")];
+const SETS: [(&str, &str, &str); 3] =
+    [("volumes", "volume", "objects"), ("ranges", "range", "SQL"), ("object_ranges", "range", "objects")];
 
 fn sets_on(sets: &Value, node: u64) -> impl Iterator<Item = &Value> {
     let all = sets.as_array().into_iter().flatten();
@@ -35,15 +36,16 @@ pub(super) fn volumes_and_ranges_on(response: &Value, node: u64) -> impl Iterato
     })
 }
 
-/// Returns whether volumes or ranges of `node` are being copied, or partitions of a topic in which none lacks a leader.
+/// Returns whether the volumes or ranges of `node` are being copied or wait for their turn, or the partitions of a topic in
+/// which none lacks a leader.
 pub(super) fn are_copied(response: &Value, node: u64) -> bool {
     let mut topics = response["topics"].as_array().into_iter().flatten();
-    SETS.iter().flat_map(|(field, ..)| sets_on(&response[field], node)).any(|set| set["moving"] == true)
-        || topics.any(|topic| {
-            !topic["replicas"][node.to_string()].is_null()
-                && topic["moving"] != 0
-                && topic["without_leader"] == 0
-        })
+    let is_any_moving = |sets: &Value| sets.as_array().into_iter().flatten().any(|set| set["moving"] == true);
+    SETS.iter().any(|(field, ..)| {
+        sets_on(&response[field], node).next().is_some() && is_any_moving(&response[field])
+    }) || topics.any(|topic| {
+        !topic["replicas"][node.to_string()].is_null() && topic["moving"] != 0 && topic["without_leader"] == 0
+    })
 }
 
 #[cfg(test)]

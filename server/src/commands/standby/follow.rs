@@ -60,6 +60,7 @@ pub(super) fn follow(FollowArgs { url, node, mut start }: FollowArgs) -> Result<
     };
     let [region, zone] = [locality.region, locality.zone].map(toml::Value::String);
     start.set.extend([format!("cluster.region={region}"), format!("cluster.zone={zone}")]);
+    // The machines of the standby are others, so `--set cluster.machine=NAME` names them.
     start.replace = (!join.is_empty()).then_some(node);
     start.join = join.into_iter().map(Into::into).collect();
     start::start(start)

@@ -1,7 +1,7 @@
 """Runs Spark jobs, for `cargo xtask application spark`.
 
 The arguments are `examples/spark.py`, the folder with the connectors, and a folder for logs. Variables such as
-HOLDFAST_S3 list the addresses of all nodes. Of three nodes, the first one leads the files' Raft group and is killed."""
+HOLDFAST_S3 list the addresses of all nodes. Of several nodes, the first one leads the files' Raft group and is killed."""
 
 import os
 import pathlib

@@ -17,6 +17,10 @@ class Probe(BalancedProbe):
 
     def create(self):
         self.call(lambda s3: s3.create_bucket(Bucket=BUCKET))
+        # These objects are in the index, and split it if its ranges are small.
+        self.call(lambda s3: s3.create_bucket(Bucket="filler"))
+        for number in range(5):
+            self.call(lambda s3: s3.put_object(Bucket="filler", Key=str(number), Body=bytes(16_000)))
 
     def write(self, number, value):
         self.call(

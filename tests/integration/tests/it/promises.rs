@@ -8,6 +8,7 @@ mod deletions;
 mod operator;
 mod partial_faults;
 mod regions;
+mod scale;
 mod soak;
 
 use std::{
@@ -38,8 +39,18 @@ const DROP_LIMIT: Duration = Duration::from_secs(5);
 /// Time for which a node is cut off from the others.
 const CUT: Duration = Duration::from_secs(60);
 
-/// Starts a healthy cluster of three nodes.
+/// With this flag, the first objects of the probe of S3 split the index.
+pub(crate) const SMALL_OBJECT_RANGES: [&str; 2] = ["--set", "objects.range_bytes=65536"];
+
+/// Starts a healthy cluster of three nodes, in which the probes use several ranges of objects.
 pub(crate) fn three_nodes(name: &str, customize: impl Fn(ServerOptions) -> ServerOptions) -> Cluster {
+    three_nodes_of_any_build(name, |options| customize(options.flags(&SMALL_OBJECT_RANGES)))
+}
+
+pub(crate) fn three_nodes_of_any_build(
+    name: &str,
+    customize: impl Fn(ServerOptions) -> ServerOptions,
+) -> Cluster {
     let mut cluster = Cluster::plan(name, &["a", "b", "c"]);
     (0..3).for_each(|_| cluster.grow(|options| customize(options.files_for(megabytes()))));
     await_health(&cluster.nodes[0]);

@@ -22,7 +22,8 @@ use crate::{
     harness::{
         ServerOptions, TestDir,
         backups::{BackupTarget, check_exit},
-        cluster::{LIMIT, await_health},
+        cluster::{LIMIT, await_health, await_status},
+        http,
         probes::{Probes, SMALL, client_protocols, with_outbox},
         root,
         server::binary,
@@ -30,7 +31,7 @@ use crate::{
         users::{ADMIN, add_keys, operate},
     },
     need_python,
-    promises::three_nodes,
+    promises::{SMALL_OBJECT_RANGES, three_nodes_of_any_build},
 };
 
 /// Sizes of the items in an archive's backup, in bytes. The index of objects stores only the small ones.
@@ -46,19 +47,23 @@ const MIXED: Duration = Duration::from_secs(5);
 fn a_cluster_under_load_gets_a_new_build_node_by_node() {
     need_python!();
     let earlier = env::var_os("HOLDFAST_EARLIER_BIN").map_or_else(binary, PathBuf::from);
-    let mut cluster = three_nodes("upgrade", |options| options.build(&earlier));
+    let mut cluster = three_nodes_of_any_build("upgrade", |options| options.build(&earlier));
     let mut probes = Probes::fill(&cluster.nodes);
     probes.start_writing(2_000);
     for node in &mut cluster.nodes {
         assert!(node.stop("TERM").success());
         probes.advance(LIMIT);
         node.use_build(&binary());
+        node.add_flags(&SMALL_OBJECT_RANGES);
         node.restart();
         await_health(node);
         thread::sleep(MIXED);
         probes.advance(LIMIT);
         probes.check();
     }
+    await_status(&cluster.nodes[0], "ranges of objects");
+    probes.advance(LIMIT);
+    probes.check();
     probes.stop_writing();
     if let Ok(file) = env::var("HOLDFAST_UPGRADE_SUMMARY") {
         probes.run(json!(["summarize", file]));
@@ -85,6 +90,28 @@ fn the_data_and_the_backup_of_each_disk_format_are_read() {
         check_exit(&backup.restore(&folder.join("restored"), &[&key_option(folder)]), 0, "");
         check_items(folder, "restored", &IN_BACKUP);
     }
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn the_index_of_the_first_release_migrates_and_splits_between_kills() {
+    need_python!();
+    let scratch = TestDir::new("format-kills");
+    let folder = scratch.path();
+    tar(&root().join("tests/integration/formats/21.tar.gz"), folder, &["--extract", "--no-same-owner"]);
+    let mut node = options(folder, "data").flags(&SMALL_OBJECT_RANGES).start();
+    for (number, lifetime_ms) in (0..1_500).step_by(100).enumerate() {
+        let path = format!("/kills{}", if number == 0 { String::new() } else { format!("/{number}") });
+        let body = "x".repeat(if number == 0 { 0 } else { 16_000 });
+        assert_eq!(http::request_with_body(node.address("s3"), ("PUT", &path), &[], &body).unwrap().0, 200);
+        thread::sleep(Duration::from_millis(lifetime_ms));
+        node.kill();
+        node.restart();
+    }
+    await_status(&node, "ranges of objects");
+    assert_eq!(http::get(node.address("s3"), "/kills").unwrap().1.matches("<Key>").count(), 14);
+    node.kill();
+    check_items(folder, "data", &[&IN_BACKUP[..], &IN_LOG].concat());
 }
 
 /// Starts a node on a data directory in `folder`. Checks that it has items of these sizes, and accepts further ones.

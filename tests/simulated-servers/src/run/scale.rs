@@ -83,10 +83,8 @@ impl ServerSimulation {
         self.s3_client().create_bucket().await;
         let create = "CREATE TABLE events (id bigint PRIMARY KEY, body text)";
         execute_all(self.sql_host(), vec![create.to_owned()]).await?;
-        // The ranges of objects stop splitting once there are enough of them, which takes more data with more servers.
-        let loaded = WRITES.max(self.plan.servers / 2);
         self.insert_rows(0..1).await?;
-        self.put_objects(0..loaded).await?;
+        self.put_objects(0..WRITES).await?;
         self.wait_for_splits().await?;
 
         let began = self.counts().await?;
@@ -97,14 +95,14 @@ impl ServerSimulation {
         let insert = self.cost_since(began, Some(idle)).await?;
         runtime::time::sleep(REST_TIME).await;
         let began = self.counts().await?;
-        self.put_objects(loaded..loaded + WRITES).await?;
+        self.put_objects(WRITES..2 * WRITES).await?;
         let put = self.cost_since(began, Some(idle)).await?;
 
         let ranges = self.ranges_of_objects();
         hosts.iter().for_each(|host| host.kill(true));
         self.boot_all(&hosts).await?;
         self.wait_for_health().await?;
-        self.check_list(CLIENTS * (loaded + WRITES)).await?;
+        self.check_list(CLIENTS * 2 * WRITES).await?;
         Ok(ScaleReport { servers: self.plan.servers, idle, insert, put, ranges })
     }
 

@@ -317,6 +317,11 @@ impl Server {
         }
     }
 
+    /// Adds flags for the following starts.
+    pub(crate) fn add_flags(&mut self, flags: &[&str]) {
+        self.server_options.flags.extend(flags.iter().map(|flag| (*flag).to_owned()));
+    }
+
     /// Uses another build of `holdfast` for the following starts.
     pub(crate) fn use_build(&mut self, binary: &Path) {
         self.server_options.program = binary.to_owned();
