@@ -1,6 +1,6 @@
 //! Finds the problems of the partitions of topics, and of the ranges of SQL and of objects.
 
-use api::{RangeStore, ReplicaSet};
+use api::{Cluster, RangeStore, ReplicaSet};
 use catalog::{
     removal_guard::remains,
     replica_sets::{count_of, list_names},
@@ -54,9 +54,7 @@ fn problems(
     let lacks_leader =
         |it: &ReplicaSet| faults(census, it).all(|fault| fault == Some(ReplicaFault::NoLeader));
     let is_moving = |it: &ReplicaSet| moves.groups.contains_key(&it.group);
-    let needs_node = |it: &ReplicaSet| {
-        !is_moving(it) && !it.replicas.iter().all(|node| remains(&census.cluster.nodes, *node))
-    };
+    let needs_node = |it: &ReplicaSet| !is_moving(it) && lacks_only_removed_nodes(&census.cluster, it);
     let is_behind = |it: &ReplicaSet| {
         faults(census, it).any(|fault| fault.is_some()) && !lacks_leader(it) && !needs_node(it)
     };
@@ -67,6 +65,12 @@ fn problems(
         describe(&format!("have lost a replica with a removed node: {remedy}"), &needs_node),
     ];
     problems.into_iter().flatten().collect()
+}
+
+/// Returns whether a set has a replica on a removed node, while its other nodes are up. Otherwise a new node would not help.
+pub(super) fn lacks_only_removed_nodes(cluster: &Cluster, set: &ReplicaSet) -> bool {
+    let remaining = Vec::from_iter(set.replicas.iter().filter(|node| remains(&cluster.nodes, **node)));
+    remaining.len() < set.replicas.len() && remaining.into_iter().all(|node| cluster.is_live(*node))
 }
 
 /// Returns the fault of each replica of a partition or range. A node without a report knows no leader.

@@ -3,12 +3,9 @@
 use std::collections::BTreeSet;
 
 use api::ReplicaSet;
-use catalog::{
-    removal_guard::remains,
-    replica_sets::{count_of, list_names},
-};
+use catalog::replica_sets::{count_of, list_names};
 
-use super::inflect;
+use super::{inflect, replica_sets::lacks_only_removed_nodes};
 use crate::census::{Census, moves::PendingMoves};
 
 pub(super) fn warning(census: &Census) -> Option<String> {
@@ -21,8 +18,7 @@ pub(super) fn warning(census: &Census) -> Option<String> {
 pub(super) fn problems(census: &Census, moves: &PendingMoves) -> Vec<String> {
     let cluster = &census.cluster;
     let is_moving = |it: &ReplicaSet| moves.volumes.contains_key(&it.group);
-    let needs_node =
-        |it: &ReplicaSet| !is_moving(it) && !it.replicas.iter().all(|node| remains(&cluster.nodes, *node));
+    let needs_node = |it: &ReplicaSet| !is_moving(it) && lacks_only_removed_nodes(cluster, it);
     let is_down = |it: &ReplicaSet| !needs_node(it) && !it.replicas.iter().all(|node| cluster.is_live(*node));
     let describe = |problem, has_problem: &dyn Fn(&ReplicaSet) -> bool| {
         let count = cluster.volumes.iter().filter(|volume| has_problem(volume)).count();

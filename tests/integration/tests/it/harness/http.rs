@@ -45,7 +45,12 @@ pub(crate) fn request_with_body(
 
 /// Works like [`get`], but gives up soon, because the node may be paused. The caller asks again.
 pub(crate) fn poll(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
-    exchange(address, ("GET", path), &[], "", LIMIT)
+    get_within(address, path, LIMIT)
+}
+
+/// Works like [`get`], but waits for the response as long as `limit` says.
+pub(crate) fn get_within(address: SocketAddr, path: &str, limit: Duration) -> io::Result<(u16, String)> {
+    exchange(address, ("GET", path), &[], "", limit)
 }
 
 fn exchange(

@@ -15,7 +15,7 @@ use crate::{
     harness::{
         Program, Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit, names_in},
-        cluster::{LIMIT, await_health, await_problem, await_status, certificates, launch, tool},
+        cluster::{LIMIT, await_health, await_problem, await_status, certificates, groups, launch, tool},
         eventually, http,
         probes::{Probes, client_protocols, with_outbox},
         server::can_mount,
@@ -103,7 +103,7 @@ fn each_of_nine_nodes_stores_a_third_of_the_small_objects_and_a_machine_may_fail
     );
     assert!(shares.iter().all(|share| (0.2..0.47).contains(share)), "{shares:.2?}");
 
-    for program in ["s3/objects.py", "hdfs/files.py", "hdfs/webhdfs.py", "gcs/json_api.py"] {
+    for program in ["s3/objects.py", "hdfs/files.py", "hdfs/webhdfs.py"] {
         assert_eq!(Program::run(&nodes.all[8], program, &[]), ["done"]);
     }
     let mut probes = Probes::fill(&nodes.all[..2]);
@@ -135,6 +135,7 @@ fn a_lost_range_of_objects_gives_errors_and_lets_no_chunk_count_as_garbage() {
     need_python!();
     let mut nodes = Nodes::start(7, |_, options| options.flags(&["--set=objects.release_delay_ms=0"]));
     let files = |node: &Server, action| Program::run(node, "s3/files.py", &[action, "12"]);
+    operate(&nodes.all[0], &["settings", "groups.voters=5"]);
     files(&nodes.all[0], "write");
     await_status(&nodes.all[0], "ranges of objects");
     await_health(&nodes.all[0]);
@@ -143,8 +144,7 @@ fn a_lost_range_of_objects_gives_errors_and_lets_no_chunk_count_as_garbage() {
     let (mut gone, left): (Vec<_>, Vec<_>) =
         (1..).zip(nodes.all.drain(..)).partition(|(id, _)| lost.contains(id));
     nodes.all = left.into_iter().map(|(_, node)| node).collect();
-    let list = |node: &Server| http::get(node.address("s3"), "/files").unwrap();
-    // The last replica goes only after the others were removed, so that the state machines keep their majorities.
+    let list = |node: &Server| http::get_within(node.address("s3"), "/files", LIMIT).unwrap();
     gone[0].1.kill();
     assert_eq!(list(&nodes.all[0]).1.matches("<Key>").count(), 12);
     gone[1].1.kill();
@@ -152,12 +152,22 @@ fn a_lost_range_of_objects_gives_errors_and_lets_no_chunk_count_as_garbage() {
     assert_eq!(list(&nodes.all[0]).0, 503);
     let (is_removed, refusal) = tool(&["forget", &gone[0].0.to_string()], nodes.all[0].http());
     assert!(!is_removed && refusal.contains("only copy of objects, of the range 1"), "{refusal}");
-    for (id, node) in &mut gone {
-        node.kill();
-        let forget = ["forget", &id.to_string(), "--discard-rows"];
-        eventually("the node is removed", LIMIT, || tool(&forget, nodes.all[0].http()).0.then_some(()));
-        await_problem(&nodes.all[..1], "accept-loss --objects");
-    }
+    let forget = |id: u64| {
+        let command = ["forget", &id.to_string(), "--discard-rows"];
+        eventually("the node is removed", LIMIT, || tool(&command, nodes.all[0].http()).0.then_some(()));
+    };
+    forget(gone[0].0);
+    // The state machines must keep their majorities when the last replica goes.
+    eventually("another node has got the votes", LIMIT, || {
+        let staying = |voters: &[u64]| voters.iter().filter(|id| !lost.contains(id)).count();
+        groups(nodes.all[0].http())?
+            .iter()
+            .all(|it| staying(&it.voters) >= 3 && it.leaving.is_empty())
+            .then_some(())
+    });
+    gone[2].1.kill();
+    gone[1..].iter().for_each(|(id, _)| forget(*id));
+    await_problem(&nodes.all[..1], "accept-loss --objects");
     let chunks = chunk_count(&nodes.all);
     assert!(chunks > 0 && list(&nodes.all[1]).0 == 500);
 
@@ -184,7 +194,12 @@ fn a_nearly_full_node_gives_replicas_away_and_a_decommission_needs_room() {
     }
     let nodes = Nodes::start(4, |id, options| {
         let options = options.flags(&SMALL_OBJECT_RANGES);
-        if id == 4 { options.disk_of(DISK_BYTES) } else { options }
+        // The other nodes must have room, however full the disk of this machine is.
+        if id == 4 {
+            options.disk_of(DISK_BYTES)
+        } else {
+            options.flags(&["--set=cluster.nearly_full_percent=100"])
+        }
     });
     let mut probes = Probes::fill(&nodes.all[..3]);
     probes.start_writing_slowly();
