@@ -23,7 +23,7 @@ from local_cluster import cluster, finish, pgbench
 SIZES = [3, 6, 12, 24]
 VALUE_BYTES = 1000
 CLIENTS = 12
-LOAD_SECONDS, REST_SECONDS, IDLE_SECONDS = 8, 15, 8
+LOAD_SECONDS, REST_SECONDS, IDLE_SECONDS = 8, 10, 8
 # The rate of the light load, for each of the two kinds of writes.
 LIGHT_PER_SECOND = 50
 COUNTERS = {
@@ -107,8 +107,12 @@ def measure(nodes):
     insert(nodes), put(nodes)
     nodes[0].await_health()
     time.sleep(REST_SECONDS)
+    # Reading the metrics takes CPU time too.
+    before = sum(node.cpu_seconds() for node in nodes)
+    time.sleep(IDLE_SECONDS)
+    idle_seconds = sum(node.cpu_seconds() for node in nodes) - before
     idle = cost(nodes, lambda: time.sleep(IDLE_SECONDS) or IDLE_SECONDS)
-    row = {"nodes": len(nodes), "idle CPU %": idle["CPU µs"] / 1e4 / len(nodes)}
+    row = {"nodes": len(nodes), "idle CPU %": 100 * idle_seconds / IDLE_SECONDS / len(nodes)}
     row["idle MB"] = statistics.mean(node.own_memory_bytes() for node in nodes) / 1e6
     row |= {f"idle {key}": idle[key] for key in ["messages", "bytes"]}
     for name, work in {"insert": lambda: insert(nodes), "put": lambda: len(put(nodes))}.items():

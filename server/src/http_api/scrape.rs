@@ -40,7 +40,12 @@ impl Scrape {
     }
 
     async fn data_bytes(&self) -> String {
-        let (surveyed, store) = (self.survey.sizes().await, self.node.store());
+        let store = self.node.store();
+        // A survey reads from all nodes, so only one of them runs it.
+        let leader =
+            store.state_machines.raft_status(api::CATALOG_GROUP).ok().and_then(|status| status.leader);
+        let is_leader = leader == Some(self.node.identity().node);
+        let surveyed = if is_leader { self.survey.sizes().await } else { Default::default() };
         let (schema, topics) = (store.catalog.schema(), store.logs.topics());
         let keyspaces = schema.keyspaces.values().map(|it| (&it.name, self.node.keyspace_bytes(it)));
         let topics = topics.iter().map(|topic| {

@@ -1,17 +1,20 @@
 //! Lists objects, versions and multipart uploads, one page at a time.
 
+use std::iter::{self, Peekable};
+
 use api::{
-    ListQuery, ListedItem, ListedObject, MultipartUpload, ObjectListing, UploadId, VersionId, Versioning,
+    ListQuery, ListedItem, ListedObject, MultipartUpload, ObjectListing, ObjectVersion, UploadId, VersionId,
+    Versioning,
 };
 use core_types::key_encoding::after_components;
 
 use super::{
     buckets,
-    transaction::{IndexResult, IndexTransaction, decode},
+    transaction::{IndexResult, IndexTransaction, Scan, decode},
     tree::{Visit, Walker},
     versions,
 };
-use crate::records::{self, Entry, StoredVersion};
+use crate::records::{self, Entry, NAME_AT, StoredVersion};
 
 /// Total length of the keys at which a page ends, in bytes. A full page of keys of S3 has less.
 const PAGE_KEY_BYTES: usize = 1 << 20;
@@ -50,6 +53,40 @@ impl<'a, T> Page<'a, T> {
     }
 }
 
+/// Reads the older versions of ascending keys. One scan serves a whole directory, because each scan may ask another node.
+struct OlderVersions<'a> {
+    transaction: &'a IndexTransaction,
+    /// The prefix of all keys of `scan`.
+    directory: Vec<u8>,
+    scan: Peekable<Scan<'a>>,
+}
+
+impl<'a> OlderVersions<'a> {
+    fn new(transaction: &'a IndexTransaction) -> OlderVersions<'a> {
+        let scan: Scan<'a> = Box::new(iter::empty());
+        OlderVersions { transaction, directory: Vec::new(), scan: scan.peekable() }
+    }
+
+    /// Returns the older versions of the entry with this key up to the generation `highest`, the newest one first.
+    fn of(
+        &mut self,
+        key: &[u8],
+        highest: u64,
+    ) -> IndexResult<impl Iterator<Item = IndexResult<ObjectVersion>> + use<'_, 'a>> {
+        let prefix = records::older_versions(key);
+        let from = records::older_version(key, highest);
+        let is_behind = matches!(self.scan.peek(), Some(Ok((next, _))) if *next < from);
+        if is_behind || self.directory != prefix[..NAME_AT] {
+            self.directory = prefix[..NAME_AT].to_vec();
+            self.scan = self.transaction.scan(&self.directory, &from)?.peekable();
+        }
+        let found = iter::from_fn(move || {
+            self.scan.next_if(|next| !matches!(next, Ok((key, _)) if !key.starts_with(&prefix)))
+        });
+        Ok(found.map(|found| Ok(decode::<StoredVersion>(&found?.1)?.version)))
+    }
+}
+
 /// Selects the versions that a list shows.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Shown {
@@ -76,6 +113,7 @@ pub(crate) fn objects(
     let shows_directories = shown != Shown::Objects || bucket.info.versioning == Versioning::Off;
     let mut walker =
         Walker::seek(transaction, bucket.root, from.as_str().max(&query.prefix).max(&query.from).as_bytes())?;
+    let mut older = OlderVersions::new(transaction);
     while !page.listing.is_truncated
         && let Some(Visit { path, object }) =
             walker.next()?.filter(|visit| visit.path.starts_with(&query.prefix))
@@ -97,11 +135,11 @@ pub(crate) fn objects(
             }
             (None, Some((key, entry)), Shown::Generations { after }) => {
                 let after = after.filter(|_| path == query.after);
-                push_generations(transaction, &mut page, &path, (&key, entry), after)?;
+                push_generations(&mut older, &mut page, &path, (&key, entry), after)?;
             }
             (None, Some((key, entry)), Shown::Versions { after }) => {
                 let after = after.filter(|_| path == query.after);
-                push_versions(transaction, &mut page, &path, (&key, entry), after)?;
+                push_versions(&mut older, &mut page, &path, (&key, entry), after)?;
             }
         }
     }
@@ -111,7 +149,7 @@ pub(crate) fn objects(
 /// Adds the versions of one key that are older than the version `after`. If that was a null version which no longer
 /// exists, adds all of them.
 fn push_versions(
-    transaction: &IndexTransaction,
+    older: &mut OlderVersions<'_>,
     page: &mut Page<'_, ListedObject>,
     path: &str,
     (key, entry): (&[u8], Entry),
@@ -124,27 +162,24 @@ fn push_versions(
     if entry.newest.version.generation < before_us {
         page.push(item(entry.newest.version, true));
     }
-    let from = records::older_version(key, before_us.saturating_sub(1));
     let limit = page.query.limit + 1 - page.listing.items.len();
-    for (_, older) in transaction.records::<StoredVersion>(&records::older_versions(key), &from, limit)? {
-        page.push(item(older.version, false));
+    for version in older.of(key, before_us.saturating_sub(1))?.take(limit) {
+        page.push(item(version?, false));
     }
     Ok(())
 }
 
 /// Adds the versions of one key that are newer than the generation `after`. They are stored with the newest one first.
 fn push_generations(
-    transaction: &IndexTransaction,
+    older: &mut OlderVersions<'_>,
     page: &mut Page<'_, ListedObject>,
     path: &str,
     (key, entry): (&[u8], Entry),
     after: Option<u64>,
 ) -> IndexResult<()> {
-    let older =
-        transaction.scan(&records::older_versions(key), &[])?.map(|found| decode::<StoredVersion>(&found?.1));
     let (mut oldest, mut replaced_us) = (std::collections::VecDeque::new(), None);
-    for stored in [Ok(entry.newest)].into_iter().chain(older) {
-        let version = stored?.version;
+    for version in [Ok(entry.newest.version)].into_iter().chain(older.of(key, u64::MAX)?) {
+        let version = version?;
         if Some(version.generation) <= after {
             break;
         }

@@ -102,6 +102,13 @@ fn each_of_nine_nodes_stores_a_third_of_the_small_objects_and_a_machine_may_fail
         total / 1e6
     );
     assert!(shares.iter().all(|share| (0.2..0.47).contains(share)), "{shares:.2?}");
+    for node in &nodes.all {
+        let sent = || http::metric(node.http(), "holdfast_transport_sent_messages_total");
+        let before = sent();
+        let page = http::get(node.address("s3"), "/many?versions").unwrap().1;
+        assert_eq!(page.matches("<Key>").count(), 1_000);
+        assert!(sent() - before < 500.0, "a list of versions must not ask another node for each key");
+    }
 
     for program in ["s3/objects.py", "hdfs/files.py", "hdfs/webhdfs.py"] {
         assert_eq!(Program::run(&nodes.all[8], program, &[]), ["done"]);
