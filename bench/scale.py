@@ -1,8 +1,8 @@
 """Measures what a write and an idle node cost in clusters of up to 24 real nodes.
 
-    python3 -B bench/scale.py nodes BINARY > FOLDER/real.tsv       about five minutes
-    python3 -B bench/scale.py compare BINARY EARLIER_BINARY        CPU time on one node and on three
-    python3 -B bench/scale.py plot FOLDER > docs/images/scale.svg  also needs FOLDER/simulated.tsv
+    python3 -B bench/scale.py nodes BINARY [SIZE...] > FOLDER/real.tsv  about five minutes
+    python3 -B bench/scale.py compare BINARY EARLIER_BINARY             CPU time on one node and on three
+    python3 -B bench/scale.py plot FOLDER > docs/images/scale.svg       also needs FOLDER/simulated.tsv
 
 It needs `psql` and `pgbench`. `docs/scale.md` has the command for the simulator."""
 
@@ -26,11 +26,7 @@ CLIENTS = 12
 LOAD_SECONDS, REST_SECONDS, IDLE_SECONDS = 8, 10, 8
 # The rate of the light load, for each of the two kinds of writes.
 LIGHT_PER_SECOND = 50
-COUNTERS = {
-    "messages": "holdfast_transport_sent_messages_total",
-    "bytes": "holdfast_transport_sent_bytes_total",
-    "WAL bytes": "holdfast_wal_bytes_total",
-}
+COUNTERS = {"messages": "holdfast_transport_sent_messages_total", "WAL bytes": "holdfast_wal_bytes_total"}
 key_numbers = itertools.count()
 
 
@@ -103,6 +99,8 @@ def light_load(nodes):
 
 def measure(nodes):
     prepare(nodes)
+    megabytes = lambda: statistics.mean(node.own_memory_bytes() for node in nodes) / 1e6
+    empty_megabytes = megabytes()
     # The first writes let a large cluster split its first ranges.
     insert(nodes), put(nodes)
     nodes[0].await_health()
@@ -113,18 +111,17 @@ def measure(nodes):
     idle_seconds = sum(node.cpu_seconds() for node in nodes) - before
     idle = cost(nodes, lambda: time.sleep(IDLE_SECONDS) or IDLE_SECONDS)
     row = {"nodes": len(nodes), "idle CPU %": 100 * idle_seconds / IDLE_SECONDS / len(nodes)}
-    row["idle MB"] = statistics.mean(node.own_memory_bytes() for node in nodes) / 1e6
-    row |= {f"idle {key}": idle[key] for key in ["messages", "bytes"]}
+    row |= {"empty MB": empty_megabytes, "idle MB": megabytes()}
     for name, work in {"insert": lambda: insert(nodes), "put": lambda: len(put(nodes))}.items():
         row |= {f"{name} {key}": value for key, value in cost(nodes, work, idle).items()}
     return row | light_load(nodes)
 
 
-def print_nodes(binary):
-    for size in SIZES:
+def print_nodes(binary, *sizes):
+    for position, size in enumerate(map(int, sizes or SIZES)):
         with cluster(binary, size) as nodes:
             row = measure(nodes)
-        if size == SIZES[0]:
+        if position == 0:
             print(*row, sep="\t")
         print(
             *(f"{value:.{0 if value > 200 else 1}f}".removesuffix(".0") for value in row.values()), sep="\t", flush=True
@@ -174,11 +171,12 @@ def print_plot(folder):
     colours = {"insert": "#2563a8", "put": "#c2691d"}
 
     def writes(real_column, simulated_column):
-        sources = [("real", "none", real, real_column), ("simulated", "5 3", simulated, simulated_column)]
+        """Each argument has a label, and the name of a column."""
+        sources = [(*real_column, "none", real), (*simulated_column, "5 3", simulated)]
         return {
             f"{write}, {source}": (colour, dashes, points(rows, f"{write} {column}"))
             for write, colour in colours.items()
-            for source, dashes, rows, column in sources
+            for source, column, dashes, rows in sources
         }
 
     def idle(column):
@@ -191,10 +189,10 @@ def print_plot(folder):
     lines = [
         '<svg xmlns="http://www.w3.org/2000/svg" width="740" height="490" font-family="sans-serif" font-size="12" fill="#222">',
         '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
-        *panel(10, 8, "Bytes sent for a write of 1 KB, by nodes", writes("bytes", "bytes")),
-        *panel(380, 8, "Messages for a write, by nodes", writes("messages", "segments")),
+        *panel(10, 8, "Bytes for a write of 1 KB, by nodes", writes(("WAL", "WAL bytes"), ("sent", "bytes"))),
+        *panel(380, 8, "Messages for a write, by nodes", writes(("real", "messages"), ("simulated", "segments"))),
         *panel(10, 260, "CPU of an idle node in % of a core, by nodes", idle("idle CPU %")),
-        *panel(380, 260, "Memory of an idle node in MB, by nodes", idle("idle MB")),
+        *panel(380, 260, "Memory of an idle, empty node in MB, by nodes", idle("empty MB")),
     ]
     print(*lines, "</svg>", sep="\n")
 

@@ -18,6 +18,7 @@ use crate::{
         cluster::{LIMIT, await_health, await_problem, await_status, certificates, groups, launch, tool},
         eventually, http,
         probes::{Probes, client_protocols, with_outbox},
+        root,
         server::can_mount,
         skip,
         users::{operate, text},
@@ -282,10 +283,14 @@ fn three_nodes_become_nine_and_three_again_under_load() {
     let total_received = |nodes: &[Server]| -> f64 {
         nodes.iter().map(|node| http::metric(node.http(), "holdfast_transport_received_bytes_total")).sum()
     };
-    let report = |change: &str, began: Instant, moved: f64, necessary: f64| {
+    let mut summary = String::new();
+    let mut report = |change: &str, began: Instant, moved: f64, necessary: f64| {
         let seconds = began.elapsed().as_secs();
-        println!("{change} in {seconds} s: {:.0} MB moved, {:.0} MB necessary", moved / 1e6, necessary / 1e6);
-        assert!(moved <= MAX_MOVED_FACTOR * necessary);
+        let [moved_mb, necessary_mb] = [moved / 1e6, necessary / 1e6];
+        summary +=
+            &format!("{change} in {seconds} s: {moved_mb:.0} MB moved, {necessary_mb:.0} MB necessary\n");
+        fs::write(root().join("target/moves.txt"), &summary).unwrap();
+        assert!(moved <= MAX_MOVED_FACTOR * necessary, "{summary}");
     };
 
     let began = Instant::now();
