@@ -80,6 +80,8 @@ pub enum CatalogCommand {
     AcceptLostRanges,
     /// Does the same for the index of objects, and turns [sweeps](crate::SWEEPS) off.
     AcceptLostObjects,
+    /// Lets all these nodes begin to leave, or none.
+    DecommissionNodes(Vec<NodeId>),
 }
 
 /// Names the share of memory in which a command needs room.
@@ -148,6 +150,7 @@ impl CatalogCommand {
             | CatalogCommand::AddVolumes { .. }
             | CatalogCommand::AcceptLostRanges
             | CatalogCommand::AcceptLostObjects
+            | CatalogCommand::DecommissionNodes(_)
             | CatalogCommand::StepRing { .. } => Growth::Unlimited,
         }
     }

@@ -276,6 +276,20 @@ impl CatalogState {
         self.record_lost_ranges(&before, changes)
     }
 
+    /// Applies [`CatalogCommand::DecommissionNodes`](crate::CatalogCommand::DecommissionNodes).
+    pub(crate) fn decommission_all(
+        &mut self,
+        ids: &[NodeId],
+        changes: &mut StateChanges,
+    ) -> Result<(), Error> {
+        let apply = |state: &mut CatalogState, changes: &mut StateChanges| {
+            ids.iter().try_for_each(|id| state.set_node_state(*id, NodeState::Decommissioning, changes))
+        };
+        // A refusal of the last node must not leave the others decommissioned.
+        apply(&mut self.clone(), &mut StateChanges::new())?;
+        apply(self, changes)
+    }
+
     /// Records the ranges that have lost their last copy, because nodes were removed. `before` contains the nodes as they
     /// were until then.
     pub(crate) fn record_lost_ranges(

@@ -91,6 +91,7 @@ impl CatalogStateMachine {
             CatalogCommand::SetNodeState { id, state: node_state } => {
                 state.set_node_state(id, node_state, changes)?
             }
+            CatalogCommand::DecommissionNodes(ids) => state.decommission_all(&ids, changes)?,
             CatalogCommand::ShrinkCluster { remaining, running } => {
                 state.shrink_to(remaining, &running, changes)?
             }

@@ -33,17 +33,11 @@ pub(crate) struct DecommissionArgs {
     node_args: NodeArgs,
 }
 
-/// Lets all nodes begin to leave before it waits for any, so that they give each other no data.
+/// Lets all nodes begin to leave at once, so that they give each other no data. Waits until they have left.
 pub(crate) fn decommission(options: &DecommissionArgs) -> Result<(), ExitError> {
     let client = NodeClient::new(&options.node_args)?;
-    for (position, node) in options.nodes.iter().enumerate() {
-        let earlier = node::list_names(&options.nodes[..position]);
-        client.post(&format!("/nodes/{node}/decommission")).inspect_err(|_| {
-            if position > 0 {
-                say!("node {earlier} will still leave");
-            }
-        })?;
-    }
+    let ids = Vec::from_iter(options.nodes.iter().map(u64::to_string)).join(",");
+    client.post(&format!("/nodes/{ids}/decommission"))?;
     options.nodes.iter().try_for_each(|node| await_removal(&client, *node))
 }
 

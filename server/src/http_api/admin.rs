@@ -116,7 +116,9 @@ fn parse_command(parts: &[&str]) -> Option<AdminCommand> {
         ["groups", id, "skip-entry", index] => {
             AdminCommand::SkipEntry { group: GroupId(id.parse().ok()?), index: index.parse().ok()? }
         }
-        ["nodes", id, "decommission"] => AdminCommand::Decommission(node(id)?),
+        ["nodes", ids, "decommission"] => {
+            AdminCommand::Decommission(ids.split(',').map(node).collect::<Option<_>>()?)
+        }
         ["nodes", id, "forget"] => forget(id, false, false)?,
         ["nodes", id, "forget", "discard-rows"] => forget(id, true, false)?,
         ["nodes", id, "forget", "discard-groups"] => forget(id, false, true)?,
@@ -187,7 +189,7 @@ mod tests {
             ("/settings/a.b/default", Some(set(None))),
             ("/settings/a.b/", None),
             ("/leaders/move", Some(AdminCommand::MoveLeaders)),
-            ("/nodes/3/decommission", Some(AdminCommand::Decommission(NodeId(3)))),
+            ("/nodes/3,5/decommission", Some(AdminCommand::Decommission(vec![NodeId(3), NodeId(5)]))),
             ("/nodes/3/forget", forget(false, false)),
             ("/nodes/3/forget/discard-rows", forget(true, false)),
             ("/nodes/3/forget/discard-groups", forget(false, true)),

@@ -42,8 +42,8 @@ pub enum AdminCommand {
         /// New value.
         value: Option<String>,
     },
-    /// Moves all replicas and rows of a node to other nodes, and then removes the node.
-    Decommission(NodeId),
+    /// Moves all replicas and rows of these nodes to other nodes, and then removes them.
+    Decommission(Vec<NodeId>),
     /// Removes a node from the cluster permanently. A node that is alive must first be decommissioned, and must have no
     /// data any more.
     Forget {
@@ -93,7 +93,7 @@ impl Node {
                 EntrySkipper(self.shared().clone()).skip(group, index, completion);
                 return skipped.await;
             }
-            AdminCommand::Decommission(id) => decommission(&self.store().catalog.cluster(), id)?,
+            AdminCommand::Decommission(ids) => decommission(&self.store().catalog.cluster(), &ids)?,
             AdminCommand::AcceptLostRanges(RangeStore::Sql) => Some(CatalogCommand::AcceptLostRanges),
             AdminCommand::AcceptLostRanges(store @ RangeStore::Objects) => {
                 self.store().catalog_barrier().await?;

@@ -8,20 +8,34 @@
 //! A removed node can never return with its data. So a live node is removed only if no keyspace needs its rows, and if
 //! the leaders of all Raft groups agree that it has no replica ([`confirmed_status`]).
 
-use api::{Cluster, NodeState, Schema, future_of};
+use std::collections::BTreeSet;
+
+use api::{Cluster, NodeState, Schema, VersionRange, future_of};
 use catalog::CatalogCommand;
 use core_types::{Error, NodeId};
 
 use crate::{NodeStatus, context::NodeContext, event_loop::Event};
 
-/// Returns the command that decommissions a node. Returns `None` if the node is already being decommissioned, or was
+/// Returns the command that decommissions these nodes. Returns `None` if all are already being decommissioned, or were
 /// removed.
-pub(crate) fn decommission(cluster: &Cluster, id: NodeId) -> Result<Option<CatalogCommand>, Error> {
-    let state = NodeState::Decommissioning;
-    match state_of(cluster, id)? {
-        NodeState::Decommissioning | NodeState::Removed => Ok(None),
-        NodeState::Joining => Err(Error::invalid(format!("node {id} has not joined yet; forget it instead"))),
-        NodeState::Active => Ok(Some(CatalogCommand::SetNodeState { id, state })),
+pub(crate) fn decommission(cluster: &Cluster, ids: &[NodeId]) -> Result<Option<CatalogCommand>, Error> {
+    let mut active = Vec::new();
+    for &id in BTreeSet::from_iter(ids) {
+        match state_of(cluster, id)? {
+            NodeState::Decommissioning | NodeState::Removed => {}
+            NodeState::Joining => {
+                return Err(Error::invalid(format!("node {id} has not joined yet; forget it instead")));
+            }
+            NodeState::Active => active.push(id),
+        }
+    }
+    match active[..] {
+        [] => Ok(None),
+        [id] => Ok(Some(CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning })),
+        _ if cluster.version < VersionRange::AFTER_FIRST_RELEASE => {
+            Err(Error::invalid("until all nodes are upgraded, decommission one node at a time"))
+        }
+        _ => Ok(Some(CatalogCommand::DecommissionNodes(active))),
     }
 }
 
@@ -58,7 +72,7 @@ pub(crate) fn remove(
     id: NodeId,
 ) -> Result<Option<CatalogCommand>, Error> {
     if is_alive(cluster, node_status, id) || cluster.stores_data_on(schema, id) {
-        decommission(cluster, id)
+        decommission(cluster, &[id])
     } else {
         forget(cluster, schema, node_status, id)
     }
@@ -180,12 +194,12 @@ mod tests {
             forget(cluster, &Schema::default(), &status(alive, voters), NodeId(id))
         };
         let one = cluster(&[Active, Removed, Joining], &[1]);
-        assert!(decommission(&one, NodeId(3)).is_err());
-        assert_eq!(decommission(&one, NodeId(2)), Ok(None));
+        assert!(decommission(&one, &[NodeId(3)]).is_err());
+        assert_eq!(decommission(&one, &[NodeId(2)]), Ok(None));
         assert_eq!(forget(&one, &[], &[1], 3), set(3, Removed), "it has never joined");
         assert!(forget(&one, &[], &[1], 4).is_err(), "an unknown node");
         let three = cluster(&[Active; 3], &[1, 2, 3]);
-        assert_eq!(decommission(&three, NodeId(3)), set(3, Decommissioning));
+        assert_eq!(decommission(&three, &[NodeId(3)]), set(3, Decommissioning));
         assert!(forget(&three, &[2, 3], &[1, 2, 3], 3).is_err());
         assert_eq!(forget(&three, &[2], &[1, 2, 3], 3), set(3, Removed), "it is dead");
         let leaving = cluster(&[Active, Active, Decommissioning], &[1]);

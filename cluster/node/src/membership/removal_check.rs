@@ -19,11 +19,11 @@ use crate::{
     health::damage::damaged_copies,
 };
 
-/// A request that takes a node away.
+/// A request that takes nodes away.
 enum Departure {
-    Decommission,
+    Decommission(Vec<NodeId>),
     /// The node is removed at once. A new node may take its place.
-    Removal(Option<NodeDescriptor>),
+    Removal(NodeId, Option<NodeDescriptor>),
 }
 
 /// Proposes a command. If it takes a node away, fails with `Conflict` unless all its losses are `accepted`.
@@ -34,18 +34,19 @@ pub(crate) fn propose(
     accepted: AcceptedLosses,
     completion: Completion<u64>,
 ) {
-    let (id, departure) = match command {
+    let departure = match &command {
         CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning } => {
-            (id, Departure::Decommission)
+            Departure::Decommission(vec![*id])
         }
-        CatalogCommand::SetNodeState { id, state: NodeState::Removed } => (id, Departure::Removal(None)),
-        CatalogCommand::JoinNode { node, replaces: Some(id) } => (id, Departure::Removal(Some(node))),
+        CatalogCommand::DecommissionNodes(ids) => Departure::Decommission(ids.clone()),
+        CatalogCommand::SetNodeState { id, state: NodeState::Removed } => Departure::Removal(*id, None),
+        CatalogCommand::JoinNode { node, replaces: Some(id) } => Departure::Removal(*id, Some(node.clone())),
         _ => return catalog.propose_command(&command, completion),
     };
     let decide = move |census: Result<Census, Error>| {
         let command = census.and_then(|census| match departure {
-            Departure::Decommission => decommission(&census, id),
-            Departure::Removal(successor) => removal(&census, id, accepted, successor),
+            Departure::Decommission(ids) => check_decommissions(&census, &ids).map(|()| command),
+            Departure::Removal(id, successor) => removal(&census, id, accepted, successor),
         });
         match command {
             Ok(command) => catalog.propose_command(&command, completion),
@@ -55,26 +56,27 @@ pub(crate) fn propose(
     census::take(reporter, on_completion(decide));
 }
 
-fn decommission(census: &Census, id: NodeId) -> Result<CatalogCommand, Error> {
+fn check_decommissions(census: &Census, ids: &[NodeId]) -> Result<(), Error> {
     let groups = Vec::from_iter(census.voters().into_values());
     let is_alive = |node| census.reports.contains_key(&node);
-    check_decommission(census.replica_sets(&groups), &census.cluster.nodes, id, &is_alive)?;
-    let losses = losses_with_damage(census, &groups, id);
-    if !losses.0.is_empty() {
-        let message = format!(
-            "without node {id} and the damaged files of other nodes, the cluster would lose {losses}. Wait until \
-             `holdfast status` succeeds"
-        );
-        return Err(Error::new(ErrorKind::Conflict, message));
+    for &id in ids {
+        check_decommission(census.replica_sets(&groups), &census.cluster.nodes, id, &is_alive)?;
+        let losses = losses_with_damage(census, &groups, id);
+        if !losses.0.is_empty() {
+            let message = format!(
+                "without node {id} and the damaged files of other nodes, the cluster would lose {losses}. Wait until \
+                 `holdfast status` succeeds"
+            );
+            return Err(Error::new(ErrorKind::Conflict, message));
+        }
     }
-    check_room(census, id)?;
-    Ok(CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning })
+    check_room(census, ids)
 }
 
 /// Fails with `Conflict` if the disk of another node lacks room for its share of the data of the nodes that would be leaving.
-fn check_room(census: &Census, id: NodeId) -> Result<(), Error> {
+fn check_room(census: &Census, ids: &[NodeId]) -> Result<(), Error> {
     let mut after = census.clone();
-    let leaving = after.cluster.nodes.iter_mut().filter(|node| node.id == id);
+    let leaving = after.cluster.nodes.iter_mut().filter(|node| ids.contains(&node.id));
     leaving.for_each(|node| node.state = NodeState::Decommissioning);
     let incoming = after.incoming_bytes(&after.pending_moves());
     let shortages = after.cluster.active_nodes().filter_map(|node| {
@@ -89,7 +91,8 @@ fn check_room(census: &Census, id: NodeId) -> Result<(), Error> {
         shortages => Err(Error::new(
             ErrorKind::Conflict,
             format!(
-                "the other disks lack room for the data of node {id}: {shortages}. Add a node or free some space first"
+                "the other disks lack room for the data of node {}: {shortages}. Add a node or free some space first",
+                list_names(ids)
             ),
         )),
     }
@@ -214,7 +217,7 @@ mod tests {
             let may_remove = |id| removal(&census, id, AcceptedLosses::default(), None).is_ok();
             assert_eq!([nodes[0], nodes[1]].map(may_remove), [true, false], "{data:?}");
             assert_eq!(
-                [nodes[0], nodes[1]].map(|id| decommission(&census, id).is_ok()),
+                [nodes[0], nodes[1]].map(|id| check_decommissions(&census, &[id]).is_ok()),
                 [true, false],
                 "{data:?}"
             );
@@ -232,11 +235,11 @@ mod tests {
             report.sizes.replicas.extend((id.0 < 4).then_some((partition, 300 * MIB)));
             report.disk = Some(runtime::DiskSpace { total_bytes: 1_000 * MIB, free_bytes: 328 * MIB }.into());
         }
-        let refusal = decommission(&census, NodeId(3)).unwrap_err().message;
+        let refusal = check_decommissions(&census, &[NodeId(3)]).unwrap_err().message;
         assert!(refusal.contains("node 4 would get about 300 MiB and has room for 200 MiB"), "{refusal}");
-        assert!(decommission(&census, NodeId(4)).is_ok(), "this node has no data");
+        assert!(check_decommissions(&census, &[NodeId(4)]).is_ok(), "this node has no data");
         census.cluster.nodes[3].state = NodeState::Removed;
-        assert!(decommission(&census, NodeId(3)).is_ok(), "the two other nodes have all data");
+        assert!(check_decommissions(&census, &[NodeId(3)]).is_ok(), "the two other nodes have all data");
     }
 
     #[test]

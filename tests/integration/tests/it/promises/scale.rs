@@ -227,6 +227,8 @@ fn a_nearly_full_node_gives_replicas_away_and_a_decommission_needs_room() {
 
     fs::remove_file(ballast).unwrap();
     eventually("the node has its share again", LIMIT, || (nodes.count_on(4, "volumes") == 48).then_some(()));
+    assert!(!tool(&["decommission", "1", "2", "3", "4"], nodes.all[0].http()).0);
+    assert!(!http::get(nodes.all[0].http(), "/nodes").unwrap().1.contains("decommissioning"));
     operate(&nodes.all[0], &["decommission", "3"]);
     probes.stop_writing();
     probes.connect([&nodes.all[0], &nodes.all[3]]);
