@@ -22,6 +22,8 @@ EXAMPLE_OUTPUT += ["Alice coffee 30", "Alice tea 10", "Bob coffee 20", "Bob tea 
 def configure():
     """Returns the settings of Spark, and changes the variables to the addresses that the jobs use."""
     settings = {"master": "local[2]", "ui.enabled": "false", "sql.shuffle.partitions": 2}
+    # A local master would wait for ever for an executor on the nodes that own some rows of CQL.
+    settings["locality.wait"] = 0
     settings["jars"] = ",".join(map(str, sorted(JARS.glob("*.jar"))))
     os.environ.update(PYSPARK_PYTHON=sys.executable, SPARK_LOCAL_IP="127.0.0.1")
     # These clients know one address, so they get the last node, which stays alive.
