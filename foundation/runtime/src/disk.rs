@@ -56,7 +56,7 @@ enum Kind {
 /// The space of a device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Size of the device, in bytes.
+    /// Size of the device without the space that its file system reserves, in bytes. `df` computes its percentage from this too.
     pub total_bytes: u64,
     /// Number of bytes that can still be written.
     pub free_bytes: u64,

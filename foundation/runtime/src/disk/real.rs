@@ -84,7 +84,8 @@ impl RootDirectory {
         // SAFETY: the call has succeeded, so it has filled `status`.
         let status = unsafe { status.assume_init() };
         let bytes = |blocks: u64| blocks.saturating_mul(status.f_frsize);
-        Ok(DiskSpace { total_bytes: bytes(status.f_blocks), free_bytes: bytes(status.f_bavail) })
+        let used = status.f_blocks.saturating_sub(status.f_bfree);
+        Ok(DiskSpace { total_bytes: bytes(used + status.f_bavail), free_bytes: bytes(status.f_bavail) })
     }
 
     pub(super) fn make_folder(&self, name: &str) -> Result<(), DiskError> {

@@ -4,7 +4,8 @@ use std::{
     collections::BTreeSet,
     fs::{self, OpenOptions},
     os::unix::fs::FileExt,
-    slice,
+    slice, thread,
+    time::Duration,
 };
 
 use super::three_nodes;
@@ -13,8 +14,8 @@ use crate::{
     harness::{
         Server, ServerOptions,
         backups::{check_exit, names_in},
-        cluster::{await_health, await_problem},
-        http,
+        cluster::{LIMIT, await_health, await_problem},
+        eventually, http,
         probes::{Probes, selected_protocols},
         server::verify,
         users::operator,
@@ -124,6 +125,13 @@ fn a_single_node_keeps_its_damaged_files_and_names_them() {
     need_python!();
     let node = ServerOptions::new("promise-last-copy").small_files().start();
     let _probes = Probes::fill(slice::from_ref(&node));
+    // A background commit that needs a damaged block would end the node.
+    let written = || http::metric(node.http(), "holdfast_wal_bytes_total");
+    eventually("the node rests", LIMIT, || {
+        let before = written();
+        thread::sleep(Duration::from_secs(2));
+        (written() == before).then_some(())
+    });
     damage_data(&node);
     let said = check_exit(&operator(&node, &["check", "files"]).output().unwrap(), 1, "damage remains");
     let damaged = named_files(&said, "node 1 has damage in ");
