@@ -3,7 +3,7 @@
 
 mod topics;
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use serde_json::Value;
 
@@ -38,31 +38,43 @@ pub(crate) fn decommission(options: &DecommissionArgs) -> Result<(), ExitError> 
     let client = NodeClient::new(&options.node_args)?;
     let ids = Vec::from_iter(options.nodes.iter().map(u64::to_string)).join(",");
     client.post(&format!("/nodes/{ids}/decommission"))?;
-    options.nodes.iter().try_for_each(|node| await_removal(&client, *node))
+    await_removal(&client, &options.nodes)
 }
 
-/// Reports the progress of a node that leaves, and waits until the cluster has removed it.
-fn await_removal(client: &NodeClient, node: u64) -> Result<(), ExitError> {
+/// Reports the progress of the nodes that leave, and waits until the cluster has removed them.
+///
+/// The nodes take turns in moving their data, so the command fails only if none of them makes progress.
+fn await_removal(client: &NodeClient, nodes: &[u64]) -> Result<(), ExitError> {
     let runtime = runtime::task::runtime(1).map_err(system)?;
-    let (mut reported, mut checks) = (String::new(), 0);
-    while !is_removed(&client.get_json("/nodes")?, node) {
-        let (groups, tables) = (client.get_json("/groups")?, client.get_json("/tables")?);
-        let topics = client.get_json("/topics")?;
-        let data = describe_data(&groups, &tables, &topics, node);
-        if data != reported {
-            say!("node {node} {data}");
-            (reported, checks) = (data, 0);
+    let mut reports = BTreeMap::from_iter(nodes.iter().map(|node| (*node, String::new())));
+    let mut checks = 0;
+    loop {
+        let known = client.get_json("/nodes")?;
+        for (node, _) in reports.extract_if(.., |node, _| is_removed(&known, *node)) {
+            say!("node {node} has no data any more and was removed from the cluster; its process ends by itself");
+            checks = 0;
         }
-        // Time spent on copying does not count, because a large range or partition may take longer than the limit.
-        checks += u32::from(!are_rows_copied(&tables, node) && !topics::are_copied(&topics, node));
+        let Some((node, report)) = reports.first_key_value() else { return Ok(()) };
         if checks > MAX_CHECKS {
-            let why = format!("node {node} {reported}, as far as the node at {} knows", client.address());
+            let why = format!("node {node} {report}, as far as the node at {} knows", client.address());
             return Err(ExitError::new(ExitReason::Unanswered, why));
         }
+        let groups = client.get_json("/groups")?;
+        let tables = client.get_json("/tables")?;
+        let topics = client.get_json("/topics")?;
+        for (node, report) in &mut reports {
+            let data = describe_data(&groups, &tables, &topics, *node);
+            if data != *report {
+                say!("node {node} {data}");
+                *report = data;
+                checks = 0;
+            }
+        }
+        // Time spent on copying does not count, because a large range or partition may take longer than the limit.
+        let is_copied = |node: &u64| are_rows_copied(&tables, *node) || topics::are_copied(&topics, *node);
+        checks += u32::from(!reports.keys().any(is_copied));
         runtime.block_on(runtime::time::sleep(CHECK_EVERY));
     }
-    say!("node {node} has no data any more and was removed from the cluster; its process ends by itself");
-    Ok(())
 }
 
 /// Returns whether the cluster has removed a node, according to the response to `/nodes`.
