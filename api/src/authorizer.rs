@@ -16,7 +16,7 @@ use std::{
 use core_types::{Error, ErrorKind, GroupId, KeyspaceId, RoleId, TableId};
 use runtime::sync::RwLock;
 
-use crate::{AccessChange, Permission, ResourceName, Schema, SchemaChange};
+use crate::{AccessChange, Permission, ResourceName, Role, Schema, SchemaChange};
 
 /// The party that makes a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -225,6 +225,19 @@ impl Authorizer {
                 rules.is_valid(&schema, login) && schema.access.is_superuser(&login.name)
             }
         }
+    }
+
+    /// Returns the id of the role with this name. Returns `None` if there is no such role, or if clients need not log in.
+    pub fn role_id(&self, name: &str) -> Option<RoleId> {
+        Some((self.rules()?.schema)().access.roles.get(name)?.id)
+    }
+
+    /// Returns the role of a valid login, and the roles whose grants it has. Other principals have none.
+    pub fn roles_of(&self, principal: &Principal) -> Vec<Arc<Role>> {
+        let (Some(rules), Principal::User(login)) = (self.rules(), principal) else { return Vec::new() };
+        let schema = (rules.schema)();
+        let roles = rules.is_valid(&schema, login).then(|| schema.access.with_memberships(&login.name));
+        roles.into_iter().flatten().cloned().collect()
     }
 
     /// Returns a permit if `principal` may perform `action` on the resource `target`.

@@ -6,14 +6,14 @@
 mod change;
 mod path;
 
-use std::{ops::Range, sync::Arc};
+use std::ops::Range;
 
 use async_trait::async_trait;
 pub use change::{AttributeChange, CallId, FileChange, NewFile, RenameMode};
 pub use path::FilePath;
 use serde::{Deserialize, Serialize};
 
-use crate::{Authorizer, ContentReader, ObjectError, ObjectResult, Principal};
+use crate::{ContentReader, ObjectAction, ObjectCaller, ObjectError, ObjectResult};
 
 /// Says why the file system has refused an operation. See [`ObjectError::File`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl FileFault {
     }
 }
 
-/// Holds what a file system stores besides an object's metadata. Only grants decide on access, not owner or mode.
+/// Holds what a file system stores besides an object's metadata. Owner and mode do not decide on access.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileAttributes {
     /// Name of the owner.
@@ -114,19 +114,22 @@ pub struct FileLease {
 /// The party for which a [`FileClient`] acts.
 #[derive(Clone, Debug)]
 pub struct FileCaller {
-    /// Checks the caller's grants on `data:objects:BUCKET/PREFIX*`.
-    pub authorizer: Arc<Authorizer>,
-    /// The caller.
-    pub principal: Principal,
+    /// The caller and its connection.
+    pub access: ObjectCaller,
     /// Owner of new files. Without logins, this is any name that the client has stated.
     pub owner: String,
 }
 
-/// Reads and changes files and directories. Every method checks the grants, and may fail with `PermissionDenied`.
+/// Reads and changes files and directories. Every method checks the grants and the policy of the bucket, and may fail with
+/// `PermissionDenied`.
 ///
 /// Buckets that keep versions can only be read. Names that a [`FilePath`] cannot have are hidden.
 #[async_trait]
 pub trait FileClient: Send + Sync {
+    /// Fails unless the caller may perform an action on a file, or with `is_directory` on a directory. It needs no other node
+    /// to allow the action, and so may miss a change of the policy in the last second.
+    async fn check(&self, action: ObjectAction, path: &FilePath, is_directory: bool) -> ObjectResult<()>;
+
     /// Returns the status of a path, if it exists. If a file and a directory have the same name, returns the directory.
     async fn status(&self, path: &FilePath) -> ObjectResult<Option<FileStatus>>;
 
@@ -164,6 +167,9 @@ pub trait FileAppender: Send {
 
     /// Adds bytes, which nobody sees before the next flush. After an error, the appender must be dropped.
     async fn write(&mut self, bytes: &[u8]) -> ObjectResult<()>;
+
+    /// Works like [`crate::ContentWriter::pause`].
+    async fn pause(&mut self) -> ObjectResult<()>;
 
     /// Makes the added bytes durable and visible. After an error, the appender must be dropped.
     async fn flush(&mut self) -> ObjectResult<()>;

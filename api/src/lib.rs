@@ -59,12 +59,13 @@ pub use logs::{
     TransactionEnd, TransactionStep,
 };
 pub use objects::{
-    BucketChange, BucketInfo, BucketLock, ContentReader, ContentWriter, DeletedObject, ExpiryRule,
-    FoundObject, INLINE_OBJECT_BYTES, ListQuery, ListedItem, ListedObject, MultipartUpload, NewPart,
-    NumberCondition, OBJECTS, OBJECTS_GROUP, ObjectChecksum, ObjectClient, ObjectContent, ObjectDeletion,
-    ObjectDescription, ObjectError, ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion,
-    ObjectWrite, Objects, RetentionMode, RetentionPeriod, UploadId, VersionChange, VersionId, VersionLock,
-    VersionRetention, Versioning, WriteConditions,
+    ActionScope, BucketChange, BucketDocument, BucketInfo, BucketLock, ContentReader, ContentWriter,
+    DeletedObject, EventKind, EventRule, ExpiryRule, FoundObject, INLINE_OBJECT_BYTES, ListQuery, ListedItem,
+    ListedObject, MultipartUpload, NewPart, NumberCondition, OBJECTS, OBJECTS_GROUP, ObjectAction,
+    ObjectCaller, ObjectChecksum, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
+    ObjectError, ObjectListing, ObjectName, ObjectOwnership, ObjectPart, ObjectResult, ObjectVersion,
+    ObjectWrite, Objects, PublicAccessBlock, RetentionMode, RetentionPeriod, UploadId, VersionChange,
+    VersionId, VersionLock, VersionRetention, Versioning, WriteConditions,
 };
 pub use replica_set::{RangeStore, ReplicaMoves, ReplicaSet};
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
@@ -117,14 +118,6 @@ impl Store {
     /// `Unsupported` in a store without objects.
     pub fn objects(&self) -> Result<&dyn Objects, Error> {
         self.objects.as_deref().ok_or_else(|| Error::unsupported("this node stores no objects"))
-    }
-
-    /// Returns [`Objects::client`] for `principal`.
-    ///
-    /// # Errors
-    /// Those of [`Store::objects`].
-    pub fn object_client(&self, principal: &Principal) -> Result<Arc<dyn ObjectClient>, Error> {
-        Ok(self.objects()?.client(self.authorizer.clone(), principal.clone()))
     }
 
     /// Returns [`RaftStatus::is_cut_off`] for a Raft group. A protocol then sends its clients to other nodes.

@@ -177,11 +177,13 @@ pub struct NewBatch<'a> {
     pub follows_first: bool,
 }
 
-/// A batch of records from the outbox of SQL, in which each record has a position. Positions rise, and are never 0.
+/// A batch of records from an outbox, in which each record has a position. Positions rise, and are never 0.
 ///
 /// The sender must know that the partition has taken all earlier records for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
+    /// The store whose outbox has the records. The positions of two stores are independent.
+    pub source: crate::RangeStore,
     /// Positions of the first and the last record.
     pub positions: RangeInclusive<u128>,
     /// Exactly one batch, without a producer id.
@@ -365,7 +367,7 @@ pub trait Logs: Send + Sync {
     /// Appends a batch of the outbox, unless the partition has already taken its first record. The leader may be on another
     /// node. Needs a `Write` permit.
     ///
-    /// The answer is the position of the last record that the partition has taken. After an error, the outcome is unknown.
+    /// The answer is the position of the last record that the partition has taken from this source. After an error, the outcome is unknown.
     fn deliver(&self, permit: Permit, partition: GroupId, delivery: Delivery, completion: Completion<u128>);
 
     /// Opens or ends a transaction durably. The leader may be on another node. Needs a `Write` permit. After an error, the

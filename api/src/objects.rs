@@ -3,7 +3,9 @@
 //! Each change of one object is atomic, linearizable, and durable on return. A transfer takes many steps, so these
 //! methods are async functions and take no [`crate::Completion`].
 
+mod access;
 mod bucket;
+mod events;
 mod listing;
 mod lock;
 mod object;
@@ -11,10 +13,12 @@ mod upload;
 
 use std::{ops::Range, sync::Arc, time::Duration};
 
+pub use access::{ActionScope, ObjectAction, ObjectCaller, ObjectOwnership, PublicAccessBlock};
 use async_trait::async_trait;
-pub use bucket::{BucketChange, BucketInfo, ExpiryRule, Versioning};
+pub use bucket::{BucketChange, BucketDocument, BucketInfo, ExpiryRule, Versioning};
 use bytes::Bytes;
 use core_types::{Error, GroupId};
+pub use events::{EventKind, EventRule};
 pub use listing::{ListQuery, ListedItem, ListedObject, ObjectListing};
 pub use lock::{BucketLock, RetentionMode, RetentionPeriod, VersionLock, VersionRetention};
 pub use object::{
@@ -23,7 +27,7 @@ pub use object::{
 };
 pub use upload::{MultipartUpload, NewPart, ObjectPart, UploadId};
 
-use crate::{Authorizer, FileCaller, FileClient, FileFault, Principal};
+use crate::{FileCaller, FileClient, FileFault};
 
 /// Name of the Raft group with the index of objects. Grants have the form `data:objects:BUCKET/PREFIX*`.
 pub const OBJECTS: &str = "objects";
@@ -61,6 +65,10 @@ pub enum ObjectError {
     NoBucketLock,
     /// The change would leave a bucket with a [`BucketLock`] that does not keep versions.
     LockNeedsVersions,
+    /// The request asks for a public object, but its bucket has another [`ObjectOwnership`].
+    NoAcls,
+    /// The policy is not valid, or has a part that is not supported. The text names this part.
+    InvalidPolicy(String),
     /// The file system has refused the operation. The text names the path and the reason.
     File(FileFault, String),
     /// The store has failed. With the kind `Uncertain`, the operation may have taken effect.
@@ -79,11 +87,10 @@ pub type ObjectResult<T> = Result<T, ObjectError>;
 /// Gives access to the objects of the cluster.
 #[async_trait]
 pub trait Objects: Send + Sync {
-    /// Returns a client that checks the grants of `principal` in each change. The protocol checks those for reads,
-    /// which a bucket's policy may allow too. It also refuses strangers early, so that they learn nothing and send no body.
-    fn client(&self, authorizer: Arc<Authorizer>, principal: Principal) -> Arc<dyn ObjectClient>;
+    /// Returns a client that acts for `caller`.
+    fn client(&self, caller: ObjectCaller) -> Arc<dyn ObjectClient>;
 
-    /// Returns a client that sees the objects as files. It checks the caller's grants itself.
+    /// Returns a client that sees the objects as files.
     fn files(&self, caller: FileCaller) -> Arc<dyn FileClient>;
 
     /// Returns a random key that all nodes share, and that no client knows. Protocols sign their tokens with it.
@@ -91,8 +98,22 @@ pub trait Objects: Send + Sync {
 }
 
 /// Reads and changes buckets and objects. Every method that names a bucket may fail with [`ObjectError::NoBucket`].
+///
+/// Each change, each list and each search for an object checks its [`ObjectAction`] in its own transaction. The caller needs
+/// a grant, or an Allow of the bucket's policy, and a Deny of the policy prevails. Otherwise, the error has the kind
+/// `PermissionDenied`, even if the bucket is missing. The methods that describe buckets check nothing.
 #[async_trait]
 pub trait ObjectClient: Send + Sync {
+    /// Fails unless the caller may perform an action. For an action on objects, an empty key stands for any key.
+    async fn check(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()>;
+
+    /// Works like [`ObjectClient::check`], but reads no policy if the caller has the grants. A protocol calls this before
+    /// a change, so that strangers learn nothing and send no body.
+    async fn check_early(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()>;
+
+    /// Returns whether the caller may perform an action. Reports no refusal to the audit log.
+    async fn allows(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<bool>;
+
     /// Returns all buckets, ordered by name.
     async fn buckets(&self) -> ObjectResult<Vec<BucketInfo>>;
 
@@ -109,13 +130,29 @@ pub trait ObjectClient: Send + Sync {
     async fn change_bucket(&self, bucket: &str, changes: Vec<BucketChange>) -> ObjectResult<()>;
 
     /// Returns a document that [`BucketChange::Document`] has stored.
-    async fn bucket_document(&self, bucket: &str, kind: &'static str) -> ObjectResult<Option<Bytes>>;
+    async fn bucket_document(&self, bucket: &str, kind: BucketDocument) -> ObjectResult<Option<Bytes>>;
 
-    /// Returns a version of an object, by default the newest one. The version may be a delete marker.
-    async fn find(&self, name: &ObjectName, version: Option<VersionId>) -> ObjectResult<FoundObject>;
+    /// Returns the rules that [`BucketChange::Expiry`] has stored.
+    async fn expiry_rules(&self, bucket: &str) -> ObjectResult<Vec<ExpiryRule>>;
 
-    /// Returns the version of an object with this [`ObjectVersion::generation`]. It may be a delete marker.
-    async fn find_generation(&self, name: &ObjectName, generation: u64) -> ObjectResult<FoundObject>;
+    /// Returns the rules that [`BucketChange::Events`] has stored, except those whose topic was deleted.
+    async fn event_rules(&self, bucket: &str) -> ObjectResult<Vec<EventRule>>;
+
+    /// Returns a version of an object, by default the newest one, for `action`. The version may be a delete marker.
+    async fn find(
+        &self,
+        action: ObjectAction,
+        name: &ObjectName,
+        version: Option<VersionId>,
+    ) -> ObjectResult<FoundObject>;
+
+    /// Works like [`ObjectClient::find`], for the version with this [`ObjectVersion::generation`].
+    async fn find_generation(
+        &self,
+        action: ObjectAction,
+        name: &ObjectName,
+        generation: u64,
+    ) -> ObjectResult<FoundObject>;
 
     /// Begins to read a range that lies within the content. The content stays readable for some minutes after its
     /// last object was deleted.
@@ -243,6 +280,9 @@ pub trait ContentReader: Send {
 pub trait ContentWriter: Send {
     /// Appends bytes. After an error, the writer must be dropped.
     async fn write(&mut self, bytes: &[u8]) -> Result<(), Error>;
+
+    /// Frees all but 64 KiB of the memory, until the next call. After an error, the writer must be dropped.
+    async fn pause(&mut self) -> Result<(), Error>;
 
     /// Stores the content as an object.
     async fn put_object(self: Box<Self>, write: ObjectWrite) -> ObjectResult<ObjectVersion>;

@@ -19,7 +19,7 @@ fn targets() -> impl Iterator<Item = FuzzTarget> {
     let tables = lsm::fuzzing::TREE.into_iter().chain(lsm::fuzzing::ROWS).chain(lsm::fuzzing::WIRE);
     let storage = tables.chain(wal::fuzzing::TARGETS);
     let cluster = node::fuzzing::TARGETS.into_iter().chain(transport::fuzzing::TARGETS);
-    protocols.chain(storage).chain(cluster).chain(backup::fuzzing::TARGETS)
+    protocols.chain(storage).chain(cluster).chain(objects::fuzzing::TARGETS).chain(backup::fuzzing::TARGETS)
 }
 
 static TARGET: LazyLock<FuzzTarget> = LazyLock::new(|| {

@@ -53,7 +53,7 @@ struct Application {
     prepare: Prepare,
 }
 
-const APPLICATIONS: [Application; 11] = [
+const APPLICATIONS: [Application; 12] = [
     Application {
         name: "flink",
         protocol: ClientProtocol { settings: &["kafka.max_transaction_timeout_ms=3600000"], ..KAFKA },
@@ -67,6 +67,7 @@ const APPLICATIONS: [Application; 11] = [
     Application { name: "kubernetes", protocol: ETCD, prepare: kubernetes::prepare },
     Application { name: "mirror-maker", protocol: KAFKA, prepare: kafka::mirror_maker },
     Application { name: "patroni", protocol: ETCD, prepare: patroni::prepare },
+    Application { name: "s3-admin", protocol: S3, prepare: s3_tools::administration },
     Application { name: "s3-tools", protocol: S3, prepare: s3_tools::prepare },
     Application { name: "zipkin", protocol: CQL, prepare: zipkin::prepare },
 ];

@@ -68,10 +68,11 @@ impl FilePath {
         ObjectName { bucket: bucket.to_owned(), key: key.to_owned() }
     }
 
-    /// Returns the resource on which a user needs permissions to access all of a directory with this path.
-    pub fn directory_resource(&self) -> crate::ResourceName {
-        let prefix = self.0.get(1..).map(|names| format!("{names}/")).unwrap_or_default();
-        crate::ResourceName::Data(crate::OBJECTS.to_owned(), crate::KeyInterval::prefix(prefix.as_bytes()))
+    /// Returns the bucket and the prefix of the objects in a directory with this path. The root has neither.
+    pub fn directory(&self) -> ObjectName {
+        let mut name = self.object();
+        name.key.extend((!name.key.is_empty()).then_some('/'));
+        name
     }
 }
 
@@ -95,10 +96,7 @@ mod tests {
         assert_eq!(parent.join(name), path);
         assert!(path.is_below(&parent) && path.is_below(&FilePath::parse("/").unwrap()));
         assert!(!path.is_below(&path) && !FilePath::parse("/b/xx").unwrap().is_below(&parent));
-        assert_eq!(
-            parent.directory_resource(),
-            FilePath::parse("/b/x").unwrap().join("").object().prefix_resource()
-        );
+        assert_eq!(parent.directory().to_string(), "b/x/");
     }
 
     #[test]

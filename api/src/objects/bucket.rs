@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::BucketLock;
+use super::{BucketLock, EventRule, ObjectOwnership, PublicAccessBlock};
 
 /// A bucket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -17,6 +17,43 @@ pub struct BucketInfo {
     /// `None` unless the versions of the bucket can be locked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lock: Option<BucketLock>,
+    /// Settings that keep the bucket from becoming public.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_access_block: Option<PublicAccessBlock>,
+    /// Says whether writers may make objects public.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub ownership: ObjectOwnership,
+    /// `true` if the bucket has a policy that is not public.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_private_policy: bool,
+}
+
+impl BucketInfo {
+    /// Returns whether everybody may read the versions that were made public.
+    pub fn obeys_acls(&self) -> bool {
+        self.ownership.has_acls() && !self.public_access_block.is_some_and(|block| block.ignores_acls)
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+/// The kind of a document that a bucket stores. A bucket has at most one of each kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BucketDocument {
+    /// The CORS rules, in the XML of S3.
+    Cors,
+    /// The settings that only Google's JSON API has.
+    Google,
+    /// The expiry rules as their client has written them: in the XML of S3, or as an array in the JSON of Google.
+    Lifecycle,
+    /// The bucket policy, in Amazon's JSON. The store checks and obeys it.
+    Policy,
+    /// The region that the bucket's creator has named.
+    Region,
+    /// The tags, in the XML of S3.
+    Tags,
 }
 
 /// Says whether a bucket keeps replaced and deleted objects as versions.
@@ -37,14 +74,20 @@ pub enum BucketChange {
     Versioning(bool),
     /// While versioning is suspended, a write no longer replaces a null version that is not the newest one.
     KeepOlderVersions,
-    /// Stores or removes the document of one kind. Only the protocol knows its meaning.
-    Document(&'static str, Option<Bytes>),
+    /// Stores or removes the document of one kind.
+    Document(BucketDocument, Option<Bytes>),
     /// Changes nothing, but fails with `ConditionFailed` unless the document of this kind has these bytes.
-    Expect(&'static str, Option<Bytes>),
+    Expect(BucketDocument, Option<Bytes>),
     /// Replaces the expiry rules.
     Expiry(Vec<ExpiryRule>),
     /// Allows locks for good, and replaces their settings. The bucket must keep versions.
     Lock(BucketLock),
+    /// Stores or removes [`BucketInfo::public_access_block`].
+    PublicAccessBlock(Option<PublicAccessBlock>),
+    /// Replaces [`BucketInfo::ownership`].
+    Ownership(ObjectOwnership),
+    /// Replaces the rules for events. The caller must be allowed to write their topics, and to list the bucket.
+    Events(Vec<EventRule>),
 }
 
 /// A rule by which the store deletes old objects, versions and uploads.
@@ -66,10 +109,13 @@ pub struct ExpiryRule {
     pub from_us: Option<u64>,
     /// Number of days after its replacement at which a version is deleted.
     pub noncurrent_days: Option<u32>,
-    /// Number of the newest replaced versions that stay in any case.
+    /// Number of the newest replaced versions that stay in any case. Delete markers do not count.
     pub kept_versions: u32,
     /// `true` if a delete marker without older versions is removed at once.
     pub removes_markers: bool,
     /// Age at which a multipart upload is aborted, in days.
     pub upload_days: Option<u32>,
+    /// `true` if the current version counts among `kept_versions`, unless it is a delete marker.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_current: bool,
 }

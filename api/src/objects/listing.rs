@@ -1,6 +1,6 @@
 //! Describes the queries and the pages of lists. Keys are ordered by their bytes.
 
-use super::object::ObjectVersion;
+use super::object::{ObjectName, ObjectVersion};
 
 /// Selects a page of a bucket's keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,6 +17,13 @@ pub struct ListQuery {
     pub from: String,
     /// Maximum number of items. A page also ends when its keys have 1 MiB.
     pub limit: usize,
+}
+
+impl ListQuery {
+    /// Returns the bucket and the prefix, on which the list needs its [`ObjectAction`](super::ObjectAction).
+    pub fn name(&self) -> ObjectName {
+        ObjectName { bucket: self.bucket.clone(), key: self.prefix.clone() }
+    }
 }
 
 /// A page of a list.

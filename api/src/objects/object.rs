@@ -75,6 +75,9 @@ pub struct ObjectDescription {
     /// Protections of the version. A write without a retention gets the bucket's default.
     #[serde(default, skip_serializing_if = "VersionLock::is_unset")]
     pub lock: VersionLock,
+    /// Name of the bucket in which everybody may read the version. A file that moves to another bucket is private there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_in: Option<String>,
 }
 
 /// A version of an object, or a delete marker.
@@ -178,13 +181,17 @@ pub struct ObjectWrite {
     pub description: ObjectDescription,
     /// Conditions on the key's newest version.
     pub conditions: WriteConditions,
+    /// `true` if the bytes come from an HTML form. Only the name of the event depends on this.
+    pub is_posted: bool,
 }
 
 /// A change of a stored version. Its content stays.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum VersionChange {
-    /// Replaces the tags.
-    Tags(Vec<(String, String)>),
+    /// Replaces the tags, or with `None` removes them.
+    Tags(Option<Vec<(String, String)>>),
+    /// Lets everybody read the version, or with `false` ends this.
+    Public(bool),
     /// Replaces or removes the retention, as far as [`VersionLock::allows_retention`] allows it.
     Retention {
         /// The new retention.

@@ -7,14 +7,15 @@
 //!        | 4 | number u32                                        says that the members follow this move from now on
 //!        | 5 | time u64 | producer i64 | epoch u32 | number u64 | 0 or (1 | committed u8 | marker)    a step of a transaction
 //!        | 6 | state of compaction                               lets the replicas compact further
-//!        | 7 | time u64 | first u128 | last u128 | batch         appends a batch with these positions of the outbox
+//!        | 7 | time u64 | first u128 | last u128 | batch         appends a batch with these positions of the outbox of SQL
+//!        | 8 | time u64 | first u128 | last u128 | batch         like 7, for the outbox of the objects
 //! result = offset i64; -1 if a batch is out of sequence, -2 if its epoch is old, -3 if its transaction is not open
-//!          for 7, the last position that the partition has taken, u128
+//!          for 7 and 8, the last position that the partition has taken, u128
 //! ```
 
 use std::ops::RangeInclusive;
 
-use api::{AppendOutcome, Delivery, NewBatch, TransactionEnd, TransactionStep};
+use api::{AppendOutcome, Delivery, NewBatch, RangeStore, TransactionEnd, TransactionStep};
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder};
 use record_batch::RecordBatchHeader;
@@ -28,17 +29,35 @@ const BEGIN_MOVE: u8 = 4;
 const TRANSACTION: u8 = 5;
 const COMPACT: u8 = 6;
 const DELIVER: u8 = 7;
+const DELIVER_EVENTS: u8 = 8;
 const OUT_OF_SEQUENCE: i64 = -1;
 const OLD_EPOCH: i64 = -2;
 const NOT_IN_TRANSACTION: i64 = -3;
 
 pub(crate) enum Entry<'a> {
-    Append { time_ms: u64, header: RecordBatchHeader, batch: NewBatch<'a> },
-    Trim { offset: i64 },
-    BeginMove { number: u32 },
-    Transaction { time_ms: u64, step: TransactionStep },
+    Append {
+        time_ms: u64,
+        header: RecordBatchHeader,
+        batch: NewBatch<'a>,
+    },
+    Trim {
+        offset: i64,
+    },
+    BeginMove {
+        number: u32,
+    },
+    Transaction {
+        time_ms: u64,
+        step: TransactionStep,
+    },
     Compact(CompactionState),
-    Deliver { time_ms: u64, positions: RangeInclusive<u128>, header: RecordBatchHeader, batch: &'a [u8] },
+    Deliver {
+        time_ms: u64,
+        source: RangeStore,
+        positions: RangeInclusive<u128>,
+        header: RecordBatchHeader,
+        batch: &'a [u8],
+    },
 }
 
 impl Entry<'_> {
@@ -66,11 +85,12 @@ impl Entry<'_> {
                     step: TransactionStep { producer_id, producer_epoch, number, end },
                 })
             }
-            DELIVER => {
+            kind @ (DELIVER | DELIVER_EVENTS) => {
+                let source = if kind == DELIVER { RangeStore::Sql } else { RangeStore::Objects };
                 let time_ms = reader.u64("time")?;
                 let positions = reader.u128("position")?..=reader.u128("position")?;
                 let batch = reader.rest();
-                Ok(Entry::Deliver { time_ms, positions, header: header_of(batch)?, batch })
+                Ok(Entry::Deliver { time_ms, source, positions, header: header_of(batch)?, batch })
             }
             BEGIN_MOVE => Ok(Entry::BeginMove { number: reader.u32("move")? }),
             COMPACT => Ok(Entry::Compact(CompactionState::decode(&mut reader)?)),
@@ -87,7 +107,7 @@ pub(crate) fn header_of(batch: &[u8]) -> Result<RecordBatchHeader, DecodeError> 
 }
 
 pub(crate) fn is_append(entry: &[u8]) -> bool {
-    matches!(entry.first(), Some(&(APPEND | APPEND_IF_KNOWN | DELIVER)))
+    matches!(entry.first(), Some(&(APPEND | APPEND_IF_KNOWN | DELIVER | DELIVER_EVENTS)))
 }
 
 pub(crate) fn encode_append(time_ms: u64, leader_epoch: i32, batch: NewBatch<'_>) -> Bytes {
@@ -103,7 +123,7 @@ pub(crate) const DELIVERY_HEADER_BYTES: usize = 41;
 
 pub(crate) fn encode_delivery(time_ms: u64, leader_epoch: i32, delivery: &Delivery) -> Bytes {
     let mut out = Encoder::with_capacity(DELIVERY_HEADER_BYTES + delivery.batch.len());
-    out.u8(DELIVER);
+    out.u8(if delivery.source == RangeStore::Sql { DELIVER } else { DELIVER_EVENTS });
     out.u64(time_ms);
     out.u128(*delivery.positions.start());
     out.u128(*delivery.positions.end());

@@ -313,14 +313,14 @@ impl StateMachine for SharedLog {
                 self.lock().step_transaction(time_ms, &step)?;
                 Bytes::new()
             }
-            Entry::Deliver { time_ms, positions, header, batch } => {
+            Entry::Deliver { time_ms, source, positions, header, batch } => {
                 let mut log = self.lock();
                 // Another sender may have delivered only some of these records. The result tells this one where to go on.
-                if *positions.start() > log.state.delivered {
+                if *positions.start() > *log.state.delivered(source) {
                     log.store(time_ms, &header, batch);
-                    log.state.delivered = *positions.end();
+                    *log.state.delivered(source) = *positions.end();
                 }
-                encode_position(log.state.delivered)
+                encode_position(*log.state.delivered(source))
             }
             Entry::BeginMove { number } => {
                 let state = &mut self.lock().state;

@@ -2,9 +2,13 @@
 
 use std::ops::Range;
 
+use api::RangeStore;
 use core_types::{DecodeError, Decoder, Encoder, GroupId};
 
 use crate::{compaction_state::CompactionState, producers::Producers, transactions::Transactions};
+
+/// Begins a state that has [`PartitionState::delivered_by_objects`]. Other states begin with an offset, as in release 0.1.0.
+const HAS_EVENTS: i64 = -1;
 
 /// The state that all replicas of a partition have after the same entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -16,8 +20,10 @@ pub(crate) struct PartitionState {
     pub(crate) compaction: CompactionState,
     /// Number of the last move that a leader has worked on. Leaders with an older catalog must not change the members.
     pub(crate) move_number: u32,
-    /// Position of the last record from the outbox, or 0. Unlike the state of a producer, it never expires.
-    pub(crate) delivered: u128,
+    /// Position of the last record from the outbox of SQL, or 0. Unlike the state of a producer, it never expires.
+    pub(crate) delivered_by_sql: u128,
+    /// The same for the outbox of the objects.
+    pub(crate) delivered_by_objects: u128,
 }
 
 impl PartitionState {
@@ -26,25 +32,42 @@ impl PartitionState {
         self.transactions.stable_end(self.offsets.end).max(self.offsets.start)
     }
 
+    /// Returns the position of the last record from the outbox of `source`.
+    pub(crate) fn delivered(&mut self, source: RangeStore) -> &mut u128 {
+        match source {
+            RangeStore::Sql => &mut self.delivered_by_sql,
+            RangeStore::Objects => &mut self.delivered_by_objects,
+        }
+    }
+
     pub(crate) fn encode(&self, out: &mut Encoder) {
+        if self.delivered_by_objects > 0 {
+            out.i64(HAS_EVENTS);
+            out.u128(self.delivered_by_objects);
+        }
         out.i64(self.offsets.start);
         out.i64(self.offsets.end);
         out.u32(self.move_number);
-        out.u128(self.delivered);
+        out.u128(self.delivered_by_sql);
         self.producers.encode(out);
         self.transactions.encode(out);
         self.compaction.encode(out);
     }
 
     pub(crate) fn decode(reader: &mut Decoder<'_>) -> Result<PartitionState, DecodeError> {
-        let offsets = reader.i64("first offset")?..reader.i64("next offset")?;
+        let (delivered_by_objects, first_offset) = match reader.i64("first offset")? {
+            HAS_EVENTS => (reader.u128("position")?, reader.i64("first offset")?),
+            first_offset => (0, first_offset),
+        };
+        let offsets = first_offset..reader.i64("next offset")?;
         if !(0..=offsets.end).contains(&offsets.start) {
             return Err(DecodeError("first offset"));
         }
         Ok(PartitionState {
             offsets,
             move_number: reader.u32("move")?,
-            delivered: reader.u128("position")?,
+            delivered_by_sql: reader.u128("position")?,
+            delivered_by_objects,
             producers: Producers::decode(reader)?,
             transactions: Transactions::decode(reader)?,
             compaction: CompactionState::decode(reader)?,

@@ -168,6 +168,7 @@ pub(crate) fn assemble<L>(
     let objects = context.objects.clone().map(|local| {
         let host = ObjectsHost {
             group: GroupClient::new(&store, OBJECTS_GROUP, || ObjectName::default().prefix_resource()),
+            store: store.clone(),
             published: context.published.clone(),
             catalog: catalog.clone(),
             rpc: context.chunk_rpc.clone(),

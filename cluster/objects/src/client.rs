@@ -3,19 +3,22 @@
 use std::{ops::Range, sync::Arc};
 
 use api::{
-    BucketChange, BucketInfo, ContentReader, ContentWriter, DeletedObject, FoundObject, ListQuery,
-    ListedObject, MultipartUpload, ObjectClient, ObjectContent, ObjectDeletion, ObjectDescription,
-    ObjectError, ObjectListing, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite, UploadId,
-    VersionChange, VersionId, WriteConditions,
+    BucketChange, BucketDocument, BucketInfo, ContentReader, ContentWriter, DeletedObject, EventKind,
+    EventRule, ExpiryRule, FoundObject, ListQuery, ListedObject, MultipartUpload, ObjectAction, ObjectClient,
+    ObjectContent, ObjectDeletion, ObjectDescription, ObjectError, ObjectListing, ObjectName, ObjectPart,
+    ObjectResult, ObjectVersion, ObjectWrite, Permission, Topic, UploadId, VersionChange, VersionId,
+    WriteConditions,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
-use core_types::is_injected;
+use core_types::{Error, is_injected};
 
 use crate::{
     context::Context,
     index::{
-        Freshness, Index, buckets, contents, extents,
+        Freshness, Index,
+        access::{self, Need},
+        buckets, contents, events, extents,
         listing::{self, Shown},
         transaction::{IndexResult, IndexTransaction},
         uploads, versions,
@@ -48,17 +51,77 @@ impl Client {
     /// Runs `body` with the bucket and the key of an upload.
     async fn run_on<T: Send + 'static>(
         &self,
+        action: ObjectAction,
         name: &ObjectName,
         body: impl Fn(&mut IndexTransaction, &Bucket, &str) -> IndexResult<T> + Send + Sync + 'static,
     ) -> ObjectResult<T> {
         let name = name.clone();
-        self.run(move |it| buckets::find_to_write(it, &name).and_then(|bucket| body(it, &bucket, &name.key)))
-            .await
+        self.run(move |it| {
+            buckets::find_for(it, action, &name).and_then(|bucket| body(it, &bucket, &name.key))
+        })
+        .await
+    }
+
+    /// Refuses the settings that some nodes would not obey yet, and finds the topics of events.
+    async fn prepare(&self, changes: &mut [BucketChange]) -> Result<(), Error> {
+        for change in changes {
+            let is_new = match change {
+                BucketChange::Document(kind, text) => *kind == BucketDocument::Policy && text.is_some(),
+                BucketChange::PublicAccessBlock(block) => block.is_some(),
+                BucketChange::Ownership(ownership) => ownership.has_acls(),
+                BucketChange::Events(rules) => !rules.is_empty(),
+                _ => false,
+            };
+            if is_new && self.context.host.group.has_first_release() {
+                return Err(Error::unsupported(
+                    "this setting needs the upgrade of all nodes: see `holdfast status`",
+                ));
+            }
+            if let BucketChange::Events(rules) = change {
+                self.context.await_catalog().await?;
+                rules.iter_mut().try_for_each(|rule| self.find_topic(rule))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sets [`EventRule::partitions`]. Checks the permission first, so that an error tells others nothing about the topic.
+    fn find_topic(&self, rule: &mut EventRule) -> Result<(), Error> {
+        let caller = &self.index.caller;
+        caller.authorizer.check(&caller.principal, Permission::Write, &Topic::resource(&rule.topic))?;
+        let topics = self.context.host.store.logs.topics();
+        let missing = || {
+            Error::invalid(format!(
+                "The topic {} does not exist. Create it with a client of Kafka.",
+                rule.topic
+            ))
+        };
+        let topic = topics.named(&rule.topic).ok_or_else(missing)?;
+        rule.partitions = (topic.id, topic.partitions.len());
+        Ok(())
     }
 }
 
 #[async_trait]
 impl ObjectClient for Client {
+    async fn check(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()> {
+        let name = name.clone();
+        self.run(move |it| access::check(it, action, &name)).await
+    }
+
+    async fn check_early(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()> {
+        if Need::of(action, name).is_granted(&self.index.caller) {
+            Ok(())
+        } else {
+            self.check(action, name).await
+        }
+    }
+
+    async fn allows(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<bool> {
+        let name = name.clone();
+        self.run(move |it| Ok(access::verdict(it, Need::of(action, &name))?.is_allowed())).await
+    }
+
     async fn buckets(&self) -> ObjectResult<Vec<BucketInfo>> {
         self.run(|it| buckets::list(it)).await
     }
@@ -68,7 +131,8 @@ impl ObjectClient for Client {
         self.run(move |it| Ok(buckets::find(it, &name)?.info)).await
     }
 
-    async fn create_bucket(&self, bucket: &str, settings: Vec<BucketChange>) -> ObjectResult<()> {
+    async fn create_bucket(&self, bucket: &str, mut settings: Vec<BucketChange>) -> ObjectResult<()> {
+        self.prepare(&mut settings).await?;
         let name = bucket.to_owned();
         self.run(move |it| buckets::create(it, &name, &settings)).await
     }
@@ -82,24 +146,53 @@ impl ObjectClient for Client {
         }
     }
 
-    async fn change_bucket(&self, bucket: &str, changes: Vec<BucketChange>) -> ObjectResult<()> {
+    async fn change_bucket(&self, bucket: &str, mut changes: Vec<BucketChange>) -> ObjectResult<()> {
+        self.prepare(&mut changes).await?;
         let name = bucket.to_owned();
         self.run(move |it| buckets::change(it, &name, &changes)).await
     }
 
-    async fn bucket_document(&self, bucket: &str, kind: &'static str) -> ObjectResult<Option<Bytes>> {
+    async fn bucket_document(&self, bucket: &str, kind: BucketDocument) -> ObjectResult<Option<Bytes>> {
         let name = bucket.to_owned();
         self.run(move |it| buckets::document(it, &name, kind)).await
     }
 
-    async fn find(&self, name: &ObjectName, version: Option<VersionId>) -> ObjectResult<FoundObject> {
-        let name = name.clone();
-        self.run(move |it| versions::find(it, &name, version)).await
+    async fn expiry_rules(&self, bucket: &str) -> ObjectResult<Vec<ExpiryRule>> {
+        let name = bucket.to_owned();
+        self.run(move |it| buckets::expiry_rules(it, &name)).await
     }
 
-    async fn find_generation(&self, name: &ObjectName, generation: u64) -> ObjectResult<FoundObject> {
+    async fn event_rules(&self, bucket: &str) -> ObjectResult<Vec<EventRule>> {
+        let name = bucket.to_owned();
+        let mut rules = self
+            .run(move |it| buckets::find(it, &name).and_then(|bucket| events::rules_of(it, &bucket)))
+            .await?;
+        if !rules.is_empty() {
+            self.context.await_catalog().await?;
+            let topics = self.context.host.store.logs.topics();
+            rules.retain(|rule| topics.with_id(rule.partitions.0).is_some());
+        }
+        Ok(rules)
+    }
+
+    async fn find(
+        &self,
+        action: ObjectAction,
+        name: &ObjectName,
+        version: Option<VersionId>,
+    ) -> ObjectResult<FoundObject> {
         let name = name.clone();
-        self.run(move |it| versions::find_generation(it, &name, generation)).await
+        self.run(move |it| versions::find(it, Need::of(action, &name), version)).await
+    }
+
+    async fn find_generation(
+        &self,
+        action: ObjectAction,
+        name: &ObjectName,
+        generation: u64,
+    ) -> ObjectResult<FoundObject> {
+        let name = name.clone();
+        self.run(move |it| versions::find_generation(it, Need::of(action, &name), generation)).await
     }
 
     fn read(&self, content: ObjectContent, range: Range<u64>) -> Box<dyn ContentReader> {
@@ -128,8 +221,11 @@ impl ObjectClient for Client {
         content: ObjectContent,
         size: u64,
     ) -> ObjectResult<ObjectVersion> {
-        self.run(move |it| contents::share(it, &content).and_then(|id| versions::put(it, &write, id, size)))
-            .await
+        self.run(move |it| {
+            contents::share(it, &content)
+                .and_then(|id| versions::put(it, &write, (id, size), EventKind::Copy))
+        })
+        .await
     }
 
     async fn compose(
@@ -147,7 +243,7 @@ impl ObjectClient for Client {
                     Err(refusal) => return Err(refusal.into()),
                 }
             }
-            versions::put(it, &write, all.content, all.size)
+            versions::put(it, &write, (all.content, all.size), EventKind::Copy)
         })
         .await
     }
@@ -228,7 +324,7 @@ impl ObjectClient for Client {
         description: ObjectDescription,
         lifetime: Option<std::time::Duration>,
     ) -> ObjectResult<UploadId> {
-        self.run_on(name, move |it, bucket, key| {
+        self.run_on(ObjectAction::PutObject, name, move |it, bucket, key| {
             uploads::create(it, bucket, key, description.clone(), lifetime)
         })
         .await
@@ -244,7 +340,7 @@ impl ObjectClient for Client {
         let find = move |it: &mut IndexTransaction, bucket: &Bucket, key: &str| {
             Ok((uploads::find(it, bucket.root, key, upload)?, uploads::parts(it, upload, after, limit)?))
         };
-        self.run_on(name, find).await
+        self.run_on(ObjectAction::PutObject, name, find).await
     }
 
     async fn complete_upload(
@@ -256,13 +352,16 @@ impl ObjectClient for Client {
         let (name, size) = (write.name.clone(), parts.iter().map(|part| part.size).sum());
         let complete = move |it: &mut IndexTransaction, bucket: &Bucket, key: &str| {
             let content = uploads::complete(it, bucket.root, key, upload, &parts)?;
-            versions::put(it, &write, content, size)
+            versions::put(it, &write, (content, size), EventKind::CompleteMultipartUpload)
         };
-        self.run_on(&name, complete).await
+        self.run_on(ObjectAction::PutObject, &name, complete).await
     }
 
     async fn abort_upload(&self, name: &ObjectName, upload: UploadId) -> ObjectResult<()> {
-        self.run_on(name, move |it, bucket, key| uploads::abort(it, bucket.root, key, upload)).await
+        self.run_on(ObjectAction::AbortMultipartUpload, name, move |it, bucket, key| {
+            uploads::abort(it, bucket.root, key, upload)
+        })
+        .await
     }
 
     async fn list_uploads(

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{Cluster, NodeState, future_of};
+use api::{Cluster, NodeState, Store, future_of};
 use catalog::{CatalogCommand, CommandProposer, PublishedCatalog, replica_placement};
 use core_types::Error;
 use futures_util::future::BoxFuture;
@@ -25,6 +25,8 @@ use crate::{
 pub struct ObjectsHost {
     /// The Raft group [`api::OBJECTS_GROUP`].
     pub group: GroupClient,
+    /// The store with the topics for events.
+    pub store: Store,
     /// The catalog, as this node knows it.
     pub published: Arc<PublishedCatalog>,
     /// Changes the catalog.

@@ -9,7 +9,7 @@ use std::{
 
 use api::{
     CallId, ContentReader, DirectoryPage, FileAppender, FileCaller, FileChange, FileClient, FileLease,
-    FilePath, FileStatus, FileSummary, ObjectContent, ObjectResult,
+    FilePath, FileStatus, FileSummary, ObjectAction, ObjectContent, ObjectResult,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -17,7 +17,10 @@ use bytes::Bytes;
 use self::appender::{Appender, Session};
 use crate::{
     context::Context,
-    index::{access::Caller, files, files::reads},
+    index::{
+        Freshness, files,
+        files::{access, reads},
+    },
     reader::Reader,
 };
 
@@ -25,8 +28,7 @@ pub(crate) struct Files(Arc<Session>);
 
 impl Files {
     pub(crate) fn new(context: Arc<Context>, caller: FileCaller) -> Files {
-        let FileCaller { authorizer, principal, .. } = caller.clone();
-        let index = context.index.for_caller(Caller { authorizer, principal }).repeating_unknown();
+        let index = context.index.for_caller(caller.access.clone()).repeating_unknown();
         Files(Arc::new(Session { context, index, caller: Arc::new(caller) }))
     }
 
@@ -49,6 +51,20 @@ impl Files {
 
 #[async_trait]
 impl FileClient for Files {
+    async fn check(&self, action: ObjectAction, path: &FilePath, is_directory: bool) -> ObjectResult<()> {
+        let local = path.clone();
+        if self
+            .0
+            .index
+            .run(Freshness::Local, move |it| access::is_allowed(it, action, &local, is_directory))
+            .await?
+        {
+            return Ok(());
+        }
+        let current = path.clone();
+        self.0.run(move |it, _| access::allow(it, action, &current, is_directory)).await
+    }
+
     async fn status(&self, path: &FilePath) -> ObjectResult<Option<FileStatus>> {
         let path = path.clone();
         self.0.run(move |it, caller| reads::status(it, caller, &path)).await

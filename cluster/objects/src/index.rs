@@ -7,6 +7,7 @@ pub(crate) mod access;
 pub(crate) mod buckets;
 pub(crate) mod contents;
 pub(crate) mod copies;
+pub(crate) mod events;
 pub(crate) mod expiry;
 pub(crate) mod extents;
 pub(crate) mod files;
@@ -23,8 +24,7 @@ pub(crate) mod versions;
 
 use std::{any::Any, sync::Arc, time::Duration};
 
-use access::Caller;
-use api::{ObjectError, ObjectResult, ReadTier};
+use api::{ObjectCaller, ObjectError, ObjectResult, ReadTier};
 use core_types::Error;
 use kv::{KvClient, KvError, KvTransaction};
 use runtime::{Clock, Entropy, compute::ComputeQueue};
@@ -59,7 +59,7 @@ pub(crate) struct Index {
     entropy: Entropy,
     state: Arc<IndexState>,
     threads: Arc<ComputeQueue>,
-    caller: Arc<Caller>,
+    pub(crate) caller: Arc<ObjectCaller>,
     /// The name under which the caller gets threads and files.
     pub(crate) user: Option<Arc<str>>,
     /// `true` if a transaction is repeated after an unknown outcome too.
@@ -75,13 +75,13 @@ impl Index {
             entropy,
             state,
             threads,
-            caller: Arc::new(Caller::node()),
+            caller: Arc::new(ObjectCaller::node()),
             user: None,
             repeats_unknown: false,
         }
     }
 
-    pub(crate) fn for_caller(&self, caller: Caller) -> Index {
+    pub(crate) fn for_caller(&self, caller: ObjectCaller) -> Index {
         let user = caller.authorizer.share_name(&caller.principal).map(Arc::from);
         Index { caller: Arc::new(caller), user, ..self.clone() }
     }

@@ -9,6 +9,7 @@
 //! | modules | task |
 //! |---|---|
 //! | `records`, `index` | the records of the index, and the transactions on them. They know neither files nor other nodes |
+//! | `policy` | reads and evaluates bucket policies. `index/access.rs` combines them with the grants |
 //! | `message`, `chunk_service`, `local` | requests about chunks, and the state of this node |
 //! | `client`, `writer`, `registration`, `reader` | the operations of clients |
 //! | `files` | the operations of clients that see a file system (`docs/adr/0048-files.md`) |
@@ -29,10 +30,14 @@ mod chunk_service;
 mod client;
 mod context;
 mod files;
+#[cfg(any(test, feature = "fuzzing"))]
+#[doc(hidden)]
+pub mod fuzzing;
 mod index;
 mod leader;
 mod local;
 mod message;
+mod policy;
 mod reader;
 mod records;
 mod registration;

@@ -4,7 +4,7 @@
 //! key                                         value
 //! B                                           number of buckets
 //! b  bucket name                              Bucket
-//! g  root id | kind                           document of a bucket
+//! g  root id | kind                           document of a bucket, or its rules for events
 //! l  bucket name                              expiry rules
 //! e  directory id | name with a slash         id of a directory
 //! e  directory id | name without one          Entry: the newest version of an object
@@ -36,7 +36,9 @@
 //!
 //! The records of the kinds [`METADATA_KINDS`] are stored under a further prefix: see [`crate::index::metadata`].
 
-use api::{BucketInfo, CallId, FileAttributes, KeyInterval, ObjectVersion, UploadId};
+use std::collections::BTreeMap;
+
+use api::{BucketDocument, BucketInfo, CallId, FileAttributes, KeyInterval, ObjectVersion, UploadId};
 use bytes::Bytes;
 use chunks::ChunkId;
 use core_types::{NodeId, key_encoding::put_escaped};
@@ -75,6 +77,15 @@ pub(crate) struct Bucket {
     /// See [`api::BucketChange::KeepOlderVersions`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) keeps_older_versions: bool,
+    /// `true` if the bucket's policy has a Deny. Otherwise, a caller with the grants need not read it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_denials: bool,
+    /// Ids of the roles that the policy names. A later role with the same name gets nothing from an Allow.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) policy_roles: BTreeMap<String, u64>,
+    /// `true` if the bucket has rules for events.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_events: bool,
 }
 
 /// The newest version of an object.
@@ -164,8 +175,25 @@ pub(crate) fn bucket(name: &str) -> Vec<u8> {
     [BUCKETS, name.as_bytes()].concat()
 }
 
-pub(crate) fn document(root: u128, kind: &str) -> Vec<u8> {
-    key(b'g', root, kind.as_bytes())
+/// Returns the prefix of the documents of a bucket, and of its rules for events.
+pub(crate) fn documents(root: u128) -> Vec<u8> {
+    key(b'g', root, &[])
+}
+
+pub(crate) fn document(root: u128, kind: BucketDocument) -> Vec<u8> {
+    let name = match kind {
+        BucketDocument::Cors => "s3.cors",
+        BucketDocument::Google => "gcs",
+        BucketDocument::Lifecycle => "s3.lifecycle",
+        BucketDocument::Policy => "s3.policy",
+        BucketDocument::Region => "s3.region",
+        BucketDocument::Tags => "s3.tags",
+    };
+    key(b'g', root, name.as_bytes())
+}
+
+pub(crate) fn event_rules(root: u128) -> Vec<u8> {
+    key(b'g', root, b"events")
 }
 
 pub(crate) fn rules(bucket: &str) -> Vec<u8> {

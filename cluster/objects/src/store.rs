@@ -2,13 +2,14 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use api::{Authorizer, FileCaller, FileClient, ObjectClient, Objects, Principal};
+use api::{FileCaller, FileClient, ObjectCaller, ObjectClient, Objects, RangeStore};
 use core_types::{Error, NodeId};
 use futures_util::{
     StreamExt,
     future::{BoxFuture, join_all},
     stream,
 };
+use outbox::Deliverer;
 use rpc::{Responder, Service, ServiceId};
 use runtime::sync::Mutex;
 use tokio::sync::mpsc;
@@ -18,7 +19,7 @@ use crate::{
     client::Client,
     context::{Context, ObjectsHost},
     files::Files,
-    index::{Freshness, access::Caller, copies},
+    index::{Freshness, copies},
     leader,
     local::LocalObjects,
     message::Request,
@@ -41,13 +42,20 @@ impl ObjectStore {
     }
 
     /// Answers other nodes, repairs and moves chunks, and collects garbage, until the future is dropped. With `expires`,
-    /// it also applies expiry rules. A second call returns at once.
+    /// it also applies expiry rules and delivers events. A second call returns at once.
     pub fn run(&self, expires: bool) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             let (context, jobs) = (&self.context, self.jobs.lock().take());
             let Some(mut jobs) = jobs else { return };
             context.host.rpc.register(ServiceId::Chunks, Arc::new(ChunkRequests(Arc::downgrade(context))));
             let kv = context.local.kv.client(context.host.group.clone());
+            let deliverer = Deliverer {
+                source: RangeStore::Objects,
+                queues: kv.queues(),
+                store: context.host.store.clone(),
+                clock: context.host.clock.clone(),
+                injected_bug: None,
+            };
             let mut work: Vec<BoxFuture<'_, ()>> = vec![
                 Box::pin(stream::poll_fn(move |it| jobs.poll_recv(it)).for_each_concurrent(None, |job| job)),
                 Box::pin(kv.run_background(|| false)),
@@ -60,6 +68,7 @@ impl ObjectStore {
             ];
             if expires {
                 work.push(Box::pin(leader::expire(context)));
+                work.push(Box::pin(deliverer.run()));
             }
             join_all(work).await;
         })
@@ -76,8 +85,8 @@ impl ObjectStore {
 
 #[async_trait::async_trait]
 impl Objects for ObjectStore {
-    fn client(&self, authorizer: Arc<Authorizer>, principal: Principal) -> Arc<dyn ObjectClient> {
-        let index = self.context.index.for_caller(Caller { authorizer, principal });
+    fn client(&self, caller: ObjectCaller) -> Arc<dyn ObjectClient> {
+        let index = self.context.index.for_caller(caller);
         Arc::new(Client { context: self.context.clone(), index })
     }
 

@@ -5,7 +5,8 @@ mod chunk_writes;
 use std::{sync::Arc, time::Duration};
 
 use api::{
-    ContentWriter, NewPart, ObjectError, ObjectName, ObjectPart, ObjectResult, ObjectVersion, ObjectWrite,
+    ContentWriter, EventKind, NewPart, ObjectAction, ObjectError, ObjectName, ObjectPart, ObjectResult,
+    ObjectVersion, ObjectWrite,
 };
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -39,7 +40,7 @@ pub(crate) struct Writer {
     index: Index,
     name: ObjectName,
     size: u64,
-    /// The bytes, as long as they fit into the index.
+    /// The bytes, as long as they fit into the index. In a paused writer, the bytes of the last block.
     inline: Vec<u8>,
     /// The bytes that were not sent yet. They wait even if the blocks are full, because they may be the last ones.
     unsent: Option<BlockWriter>,
@@ -61,6 +62,15 @@ impl Writer {
         Ok(Writer { context, index, name, size: 0, inline: Vec::new(), unsent: None, writes })
     }
 
+    /// Moves the bytes of `inline` into blocks, unless the index takes the content.
+    async fn resume(&mut self) -> Result<(), Error> {
+        if self.size <= api::INLINE_OBJECT_BYTES {
+            return Ok(());
+        }
+        let earlier = std::mem::take(&mut self.inline);
+        self.write_blocks(&earlier).await
+    }
+
     async fn write_blocks(&mut self, mut bytes: &[u8]) -> Result<(), Error> {
         while !bytes.is_empty() {
             let unsent =
@@ -79,6 +89,7 @@ impl Writer {
         target: Target<T>,
         find_stored: FindStored<T>,
     ) -> ObjectResult<T> {
+        self.resume().await?;
         let size = self.size;
         let Some(unsent) = self.unsent.take() else {
             assert_eq!(self.inline.len() as u64, size, "inline content has all bytes of its upload");
@@ -135,14 +146,24 @@ impl ContentWriter for Writer {
             self.inline.extend_from_slice(bytes);
             return Ok(());
         }
-        let earlier = std::mem::take(&mut self.inline);
-        self.write_blocks(&earlier).await?;
+        self.resume().await?;
         self.write_blocks(bytes).await
+    }
+
+    async fn pause(&mut self) -> Result<(), Error> {
+        if let Some(mut unsent) = self.unsent.take() {
+            self.inline = unsent.pop_block();
+            if !unsent.is_empty() {
+                self.writes.send(unsent, false).await?;
+            }
+        }
+        self.writes.await_sent().await
     }
 
     async fn put_object(self: Box<Self>, write: ObjectWrite) -> ObjectResult<ObjectVersion> {
         let put = move |it: &mut IndexTransaction, layout, size| {
-            contents::create(it, layout).and_then(|content| versions::put(it, &write, content, size))
+            let event = if write.is_posted { EventKind::Post } else { EventKind::Put };
+            contents::create(it, layout).and_then(|content| versions::put(it, &write, (content, size), event))
         };
         self.commit(Arc::new(put), Arc::new(|_| Ok(None))).await
     }
@@ -151,7 +172,7 @@ impl ContentWriter for Writer {
         let (name, NewPart { upload, number, etag, checksum, replaces }) = (self.name.clone(), new);
         let put = move |it: &mut IndexTransaction, layout, size| {
             let content = contents::create(it, layout)?;
-            let bucket = buckets::find_to_write(it, &name)?;
+            let bucket = buckets::find_for(it, ObjectAction::PutObject, &name)?;
             uploads::find(it, bucket.root, &name.key, upload)?;
             let part = ObjectPart {
                 number,

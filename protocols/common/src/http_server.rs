@@ -14,6 +14,7 @@
 //!   for this limit, each response counts as at most a 32nd of `max_unsent_bytes`.
 //! - While the budget is exceeded, new requests get the status 503, except those of connections that use less than an
 //!   equal share of it. Here, too, a large response counts only in part.
+//! - A download holds almost no memory while its client is slow (`download.rs`), and so does an upload (`upload_batch.rs`).
 //! - Requests in progress count too, except for the first few of each connection.
 //! - A client that accepts none of its responses is disconnected after [`ConnectionLimits::write_timeout_ms`].
 //! - A client must log in in time ([`ConnectionLimits::login_timeout_ms`]), or send a complete request that would need a
@@ -23,6 +24,8 @@
 
 mod client;
 mod credentials;
+mod download;
+mod drains;
 mod memory;
 mod other_websites;
 mod request_body;
@@ -32,6 +35,7 @@ mod socket;
 #[cfg(test)]
 pub(crate) mod tests;
 mod transfer;
+mod upload_batch;
 pub(crate) mod websocket;
 
 use std::{
@@ -44,7 +48,7 @@ use std::{
     time::Duration,
 };
 
-use http::StatusCode;
+use http::{StatusCode, Version};
 use hyper::{
     body::Incoming,
     server::conn::{http1, http2},
@@ -68,11 +72,13 @@ use socket::{HttpSocket, SharedSocket};
 
 pub use self::credentials::HttpCredentials;
 pub use client::HttpClient;
+pub use download::Downloads;
 pub use other_websites::{is_from_other_website, request_host, subdomain};
 pub use request_body::{BodyError, RequestBody};
 pub use response_body::ResponseBody;
 pub use response_head::ResponseHead;
-pub use transfer::{UploadBody, UploadFault, download_body, transfer_memory};
+pub use transfer::{UploadBody, UploadFault, transfer_memory};
+pub use upload_batch::{UploadBatch, Uploads};
 pub use websocket::{accept_websocket, is_websocket_handshake};
 
 /// Maximum number of simultaneous requests of one connection with HTTP/2. Some clients keep one open for each thing
@@ -83,11 +89,12 @@ const MAX_STREAMS: u32 = 10_000;
 const HTTP2_LOGIN_FACTOR: u64 = 3;
 /// Maximum size of a request's headers, in bytes. A URL may have the longest key of an object, with each byte escaped.
 const MAX_HEADER_BYTES: u32 = 32 << 10;
-/// Number of bytes of a request that a client with HTTP/2 may send before the service reads them.
-const STREAM_WINDOW: u32 = 256 << 10;
-/// The same limit for all requests of a connection together. It is four times as high, so three requests that the
-/// service does not read cannot hold up the others.
-const CONNECTION_WINDOW: u32 = 1 << 20;
+/// Smallest and largest number of bytes that a client with HTTP/2 may send before the service reads them. A new connection
+/// gets its share of the budget. An upload sends one window for each round trip, so distant clients need large ones.
+const CONNECTION_WINDOW: (usize, usize) = (1 << 20, 16 << 20);
+/// Ratio of the connection's window to that of one request. Two requests that the service does not read cannot hold up
+/// the others.
+const STREAM_WINDOWS: u32 = 3;
 /// Maximum number of bytes that hyper buffers in each direction of a connection with HTTP/1.1.
 const HTTP1_BUFFER_BYTES: usize = 64 << 10;
 
@@ -113,6 +120,11 @@ pub trait HttpService: Send + Sync + 'static {
     /// Returns whether the service itself decides on requests of other websites ([`is_from_other_website`]).
     fn checks_origins(&self) -> bool {
         false
+    }
+
+    /// Returns the response with the status 403 to a request that a browser may have sent for another website.
+    fn forbid(&self, why: String) -> HttpResponse {
+        HttpResponse::new(ResponseBody::full(why + "\n")).with_status(StatusCode::FORBIDDEN)
     }
 
     /// Answers one request. The future is dropped if the client cancels the request or disconnects.
@@ -156,6 +168,7 @@ pub(crate) async fn run_http_connection(
     }
     let socket = SharedSocket::new(socket);
     let connection = Arc::new(HttpConnection {
+        protocol: listener.protocol,
         service: service.clone(),
         client,
         memory,
@@ -179,11 +192,12 @@ pub(crate) async fn run_http_connection(
         shutdown: shutdown.clone(),
     };
     let ended = if is_http2 {
+        let window = listener.budget.share().clamp(CONNECTION_WINDOW.0, CONNECTION_WINDOW.1) as u32;
         let hyper = http2::Builder::new(TaskExecutor)
             .max_concurrent_streams(MAX_STREAMS)
             .max_header_list_size(MAX_HEADER_BYTES)
-            .initial_stream_window_size(STREAM_WINDOW)
-            .initial_connection_window_size(CONNECTION_WINDOW)
+            .initial_stream_window_size(window / STREAM_WINDOWS)
+            .initial_connection_window_size(window)
             .auto_date_header(false)
             .serve_connection(socket.clone(), respond);
         driver.run(Box::pin(hyper).as_mut(), |hyper| hyper.graceful_shutdown()).await?
@@ -220,6 +234,8 @@ pub(crate) async fn run_http_connection(
 
 /// The state of a connection that its requests share.
 struct HttpConnection {
+    /// Name of the listener.
+    protocol: &'static str,
     service: Arc<dyn HttpService>,
     client: Arc<HttpClient>,
     memory: Arc<ConnectionMemory>,
@@ -230,10 +246,9 @@ struct HttpConnection {
 impl HttpConnection {
     async fn respond(&self, request: http::Request<Incoming>) -> http::Response<OutgoingBody> {
         let mut memory = RequestMemory::new(self.memory.clone());
+        let is_http2 = request.version() == Version::HTTP_2;
         let response = if let Some(why) = self.find_other_website(&request) {
-            let mut response = HttpResponse::new(ResponseBody::full(why));
-            *response.status_mut() = StatusCode::FORBIDDEN;
-            response
+            self.service.forbid(why)
         } else if memory.charge(request.headers()) {
             self.memory.wait_until_below_limit().await;
             let request = request.map(|body| RequestBody::new(body, self.memory.clone()));
@@ -247,7 +262,7 @@ impl HttpConnection {
             if let Some(upgrade) = body.take_upgrade() {
                 *self.upgrade.lock() = Some(upgrade);
             }
-            OutgoingBody::new(body, memory)
+            OutgoingBody::new(body, memory, is_http2)
         })
     }
 
@@ -262,13 +277,14 @@ impl HttpConnection {
             && !other_websites::is_own_host(host, self.service.host_names())
             && !(self.service.has_subdomains() && subdomain(host, self.service.host_names()).is_some())
         {
+            let port = if host.contains(':') { "" } else { ":PORT" };
             return Some(format!(
-                "{host:?} is not a known name of this node; to allow it, start the node with \
-                 --advertise http=NAME:PORT, or --advertise etcd=NAME:PORT for clients of etcd, or likewise s3\n"
+                "{host:?} is not a known name of this node; to allow it, start the node with --advertise {}={host}{port}",
+                self.protocol
             ));
         }
         let is_other = !self.service.checks_origins() && is_from_other_website(request);
-        is_other.then(|| "the header Origin names another host than the header Host\n".to_owned())
+        is_other.then(|| "the header Origin names another host than the header Host".to_owned())
     }
 
     fn take_upgrade(&self) -> Option<Upgrade> {
@@ -313,10 +329,11 @@ impl HttpDriver<'_> {
         let mut closing = pin!(shutdown.wait());
         let connection = self.connection;
         let mut revoked = pin!(connection.client.users.revoked());
+        let mut result = None;
         loop {
             runtime::select! {
                 () = &mut revoked => return Err(DisconnectReason::ClosedByServer(REVOKED)),
-                ended = poll_fn(|context| self.socket.poll_connection(context, protocol.as_mut())) => {
+                ended = poll_fn(|context| self.socket.poll_connection(context, protocol.as_mut(), &mut result)) => {
                     return ended;
                 }
                 () = &mut closing, if self.drain.is_none() => {

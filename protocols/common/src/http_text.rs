@@ -1,9 +1,12 @@
 //! Converts between values and their text in URLs and headers.
 
-use std::ops::Range;
+use std::{borrow::Cow, ops::Range};
 
+use base64ct::{Base64, Encoding};
 use jiff::Timestamp;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, percent_encode, utf8_percent_encode};
+use percent_encoding::{
+    AsciiSet, CONTROLS, NON_ALPHANUMERIC, percent_decode_str, percent_encode, utf8_percent_encode,
+};
 
 /// The bytes that are escaped in a parameter, and in a path. Signatures of S3 depend on these sets.
 const IN_PARAMETER: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -45,6 +48,18 @@ pub fn parameters(text: &str) -> Option<Vec<(String, String)>> {
         .filter(|pair| !pair.is_empty())
         .map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     pairs.map(|(name, value)| Some((decode(name)?, decode(value)?))).collect()
+}
+
+/// Returns a stored value as ASCII, because many clients fail on other bytes in a header. Like Amazon, encodes the metadata
+/// of a user by RFC 2047. Escapes the other values as in a URL, which browsers reverse in the name of a file.
+pub fn header_value(value: &str, is_of_user: bool) -> Cow<'_, str> {
+    if value.bytes().all(|byte| byte == b'\t' || (b' '..=b'~').contains(&byte)) {
+        value.into()
+    } else if is_of_user {
+        format!("=?UTF-8?B?{}?=", Base64::encode_string(value.as_bytes())).into()
+    } else {
+        utf8_percent_encode(value, CONTROLS).into()
+    }
 }
 
 /// Reads decimal digits. Unlike `str::parse`, accepts no sign.

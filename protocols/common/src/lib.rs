@@ -37,6 +37,7 @@
 mod authenticator;
 mod connection;
 mod connection_quota;
+pub mod cors;
 mod counters;
 mod data_browser;
 mod deadline;
@@ -76,11 +77,11 @@ pub use data_browser::{DataBrowser, DataCell, DataFuture, DataPage, DataRequest,
 pub use distinguished_name::{certificate_expiry, certificate_subject, is_distinguished_name};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{
-    BodyError, BoxFuture, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService, RequestBody,
-    ResponseBody, ResponseHead, UploadBody, UploadFault, accept_websocket, download_body,
+    BodyError, BoxFuture, Downloads, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService,
+    RequestBody, ResponseBody, ResponseHead, UploadBatch, UploadBody, UploadFault, Uploads, accept_websocket,
     is_from_other_website, is_websocket_handshake, request_host, subdomain, transfer_memory,
 };
-pub use limits::ConnectionLimits;
+pub use limits::{ConnectionLimits, DOWNLOAD_TIMEOUT_MS};
 pub use memory_budget::MemoryBudget;
 pub use memory_wait::wait_for_memory;
 pub use object_server::ObjectServer;

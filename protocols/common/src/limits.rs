@@ -2,6 +2,10 @@
 
 use crate::ConnectionQuota;
 
+/// [`ConnectionLimits::write_timeout_ms`] of the protocols for objects and files, whose clients work on a download while
+/// they read it. HDFS has the same default, and Go's client of HDFS relies on it.
+pub const DOWNLOAD_TIMEOUT_MS: u64 = 480_000;
+
 /// Limits for the connections of one protocol.
 #[derive(Clone, Debug)]
 pub struct ConnectionLimits {

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use api::{Principal, Store};
+use api::{ObjectCaller, ObjectClient, Principal, Store};
 use core_types::{Error, MemoryPool, MemoryShares};
 use runtime::{compute::ComputeQueue, net::Listener};
 
 use crate::{
     authenticator::{Authenticator, LoginRefused},
     data_browser::DataBrowser,
-    http_server::{BoxFuture, HttpClient, HttpService},
-    limits::ConnectionLimits,
+    http_server::{BoxFuture, Downloads, HttpClient, HttpService, Uploads},
+    limits::{ConnectionLimits, DOWNLOAD_TIMEOUT_MS},
     protocol::{ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup},
     serve::{ListenerSetup, serve_http},
     settings_section::{SettingsSection, within},
@@ -29,6 +29,10 @@ pub struct ObjectServer {
     pub setup: ProtocolSetup,
     /// Memory for the uploads, downloads and lists in progress. It is the setting `transfer_memory_bytes`.
     pub memory: MemoryShares,
+    /// The readers of the downloads that wait for their clients.
+    pub downloads: Arc<Downloads>,
+    /// The spare memory of uploads.
+    pub uploads: Uploads,
     /// Computes hashes, and reads and writes large documents.
     pub threads: ComputeQueue,
 }
@@ -61,11 +65,31 @@ impl ObjectServer {
             service,
             browser,
             transfer_bytes: 256 << 20,
-            connections: ConnectionLimits::default(),
+            connections: ConnectionLimits {
+                write_timeout_ms: DOWNLOAD_TIMEOUT_MS,
+                ..ConnectionLimits::default()
+            },
         };
         section.read("transfer_memory_bytes", &mut settings.transfer_bytes, within(64 << 20, usize::MAX))?;
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         Ok(Box::new(settings))
+    }
+
+    /// Returns the objects, as `principal` may use them on the connection of `client`.
+    ///
+    /// # Errors
+    /// Those of [`Store::objects`].
+    pub fn objects(
+        &self,
+        client: &HttpClient,
+        principal: &Principal,
+    ) -> Result<Arc<dyn ObjectClient>, Error> {
+        Ok(self.store.objects()?.client(ObjectCaller {
+            authorizer: self.store.authorizer.clone(),
+            principal: principal.clone(),
+            address: client.peer.ip(),
+            is_encrypted: client.is_encrypted,
+        }))
     }
 
     /// Checks the value of a header `Authorization`. If clients need not log in, it may have any value.
@@ -107,6 +131,8 @@ impl Configured {
             authenticator: host.authenticator,
             setup: setup.clone(),
             memory: memory.clone(),
+            downloads: Downloads::new(settings.transfer_bytes),
+            uploads: Uploads::default(),
             threads: ComputeQueue::new(2 * runtime::task::cores()),
         }
     }

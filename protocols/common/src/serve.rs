@@ -96,6 +96,7 @@ async fn accept_connections(setup: ListenerSetup, server: Server) {
         handshake_permits: Semaphore::new(limits.max_tls_handshakes as usize),
         tls,
         context: ListenerContext {
+            protocol,
             budget: Arc::new(MemoryBudget::new(limits.budget_bytes)),
             metrics: Arc::new(ConnectionMetrics::new(protocol)),
             users: Arc::default(),

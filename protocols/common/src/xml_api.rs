@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::Principal;
 
 use crate::{
+    cors::CorsRule,
     http_server::{HttpClient, HttpRequest, HttpResponse, HttpService},
     object_server::ObjectServer,
 };
@@ -18,6 +19,12 @@ pub trait XmlApi: HttpService {
 
     /// Decides which code serves a request. If it is that of the JSON API, this also checks the signature.
     fn assign(&self, client: &HttpClient, request: &HttpRequest) -> XmlAssignment;
+
+    /// Returns the rules in a bucket's [`api::BucketDocument::Cors`], which has the form of S3.
+    fn read_cors(&self, document: &[u8]) -> Vec<CorsRule>;
+
+    /// Returns the document for [`XmlApi::read_cors`].
+    fn write_cors(&self, rules: &[CorsRule]) -> String;
 }
 
 /// Names the code that serves a request of the XML API.

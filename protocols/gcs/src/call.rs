@@ -2,13 +2,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{
-    FoundObject, ObjectClient, ObjectError, ObjectName, ObjectVersion, Permission, Principal, ResourceName,
-};
+use api::{FoundObject, ObjectAction, ObjectClient, ObjectError, ObjectName, ObjectVersion, Principal};
 use bytes::Bytes;
-use core_types::MemoryReservation;
+use core_types::{MemoryPool, MemoryReservation};
 use http::StatusCode;
-use protocol_common::{HttpClient, HttpResponse, ObjectServer, ResponseBody, ResponseHead, wait_for_memory};
+use protocol_common::{
+    HttpClient, HttpResponse, ObjectServer, ResponseBody, ResponseHead, XmlApi, wait_for_memory,
+};
 use serde_json::Value;
 
 use crate::{
@@ -65,6 +65,7 @@ impl Reply {
 /// One request in progress.
 pub(crate) struct Call {
     pub(crate) server: Arc<ObjectServer>,
+    pub(crate) xml_api: Arc<dyn XmlApi>,
     pub(crate) client: Arc<HttpClient>,
     pub(crate) principal: Principal,
     pub(crate) objects: Arc<dyn ObjectClient>,
@@ -77,14 +78,15 @@ pub(crate) struct Call {
 impl Call {
     /// Creates a call that has no body yet.
     pub(crate) fn new(
-        server: Arc<ObjectServer>,
+        (server, xml_api): (Arc<ObjectServer>, Arc<dyn XmlApi>),
         client: Arc<HttpClient>,
         principal: Principal,
         request: Request,
     ) -> Outcome<Call> {
-        let objects = server.store.object_client(&principal)?;
+        let objects = server.objects(&client, &principal)?;
         Ok(Call {
             server,
+            xml_api,
             client,
             principal,
             objects,
@@ -94,14 +96,31 @@ impl Call {
         })
     }
 
-    pub(crate) fn allow(&self, permission: Permission, resource: &ResourceName) -> Outcome<()> {
-        Ok(self.server.store.authorizer.check(&self.principal, permission, resource)?)
+    /// Continues the call as `principal`.
+    pub(crate) fn log_in(&mut self, principal: Principal) -> Outcome<()> {
+        self.objects = self.server.objects(&self.client, &principal)?;
+        self.principal = principal;
+        Ok(())
+    }
+
+    /// Refuses a stranger before a change, which the store checks again. See [`ObjectClient::check_early`].
+    pub(crate) async fn allow_early(&mut self, action: ObjectAction, name: &ObjectName) -> Outcome<()> {
+        Ok(self.objects.check_early(action, name).await?)
+    }
+
+    /// Returns the name under which the client gets memory and threads.
+    pub(crate) fn user(&self) -> Option<&str> {
+        self.server.store.authorizer.share_name(&self.principal)
+    }
+
+    pub(crate) fn memory(&self) -> MemoryPool {
+        self.server.memory.of(self.user())
     }
 
     /// Reserves memory, and waits up to two seconds for it.
     pub(crate) async fn reserve(&mut self, bytes: usize) -> Outcome<MemoryReservation> {
-        let reserved =
-            wait_for_memory(&self.server.memory.of(self.principal.user_name()), bytes, MEMORY_LIMIT).await;
+        let pool = self.memory();
+        let reserved = wait_for_memory(&pool, bytes, MEMORY_LIMIT).await;
         reserved.ok_or_else(|| {
             Failure::new(
                 StatusCode::TOO_MANY_REQUESTS,
@@ -142,29 +161,44 @@ impl Call {
             hasher.update(&batch);
             hasher
         };
-        let hashed = if is_small {
-            Some(job())
-        } else {
-            self.server.threads.run(self.principal.user_name(), job).await
-        };
-        Ok(hashed.ok_or_else(|| core_types::Error::busy("the request was interrupted"))?)
+        if is_small { Ok(job()) } else { self.compute(job).await }
+    }
+
+    /// Runs `job` on a thread of lower priority.
+    pub(crate) async fn compute<T: Send + 'static>(
+        &mut self,
+        job: impl FnOnce() -> T + Send + 'static,
+    ) -> Outcome<T> {
+        let user = self.server.store.authorizer.share_name(&self.principal);
+        let output = self.server.threads.run(user, job).await;
+        Ok(output.ok_or_else(|| core_types::Error::busy("the request was interrupted"))?)
     }
 
     /// Returns an object that the client may read: the live one, or that with this generation.
     pub(crate) async fn find(&mut self, name: &ObjectName, generation: Option<u64>) -> Outcome<FoundObject> {
-        self.allow(Permission::Read, &name.resource())?;
-        self.find_unchecked(name, generation).await
+        let Some(generation) = generation else {
+            return self.find_for(ObjectAction::GetObject, name, None).await;
+        };
+        // Clients name the generation of the live object too, which needs no right to read older versions.
+        if !self.objects.allows(ObjectAction::GetObjectVersion, name).await? {
+            let live = self.find_for(ObjectAction::GetObject, name, None).await?;
+            if live.version.generation == generation {
+                return Ok(live);
+            }
+        }
+        self.find_for(ObjectAction::GetObjectVersion, name, Some(generation)).await
     }
 
-    /// Works like [`Call::find`], but checks no grant.
-    pub(crate) async fn find_unchecked(
+    /// Works like [`Call::find`], for another action.
+    pub(crate) async fn find_for(
         &mut self,
+        action: ObjectAction,
         name: &ObjectName,
         generation: Option<u64>,
     ) -> Outcome<FoundObject> {
         let found = match generation {
-            Some(generation) => self.objects.find_generation(name, generation).await,
-            None => self.objects.find(name, None).await,
+            Some(generation) => self.objects.find_generation(action, name, generation).await,
+            None => self.objects.find(action, name, None).await,
         };
         match found {
             Ok(found) if !found.version.is_delete_marker => Ok(found),

@@ -134,7 +134,8 @@ impl From<ObjectError> for Failure {
             ObjectError::NoBucketLock | ObjectError::LockNeedsVersions => {
                 invalid("The object lock of S3 does not allow this change.")
             }
-            ObjectError::File(_, message) => invalid(message),
+            ObjectError::NoAcls => invalid("The bucket does not allow ACLs."),
+            ObjectError::File(_, message) | ObjectError::InvalidPolicy(message) => invalid(message),
             ObjectError::Store(error) => error.into(),
         }
     }

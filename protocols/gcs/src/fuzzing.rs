@@ -3,12 +3,15 @@
 use bytes::Bytes;
 use futures_util::FutureExt;
 use runtime::fuzz_inputs::FuzzTarget;
+use serde_json::Value;
 
 use crate::{
     body::Body,
-    conditions,
+    conditions, cors,
     failure::Outcome,
+    glob,
     hashes::Hashes,
+    lifecycle,
     multipart::Multipart,
     ops::{ContentRange, decode_call},
     refusals, resource, routing,
@@ -22,6 +25,9 @@ fn batches() -> Vec<Vec<u8>> {
     let calls = [
         "PATCH /storage/v1/b/b/o/a%2Fb?ifGenerationMatch=1 HTTP/1.1\r\nx-goog-hash: crc32c=AAAAAA==\r\n\r\n\
          {\"metadata\":{\"a\":\"b\",\"c\":null},\"customTime\":\"2026-01-01T00:00:00Z\",\"acl\":[]}"
+            .to_owned(),
+        "PATCH /b/b?matchGlob={a,[!b-c]}/**/?\r\n\r\n{\"cors\":[{\"origin\":[\"*\"]}],\"lifecycle\":{\"rule\":[{\"action\":\
+         {\"type\":\"Delete\"},\"condition\":{\"age\":1,\"numNewerVersions\":2,\"matchesPrefix\":[\"a\"]}}]}}"
             .to_owned(),
         format!("PUT http://h/upload/storage/v1/b/b/o?upload_id={id}\r\ncontent-range: bytes 1-2/*"),
     ];
@@ -45,7 +51,13 @@ async fn decode(mut body: Body) -> Outcome<()> {
         routing::route(&request)
             .and(refusals::check_request(&request))
             .and(conditions::of_write(&request))?;
-        resource::patch(&mut Default::default(), &serde_json::from_slice(&json).unwrap_or_default())?;
+        request.parameter("matchGlob").map(glob::parse).transpose()?;
+        let fields: Value = serde_json::from_slice(&json).unwrap_or_default();
+        resource::patch(&mut Default::default(), &fields)?;
+        cors::describe(cors::rules(&fields["cors"])?);
+        lifecycle::describe(&lifecycle::rules(
+            fields["lifecycle"]["rule"].as_array().map_or(&[], Vec::as_slice),
+        )?);
     }
     Ok(())
 }

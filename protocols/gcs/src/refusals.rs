@@ -10,7 +10,7 @@ use crate::{
 /// Each feature, with the names of its fields, its parameters and its segments of paths.
 const MISSING: [(&str, &[&str]); 12] = [
     (
-        "ACLs and IAM policies; `holdfast grant` gives permissions",
+        "ACLs and IAM policies; `holdfast grant` and the bucket policies of S3 give permissions",
         &["acl", "defaultObjectAcl", "iam", "ipFilter"],
     ),
     (
@@ -30,11 +30,14 @@ const MISSING: [(&str, &[&str]); 12] = [
             "objectRetention",
         ],
     ),
-    ("lifecycle rules through this API; those of S3 apply to the same buckets", &["lifecycle", "autoclass"]),
-    ("CORS and websites", &["cors", "website"]),
-    ("notifications and access logs", &["notificationConfigs", "watch", "logging"]),
+    ("automatic storage classes", &["autoclass"]),
+    ("websites", &["website"]),
+    (
+        "access logs, and notifications through this API; those of S3 apply to the same buckets",
+        &["notificationConfigs", "watch", "logging"],
+    ),
     ("managing HMAC keys; `holdfast user access-key` creates them", &["hmacKeys"]),
-    ("the parameters matchGlob and filter", &["matchGlob", "filter"]),
+    ("the parameter filter", &["filter"]),
     (
         "folders and managed folders; HDFS renames the directories of the same buckets",
         &["folders", "managedFolders", "hierarchicalNamespace"],

@@ -40,6 +40,13 @@ impl Request {
         Ok(Request { method, segments, headers, origin, parameters })
     }
 
+    /// Turns a browser's preflight request into the request that it announces. Returns whether it was one.
+    pub(crate) fn follow_preflight(&mut self) -> bool {
+        let announced =
+            self.header("access-control-request-method").filter(|_| self.method == Method::OPTIONS);
+        announced.and_then(|method| method.parse().ok()).map(|method| self.method = method).is_some()
+    }
+
     /// Returns the value of a parameter, unless it is empty. Google's Python client changes the case of one name.
     pub(crate) fn parameter(&self, name: &str) -> Option<&str> {
         self.parameters()

@@ -14,6 +14,7 @@ use crate::{
     NAME,
     body::Body,
     call::{Call, failure_response},
+    cors,
     failure::{Failure, Outcome, not_implemented, unavailable},
     ops, refusals,
     request::{Request, is_json_api},
@@ -25,14 +26,14 @@ pub(crate) struct GcsService {
     server: Arc<ObjectServer>,
     /// Metrics of each [`Operation`]. A batch counts once.
     metrics: Arc<[OperationMetrics]>,
-    xml_api: Box<dyn XmlApi>,
+    xml_api: Arc<dyn XmlApi>,
 }
 
 impl GcsService {
     pub(crate) fn new<Xml: XmlApi>(server: ObjectServer) -> GcsService {
         let metrics = routing::NAMES.iter().map(|name| OperationMetrics::of(NAME, name)).collect();
         let server = Arc::new(server);
-        GcsService { xml_api: Box::new(Xml::new(server.clone())), server, metrics }
+        GcsService { xml_api: Arc::new(Xml::new(server.clone())), server, metrics }
     }
 }
 
@@ -45,25 +46,27 @@ impl HttpService for GcsService {
         true
     }
 
+    fn forbid(&self, why: String) -> HttpResponse {
+        failure_response(Failure::new(StatusCode::FORBIDDEN, "forbidden", why), false)
+    }
+
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
         let is_xml = !is_json_api(request.uri().path());
         let assignment =
             if is_xml { self.xml_api.assign(&client, &request) } else { XmlAssignment::JsonApi(None) };
         let signer = match assignment {
             XmlAssignment::XmlApi => return self.xml_api.call(client, request),
-            XmlAssignment::JsonApi(_) if is_from_other_website(&request) => {
-                let message =
-                    "A page of another website may use only the XML API, as the CORS rules of S3 allow.";
-                Err(failure_response(Failure::new(StatusCode::FORBIDDEN, "forbidden", message), false))
-            }
             XmlAssignment::JsonApi(signer) => Ok(signer),
             XmlAssignment::Refused(response) => Err(response),
         };
         let (server, metrics) = (self.server.clone(), self.metrics.clone());
+        let xml_api = self.xml_api.clone();
         Box::pin(async move {
             runtime::panics::inject("gcs decoder");
             let scheme = if client.is_encrypted { "https" } else { "http" };
             let origin = format!("{scheme}://{}", request_host(&request).unwrap_or_default());
+            let is_foreign = is_from_other_website(&request);
+            let mut allowance = None;
             let (head, body) = request.into_parts();
             let (is_head, is_http1) = (head.method == Method::HEAD, head.version < Version::HTTP_2);
             let mut body = UploadBody::new(body, &head.headers);
@@ -74,14 +77,24 @@ impl HttpService for GcsService {
                     Err(refusal) => return Ok(refusal),
                 };
                 let mut request = Request::decode(head.method, target, head.headers, origin)?;
+                let is_preflight = is_foreign && request.follow_preflight();
                 let route = if is_xml { xml::translate(&mut request) } else { routing::route(&request) }?;
-                let mut timer = metrics[route.operation as usize].begin(client.peer.ip());
-                let outcome =
-                    timer.run(pin!(respond(&server, client, (request, route), signer, &mut body))).await;
+                let mut call = Call::new((server.clone(), xml_api), client, Principal::Anonymous, request)?;
+                if is_foreign {
+                    allowance = Some(cors::admit(&mut call, &route, is_preflight, signer.is_some()).await?);
+                }
+                if is_preflight {
+                    return Ok(HttpResponse::new(ResponseBody::empty()));
+                }
+                let mut timer = metrics[route.operation as usize].begin(call.client.peer.ip());
+                let outcome = timer.run(pin!(respond(call, route, signer, &mut body))).await;
                 timer.finish(outcome.as_ref().err().and_then(|failure| FailureKind::of_http(failure.status)));
                 outcome
             };
             let mut response = outcome.await.unwrap_or_else(|failure| failure_response(failure, is_xml));
+            if let Some(allowance) = allowance {
+                response = allowance.add_to(response);
+            }
             if is_head {
                 *response.body_mut() = ResponseBody::empty();
             }
@@ -97,28 +110,32 @@ impl HttpService for GcsService {
 
 /// Executes a request. `signer` is the user who has signed it.
 async fn respond(
-    server: &Arc<ObjectServer>,
-    client: Arc<HttpClient>,
-    (request, route): (Request, Route),
+    mut call: Call,
+    route: Route,
     signer: Option<Principal>,
     body: &mut UploadBody,
 ) -> Outcome<HttpResponse> {
+    let server = call.server.clone();
     if server.store.is_cut_off_from(OBJECTS_GROUP) {
         return Err(unavailable("This node cannot reach the majority of its cluster: use another node."));
     }
-    let principal = match (signer, route.operation) {
-        (Some(signer), _) => signer,
+    let header = call.request.header("authorization").map(str::to_owned);
+    let is_public_read =
+        matches!(route.operation, Operation::GetObject | Operation::Download | Operation::ListObjects)
+            && signer.is_none()
+            && header.is_none()
+            && server.authenticator.is_required();
+    match signer {
+        Some(signer) => call.log_in(signer)?,
         // The id of an upload names its user.
-        (None, Operation::ContinueUpload) => Principal::Anonymous,
-        (None, _) => {
-            let header = request.header("authorization").unwrap_or_default();
-            let message = "Invalid Credentials. Send a token from `holdfast user token` as the access token.";
-            let refused = |_| Failure::new(StatusCode::UNAUTHORIZED, "authError", message);
-            server.log_in(&client, header).await.map_err(refused)?
+        None if route.operation == Operation::ContinueUpload || is_public_read => {}
+        None => {
+            let principal = server.log_in(&call.client, &header.unwrap_or_default()).await;
+            call.log_in(principal.map_err(|_| needs_token())?)?;
         }
-    };
-    refusals::check_request(&request)?;
-    let is_gzip = match request.header("content-encoding") {
+    }
+    refusals::check_request(&call.request)?;
+    let is_gzip = match call.request.header("content-encoding") {
         // In the XML API, the header describes the object.
         _ if route.operation == Operation::BeginXmlUpload => false,
         None | Some("identity") => false,
@@ -126,11 +143,21 @@ async fn respond(
         Some(_) => return Err(not_implemented("other codings of a request than gzip")),
     };
     runtime::panics::inject("gcs handler");
-    let mut call = Call::new(server.clone(), client, principal, request)?;
     call.body = Body::new(std::mem::take(body), is_gzip);
     let response = ops::execute(&mut call, route).await;
-    *body = call.body.network;
-    let mut response = response?;
-    response.body_mut().count_in(|| server.memory.of(call.principal.user_name()));
+    *body = std::mem::take(&mut call.body.network);
+    let mut response = response.map_err(|failure| match failure.status {
+        StatusCode::FORBIDDEN if is_public_read => needs_token(),
+        _ => failure,
+    })?;
+    if is_public_read {
+        call.client.admit_anonymous();
+    }
+    response.body_mut().count_in(|| call.memory());
     Ok(response)
+}
+
+fn needs_token() -> Failure {
+    let message = "Invalid Credentials. Send a token from `holdfast user token` as the access token.";
+    Failure::new(StatusCode::UNAUTHORIZED, "authError", message)
 }

@@ -63,8 +63,7 @@ impl LoginStage {
         match (&*self, call_id) {
             (LoginStage::Context(principal, token), CONTEXT_CALL) => {
                 let stated = IpcContext::decode_length_delimited(message)?.user.effective_user;
-                let caller =
-                    caller_of(&connection.server, connection.context.peer.ip(), principal.clone(), stated)?;
+                let caller = caller_of(&connection.server, connection.link(), principal.clone(), stated)?;
                 Ok(Step::Done(caller, token.clone()))
             }
             (_, SASL_CALL) => {
@@ -118,7 +117,7 @@ impl LoginStage {
 /// Returns the caller for a client that has stated a name. The name counts only without logins.
 pub(crate) fn caller_of(
     server: &Arc<Server>,
-    address: IpAddr,
+    link: (IpAddr, bool),
     principal: Principal,
     stated: String,
 ) -> Outcome<Caller> {
@@ -131,7 +130,7 @@ pub(crate) fn caller_of(
         None if stated.is_empty() => "anonymous".to_owned(),
         None => stated,
     };
-    Ok(Caller::new(server.clone(), address, principal, owner)?)
+    Ok(Caller::new(server.clone(), link, principal, owner)?)
 }
 
 pub(crate) fn invalid_token() -> Exception {

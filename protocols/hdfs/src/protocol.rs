@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use core_types::{Error, MemoryPool, MemoryShares};
 use protocol_common::{
-    BoxFuture, ConnectionLimits, Inbox, ListenerSetup, OperationMetrics, ProtocolHost, ProtocolServer,
-    ProtocolSettings, ProtocolSetup, ProtocolSpec, SettingsSection, Shutdown, serve, serve_http,
-    spawn_request_task, within,
+    BoxFuture, ConnectionLimits, DOWNLOAD_TIMEOUT_MS, Downloads, Inbox, ListenerSetup, OperationMetrics,
+    ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, SettingsSection, Shutdown,
+    Uploads, serve, serve_http, spawn_request_task, within,
 };
 use runtime::net::Listener;
 
@@ -14,6 +14,7 @@ use crate::{
     NAME, WEB_NAME, calls,
     frames::{Frame, Splitter},
     methods,
+    packet::CHECKED_BYTES,
     server::{Connection, Server},
     transfers,
     web::{self, WebService},
@@ -43,15 +44,14 @@ pub static WEB_PROTOCOL: ProtocolSpec = ProtocolSpec {
     ..PROTOCOL
 };
 
-/// Time for which a reader may take no bytes, in milliseconds. HDFS has the same default, and Go's client relies on it.
-const WRITE_TIMEOUT_MS: u64 = 480_000;
-
 struct Settings {
     /// Name of the listener.
     name: &'static str,
     /// Memory for the transfers in progress, in bytes. Each takes 1 MiB. Default 256 MiB. The buffers of the connections
     /// may take as much again, and the results of calls half of it.
     transfer_bytes: usize,
+    /// Smallest size of a block of a new file, in bytes. Default 1 MiB, as in HDFS. Tests of Hadoop's programs use less.
+    min_block_bytes: u64,
     connections: ConnectionLimits,
 }
 
@@ -60,10 +60,13 @@ impl Settings {
         let (mut transfer_bytes, mut connections) = (256 << 20, ConnectionLimits::default());
         section.read("transfer_memory_bytes", &mut transfer_bytes, within(128 << 20, usize::MAX))?;
         section.read("connections", &mut connections.max_connections, within(1, 1_000_000))?;
+        let mut min_block_bytes = 1 << 20;
+        section.read("min_block_bytes", &mut min_block_bytes, within(CHECKED_BYTES as u64, 128 << 20))?;
+        connections.write_timeout_ms = DOWNLOAD_TIMEOUT_MS;
         if name == NAME {
-            (connections.budget_bytes, connections.write_timeout_ms) = (transfer_bytes, WRITE_TIMEOUT_MS);
+            connections.budget_bytes = transfer_bytes;
         }
-        Ok(Box::new(Settings { name, transfer_bytes, connections }))
+        Ok(Box::new(Settings { name, transfer_bytes, min_block_bytes, connections }))
     }
 }
 
@@ -97,6 +100,9 @@ impl ProtocolServer for HdfsServer {
             setup: setup.clone(),
             transfer_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes)),
             result_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes / 2)),
+            downloads: Downloads::new(settings.transfer_bytes),
+            uploads: Uploads::default(),
+            min_block_bytes: settings.min_block_bytes,
             metrics: operations
                 .into_iter()
                 .map(|operation| (operation, OperationMetrics::of(name, operation)))

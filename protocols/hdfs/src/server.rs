@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, net::IpAddr, pin::Pin, sync::Arc, time::Duration};
 
-use api::{FileCaller, FileClient, OBJECTS_GROUP, Permission, Principal, ResourceName, Store};
+use api::{FileCaller, FileClient, OBJECTS_GROUP, ObjectCaller, Principal, Store};
 use core_types::{Error, MemoryReservation, MemoryShares};
 use protocol_common::{
-    Authenticator, ClientOrigin, ConnectionContext, Inbox, OperationMetrics, ProtocolSetup, transfer_memory,
-    wait_for_memory,
+    Authenticator, ClientOrigin, ConnectionContext, Downloads, Inbox, OperationMetrics, ProtocolSetup,
+    Uploads, transfer_memory, wait_for_memory,
 };
 use runtime::sync::Mutex;
 
@@ -28,6 +28,11 @@ pub(crate) struct Server {
     pub(crate) transfer_memory: MemoryShares,
     /// Memory for listings and locations. It is separate, so that transfers cannot keep them waiting.
     pub(crate) result_memory: MemoryShares,
+    /// The readers of the downloads of WebHDFS that wait for their clients.
+    pub(crate) downloads: Arc<Downloads>,
+    pub(crate) uploads: Uploads,
+    /// Smallest size of a block of a new file, in bytes.
+    pub(crate) min_block_bytes: u64,
     /// Metrics of each method and each kind of transfer.
     pub(crate) metrics: BTreeMap<&'static str, OperationMetrics>,
 }
@@ -85,20 +90,14 @@ impl Caller {
     /// Gives a client the file system. `owner` gets its new files.
     pub(crate) fn new(
         server: Arc<Server>,
-        address: IpAddr,
+        (address, is_encrypted): (IpAddr, bool),
         principal: Principal,
         owner: String,
     ) -> Result<Caller, Error> {
-        let files = server.store.objects()?.files(FileCaller {
-            authorizer: server.store.authorizer.clone(),
-            principal: principal.clone(),
-            owner,
-        });
+        let authorizer = server.store.authorizer.clone();
+        let access = ObjectCaller { authorizer, principal: principal.clone(), address, is_encrypted };
+        let files = server.store.objects()?.files(FileCaller { access, owner });
         Ok(Caller { server, address, principal, files })
-    }
-
-    pub(crate) fn allow(&self, permission: Permission, resource: &ResourceName) -> Result<(), Error> {
-        self.server.store.authorizer.check(&self.principal, permission, resource)
     }
 
     /// Reserves the memory of a transfer, and waits for it.
@@ -132,6 +131,11 @@ pub(crate) struct Connection {
 impl Connection {
     pub(crate) fn origin(&self) -> ClientOrigin {
         ClientOrigin { protocol: NAME, address: self.context.peer.ip() }
+    }
+
+    /// Returns the address of the client, and whether the connection has TLS. Only WebHDFS can have it.
+    pub(crate) fn link(&self) -> (IpAddr, bool) {
+        (self.context.peer.ip(), false)
     }
 
     /// Tells the listener who the client is.

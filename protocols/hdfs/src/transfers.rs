@@ -149,7 +149,7 @@ async fn begin<'a>(
     connection.confirm_login(inbox, principal.clone());
     Ok(Transfer {
         connection,
-        caller: Caller::new(server.clone(), connection.context.peer.ip(), principal, String::new())?,
+        caller: Caller::new(server.clone(), connection.link(), principal, String::new())?,
         block,
         grant,
     })

@@ -169,7 +169,7 @@ async fn log_in(
     }
     request.user = principal.user_name().unwrap_or(stated).to_owned();
     client.confirm_login(&principal);
-    login::caller_of(server, origin.address, principal, request.user.clone())
+    login::caller_of(server, (origin.address, client.is_encrypted), principal, request.user.clone())
 }
 
 fn failure(Exception { class, message, .. }: Exception) -> HttpResponse {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{KeyInterval, ListQuery, ListedItem, ObjectName, Permission, ResourceName};
+use api::{KeyInterval, ListQuery, ListedItem, ObjectAction, ObjectName, ResourceName};
 use core_types::{Error, ErrorKind};
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use protocol_common::{
@@ -14,7 +14,6 @@ use crate::{
     call::Call,
     error::{Failure, Outcome, invalid_bucket_name},
     ops,
-    policy::PublicAction,
     request::{Request, checked_key},
     routing::Operation,
 };
@@ -68,7 +67,7 @@ impl S3Browser {
         }
         let mut call =
             Call::new(self.0.clone(), request.client.clone(), decoded, upload.map(HttpRequest::into_body))?;
-        call.objects = self.0.store.object_client(&request.principal)?;
+        call.objects = self.0.objects(&request.client, &request.principal)?;
         call.principal = request.principal.clone();
         Ok(call)
     }
@@ -86,15 +85,12 @@ async fn buckets(call: &mut Call, request: &DataRequest) -> Outcome<DataPage> {
 
 async fn objects(call: &mut Call, request: &DataRequest) -> Outcome<DataPage> {
     let name = call.request.name.clone();
-    if !call.has_permission(Permission::Read, &name.prefix_resource())
-        && !call.is_public(&name, PublicAction::ListBucket).await?
-    {
+    if !call.objects.allows(ObjectAction::ListBucket, &name).await? {
         let granted = granted_keys(call, request)?;
         if !granted.rows.is_empty() {
             return Ok(granted);
         }
     }
-    call.allow_read(&name, PublicAction::ListBucket).await?;
     let query = ListQuery {
         bucket: name.bucket.clone(),
         prefix: name.key,

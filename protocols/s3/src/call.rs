@@ -2,16 +2,16 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{ContentWriter, ObjectClient, ObjectName, ObjectVersion, Permission, Principal, ResourceName};
+use api::{ContentWriter, ObjectAction, ObjectClient, ObjectName, ObjectVersion, Principal};
 use bytes::Bytes;
 use core_types::MemoryReservation;
-use protocol_common::{HttpClient, ObjectServer, RequestBody, UploadBody, transfer_memory};
+use futures_util::TryFutureExt;
+use protocol_common::{HttpClient, ObjectServer, RequestBody, UploadBatch, UploadBody, transfer_memory};
 
 use crate::{
-    error::{Code, Outcome},
+    error::{Code, Failure, Outcome},
     google,
     payload::{Payload, Received},
-    policy::{self, Policy, PublicAction},
     request::Request,
     response::Response,
     signature::{Signature, v4::Signer},
@@ -37,6 +37,8 @@ pub(crate) struct Call {
     pub(crate) request: Request,
     pub(crate) objects: Arc<dyn ObjectClient>,
     pub(crate) principal: Principal,
+    /// `true` if a page of another website has sent a change that no CORS rule allows.
+    pub(crate) needs_login: bool,
     pub(crate) body: UploadBody,
     signer: Option<Signer>,
     /// Memory that the call keeps until its end.
@@ -51,9 +53,10 @@ impl Call {
         body: impl Into<Option<RequestBody>>,
     ) -> Outcome<Call> {
         Ok(Call {
-            objects: server.store.object_client(&Principal::Anonymous)?,
+            objects: server.objects(&client, &Principal::Anonymous)?,
             body: body.into().map(|body| UploadBody::new(body, &request.sent_headers)).unwrap_or_default(),
             principal: Principal::Anonymous,
+            needs_login: false,
             signer: None,
             reservations: Vec::new(),
             server,
@@ -69,7 +72,7 @@ impl Call {
             None => {}
             Some(signature) => {
                 (self.principal, self.signer) = signature.log_in(&self.server, &self.client)?;
-                self.objects = self.server.store.object_client(&self.principal)?;
+                self.objects = self.server.objects(&self.client, &self.principal)?;
             }
         }
         Ok(())
@@ -81,7 +84,17 @@ impl Call {
             Code::AuthenticationRequired.with("Send a token from `holdfast user token` as the access token.")
         };
         self.principal = self.server.log_in(&self.client, &header).await.map_err(refused)?;
-        self.objects = self.server.store.object_client(&self.principal)?;
+        self.objects = self.server.objects(&self.client, &self.principal)?;
+        Ok(())
+    }
+
+    /// Fails if a page would use only the address of its browser, which a policy may allow.
+    pub(crate) fn check_login(&self) -> Outcome<()> {
+        if self.needs_login && self.principal == Principal::Anonymous {
+            return Err(
+                Code::AccessForbidden.with("A page of another website needs a signature or a CORS rule.")
+            );
+        }
         Ok(())
     }
 
@@ -94,51 +107,31 @@ impl Call {
         self.server.store.authorizer.share_name(&self.principal)
     }
 
-    pub(crate) fn allow(&self, permission: Permission, resource: &ResourceName) -> Outcome<()> {
-        Ok(self.server.store.authorizer.check(&self.principal, permission, resource)?)
+    /// Checks an action on the request's object or bucket. The store does not check the reads of settings itself.
+    pub(crate) async fn allow(&mut self, action: ObjectAction) -> Outcome<()> {
+        self.objects.check(action, &self.request.name).await?;
+        self.admit();
+        Ok(())
     }
 
-    /// Checks a permission on the request's object, or on all of its bucket if it has no key.
-    pub(crate) fn allow_here(&self, permission: Permission) -> Outcome<()> {
-        let name = &self.request.name;
-        self.allow(permission, &if name.key.is_empty() { name.prefix_resource() } else { name.resource() })
+    /// Refuses a stranger before a change, which the store checks again. See [`ObjectClient::check_early`].
+    pub(crate) async fn allow_early(&mut self, action: ObjectAction) -> Outcome<()> {
+        self.objects.check_early(action, &self.request.name).await?;
+        self.admit();
+        Ok(())
     }
 
-    /// Checks that the client may read an object or list a prefix, by a grant or by the bucket's policy.
-    pub(crate) async fn allow_read(&mut self, name: &ObjectName, action: PublicAction) -> Outcome<()> {
-        let resource =
-            if action == PublicAction::ListBucket { name.prefix_resource() } else { name.resource() };
-        // The authorizer reports each refusal to the audit log, so it is asked last.
-        if self.has_permission(Permission::Read, &resource) || self.is_public(name, action).await? {
-            return Ok(());
+    /// Lifts the time limit of a client without a login, after the store has allowed its request.
+    pub(crate) fn admit(&self) {
+        if self.principal == Principal::Anonymous && self.server.authenticator.is_required() {
+            self.client.admit_anonymous();
         }
-        self.allow(Permission::Read, &resource)
-    }
-
-    /// Works like [`Call::allow`], but reports no refusal to the audit log.
-    pub(crate) fn has_permission(&self, permission: Permission, resource: &ResourceName) -> bool {
-        self.server.store.authorizer.has(&self.principal, permission, resource)
     }
 
     /// Returns whether the client has any permission on any key of a bucket. It may then know that the bucket exists.
     pub(crate) fn may_see(&self, bucket: &str) -> bool {
         let all = ObjectName { bucket: bucket.to_owned(), key: String::new() }.prefix_resource();
         self.server.store.authorizer.has_any_within(&self.principal, &all)
-    }
-
-    /// Returns whether the bucket's policy allows an action to everyone. A missing bucket allows nothing.
-    pub(crate) async fn is_public(&mut self, name: &ObjectName, action: PublicAction) -> Outcome<bool> {
-        let json = match self.objects.bucket_document(&name.bucket, policy::DOCUMENT).await {
-            Err(api::ObjectError::NoBucket) => None,
-            found => found?,
-        };
-        let is_public = json.is_some_and(|json| {
-            Policy::parse(&json, &name.bucket).is_ok_and(|it| it.allows(action, &name.key))
-        });
-        if is_public {
-            self.client.admit_anonymous();
-        }
-        Ok(is_public)
     }
 
     /// Returns the URL of the request's object, with the host that the client has used.
@@ -212,29 +205,30 @@ impl Call {
     }
 
     /// Begins to write `size` bytes for the request's object, as soon as there is memory for them.
-    pub(crate) async fn writer(&mut self, size: u64) -> Outcome<Box<dyn ContentWriter>> {
-        self.keep_memory(transfer_memory(size)).await?;
-        Ok(self.objects.write(&self.request.name, size).await?)
+    pub(crate) async fn writer(&mut self, size: u64) -> Outcome<(Box<dyn ContentWriter>, UploadBatch)> {
+        let batch = UploadBatch::new(self.reserve(transfer_memory(size)).await?, &self.server.uploads);
+        Ok((self.objects.write(&self.request.name, size).await?, batch))
     }
 
-    /// Passes the rest of the body to `writer`, and checks it. `batch` has the bytes that were received already.
+    /// Passes the rest of the body to `writer`, and checks it. `first` has the bytes that were received already.
     pub(crate) async fn receive(
         &mut self,
         mut payload: Payload,
-        mut batch: Vec<Bytes>,
+        first: Vec<Bytes>,
         writer: &mut dyn ContentWriter,
+        batch: &mut UploadBatch,
     ) -> Outcome<Received> {
-        loop {
+        let mut next = Some(first);
+        while let Some(pieces) = next {
             let data;
-            (payload, data) = self.feed(payload, batch).await?;
+            (payload, data) = self.feed(payload, pieces).await?;
             for bytes in data {
                 writer.write(&bytes).await?;
             }
-            batch = self.body.next_batch().await?;
-            if batch.is_empty() {
-                return payload.finish();
-            }
+            while batch.gather(self.body.next_bytes().map_err(Failure::from), writer.pause()).await? {}
+            next = batch.take().await?;
         }
+        payload.finish()
     }
 
     /// Receives and checks a body of at most `max_bytes`, with the checksum in its headers.

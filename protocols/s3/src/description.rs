@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use api::ObjectDescription;
 
 use crate::{
+    acl,
     error::{Code, Outcome, invalid_argument, malformed_xml},
     google,
     request::Request,
@@ -22,7 +23,10 @@ pub(crate) const STORED_HEADERS: [&str; 6] = [
     "expires",
 ];
 pub(crate) const REDIRECT: &str = "x-amz-website-redirect-location";
-const USER_PREFIX: &str = "x-amz-meta-";
+pub(crate) const STORAGE_CLASS: &str = "x-amz-storage-class";
+/// The only class besides STANDARD, as in MinIO. It is stored and shown, but such an object has as many copies as others.
+pub(crate) const REDUCED_REDUNDANCY: &str = "REDUCED_REDUNDANCY";
+pub(crate) const USER_PREFIX: &str = "x-amz-meta-";
 /// Maximum size of the names and values of a user's metadata, in bytes.
 const MAX_USER_BYTES: usize = 2 << 10;
 
@@ -38,6 +42,7 @@ pub(crate) fn of_request(request: &Request) -> Outcome<ObjectDescription> {
     Ok(ObjectDescription {
         attributes: attributes(request)?,
         tags: tags_in_header(request)?,
+        public_in: acl::public_in(request),
         ..ObjectDescription::default()
     })
 }
@@ -51,7 +56,7 @@ pub(crate) fn attributes(request: &Request) -> Outcome<BTreeMap<String, String>>
     };
     let mut attributes: BTreeMap<_, _> = request
         .headers()
-        .filter(|(name, _)| is_stored(name))
+        .filter(|(name, value)| is_stored(name) || (*name == STORAGE_CLASS && value == REDUCED_REDUNDANCY))
         .map(|(name, value)| (name.to_owned(), value))
         .collect();
     // The coding `aws-chunked` belongs to the request, and not to the object.
@@ -70,6 +75,10 @@ pub(crate) fn attributes(request: &Request) -> Outcome<BTreeMap<String, String>>
         );
     }
     Ok(attributes)
+}
+
+pub(crate) fn storage_class(description: &ObjectDescription) -> &str {
+    description.attributes.get(STORAGE_CLASS).map_or("STANDARD", String::as_str)
 }
 
 pub(crate) fn tags_in_header(request: &Request) -> Outcome<Tags> {

@@ -38,7 +38,7 @@ codes! {
     403 => AccessDenied AccessForbidden InvalidAccessKeyId RequestTimeTooSkewed SignatureDoesNotMatch;
     404 => NoSuchBucket NoSuchBucketPolicy NoSuchCORSConfiguration NoSuchKey
         NoSuchLifecycleConfiguration NoSuchObjectLockConfiguration NoSuchPublicAccessBlockConfiguration NoSuchTagSet
-        NoSuchUpload NoSuchVersion NoSuchWebsiteConfiguration ObjectLockConfigurationNotFoundError
+        NoSuchUpload NoSuchVersion NoSuchWebsiteConfiguration ObjectLockConfigurationNotFoundError OwnershipControlsNotFoundError
         ReplicationConfigurationNotFoundError ServerSideEncryptionConfigurationNotFoundError;
     405 => MethodNotAllowed;
     409 => BucketAlreadyOwnedByYou BucketNotEmpty InvalidBucketState;
@@ -153,6 +153,10 @@ impl From<ObjectError> for Failure {
             ObjectError::NoBucketLock => Code::InvalidRequest.with("Bucket is missing Object Lock Configuration"),
             ObjectError::LockNeedsVersions => Code::InvalidBucketState
                 .with("Versioning must be 'Enabled' on the bucket to apply a Object Lock configuration"),
+            ObjectError::NoAcls => Code::AccessControlListNotSupported.with(
+                "The bucket does not allow ACLs. For public-read, set its object ownership to ObjectWriter, or use a bucket policy.",
+            ),
+            ObjectError::InvalidPolicy(message) => Code::MalformedPolicy.with(message),
             ObjectError::File(_, message) => Code::InvalidRequest.with(message),
             ObjectError::Store(error) => error.into(),
         }

@@ -8,7 +8,6 @@ use crate::{
     form::{FileDecoder, Form},
     google, lifecycle, object_lock,
     payload::Payload,
-    policy::{Policy, PublicAction},
     protections,
     request::Request,
     routing,
@@ -137,25 +136,24 @@ fn documents() -> Vec<Vec<u8>> {
         "<C><CORSRule><AllowedOrigin>http://*.a</AllowedOrigin><AllowedMethod>GET</AllowedMethod>\
          <AllowedHeader>*</AllowedHeader></CORSRule></C>",
         "<?xml version=\"1.0\"?><Tagging><TagSet><Tag><Key><![CDATA[k]]></Key><Value>&#13;</Value></Tag></TagSet></Tagging>",
-        r#"{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"arn:aws:s3:::b/*"}]}"#,
+        "<N><QueueConfiguration><Queue>arn:aws:sqs:::t</Queue><Event>s3:ObjectCreated:*</Event><Filter><S3Key><FilterRule>\
+         <Name>prefix</Name><Value>a</Value></FilterRule></S3Key></Filter></QueueConfiguration></N>",
     ];
     samples.map(|sample| sample.as_bytes().to_vec()).into()
 }
 
 fn document(bytes: &[u8]) -> bool {
-    if let Ok(policy) = Policy::parse(bytes, "b") {
-        return policy.allows(PublicAction::GetObject, "key");
-    }
     let Ok(mut root) = Element::parse(bytes) else { return false };
     let is_cors = cors::check(&root).is_ok();
-    let _ = cors::Allowance::find(&root, "http://b.a", "GET", "range");
+    let _ = protocol_common::cors::Allowance::find(&cors::rules(&root), "http://b.a", "GET", "range");
     let has_tags = description::tag_set(&root).and_then(|set| description::tags_in_xml(set, 10)).is_ok();
     let _ = Xml::new("Copy").copy(&root).finish();
+    let has_events = crate::events::rules(&root, "r").map(|rules| crate::events::xml(&rules)).is_ok();
     let is_lock = object_lock::settings_in(&root).map(object_lock::settings_xml).is_ok()
         || object_lock::retention_in(&root, 0)
             .map(|it| it.map(object_lock::retention_xml))
             .is_ok_and(|it| it.is_some());
-    lifecycle::rules(&mut root).is_ok() || is_cors || has_tags || is_lock
+    lifecycle::rules(&mut root).is_ok() || is_cors || has_tags || is_lock || has_events
 }
 
 #[cfg(test)]

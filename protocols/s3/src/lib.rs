@@ -12,6 +12,7 @@
 //!
 //! The listener `gcs` uses the same service for Google's XML API. `google` translates that dialect.
 
+mod acl;
 mod browser;
 mod call;
 mod checksum;
@@ -19,16 +20,17 @@ mod conditions;
 mod cors;
 mod description;
 mod error;
+mod events;
 mod form;
 #[cfg(any(test, feature = "fuzzing"))]
 #[doc(hidden)]
 pub mod fuzzing;
 mod google;
+mod health;
 mod lifecycle;
 mod object_lock;
 mod ops;
 mod payload;
-mod policy;
 mod protections;
 mod protocol;
 mod request;

@@ -1,4 +1,4 @@
-//! Converts a bucket's lifecycle configuration to the store's expiry rules.
+//! Converts between a bucket's lifecycle configuration and the store's expiry rules.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,10 @@ use crate::{
     description,
     error::{Code, Outcome, invalid_argument, malformed_xml, not_implemented},
     text,
-    xml::Element,
+    xml::{Element, Xml},
 };
 
-/// Kind of the bucket's document with the configuration.
-pub(crate) const DOCUMENT: &str = "s3.lifecycle";
+pub(crate) const ROOT: &str = "LifecycleConfiguration";
 const MAX_RULES: usize = 1_000;
 const MAX_ID_BYTES: usize = 255;
 const FILTERS: [&str; 4] = ["Prefix", "Tag", "ObjectSizeGreaterThan", "ObjectSizeLessThan"];
@@ -123,4 +122,28 @@ fn midnight_us(date: &str) -> Outcome<u64> {
     let time_s = text::parse_iso_time(date.trim()).and_then(|time_s| u64::try_from(time_s).ok());
     let time_s = time_s.filter(|time_s| time_s.is_multiple_of(86_400));
     Ok(time_s.ok_or_else(|| invalid_argument("Date", date, "'Date' must be at midnight GMT"))? * 1_000_000)
+}
+
+/// Describes rules that Google's JSON API has stored. They have no other filter than a prefix.
+pub(crate) fn xml(rules: &[ExpiryRule]) -> Xml {
+    let mut xml = Xml::new(ROOT);
+    for (number, rule) in (1..).zip(rules) {
+        xml.nest("Rule", |xml| {
+            xml.add("ID", format_args!("rule-{number}")).add("Status", "Enabled");
+            xml.nest("Filter", |xml| _ = xml.add("Prefix", &rule.prefix));
+            if let Some(days) = rule.days {
+                xml.nest("Expiration", |xml| _ = xml.add("Days", days));
+            }
+            if let Some(days) = rule.noncurrent_days {
+                let kept = Some(rule.kept_versions).filter(|kept| *kept > 0);
+                xml.nest("NoncurrentVersionExpiration", |xml| {
+                    xml.add("NoncurrentDays", days).add_some("NewerNoncurrentVersions", kept);
+                });
+            }
+            if let Some(days) = rule.upload_days {
+                xml.nest("AbortIncompleteMultipartUpload", |xml| _ = xml.add("DaysAfterInitiation", days));
+            }
+        });
+    }
+    xml
 }

@@ -1,4 +1,4 @@
-//! Executes the operations. Each checks its permissions first, unless it needs the keys or the login in its body.
+//! Executes the operations. The store checks their access. One that reads a body or a setting asks it first.
 
 mod bucket_settings;
 mod buckets;

@@ -1,13 +1,12 @@
 //! Refuses the headers that ask for something that the server does not do. A protection is never ignored.
 
 use crate::{
-    error::{Code, Failure, Outcome, not_implemented},
+    acl, description,
+    error::{Code, Outcome, not_implemented},
     object_lock,
     request::Request,
 };
 
-/// The only ownership of objects. It means that ACLs are off.
-pub(crate) const OWNERSHIP: &str = "BucketOwnerEnforced";
 /// Beginnings of headers whose features are missing, each with the name of the feature.
 const MISSING: [(&str, &str); 9] = [
     ("x-amz-copy-source-server-side-encryption-", "encryption with keys of the client"),
@@ -29,19 +28,20 @@ pub(crate) fn check(request: &Request, is_encrypted: bool) -> Outcome<()> {
             return Err(not_implemented(feature).detail("Header", name));
         }
         match name {
+            "x-amz-acl" if value == acl::PUBLIC_READ && !request.name.key.is_empty() => {}
             "x-amz-acl" if !["private", "bucket-owner-full-control", ""].contains(&value) => {
-                return Err(no_acls());
+                return Err(acl::unsupported());
             }
-            _ if name.starts_with("x-amz-grant-") => return Err(no_acls()),
-            "x-amz-object-ownership" if value != OWNERSHIP => {
-                return Err(not_implemented("ACLs"));
-            }
+            _ if name.starts_with("x-amz-grant-") => return Err(acl::unsupported()),
             _ if name.starts_with("x-amz-object-lock-") && !object_lock::HEADERS.contains(&name) => {
                 return Err(not_implemented("this kind of object lock").detail("Header", name));
             }
             "x-amz-server-side-encryption" => check_encryption(value, is_encrypted)?,
-            "x-amz-storage-class" if !["STANDARD", ""].contains(&value) => {
-                return Err(Code::InvalidStorageClass.with("Holdfast has only the storage class STANDARD."));
+            description::STORAGE_CLASS
+                if !["STANDARD", description::REDUCED_REDUNDANCY, ""].contains(&value) =>
+            {
+                return Err(Code::InvalidStorageClass
+                    .with("Holdfast has only the storage classes STANDARD and REDUCED_REDUNDANCY."));
             }
             _ => {}
         }
@@ -56,9 +56,4 @@ pub(crate) fn check_encryption(algorithm: &str, is_encrypted: bool) -> Outcome<(
             .with("This node does not encrypt its disk: see the setting encryption.key_file.")),
         _ => Err(not_implemented("encryption with keys of a key service")),
     }
-}
-
-pub(crate) fn no_acls() -> Failure {
-    Code::AccessControlListNotSupported
-        .with("The bucket does not allow ACLs. Use `holdfast grant`, or a bucket policy for public reads.")
 }

@@ -8,20 +8,22 @@ use std::{
     },
 };
 
-use api::{OBJECTS_GROUP, ObjectError};
+use api::{BucketDocument, OBJECTS_GROUP, ObjectError};
 use http::{Method, Version};
 use protocol_common::{
     BoxFuture, FailureKind, HttpClient, HttpRequest, HttpResponse, HttpService, ObjectServer,
-    OperationMetrics, XmlApi, XmlAssignment, is_from_other_website,
+    OperationMetrics, XmlApi, XmlAssignment,
+    cors::{Allowance, CorsRule},
+    is_from_other_website,
 };
 use runtime::panics;
 
 use crate::{
     NAME,
     call::{self, Call},
-    cors::{self, Allowance},
+    cors,
     error::{Code, Outcome},
-    google, ops, protections,
+    google, health, ops, protections,
     request::Request,
     response::Response,
     routing::{self, Operation},
@@ -52,8 +54,8 @@ impl XmlApi for S3Service {
     }
 
     fn assign(&self, client: &HttpClient, request: &HttpRequest) -> XmlAssignment {
-        // Only this service has the rules of CORS.
-        if is_from_other_website(request) {
+        // Pages get the answers of S3, unless they begin a resumable upload.
+        if is_from_other_website(request) && request.method() != Method::POST {
             return XmlAssignment::XmlApi;
         }
         let mut head = http::Request::new(());
@@ -75,6 +77,14 @@ impl XmlApi for S3Service {
             XmlAssignment::Refused(Response::of_failure(failure, &self.request_id()).0)
         })
     }
+
+    fn read_cors(&self, document: &[u8]) -> Vec<CorsRule> {
+        Element::parse(document).map(|root| cors::rules(&root)).unwrap_or_default()
+    }
+
+    fn write_cors(&self, rules: &[CorsRule]) -> String {
+        cors::document(rules)
+    }
 }
 
 fn decode(server: &ObjectServer, head: http::Request<()>) -> Outcome<Request> {
@@ -92,6 +102,10 @@ impl HttpService for S3Service {
 
     fn checks_origins(&self) -> bool {
         true
+    }
+
+    fn forbid(&self, why: String) -> HttpResponse {
+        Response::of_failure(Code::AccessDenied.with(why), &self.request_id()).0
     }
 
     fn call(&self, client: Arc<HttpClient>, request: HttpRequest) -> BoxFuture<HttpResponse> {
@@ -145,7 +159,7 @@ async fn respond(
             Response::of_failure(details.into_iter().fold(failure, |it, text| it.detail("Details", text)), id)
         });
     if let Some(allowance) = allowance {
-        response = allowance.add_to(response);
+        response = Response(allowance.add_to(response.0));
     }
     response.0.body_mut().count_in(|| call.server.memory.of(call.user()));
     let has_ended = call.discard_body().await;
@@ -159,6 +173,11 @@ async fn execute(
     is_foreign: bool,
     allowance: &mut Option<Allowance>,
 ) -> Outcome<Response> {
+    if let Some(status) =
+        health::status_of(&call.request, || call.server.store.is_cut_off_from(OBJECTS_GROUP))
+    {
+        return Ok(Response::empty(status));
+    }
     let signature = Signature::of_request(&call.request, call.now_s());
     if call.request.is_for_google {
         google::translate(&mut call.request)?;
@@ -185,7 +204,9 @@ async fn execute_operation(
             .with("This node cannot reach the majority of its cluster: use another node."));
     }
     *allowance = find_allowance(call, operation).await?;
-    // With logins, a page needs a signature like any other client. Without them, only a rule may let it in.
+    // Without logins, only a rule may let a page in. With them, a page needs a rule or a signature for each change.
+    call.needs_login =
+        is_foreign && allowance.is_none() && !matches!(call.request.method.as_str(), "GET" | "HEAD");
     let needs_rule =
         operation == Operation::Preflight || (is_foreign && !call.server.authenticator.is_required());
     if needs_rule && allowance.is_none() {
@@ -200,15 +221,22 @@ async fn execute_operation(
             (signature, _) => call.log_in(signature)?,
         }
     }
+    // The signature of a form is in its body.
+    if operation != Operation::PostObject {
+        call.check_login()?;
+    }
     if call.request.is_for_google {
         google::prepare(&mut call.request, operation)?;
     } else {
         google::refuse(&call.request)?;
     }
     protections::check(&call.request, call.server.setup.is_encrypted)?;
-    if is_foreign && needs_rule && call.request.header("x-amz-copy-source").is_some() {
+    if is_foreign
+        && call.principal == api::Principal::Anonymous
+        && call.request.header("x-amz-copy-source").is_some()
+    {
         return Err(
-            Code::AccessForbidden.with("Without logins, a page of another website may not copy objects.")
+            Code::AccessForbidden.with("Without a login, a page of another website may not copy objects.")
         );
     }
     panics::inject("s3 handler");
@@ -232,13 +260,13 @@ async fn find_allowance(call: &mut Call, operation: Operation) -> Outcome<Option
     };
     let (origin, method, headers) =
         (origin.to_owned(), method.to_owned(), headers.unwrap_or_default().to_owned());
-    let document = match call.objects.bucket_document(&call.request.name.bucket, cors::DOCUMENT).await {
+    let document = match call.objects.bucket_document(&call.request.name.bucket, BucketDocument::Cors).await {
         Ok(Some(document)) => document,
         Ok(None) | Err(ObjectError::NoBucket) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
     call.compute(document.len(), move || {
-        Ok(Allowance::find(&Element::parse(&document)?, &origin, &method, &headers))
+        Ok(Allowance::find(&cors::rules(&Element::parse(&document)?), &origin, &method, &headers))
     })
     .await
 }

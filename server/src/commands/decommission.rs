@@ -51,7 +51,9 @@ fn await_removal(client: &NodeClient, nodes: &[u64]) -> Result<(), ExitError> {
     loop {
         let known = client.get_json("/nodes")?;
         for (node, _) in reports.extract_if(.., |node, _| is_removed(&known, *node)) {
-            say!("node {node} has no data any more and was removed from the cluster; its process ends by itself");
+            say!(
+                "node {node} has no data any more and was removed from the cluster; its process ends by itself"
+            );
             checks = 0;
         }
         let Some((node, report)) = reports.first_key_value() else { return Ok(()) };

@@ -163,7 +163,7 @@ impl SqlEngine {
         let (client, node) = (self.client(store, group), store.catalog.cluster().local);
         let catalog = &*store.catalog;
         let (queues, store, clock) = (client.queues(), store.clone(), self.clock.clone());
-        let deliverer = Deliverer { queues, store, clock, injected_bug: None };
+        let deliverer = Deliverer { source: api::RangeStore::Sql, queues, store, clock, injected_bug: None };
         runtime::select! {
             () = client.run_background(is_stopped) => {}
             () = deliverer.run() => {}

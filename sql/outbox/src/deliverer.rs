@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use api::Store;
+use api::{RangeStore, Store};
 use bytes::Bytes;
 use core_types::{MemoryPool, MemoryReservation};
 use futures_util::{
@@ -41,6 +41,8 @@ const REMOVE_AFTER: Duration = Duration::from_millis(100);
 
 /// Delivers the records of all queues, whenever its node leads their Raft group. Each node runs one.
 pub struct Deliverer {
+    /// The store that has the queues.
+    pub source: RangeStore,
     /// The queues.
     pub queues: Queues,
     /// The store with the topics.
@@ -100,7 +102,11 @@ impl Deliverer {
         loop {
             let queues = self.queues.list();
             let waiting_bytes: usize = queues.values().map(|bounds| bounds.bytes).sum();
-            metrics::gauge!("holdfast_sql_outbox_bytes").set(waiting_bytes as f64);
+            match self.source {
+                RangeStore::Sql => metrics::gauge!("holdfast_sql_outbox_bytes"),
+                RangeStore::Objects => metrics::gauge!("holdfast_objects_outbox_bytes"),
+            }
+            .set(waiting_bytes as f64);
             progress
                 .delivered
                 .retain(|queue, last| queues.get(queue).is_some_and(|bounds| bounds.first <= *last));
@@ -155,6 +161,7 @@ impl Deliverer {
             };
             progress.busy.insert(queue.clone());
             let backlog = Backlog {
+                source: self.source,
                 queue: queue.clone(),
                 positions: first..=bounds.last,
                 bytes: bounds.bytes,
@@ -183,7 +190,7 @@ impl Deliverer {
             Ok(None) => RETRY_AFTER,
             Err(error) => {
                 if let KvError::Failed(_) = error {
-                    tracing::warn!(%error, "cannot deliver records of SQL to their topic, will try again");
+                    tracing::warn!(%error, "cannot deliver records of {} to their topic, will try again", self.source.name());
                 }
                 RETRY_AFTER * (1 + bytes / RETRY_BYTES).min(MAX_RETRY_FACTOR) as u32
             }

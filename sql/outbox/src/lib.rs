@@ -1,4 +1,5 @@
 //! The outbox: adds records to topics exactly when a transaction commits (`docs/adr/0053-outbox.md`).
+//! SQL has one, and the index of objects has one for the events of buckets.
 //!
 //! ```text
 //! TopicWriter --> the transaction --commit--> a queue of `kv` for each partition --Deliverer--> the partition
@@ -25,4 +26,4 @@ mod writer;
 
 pub use deliverer::Deliverer;
 pub use partition_delivery::InjectedOutboxBug;
-pub use writer::{NewRecord, RecordError, TopicWriter};
+pub use writer::{NewRecord, RecordError, TopicWriter, add_keyed_record};

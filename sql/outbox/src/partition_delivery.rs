@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use api::{Action, Delivery, Principal, ReadTier, Resource, Store, future_of};
+use api::{Action, Delivery, Principal, RangeStore, ReadTier, Resource, Store, future_of};
 use bytes::Bytes;
 use core_types::{GroupId, MemoryPool, is_injected};
 use kv::{KvError, QueuePosition, Queues};
@@ -43,6 +43,7 @@ impl Destination {
 /// The records of a queue that its partition may lack.
 #[derive(Clone)]
 pub(crate) struct Backlog {
+    pub(crate) source: RangeStore,
     pub(crate) queue: Bytes,
     pub(crate) positions: RangeInclusive<QueuePosition>,
     /// The records have at most this [size](kv::QueueBounds::bytes).
@@ -63,6 +64,7 @@ impl Backlog {
         let values = queues.read(&self.queue, self.positions.clone(), max_bytes, tier)?;
         let Some(((first, _), (last, _))) = values.first().zip(values.last()) else { return Ok(None) };
         Ok(Some(Delivery {
+            source: self.source,
             positions: first.0..=last.0,
             batch: format::encode_batch(&values, rules, *now_ms)?,
         }))
@@ -100,6 +102,7 @@ pub(crate) async fn deliver(
     if is_injected!(injected_bug, InjectedOutboxBug::CompareLastPosition) {
         delivery.positions = last..=last;
     }
+    let source = delivery.source;
     let permit =
         store.authorizer.authorize(&Principal::Node, Action::Write, Resource::StateMachine(group))?;
     let taken = future_of(|completion| store.logs.deliver(permit, group, delivery, completion));
@@ -107,6 +110,10 @@ pub(crate) async fn deliver(
         Err(_) if is_injected!(injected_bug, InjectedOutboxBug::AssumeDelivered) => last,
         taken => taken?,
     };
-    metrics::counter!("holdfast_sql_outbox_delivered_bytes_total").increment(bytes as u64);
+    match source {
+        RangeStore::Sql => metrics::counter!("holdfast_sql_outbox_delivered_bytes_total"),
+        RangeStore::Objects => metrics::counter!("holdfast_objects_outbox_delivered_bytes_total"),
+    }
+    .increment(bytes as u64);
     Ok(Some(QueuePosition(taken)))
 }

@@ -103,10 +103,36 @@ impl TopicWriter {
         if bytes > limit {
             return Err(RecordError::TooLarge { bytes, limit });
         }
-        let queue = format::queue_name(self.topic.id, partition);
-        if transaction.queue_bytes(&queue) >= self.max_queue_bytes {
-            return Err(RecordError::OutboxFull(partition));
-        }
-        transaction.enqueue(&queue, value).map(|()| partition).map_err(RecordError::Transaction)
+        enqueue(transaction, (self.topic.id, partition), value, self.max_queue_bytes).map(|()| partition)
     }
+}
+
+/// Lets the commit of `transaction` add a small record with a key. `topic` has the topic's id and its number of partitions.
+///
+/// The record has no timestamp of its own, so only the topic's limit for batches could refuse it. That limit does not apply.
+/// The caller thus needs no current catalog.
+///
+/// # Errors
+/// If `max_queue_bytes` wait for the partition, or if the transaction cannot take the record.
+pub fn add_keyed_record(
+    transaction: &mut KvTransaction,
+    (topic, partitions): (u128, usize),
+    (key, value): (&[u8], &[u8]),
+    max_queue_bytes: usize,
+) -> Result<(), RecordError> {
+    let value = format::encode_value(None, Some(key), Some(value), &[]);
+    enqueue(transaction, (topic, partition_of(key, partitions)), value, max_queue_bytes)
+}
+
+fn enqueue(
+    transaction: &mut KvTransaction,
+    (topic, partition): (u128, usize),
+    value: Vec<u8>,
+    max_queue_bytes: usize,
+) -> Result<(), RecordError> {
+    let queue = format::queue_name(topic, partition);
+    if transaction.queue_bytes(&queue) >= max_queue_bytes {
+        return Err(RecordError::OutboxFull(partition));
+    }
+    transaction.enqueue(&queue, value).map_err(RecordError::Transaction)
 }

@@ -104,7 +104,20 @@ impl BlockWriter {
         data
     }
 
-    /// Adds the checksums. Unless the chunk ends here, the writer must be full.
+    /// Removes the last block, which may be incomplete, and returns its data.
+    pub fn pop_block(&mut self) -> Vec<u8> {
+        let block = self.data_bytes.saturating_sub(1) / BLOCK_DATA_BYTES;
+        let data = self.buffer[block * BLOCK_BYTES..][..self.data_bytes - block * BLOCK_DATA_BYTES].to_vec();
+        self.data_bytes -= data.len();
+        data
+    }
+
+    /// Returns whether the writer has no data.
+    pub fn is_empty(&self) -> bool {
+        self.data_bytes == 0
+    }
+
+    /// Adds the checksums. Unless the chunk ends here, all blocks must be complete.
     pub fn finish(mut self, chunk: ChunkId, first: u32, is_end: bool) -> Blocks {
         let count = block_count(self.data_bytes as u64);
         self.buffer.truncate(self.data_bytes + count as usize * CHECKSUM_BYTES);

@@ -210,7 +210,13 @@ impl<N: SimulatedNode> Simulation<N> {
         if let Some(store) = outbox {
             let (clock, injected_bug) =
                 (self.hosts[host].clock.clone(), self.bug.and_then(Bug::as_injected_outbox_bug));
-            let deliverer = Deliverer { queues: client.queues(), store, clock, injected_bug };
+            let deliverer = Deliverer {
+                source: api::RangeStore::Sql,
+                queues: client.queues(),
+                store,
+                clock,
+                injected_bug,
+            };
             tasks.spawn(host, async move { deliverer.run().await });
         }
         tasks.spawn(host, async move { client.run_background(|| false).await });

@@ -89,6 +89,7 @@ impl SimulatedNode {
                     verifiers,
                 }
             }
+            ["drop", name] => AccessChange::DropRole { name: name.into() },
             ["grant", role, "read", resource] => {
                 let permissions = [Permission::Read].into_iter().collect();
                 AccessChange::Grant { role: role.into(), resource: resource.parse()?, permissions }

@@ -18,3 +18,17 @@ pub(super) fn prepare(root: &Path, folder: &Path) -> Result<Command, Box<dyn Err
     program.arg(root.join(python::PROGRAMS).join("s3/tools.py")).arg(home.join("bin")).arg(folder);
     Ok(program)
 }
+
+/// Returns the program that sets buckets up with OpenTofu, Terraform's provider for AWS, and MinIO's client.
+pub(super) fn administration(root: &Path, folder: &Path) -> Result<Command, Box<dyn Error>> {
+    let home = crate::target(root).join("s3-admin-programs");
+    if !home.join("bin/tofu").exists() {
+        s3::install(
+            &home,
+            &["opentofu=1.11.5", "terraform-provider-aws=6.46.0", "minio-client=2025.08.13.08.35.41"],
+        )?;
+    }
+    let mut program = python::command(root, python::environment(root)?);
+    program.arg(root.join(python::PROGRAMS).join("s3/administration.py")).arg(home).arg(folder);
+    Ok(program)
+}

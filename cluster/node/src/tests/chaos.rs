@@ -226,7 +226,8 @@ impl Program {
     }
 
     fn check(&mut self) {
-        assert_eq!(*self.missed.lock(), [], "reads did not see acknowledged entries");
+        let missed = self.missed.lock().clone();
+        assert!(missed.is_empty(), "reads did not see acknowledged entries: {missed:?}");
         let leader = self.cluster.leader();
         let all = self.cluster.tally(leader, 0);
         self.cluster.run_ticks(60);

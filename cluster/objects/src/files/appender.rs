@@ -106,6 +106,13 @@ impl FileAppender for Appender {
         Ok(writer.write(bytes).await?)
     }
 
+    async fn pause(&mut self) -> ObjectResult<()> {
+        if let Some(writer) = &mut self.writer {
+            writer.pause().await?;
+        }
+        Ok(())
+    }
+
     async fn flush(&mut self) -> ObjectResult<()> {
         let Some(writer) = self.writer.take() else { return Ok(()) };
         let etag = writes::etag_of(self.session.context.host.entropy.uuid());

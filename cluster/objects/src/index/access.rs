@@ -1,56 +1,335 @@
-//! Checks the grants and the locks for changes of the index. No protocol can change an object without these checks.
+//! Decides what a caller may do with buckets and objects. S3, GCS and HDFS all pass here (ADR 85).
 //!
-//! | change | permissions |
-//! |---|---|
-//! | create, delete or configure a bucket | `Create`, `Drop` or `Alter` on the bucket |
-//! | write or delete an object, or change its metadata | `Write` |
-//! | move an object | also `Read` on its source |
-//! | remove a version by its id | also `Drop` |
-//! | set a retention or a legal hold | `Alter` |
-//! | bypass a retention in the mode GOVERNANCE | also `Authorize` |
-//! | set an expiry rule | also those for what it deletes |
+//! An action is *given* by the caller's grants, or by an Allow of the bucket's policy. It is allowed if it is given, and no
+//! Deny applies. [`ObjectAction::permissions`] lists the grants of each action.
 
 use std::sync::Arc;
 
-use api::{Authorizer, ObjectError, ObjectName, Permission, Principal};
-use core_types::Error;
+use api::{
+    ActionScope, BucketDocument, KeyInterval, ObjectAction, ObjectCaller, ObjectError, ObjectName,
+    Permission, Principal, ResourceName,
+};
+use bytes::Bytes;
+use core_types::{Error, ErrorKind};
 
-/// The party for which a transaction runs.
-pub(crate) struct Caller {
-    pub(crate) authorizer: Arc<Authorizer>,
-    pub(crate) principal: Principal,
+use super::transaction::{IndexResult, IndexTransaction};
+use crate::{
+    policy::{Keys, Policy, Requester},
+    records::{self, Bucket},
+};
+
+/// Number of policies that a node keeps decoded.
+const KEPT_POLICIES: usize = 256;
+/// Maximum number of users and roles in a policy. Each request decodes their ids with its bucket.
+const MAX_POLICY_ROLES: usize = 100;
+
+/// Says which keys the name of a [`Need`] stands for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    /// One key.
+    Key,
+    /// A prefix. Grants must cover all its keys, but a policy sees only the prefix itself, as in a list.
+    Prefix,
+    /// All keys with a prefix, as in the rename of a directory.
+    Subtree,
 }
 
-impl Caller {
-    /// Returns the node itself. It needs no grants, but locks bind it too.
-    pub(super) fn node() -> Caller {
-        Caller { authorizer: Arc::new(Authorizer::allow_all()), principal: Principal::Node }
+/// An action that a request needs.
+#[derive(Clone, Copy)]
+pub(crate) struct Need<'a> {
+    pub(crate) action: ObjectAction,
+    pub(crate) name: &'a ObjectName,
+    pub(crate) extent: Extent,
+}
+
+impl Need<'_> {
+    /// Describes an action on an object, a list or a bucket. For a bucket, the key must be empty.
+    pub(crate) fn of(action: ObjectAction, name: &ObjectName) -> Need<'_> {
+        let extent = match action.scope() {
+            ActionScope::Object if name.key.is_empty() => Extent::Subtree,
+            ActionScope::Object => Extent::Key,
+            ActionScope::List | ActionScope::Bucket => Extent::Prefix,
+        };
+        Need { action, name, extent }
     }
 
-    pub(super) fn allow(&self, permission: Permission, name: &ObjectName) -> Result<(), Error> {
-        self.authorizer.check(&self.principal, permission, &name.resource())
+    fn resource(&self) -> ResourceName {
+        if self.extent == Extent::Key { self.name.resource() } else { prefix_resource(self.name) }
     }
 
-    pub(super) fn allow_bucket(&self, permission: Permission, bucket: &str) -> Result<(), Error> {
-        let all = ObjectName { bucket: bucket.to_owned(), key: String::new() };
-        self.authorizer.check(&self.principal, permission, &all.prefix_resource())
+    fn keys(&self) -> Keys<'_> {
+        if self.extent == Extent::Subtree { Keys::Below(&self.name.key) } else { Keys::One(&self.name.key) }
     }
 
-    /// Fails unless a version's lock allows a change. `allows` learns whether the change bypasses the mode GOVERNANCE.
-    ///
-    /// Asking for the bypass without its permission is no error, because many clients ask with each deletion.
-    pub(super) fn check_lock(
-        &self,
-        name: &ObjectName,
-        asks_bypass: bool,
-        allows: impl FnOnce(bool) -> bool,
-    ) -> Result<(), ObjectError> {
-        if allows(
-            asks_bypass && self.authorizer.has(&self.principal, Permission::Authorize, &name.resource()),
-        ) {
-            return Ok(());
+    pub(crate) fn is_granted(&self, caller: &ObjectCaller) -> bool {
+        // Clients ask for these before they use any key.
+        if matches!(self.action, ObjectAction::HeadBucket | ObjectAction::GetBucketLocation) {
+            return has_grant_below(caller, self.name);
         }
-        self.authorizer.report_refusal(&self.principal, Permission::Authorize, &name.resource());
-        Err(ObjectError::Locked)
+        let resource = self.resource();
+        self.action.permissions().iter().all(|it| caller.authorizer.has(&caller.principal, *it, &resource))
     }
+
+    /// Returns the error for a refusal, and reports it to the audit log.
+    pub(super) fn refuse(&self, caller: &ObjectCaller, verdict: Verdict) -> Error {
+        let ObjectCaller { authorizer, principal, .. } = caller;
+        let (permissions, resource) = (self.action.permissions(), self.resource());
+        // A stranger learns nothing about the policy.
+        if !verdict.is_given
+            && let Err(refusal) =
+                permissions.iter().try_for_each(|it| authorizer.check(principal, *it, &resource))
+        {
+            return refusal;
+        }
+        authorizer.report_refusal(principal, permissions[0], &resource);
+        denied(format!("The policy of the bucket {} denies s3:{:?}", self.name.bucket, self.action))
+    }
+}
+
+/// The answers of the grants and the policy to a [`Need`].
+#[derive(Clone, Copy)]
+pub(crate) struct Verdict {
+    pub(crate) is_given: bool,
+    pub(crate) is_denied: bool,
+}
+
+impl Verdict {
+    pub(crate) fn is_allowed(self) -> bool {
+        self.is_given && !self.is_denied
+    }
+}
+
+fn denied(message: String) -> Error {
+    Error::new(ErrorKind::PermissionDenied, message)
+}
+
+/// Returns the resource of all keys with a prefix. Without a bucket, these are the keys of all buckets.
+fn prefix_resource(name: &ObjectName) -> ResourceName {
+    match name.bucket.is_empty() {
+        true => ResourceName::Data(api::OBJECTS.to_owned(), KeyInterval::prefix(&[])),
+        false => name.prefix_resource(),
+    }
+}
+
+/// Returns the name that stands for a whole bucket.
+pub(super) fn whole(bucket: &str) -> ObjectName {
+    ObjectName { bucket: bucket.to_owned(), key: String::new() }
+}
+
+/// Returns whether the caller has any permission on any key with a prefix.
+pub(super) fn has_grant_below(caller: &ObjectCaller, prefix: &ObjectName) -> bool {
+    caller.authorizer.has_any_within(&caller.principal, &prefix_resource(prefix))
+}
+
+/// Decides on a need. `bucket` is `None` if it does not exist.
+pub(super) fn decide(
+    transaction: &IndexTransaction,
+    bucket: Option<&Bucket>,
+    need: Need<'_>,
+) -> IndexResult<Verdict> {
+    use ObjectAction::{DeleteBucketPolicy, GetBucketPolicy, PutBucketPolicy};
+    let caller = &*transaction.caller;
+    let is_granted = need.is_granted(caller);
+    // A superuser can always replace a policy that locks everybody out, as the owner of an account can at Amazon.
+    let is_exempt = || {
+        let is_on_policy = matches!(need.action, GetBucketPolicy | PutBucketPolicy | DeleteBucketPolicy);
+        caller.principal == Principal::Node
+            || (is_on_policy && caller.authorizer.is_superuser(&caller.principal))
+    };
+    let Some(bucket) = bucket.filter(|bucket| !is_granted || (bucket.has_denials && !is_exempt())) else {
+        return Ok(Verdict { is_given: is_granted, is_denied: false });
+    };
+    ask_policy(transaction, bucket, &caller.principal, |policy, requester, may_allow| Verdict {
+        is_given: is_granted || (may_allow && policy.allows(requester, need.action, need.keys())),
+        is_denied: ObjectAction::ALL
+            .iter()
+            .any(|other| need.action.is_denied_with(*other) && policy.denies(requester, *other, need.keys())),
+    })
+}
+
+/// Fails unless the caller may do what it needs.
+pub(super) fn allow(
+    transaction: &IndexTransaction,
+    bucket: Option<&Bucket>,
+    need: Need<'_>,
+) -> IndexResult<()> {
+    let verdict = decide(transaction, bucket, need)?;
+    if verdict.is_allowed() { Ok(()) } else { Err(need.refuse(&transaction.caller, verdict).into()) }
+}
+
+/// Fails unless an action is given to the caller on the whole bucket. A setting that passes it on to others needs this.
+pub(super) fn require_given(
+    transaction: &IndexTransaction,
+    bucket: &Bucket,
+    action: ObjectAction,
+) -> IndexResult<()> {
+    let name = whole(&bucket.info.name);
+    let need = Need::of(action, &name);
+    let verdict = decide(transaction, Some(bucket), need)?;
+    if verdict.is_given { Ok(()) } else { Err(need.refuse(&transaction.caller, verdict).into()) }
+}
+
+/// Returns whether any action on any key with a prefix is given to the caller.
+pub(super) fn reaches_below(
+    transaction: &IndexTransaction,
+    bucket: Option<&Bucket>,
+    prefix: &ObjectName,
+) -> IndexResult<bool> {
+    let caller = &*transaction.caller;
+    match bucket {
+        _ if has_grant_below(caller, prefix) => Ok(true),
+        None => Ok(false),
+        Some(bucket) => ask_policy(transaction, bucket, &caller.principal, |policy, requester, may_allow| {
+            may_allow && policy.allows_any_below(requester, &prefix.key)
+        }),
+    }
+}
+
+/// Implements [`api::ObjectClient::check`].
+pub(crate) fn check(
+    transaction: &IndexTransaction,
+    action: ObjectAction,
+    name: &ObjectName,
+) -> IndexResult<()> {
+    let bucket = transaction.get::<Bucket>(&records::bucket(&name.bucket))?;
+    let need = Need::of(action, name);
+    if need.extent == Extent::Subtree && reaches_below(transaction, bucket.as_ref(), name)? {
+        return Ok(());
+    }
+    allow(transaction, bucket.as_ref(), need)
+}
+
+/// Works like [`decide`], and reads the bucket itself.
+pub(crate) fn verdict(transaction: &IndexTransaction, need: Need<'_>) -> IndexResult<Verdict> {
+    decide(transaction, transaction.get::<Bucket>(&records::bucket(&need.name.bucket))?.as_ref(), need)
+}
+
+/// Fails unless a version's lock allows a change. `allows` learns whether the change bypasses the mode GOVERNANCE.
+///
+/// Asking for the bypass without its permission is no error, because many clients ask with each deletion.
+pub(super) fn check_lock(
+    transaction: &IndexTransaction,
+    (bucket, name): (&Bucket, &ObjectName),
+    asks_bypass: bool,
+    allows: impl FnOnce(bool) -> bool,
+) -> IndexResult<()> {
+    let need = Need::of(ObjectAction::BypassGovernanceRetention, name);
+    if allows(asks_bypass && decide(transaction, Some(bucket), need)?.is_allowed()) {
+        return Ok(());
+    }
+    let caller = &transaction.caller;
+    caller.authorizer.report_refusal(&caller.principal, Permission::Authorize, &name.resource());
+    Err(ObjectError::Locked.into())
+}
+
+/// Returns [`api::ObjectDescription::public_in`] for a version that the caller wants to make public with `action`.
+pub(super) fn make_public(
+    transaction: &IndexTransaction,
+    (bucket, name): (&Bucket, &ObjectName),
+    action: ObjectAction,
+) -> IndexResult<Option<String>> {
+    if bucket.info.public_access_block.is_some_and(|block| block.blocks_acls) {
+        return Err(denied(format!(
+            "The setting BlockPublicAcls of the bucket {} denies public objects",
+            name.bucket
+        ))
+        .into());
+    }
+    if bucket.info.ownership.has_acls() {
+        return allow(transaction, Some(bucket), Need::of(action, name)).map(|()| Some(name.bucket.clone()));
+    }
+    // Programs that were set up for MinIO ask for what the policy does anyway.
+    let is_public =
+        ask_policy(transaction, bucket, &Principal::Anonymous, |policy, requester, may_allow| {
+            may_allow && policy.allows(requester, ObjectAction::GetObject, Keys::One(&name.key))
+        })?;
+    if is_public { Ok(None) } else { Err(ObjectError::NoAcls.into()) }
+}
+
+/// Checks a new policy of `bucket`, or the removal of its policy, and notes in the bucket what requests need to know of it.
+pub(super) fn admit_policy(
+    transaction: &IndexTransaction,
+    bucket: &mut Bucket,
+    json: Option<&Bytes>,
+) -> IndexResult<()> {
+    let parsed = json.map(|json| Policy::parse(json, &bucket.info.name)).transpose();
+    let policy = parsed.map_err(ObjectError::InvalidPolicy)?.unwrap_or_default();
+    policy.check_effects().map_err(ObjectError::InvalidPolicy)?;
+    // Nobody can give an action to others without having it.
+    let allowed = Vec::from_iter(policy.allowed_actions());
+    for action in
+        ObjectAction::ALL.iter().filter(|it| allowed.contains(it) && **it != ObjectAction::CreateBucket)
+    {
+        require_given(transaction, bucket, *action)?;
+    }
+    if policy.is_public() && bucket.info.public_access_block.is_some_and(|block| block.blocks_policy) {
+        let message = format!(
+            "The setting BlockPublicPolicy of the bucket {} denies a public policy",
+            bucket.info.name
+        );
+        return Err(denied(message).into());
+    }
+    let authorizer = &transaction.caller.authorizer;
+    bucket.policy_roles.clear();
+    for name in policy.roles().filter(|_| authorizer.requires_login()) {
+        let missing =
+            || ObjectError::InvalidPolicy(format!("Invalid principal in policy: there is no user {name}"));
+        bucket.policy_roles.insert(name.clone(), authorizer.role_id(name).ok_or_else(missing)?.0);
+    }
+    if bucket.policy_roles.len() > MAX_POLICY_ROLES {
+        let message = format!("A policy may name at most {MAX_POLICY_ROLES} users. Give them a role");
+        return Err(ObjectError::InvalidPolicy(message).into());
+    }
+    bucket.has_denials = policy.has_denials();
+    bucket.info.has_private_policy = json.is_some() && !policy.is_public();
+    Ok(())
+}
+
+/// Returns what `ask` finds in the policy of `bucket`, for `principal` on the caller's connection. Its last argument is
+/// `false` if the public access block cancels each Allow.
+fn ask_policy<T>(
+    transaction: &IndexTransaction,
+    bucket: &Bucket,
+    principal: &Principal,
+    ask: impl FnOnce(&Policy, Requester<'_>, bool) -> T,
+) -> IndexResult<T> {
+    let ObjectCaller { authorizer, address, is_encrypted, .. } = &*transaction.caller;
+    let roles = authorizer.roles_of(principal);
+    // A policy that was stored without logins has no ids.
+    let is_meant = |role: &api::Role| bucket.policy_roles.get(&role.name).is_none_or(|id| *id == role.id.0);
+    let names = Vec::from_iter(roles.iter().map(|role| (role.name.as_str(), is_meant(role))));
+    let is_restricted = bucket.info.public_access_block.is_some_and(|block| block.restricts_policy);
+    let may_allow = !(is_restricted && names.is_empty() && !bucket.info.has_private_policy);
+    let requester = Requester { roles: &names, address: *address, is_encrypted: *is_encrypted };
+    Ok(ask(&*policy_of(transaction, bucket)?, requester, may_allow))
+}
+
+fn policy_of(transaction: &IndexTransaction, bucket: &Bucket) -> IndexResult<Arc<Policy>> {
+    let Some(json) = transaction.get::<Bytes>(&records::document(bucket.root, BucketDocument::Policy))?
+    else {
+        return Ok(Arc::default());
+    };
+    let kept = &transaction.state.policies;
+    if let Some((_, policy)) = kept.lock().get(&bucket.root).filter(|(text, _)| *text == json) {
+        return Ok(policy.clone());
+    }
+    let policy = Arc::new(match Policy::parse(&json, &bucket.info.name) {
+        Ok(policy) => policy,
+        // Release 0.1.0 has accepted some fields that are errors now. Its policies only allow.
+        Err(cause) if !bucket.has_denials => {
+            tracing::warn!(
+                bucket = bucket.info.name,
+                cause,
+                "the policy of a bucket allows nothing; store it again"
+            );
+            Policy::default()
+        }
+        Err(cause) => return Err(Error::corrupt(cause).into()),
+    });
+    let mut kept = kept.lock();
+    if kept.len() >= KEPT_POLICIES {
+        kept.clear();
+    }
+    kept.insert(bucket.root, (json, policy.clone()));
+    Ok(policy)
 }

@@ -1,9 +1,13 @@
 //! Creates, changes and deletes buckets.
 
-use api::{BucketChange, BucketInfo, MultipartUpload, ObjectError, ObjectName, Permission, Versioning};
+use api::{
+    BucketChange, BucketDocument, BucketInfo, ExpiryRule, MultipartUpload, ObjectAction, ObjectError,
+    ObjectName, Versioning,
+};
 use bytes::Bytes;
 
 use super::{
+    access::{self, Need},
     key_lengths,
     transaction::{IndexResult, IndexTransaction},
     uploads,
@@ -18,10 +22,15 @@ pub(crate) fn find(transaction: &mut IndexTransaction, name: &str) -> IndexResul
     Ok(transaction.get_checked(&records::bucket(name))?.ok_or(ObjectError::NoBucket)?)
 }
 
-/// Works like [`find`], for the bucket of an object that the caller must be allowed to write.
-pub(crate) fn find_to_write(transaction: &mut IndexTransaction, name: &ObjectName) -> IndexResult<Bucket> {
-    transaction.caller.allow(Permission::Write, name)?;
-    find(transaction, &name.bucket)
+/// Works like [`find`], for the bucket of an object or a list on which the caller must be allowed an action.
+pub(crate) fn find_for(
+    transaction: &mut IndexTransaction,
+    action: ObjectAction,
+    name: &ObjectName,
+) -> IndexResult<Bucket> {
+    let bucket = transaction.get_checked(&records::bucket(&name.bucket))?;
+    access::allow(transaction, bucket.as_ref(), Need::of(action, name))?;
+    Ok(bucket.ok_or(ObjectError::NoBucket)?)
 }
 
 pub(crate) fn list(transaction: &IndexTransaction) -> IndexResult<Vec<BucketInfo>> {
@@ -34,13 +43,13 @@ pub(crate) fn create(
     name: &str,
     settings: &[BucketChange],
 ) -> IndexResult<()> {
-    add(transaction, name, transaction.new_id())?;
-    configure(transaction, name, settings)
+    let bucket = add(transaction, name, transaction.new_id())?;
+    configure(transaction, bucket, settings)
 }
 
 /// Creates a bucket whose root is the directory `root`.
 pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) -> IndexResult<Bucket> {
-    transaction.caller.allow_bucket(Permission::Create, name)?;
+    access::allow(transaction, None, Need::of(ObjectAction::CreateBucket, &access::whole(name)))?;
     if transaction.get::<Bucket>(&records::bucket(name))?.is_some() {
         return Err(ObjectError::BucketExists.into());
     }
@@ -54,16 +63,26 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
         created_us: transaction.now_us(),
         versioning: Versioning::Off,
         lock: None,
+        public_access_block: None,
+        ownership: Default::default(),
+        has_private_policy: false,
     };
-    let bucket = Bucket { info, root, directory: None, keeps_older_versions: false };
+    let bucket = Bucket {
+        info,
+        root,
+        directory: None,
+        keeps_older_versions: false,
+        has_denials: false,
+        policy_roles: Default::default(),
+        has_events: false,
+    };
     transaction.put(records::directory_link(root), &Bytes::from(records::bucket(name)))?;
     transaction.put(records::bucket(name), &bucket).map(|()| bucket)
 }
 
 /// Takes a step in the deletion of an empty bucket. Returns `false` if it has only aborted some uploads.
 pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexResult<bool> {
-    transaction.caller.allow_bucket(Permission::Drop, name)?;
-    let bucket = find(transaction, name)?;
+    let bucket = find_for(transaction, ObjectAction::DeleteBucket, &access::whole(name))?;
     let (entries, all_uploads) = (records::entry(bucket.root, &[]), records::all_uploads(bucket.root));
     if transaction.has_any(&entries, &[])? {
         return Err(ObjectError::BucketNotEmpty.into());
@@ -80,9 +99,9 @@ pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexRes
 /// Removes a bucket and its settings. Its entries and uploads stay.
 pub(super) fn remove(transaction: &mut IndexTransaction, bucket: &Bucket) -> IndexResult<()> {
     let name = &bucket.info.name;
-    transaction.caller.allow_bucket(Permission::Drop, name)?;
+    access::allow(transaction, Some(bucket), Need::of(ObjectAction::DeleteBucket, &access::whole(name)))?;
     transaction.delete(records::directory_link(bucket.root))?;
-    transaction.delete_prefix(&records::document(bucket.root, ""), usize::MAX)?;
+    transaction.delete_prefix(&records::documents(bucket.root), usize::MAX)?;
     transaction.delete(records::rules(name))?;
     let count: u64 = transaction.get(BUCKET_COUNT)?.unwrap_or(0);
     transaction.put(BUCKET_COUNT, &count.saturating_sub(1))?;
@@ -94,33 +113,94 @@ pub(crate) fn change(
     name: &str,
     changes: &[BucketChange],
 ) -> IndexResult<()> {
-    transaction.caller.allow_bucket(Permission::Alter, name)?;
-    configure(transaction, name, changes)
+    let bucket = transaction.get_checked(&records::bucket(name))?;
+    for action in changes.iter().filter_map(action_of) {
+        access::allow(transaction, bucket.as_ref(), Need::of(action, &access::whole(name)))?;
+    }
+    configure(transaction, bucket.ok_or(ObjectError::NoBucket)?, changes)
 }
 
-fn configure(transaction: &mut IndexTransaction, name: &str, changes: &[BucketChange]) -> IndexResult<()> {
-    let mut bucket = find(transaction, name)?;
+fn action_of(change: &BucketChange) -> Option<ObjectAction> {
+    Some(match change {
+        BucketChange::Versioning(_) | BucketChange::KeepOlderVersions => ObjectAction::PutBucketVersioning,
+        BucketChange::Document(BucketDocument::Cors, _) => ObjectAction::PutBucketCORS,
+        BucketChange::Document(BucketDocument::Lifecycle, _) | BucketChange::Expiry(_) => {
+            ObjectAction::PutLifecycleConfiguration
+        }
+        BucketChange::Document(BucketDocument::Policy, Some(_)) => ObjectAction::PutBucketPolicy,
+        BucketChange::Document(BucketDocument::Policy, None) => ObjectAction::DeleteBucketPolicy,
+        BucketChange::Document(BucketDocument::Google | BucketDocument::Region | BucketDocument::Tags, _) => {
+            ObjectAction::PutBucketTagging
+        }
+        BucketChange::Expect(..) => return None,
+        BucketChange::Lock(_) => ObjectAction::PutBucketObjectLockConfiguration,
+        BucketChange::PublicAccessBlock(_) => ObjectAction::PutBucketPublicAccessBlock,
+        BucketChange::Ownership(_) => ObjectAction::PutBucketOwnershipControls,
+        BucketChange::Events(_) => ObjectAction::PutBucketNotification,
+    })
+}
+
+fn configure(
+    transaction: &mut IndexTransaction,
+    mut bucket: Bucket,
+    changes: &[BucketChange],
+) -> IndexResult<()> {
+    let name = &bucket.info.name.clone();
     for change in changes {
         match change {
             BucketChange::Versioning(true) => bucket.info.versioning = Versioning::Enabled,
             BucketChange::Versioning(false) => bucket.info.versioning = Versioning::Suspended,
             BucketChange::KeepOlderVersions => bucket.keeps_older_versions = true,
-            BucketChange::Document(kind, Some(text)) => {
-                transaction.put(records::document(bucket.root, kind), text)?
+            BucketChange::Document(kind, text) => {
+                if *kind == BucketDocument::Policy {
+                    access::admit_policy(transaction, &mut bucket, text.as_ref())?;
+                }
+                put_or_delete(transaction, records::document(bucket.root, *kind), text.as_ref())?;
             }
-            BucketChange::Document(kind, None) => transaction.delete(records::document(bucket.root, kind))?,
             BucketChange::Expect(kind, text) => {
-                if transaction.get(&records::document(bucket.root, kind))? != *text {
+                if transaction.get(&records::document(bucket.root, *kind))? != *text {
                     return Err(ObjectError::ConditionFailed.into());
                 }
             }
-            BucketChange::Expiry(rules) if rules.is_empty() => transaction.delete(records::rules(name))?,
             BucketChange::Expiry(rules) => {
-                transaction.caller.allow_bucket(Permission::Write, name)?;
-                if rules.iter().any(|rule| rule.noncurrent_days.is_some()) {
-                    transaction.caller.allow_bucket(Permission::Drop, name)?;
+                // The node deletes for the caller, and no policy applies to the node.
+                for rule in rules {
+                    let action = ObjectAction::DeleteObject.for_version(rule.noncurrent_days.is_some());
+                    let name = &api::ObjectName { bucket: name.clone(), key: rule.prefix.clone() };
+                    access::allow(
+                        transaction,
+                        Some(&bucket),
+                        Need { action, name, extent: access::Extent::Subtree },
+                    )?;
                 }
-                transaction.put(records::rules(name), rules)?;
+                put_or_delete(
+                    transaction,
+                    records::rules(name),
+                    Some(rules).filter(|rules| !rules.is_empty()),
+                )?;
+            }
+            BucketChange::PublicAccessBlock(block) => bucket.info.public_access_block = *block,
+            BucketChange::Ownership(ownership) => {
+                if ownership.has_acls() {
+                    access::require_given(transaction, &bucket, ObjectAction::GetObject)?;
+                }
+                bucket.info.ownership = *ownership;
+            }
+            BucketChange::Events(rules) => {
+                bucket.has_events = !rules.is_empty();
+                // Events show the keys of the bucket.
+                if bucket.has_events {
+                    access::allow(
+                        transaction,
+                        Some(&bucket),
+                        Need::of(ObjectAction::ListBucket, &access::whole(name)),
+                    )?;
+                }
+                put_or_delete(
+                    transaction,
+                    records::event_rules(bucket.root),
+                    bucket.has_events.then_some(rules),
+                )?;
             }
             BucketChange::Lock(lock) => bucket.info.lock = Some(*lock),
         }
@@ -132,10 +212,26 @@ fn configure(transaction: &mut IndexTransaction, name: &str, changes: &[BucketCh
     transaction.put(records::bucket(name), &bucket)
 }
 
+fn put_or_delete(
+    transaction: &mut IndexTransaction,
+    key: Vec<u8>,
+    value: Option<&impl serde::Serialize>,
+) -> IndexResult<()> {
+    match value {
+        Some(value) => transaction.put(key, value),
+        None => transaction.delete(key),
+    }
+}
+
+pub(crate) fn expiry_rules(transaction: &mut IndexTransaction, name: &str) -> IndexResult<Vec<ExpiryRule>> {
+    find(transaction, name)?;
+    Ok(transaction.get(&records::rules(name))?.unwrap_or_default())
+}
+
 pub(crate) fn document(
     transaction: &mut IndexTransaction,
     name: &str,
-    kind: &str,
+    kind: BucketDocument,
 ) -> IndexResult<Option<Bytes>> {
     let root = find(transaction, name)?.root;
     transaction.get(&records::document(root, kind))

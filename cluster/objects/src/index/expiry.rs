@@ -1,6 +1,6 @@
 //! Applies the expiry rules of a bucket, a few keys at a time.
 
-use api::{ExpiryRule, MultipartUpload, ObjectDeletion, ObjectVersion, VersionId};
+use api::{EventKind, ExpiryRule, MultipartUpload, ObjectDeletion, ObjectVersion, VersionId};
 
 use super::{
     buckets,
@@ -77,10 +77,11 @@ fn expire_objects(
     }
     drop(walker);
     for (key, version) in deletions {
-        versions::delete(
+        versions::delete_with_events(
             transaction,
             bucket,
             &ObjectDeletion { key, version, ..ObjectDeletion::default() },
+            [EventKind::Expire, EventKind::ExpiryMarkerCreated],
         )??;
     }
     Ok(next)
@@ -104,7 +105,8 @@ fn expired_versions(
     }
     let mut replaced_us = newest.modified_us;
     let older = rule.noncurrent_days.map(|_| transaction.scan(&older, &[])).transpose()?;
-    for (newer, found) in (0..).zip(older.into_iter().flatten()) {
+    let mut newer = u32::from(rule.counts_current && !newest.is_delete_marker);
+    for found in older.into_iter().flatten() {
         let version = decode::<StoredVersion>(&found?.1)?.version;
         if newer >= rule.kept_versions
             && is_due(now_us, replaced_us, rule.noncurrent_days)
@@ -117,6 +119,7 @@ fn expired_versions(
             break;
         }
         replaced_us = version.modified_us;
+        newer += u32::from(!version.is_delete_marker);
     }
     if !newest.is_delete_marker && is_old && selects(rule, newest) {
         expired.push(None);

@@ -3,7 +3,7 @@
 //! A directory that a file system has created has a *marker*: the empty object whose key ends with the directory's slash.
 //! The marker holds the attributes, and keeps the directory when its last file is deleted.
 
-mod access;
+pub(crate) mod access;
 pub(crate) mod calls;
 mod directories;
 pub(crate) mod leases;
@@ -52,15 +52,15 @@ fn apply(
         FileChange::Close(lease, size) => writes::close(it, caller, lease, *size),
         FileChange::Fence(lease, generation) => leases::fence(it, caller, lease, *generation),
         FileChange::Renew(holder) => leases::renew(it, caller, holder),
-        FileChange::Recover(path) => writes::recover(it, caller, path),
-        FileChange::Truncate(path, size) => writes::truncate(it, caller, path, *size),
-        FileChange::Concat(target, sources) => writes::concat(it, caller, target, sources),
+        FileChange::Recover(path) => writes::recover(it, path),
+        FileChange::Truncate(path, size) => writes::truncate(it, path, *size),
+        FileChange::Concat(target, sources) => writes::concat(it, target, sources),
         FileChange::MakeDirectory { path, mode, makes_parents } => {
             directories::make(it, caller, path, *mode, *makes_parents)
         }
         FileChange::SetAttributes(path, change) => directories::set_attributes(it, caller, path, change),
-        FileChange::Rename(from, to, mode) => renames::rename(it, caller, from, to, *mode),
-        FileChange::Delete { path, is_recursive } => renames::delete(it, caller, path, *is_recursive),
+        FileChange::Rename(from, to, mode) => renames::rename(it, from, to, *mode),
+        FileChange::Delete { path, is_recursive } => renames::delete(it, path, *is_recursive),
     }
     .map(|()| None)
 }

@@ -3,8 +3,8 @@
 use std::iter::{self, Peekable};
 
 use api::{
-    ListQuery, ListedItem, ListedObject, MultipartUpload, ObjectListing, ObjectVersion, UploadId, VersionId,
-    Versioning,
+    ListQuery, ListedItem, ListedObject, MultipartUpload, ObjectAction, ObjectListing, ObjectVersion,
+    UploadId, VersionId, Versioning,
 };
 use core_types::key_encoding::after_components;
 
@@ -103,7 +103,10 @@ pub(crate) fn objects(
     query: &ListQuery,
     shown: Shown,
 ) -> IndexResult<ObjectListing<ListedObject>> {
-    let (bucket, mut page) = (buckets::find(transaction, &query.bucket)?, Page::new(query));
+    let action =
+        if shown == Shown::Objects { ObjectAction::ListBucket } else { ObjectAction::ListBucketVersions };
+    let bucket = buckets::find_for(transaction, action, &query.name())?;
+    let mut page = Page::new(query);
     let mut from = query.after.clone();
     from.extend(
         (!matches!(shown, Shown::Versions { after: Some(_) } | Shown::Generations { after: Some(_) }))
@@ -198,7 +201,8 @@ pub(crate) fn uploads(
     query: &ListQuery,
     after: Option<UploadId>,
 ) -> IndexResult<ObjectListing<MultipartUpload>> {
-    let (root, mut page) = (buckets::find(transaction, &query.bucket)?.root, Page::new(query));
+    let root = buckets::find_for(transaction, ObjectAction::ListBucketMultipartUploads, &query.name())?.root;
+    let mut page = Page::new(query);
     let mut from = records::upload(root, &query.after, after.unwrap_or(UploadId(u128::MAX)));
     from.push(0);
     from = from.max(records::uploads(root, query.prefix.as_bytes()));

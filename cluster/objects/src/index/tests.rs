@@ -67,10 +67,10 @@ impl Fixture {
 
     pub(super) async fn put(&self, key: &str) -> VersionId {
         let name = ObjectName { bucket: BUCKET.to_owned(), key: key.to_owned() };
-        let write = ObjectWrite { name, description: Default::default(), conditions: Default::default() };
+        let write = ObjectWrite { name, ..ObjectWrite::default() };
         let put = move |it: &mut IndexTransaction| {
             let content = contents::share(it, &ObjectContent::Inline(Bytes::from_static(b"x")))?;
-            versions::put(it, &write, content, 1)
+            versions::put(it, &write, (content, 1), api::EventKind::Put)
         };
         self.run(put).await.id
     }
@@ -245,6 +245,12 @@ fn older_versions_expire_after_their_replacement_and_then_their_delete_marker() 
         fixture.change(BucketChange::Expiry(vec![ExpiryRule { kept_versions: 1, ..rule.clone() }])).await;
         fixture.expire_on(111).await;
         assert_eq!(fixture.versions().await, ["deleted!", "deleted", "kept", "kept"]);
+        // Google's rule for versions that have a newer one keeps the last version of a deleted object.
+        let newer =
+            ExpiryRule { kept_versions: 1, counts_current: true, noncurrent_days: Some(0), ..rule.clone() };
+        fixture.change(BucketChange::Expiry(vec![newer])).await;
+        fixture.expire_on(111).await;
+        assert_eq!(fixture.versions().await, ["deleted!", "deleted", "kept"]);
         fixture.change(BucketChange::Expiry(vec![rule])).await;
         fixture.expire_on(111).await;
         assert_eq!(fixture.versions().await, ["deleted!", "deleted", "kept"]);
@@ -296,12 +302,14 @@ fn the_migration_keeps_all_answers_and_stops_the_transactions_that_began_before(
     runtime::simulation::run(async {
         let fixture = Fixture::new().await;
         fixture.put("a/b").await;
-        fixture.change(BucketChange::Document("cors", Some(Bytes::from_static(b"rules")))).await;
+        fixture
+            .change(BucketChange::Document(api::BucketDocument::Cors, Some(Bytes::from_static(b"rules"))))
+            .await;
         let answers = async || {
             let read = |it: &mut IndexTransaction| {
                 Ok((
                     buckets::list(it)?.len(),
-                    buckets::document(it, BUCKET, "cors")?,
+                    buckets::document(it, BUCKET, api::BucketDocument::Cors)?,
                     it.get_or_put(records::SIGNING_KEY, it.new_id())?,
                 ))
             };

@@ -3,13 +3,14 @@
 use std::{
     borrow::Cow,
     cell::Cell,
+    collections::BTreeMap,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
 };
 
-use api::{ObjectError, ReadTier, ReplicaSet};
+use api::{ObjectCaller, ObjectError, ReadTier, ReplicaSet};
 use bytes::{Buf, Bytes};
 use catalog::record;
 use core_types::Error;
@@ -17,8 +18,11 @@ use kv::{KvError, KvTransaction};
 use runtime::{Entropy, sync::Mutex};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{access::Caller, metadata};
-use crate::records::{METADATA_KINDS, end_of};
+use super::metadata;
+use crate::{
+    policy::Policy,
+    records::{METADATA_KINDS, end_of},
+};
 
 /// Number of records that a body may read or write on the calling thread.
 const QUICK_RECORDS: usize = 2_500;
@@ -59,6 +63,8 @@ pub(crate) struct IndexState {
     migrated_at: AtomicU64,
     /// The placements that were read last, with their version.
     pub(super) placements: Mutex<(u128, Arc<Vec<ReplicaSet>>)>,
+    /// Policies that were read lately, each with its text, by the root of its bucket.
+    pub(super) policies: Mutex<BTreeMap<u128, (Bytes, Arc<Policy>)>>,
 }
 
 impl IndexState {
@@ -67,6 +73,7 @@ impl IndexState {
             next_id: entropy.id().into(),
             migrated_at: u64::MAX.into(),
             placements: Mutex::default(),
+            policies: Mutex::default(),
         }
     }
 
@@ -80,7 +87,7 @@ impl IndexState {
 #[derive(Clone)]
 pub(super) struct Inputs {
     pub(super) state: Arc<IndexState>,
-    pub(super) caller: Arc<Caller>,
+    pub(super) caller: Arc<ObjectCaller>,
     pub(super) now_us: u64,
     pub(super) expiry_us: u64,
     /// See [`IndexState::reserve_ids`].
@@ -95,7 +102,7 @@ pub(crate) struct IndexTransaction {
     tier: ReadTier,
     records: Cell<usize>,
     pub(super) state: Arc<IndexState>,
-    pub(super) caller: Arc<Caller>,
+    pub(super) caller: Arc<ObjectCaller>,
     now_us: u64,
     next_id: Cell<u64>,
     /// The first byte of the ids of new contents.

@@ -18,7 +18,7 @@ pub(crate) fn create(
     lifetime: Option<std::time::Duration>,
 ) -> IndexResult<UploadId> {
     let name = ObjectName { bucket: bucket.info.name.clone(), key: key.to_owned() };
-    locks::of_new_version(transaction, &bucket.info, &name, description.lock)?;
+    locks::of_new_version(transaction, (bucket, &name), &description)?;
     let id = UploadId(transaction.new_id());
     let expires_us = lifetime.map(|lifetime| transaction.now_us() + lifetime.as_micros() as u64);
     if let Some(expires_us) = expires_us {

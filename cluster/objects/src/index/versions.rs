@@ -3,15 +3,16 @@
 //! Every change writes the object's entry. So two changes of one key conflict, and a condition still holds at the commit.
 
 use api::{
-    BucketInfo, DeletedObject, FoundObject, ObjectContent, ObjectDeletion, ObjectDescription, ObjectError,
-    ObjectName, ObjectVersion, ObjectWrite, Permission, VersionChange, VersionId, VersionLock, Versioning,
-    WriteConditions,
+    BucketInfo, DeletedObject, EventKind, FoundObject, ObjectAction, ObjectContent, ObjectDeletion,
+    ObjectDescription, ObjectError, ObjectName, ObjectVersion, ObjectWrite, VersionChange, VersionId,
+    VersionLock, Versioning, WriteConditions,
 };
 use bytes::Bytes;
 
 use super::{
-    buckets, contents, locks,
-    transaction::{IndexResult, IndexTransaction},
+    access::{self, Need},
+    buckets, contents, events, locks,
+    transaction::{IndexError, IndexResult, IndexTransaction},
     tree,
 };
 use crate::records::{self, Bucket, Entry, StoredVersion};
@@ -92,41 +93,64 @@ fn check(conditions: &WriteConditions, stored: Option<&StoredVersion>) -> Result
     }
 }
 
-/// Returns an object's version, and its bucket.
+/// Returns an object's version.
 fn find_version(
     transaction: &mut IndexTransaction,
-    name: &ObjectName,
+    bucket: &Bucket,
+    key: &str,
     id: Option<VersionId>,
-) -> IndexResult<(Object, StoredVersion, BucketInfo)> {
-    let bucket = buckets::find(transaction, &name.bucket)?;
+) -> IndexResult<(Object, StoredVersion)> {
     let missing = || if id.is_some() { ObjectError::NoVersion } else { ObjectError::NoObject };
-    let object = Object::find(transaction, &bucket, &name.key)?.ok_or_else(missing)?;
+    let object = Object::find(transaction, bucket, key)?.ok_or_else(missing)?;
     let stored = object.version(transaction, id)?.ok_or_else(missing)?;
-    Ok((object, stored, bucket.info))
+    Ok((object, stored))
 }
 
 pub(crate) fn find(
     transaction: &mut IndexTransaction,
-    name: &ObjectName,
+    need: Need<'_>,
     id: Option<VersionId>,
 ) -> IndexResult<FoundObject> {
-    let (_, stored, bucket) = find_version(transaction, name, id)?;
-    open(transaction, stored, &bucket)
+    find_allowed(transaction, need, |it, bucket| Ok(find_version(it, bucket, &need.name.key, id)?.1))
 }
 
 pub(crate) fn find_generation(
     transaction: &mut IndexTransaction,
-    name: &ObjectName,
+    need: Need<'_>,
     generation: u64,
 ) -> IndexResult<FoundObject> {
-    let (object, newest, bucket) = find_version(transaction, name, None)?;
-    let stored = match newest.version.generation == generation {
-        true => newest,
-        false => transaction
-            .get(&records::older_version(&object.key, generation))?
-            .ok_or(ObjectError::NoVersion)?,
-    };
-    open(transaction, stored, &bucket)
+    find_allowed(transaction, need, |it, bucket| {
+        let (object, newest) = find_version(it, bucket, &need.name.key, None)?;
+        if newest.version.generation == generation {
+            return Ok(newest);
+        }
+        Ok(it.get(&records::older_version(&object.key, generation))?.ok_or(ObjectError::NoVersion)?)
+    })
+}
+
+/// Returns the version that `search` finds, if the caller may do what it needs, or reads a version that was made public.
+fn find_allowed(
+    transaction: &mut IndexTransaction,
+    need: Need<'_>,
+    search: impl FnOnce(&mut IndexTransaction, &Bucket) -> IndexResult<StoredVersion>,
+) -> IndexResult<FoundObject> {
+    let bucket: Option<Bucket> = transaction.get_checked(&records::bucket(&need.name.bucket))?;
+    let verdict = access::decide(transaction, bucket.as_ref(), need)?;
+    if verdict.is_allowed() {
+        let bucket = bucket.ok_or(ObjectError::NoBucket)?;
+        return search(transaction, &bucket).and_then(|stored| open(transaction, stored, &bucket.info));
+    }
+    let is_read = matches!(need.action, ObjectAction::GetObject | ObjectAction::GetObjectVersion);
+    if let Some(bucket) = bucket.filter(|bucket| is_read && !verdict.is_denied && bucket.info.obeys_acls()) {
+        match search(transaction, &bucket) {
+            Ok(stored) if stored.version.description.public_in.as_ref() == Some(&bucket.info.name) => {
+                return open(transaction, stored, &bucket.info);
+            }
+            Ok(_) | Err(IndexError::Object(ObjectError::NoObject | ObjectError::NoVersion)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Err(need.refuse(&transaction.caller, verdict).into())
 }
 
 fn open(
@@ -142,8 +166,8 @@ fn open(
 }
 
 pub(crate) fn check_write(transaction: &mut IndexTransaction, write: &ObjectWrite) -> IndexResult<()> {
-    let bucket = buckets::find_to_write(transaction, &write.name)?;
-    locks::of_new_version(transaction, &bucket.info, &write.name, write.description.lock)?;
+    let bucket = buckets::find_for(transaction, ObjectAction::PutObject, &write.name)?;
+    locks::of_new_version(transaction, (&bucket, &write.name), &write.description)?;
     let object = Object::find(transaction, &bucket, &write.name.key)?;
     Ok(check(&write.conditions, object.as_ref().map(|object| &object.entry.newest))?)
 }
@@ -152,16 +176,16 @@ pub(crate) fn check_write(transaction: &mut IndexTransaction, write: &ObjectWrit
 pub(crate) fn put(
     transaction: &mut IndexTransaction,
     write: &ObjectWrite,
-    content: u128,
-    size: u64,
+    (content, size): (u128, u64),
+    event: EventKind,
 ) -> IndexResult<ObjectVersion> {
-    let bucket = buckets::find_to_write(transaction, &write.name)?;
+    let bucket = buckets::find_for(transaction, ObjectAction::PutObject, &write.name)?;
     let key = tree::create(transaction, bucket.root, &write.name)?;
     let entry: Option<Entry> = transaction.get(&key)?;
     check(&write.conditions, entry.as_ref().map(|entry| &entry.newest))?;
-    let lock = locks::of_new_version(transaction, &bucket.info, &write.name, write.description.lock)?;
-    let description = ObjectDescription { lock, ..write.description.clone() };
-    add(transaction, &bucket, (key, entry), description, Some((content, size)))
+    let description = locks::of_new_version(transaction, (&bucket, &write.name), &write.description)?;
+    let version = add(transaction, &bucket, (key, entry), description, Some((content, size)))?;
+    events::of_version(transaction, (&bucket, &write.name), event, &version).map(|()| version)
 }
 
 /// Returns the generation of content that replaces that of `entry`.
@@ -228,6 +252,16 @@ pub(crate) fn delete(
     bucket: &Bucket,
     deletion: &ObjectDeletion,
 ) -> IndexResult<Result<DeletedObject, ObjectError>> {
+    delete_with_events(transaction, bucket, deletion, [EventKind::Delete, EventKind::DeleteMarkerCreated])
+}
+
+/// Works like [`delete`], with these events for a removal and for a new delete marker.
+pub(super) fn delete_with_events(
+    transaction: &mut IndexTransaction,
+    bucket: &Bucket,
+    deletion: &ObjectDeletion,
+    [of_removal, of_marker]: [EventKind; 2],
+) -> IndexResult<Result<DeletedObject, ObjectError>> {
     let name = ObjectName { bucket: bucket.info.name.clone(), key: deletion.key.clone() };
     let mut object = Object::find(transaction, bucket, &name.key)?;
     let stored =
@@ -242,12 +276,14 @@ pub(crate) fn delete(
         && newest.is_none_or(|id| id == VersionId::NULL)
         && versioning != Versioning::Enabled;
     let removes_version = deletion.version.is_some() && !is_plain;
-    if let Err(refusal) = check_deletion(transaction, &name, deletion, stored.as_ref(), removes_version) {
-        return Ok(Err(refusal));
+    match check_deletion(transaction, (bucket, &name), deletion, stored.as_ref(), removes_version) {
+        Err(IndexError::Object(refusal)) => return Ok(Err(refusal)),
+        checked => checked?,
     }
     if adds_marker {
         let entry = (tree::create(transaction, bucket.root, &name)?, object.map(|object| object.entry));
         let marker = add(transaction, bucket, entry, ObjectDescription::default(), None)?;
+        events::of_version(transaction, (bucket, &name), of_marker, &marker)?;
         if !removes_version {
             return Ok(Ok(DeletedObject { delete_marker: Some(marker.id) }));
         }
@@ -255,26 +291,28 @@ pub(crate) fn delete(
     }
     let Some((object, stored)) = object.zip(stored) else { return Ok(Ok(DeletedObject::default())) };
     object.remove(transaction, &stored)?;
+    events::of_version(transaction, (bucket, &name), of_removal, &stored.version)?;
     Ok(Ok(DeletedObject { delete_marker: stored.version.is_delete_marker.then_some(stored.version.id) }))
 }
 
-/// Checks the grants, the conditions and the lock. Removing a version needs `Drop`, so that versions protect against writers.
+/// Checks the access, the conditions and the lock.
 fn check_deletion(
     transaction: &IndexTransaction,
-    name: &ObjectName,
+    (bucket, name): (&Bucket, &ObjectName),
     deletion: &ObjectDeletion,
     stored: Option<&StoredVersion>,
     removes_version: bool,
-) -> Result<(), ObjectError> {
-    let IndexTransaction { caller, expiry_us, .. } = transaction;
-    caller.allow(Permission::Write, name)?;
-    if removes_version {
-        caller.allow(Permission::Drop, name)?;
-    }
+) -> IndexResult<()> {
+    access::allow(
+        transaction,
+        Some(bucket),
+        Need::of(ObjectAction::DeleteObject.for_version(removes_version), name),
+    )?;
     check(&deletion.conditions, stored)?;
     let lock = stored.filter(|_| removes_version).map(|it| it.version.description.lock).unwrap_or_default();
-    caller
-        .check_lock(name, deletion.bypasses_governance, |bypasses| lock.allows_removal(*expiry_us, bypasses))
+    access::check_lock(transaction, (bucket, name), deletion.bypasses_governance, |bypasses| {
+        lock.allows_removal(transaction.expiry_us, bypasses)
+    })
 }
 
 pub(crate) fn rename(
@@ -282,8 +320,8 @@ pub(crate) fn rename(
     (from, conditions): &(ObjectName, WriteConditions),
     (key, new_conditions): &(String, WriteConditions),
 ) -> IndexResult<ObjectVersion> {
-    transaction.caller.allow(Permission::Read, from)?;
-    let FoundObject { version, content, .. } = find(transaction, from, None)?;
+    let FoundObject { version, content, .. } =
+        find(transaction, Need::of(ObjectAction::GetObject, from), None)?;
     if version.is_delete_marker {
         return Err(ObjectError::NoObject.into());
     }
@@ -293,13 +331,10 @@ pub(crate) fn rename(
         ObjectDeletion { key: from.key.clone(), conditions: conditions.clone(), ..ObjectDeletion::default() };
     delete(transaction, &bucket, &deletion)??;
     let name = ObjectName { bucket: from.bucket.clone(), key: key.clone() };
-    let description = ObjectDescription { lock: VersionLock::default(), ..version.description };
-    put(
-        transaction,
-        &ObjectWrite { name, description, conditions: new_conditions.clone() },
-        content,
-        version.size,
-    )
+    let mut description = ObjectDescription { lock: VersionLock::default(), ..version.description };
+    description.public_in.take_if(|public_in| *public_in != from.bucket || !bucket.info.obeys_acls());
+    let write = ObjectWrite { name, description, conditions: new_conditions.clone(), is_posted: false };
+    put(transaction, &write, (content, version.size), EventKind::Copy)
 }
 
 pub(crate) fn change(
@@ -308,30 +343,42 @@ pub(crate) fn change(
     id: Option<VersionId>,
     change: &VersionChange,
 ) -> IndexResult<ObjectVersion> {
-    let permission = match change {
-        VersionChange::Tags(_) | VersionChange::Attributes(..) => Permission::Write,
-        VersionChange::LegalHold(_) | VersionChange::Retention { .. } => Permission::Alter,
-    };
-    transaction.caller.allow(permission, name)?;
-    let (mut object, mut stored, bucket) = find_version(transaction, name, id)?;
+    let action = match change {
+        VersionChange::Tags(Some(_)) => ObjectAction::PutObjectTagging,
+        VersionChange::Tags(None) => ObjectAction::DeleteObjectTagging,
+        VersionChange::Public(_) => ObjectAction::PutObjectAcl,
+        VersionChange::Attributes(..) => ObjectAction::PutObject,
+        VersionChange::LegalHold(_) => ObjectAction::PutObjectLegalHold,
+        VersionChange::Retention { .. } => ObjectAction::PutObjectRetention,
+    }
+    .for_version(id.is_some());
+    let bucket = &buckets::find_for(transaction, action, name)?;
+    let (mut object, mut stored) = find_version(transaction, bucket, &name.key, id)?;
     let lock = stored.version.description.lock;
     if let VersionChange::Attributes(_, conditions) = change {
         check(conditions, Some(&stored))?;
         // Attributes such as the encoding or a wrapped key decide what a reader gets from the bytes.
-        transaction
-            .caller
-            .check_lock(name, false, |bypasses| lock.allows_removal(transaction.expiry_us, bypasses))?;
+        access::check_lock(transaction, (bucket, name), false, |bypasses| {
+            lock.allows_removal(transaction.expiry_us, bypasses)
+        })?;
         stored.version.patches = Some((stored.version.metageneration(), transaction.now_us()));
     }
     if !stored.version.is_delete_marker {
         let description = &mut stored.version.description;
         match *change {
-            VersionChange::Tags(ref tags) => description.tags.clone_from(tags),
+            VersionChange::Tags(ref tags) => description.tags = tags.clone().unwrap_or_default(),
+            VersionChange::Public(false) => description.public_in = None,
+            VersionChange::Public(true) => {
+                // Otherwise, a writer could read the objects of others.
+                let read = Need::of(ObjectAction::GetObject.for_version(id.is_some()), name);
+                access::allow(transaction, Some(bucket), read)?;
+                description.public_in = access::make_public(transaction, (bucket, name), action)?;
+            }
             VersionChange::Attributes(ref attributes, _) => description.attributes.clone_from(attributes),
-            _ if bucket.lock.is_none() => return Err(ObjectError::NoBucketLock.into()),
+            _ if bucket.info.lock.is_none() => return Err(ObjectError::NoBucketLock.into()),
             VersionChange::LegalHold(is_on) => description.lock.legal_hold = Some(is_on),
             VersionChange::Retention { retention, bypasses_governance } => {
-                transaction.caller.check_lock(name, bypasses_governance, |bypasses| {
+                access::check_lock(transaction, (bucket, name), bypasses_governance, |bypasses| {
                     lock.allows_retention(retention, transaction.expiry_us, bypasses)
                 })?;
                 description.lock.retention = retention;

@@ -135,7 +135,7 @@ impl ChunkWrites {
         let first = chunk.next_block.unwrap_or_default();
         debug_assert!(first < CHUNK_BLOCKS, "a full chunk gets no further blocks");
         let blocks =
-            blocks.finish(chunk.written.id, first, is_last || first + TRANSFER_BLOCKS >= CHUNK_BLOCKS);
+            blocks.finish(chunk.written.id, first, is_last || first + 2 * TRANSFER_BLOCKS > CHUNK_BLOCKS);
         let bytes: u64 = blocks.data().map(|data| data.len() as u64).sum();
         chunk.written.size += bytes;
         chunk.next_block = (!blocks.is_end).then(|| blocks.next());

@@ -11,6 +11,7 @@ use bytes::{Buf, Bytes};
 use core_types::{MemoryPool, MemoryReservation};
 use http::HeaderMap;
 
+use super::drains::Drains;
 use crate::{
     MemoryBudget,
     connection_quota::PendingLogin,
@@ -50,6 +51,7 @@ pub(super) struct ConnectionMemory {
     /// Number of requests whose responses have not ended.
     requests: AtomicUsize,
     pub(super) pending_login: Arc<PendingLogin>,
+    pub(super) drains: Drains,
 }
 
 impl ConnectionMemory {
@@ -70,6 +72,7 @@ impl ConnectionMemory {
             received,
             requests,
             pending_login,
+            drains: Drains::default(),
         }
     }
 

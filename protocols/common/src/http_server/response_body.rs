@@ -1,10 +1,13 @@
 //! Implements [`ResponseBody`], whose parts are known from the beginning or are produced while hyper sends them.
 
 use std::{
+    ops::Range,
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll, Waker, ready},
 };
 
+use api::ContentReader;
 use bytes::{Buf, Bytes};
 use core_types::{Error, MemoryPool};
 use futures_util::{StreamExt, stream::BoxStream};
@@ -14,6 +17,7 @@ use tokio::sync::mpsc;
 
 use super::{
     BoxFuture, Upgrade,
+    download::{Download, Downloads},
     memory::{RequestMemory, ResponseChunk},
 };
 use crate::{grpc::Responses, keep_reserved};
@@ -33,6 +37,8 @@ pub struct ResponseBody {
     stream: Option<PartStream>,
     /// Parts that are read when hyper has room for them.
     source: Option<BoxStream<'static, Result<Bytes, Error>>>,
+    /// A range of an object.
+    download: Option<Box<Download>>,
     /// Headers that follow the last part.
     trailers: Option<HeaderMap>,
     /// True if each part is a message of gRPC.
@@ -81,6 +87,27 @@ impl ResponseBody {
     /// response off, so that the client cannot take it for complete. The caller sets the header `Content-Length`.
     pub fn from_source(source: BoxStream<'static, Result<Bytes, Error>>) -> ResponseBody {
         ResponseBody { source: Some(source), ..ResponseBody::default() }
+    }
+
+    /// Creates a body with a `range` of an object, whose readers `open` returns. They take `memory` only while the client
+    /// accepts bytes. The caller sets the header `Content-Length`.
+    ///
+    /// # Errors
+    /// If the first bytes cannot be read. A lost object thus gets an error, and no broken response.
+    pub async fn download(
+        downloads: Arc<Downloads>,
+        memory: MemoryPool,
+        range: Range<u64>,
+        open: impl Fn(Range<u64>) -> Box<dyn ContentReader> + Send + 'static,
+    ) -> Result<ResponseBody, Error> {
+        if range.is_empty() {
+            return Ok(ResponseBody::empty());
+        }
+        let mut download = Download::new(downloads, memory, range, Box::new(open));
+        Ok(match download.begin().await? {
+            Some(whole) => ResponseBody::full(whole),
+            None => ResponseBody { download: Some(Box::new(download)), ..ResponseBody::default() },
+        })
     }
 
     /// Creates the body of a response of gRPC with one message.
@@ -159,13 +186,25 @@ pub(super) struct OutgoingBody {
     whole: Option<ResponseChunk>,
     body: ResponseBody,
     memory: RequestMemory,
+    is_http2: bool,
 }
 
 impl OutgoingBody {
-    pub(super) fn new(mut body: ResponseBody, memory: RequestMemory) -> OutgoingBody {
+    pub(super) fn new(mut body: ResponseBody, memory: RequestMemory, is_http2: bool) -> OutgoingBody {
+        if let Some(download) = &mut body.download {
+            download.follow_head(&memory.connection.drains);
+        }
         let count = |bytes| ResponseChunk::new(bytes, body.has_messages, memory.connection.clone());
         let whole = body.whole.take().map(count);
-        OutgoingBody { whole, body, memory }
+        OutgoingBody { whole, body, memory, is_http2 }
+    }
+}
+
+impl Drop for OutgoingBody {
+    fn drop(&mut self) {
+        if let Some(download) = &self.body.download {
+            download.leave(&self.memory.connection.drains);
+        }
     }
 }
 
@@ -177,13 +216,17 @@ impl Body for OutgoingBody {
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<ResponseChunk>, Error>>> {
-        let OutgoingBody { whole, body, memory } = self.get_mut();
+        let OutgoingBody { whole, body, memory, is_http2 } = self.get_mut();
         if let Some(whole) = whole.take() {
             return Poll::Ready(Some(Ok(Frame::data(whole))));
         }
-        let part = match &mut body.source {
-            Some(source) => ready!(source.poll_next_unpin(context)).transpose()?.map(Frame::data),
-            None => ready!(body.poll_part(context)),
+        let part = match (&mut body.source, &mut body.download) {
+            (Some(source), _) => ready!(source.poll_next_unpin(context)).transpose()?.map(Frame::data),
+            (_, Some(download)) => {
+                let piece = ready!(download.poll_piece(context, &memory.connection.drains, *is_http2));
+                piece.transpose()?.map(Frame::data)
+            }
+            _ => ready!(body.poll_part(context)),
         };
         let count = |bytes| ResponseChunk::new(bytes, body.has_messages, memory.connection.clone());
         Poll::Ready(part.map(|part| Ok(part.map_data(count))))
@@ -193,12 +236,13 @@ impl Body for OutgoingBody {
         self.whole.is_none()
             && self.body.stream.is_none()
             && self.body.source.is_none()
+            && self.body.download.is_none()
             && self.body.trailers.is_none()
     }
 
     fn size_hint(&self) -> SizeHint {
         match &self.body {
-            ResponseBody { stream: None, source: None, trailers: None, .. } => {
+            ResponseBody { stream: None, source: None, download: None, trailers: None, .. } => {
                 SizeHint::with_exact(self.whole.as_ref().map_or(0, Buf::remaining) as u64)
             }
             _ => SizeHint::default(),

@@ -23,7 +23,7 @@ use runtime::{
 };
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 
-use super::memory::ConnectionMemory;
+use super::{download::PORTION_BYTES, memory::ConnectionMemory};
 use crate::{
     connection::{DisconnectReason, Encryption, lingering_close},
     counters::ConnectionMetrics,
@@ -41,7 +41,7 @@ const READS_AT_ONCE: u32 = 8;
 /// Maximum size of a read before the client has logged in, in bytes. The connection then lets others run after each read.
 const READ_BYTES_BEFORE_LOGIN: usize = 2 << 10;
 /// Number of bytes that are collected before hyper has to wait until they are written.
-const OUTPUT_BYTES: usize = 64 << 10;
+const OUTPUT_BYTES: usize = PORTION_BYTES.1;
 /// Maximum capacity of an empty buffer that is kept, in bytes. A larger buffer is freed.
 const KEEP: usize = 4 << 10;
 
@@ -236,26 +236,40 @@ impl SharedSocket {
     }
 
     /// Lets hyper do all that it can do, and then writes what hyper has produced. Returns hyper's result when hyper has
-    /// finished, or the reason why the connection must be closed at once.
+    /// finished and all is written, or the reason why the connection must be closed at once. `ended` keeps the result
+    /// meanwhile.
     pub(super) fn poll_connection<C: Future>(
         &self,
         context: &mut Context<'_>,
         mut hyper: Pin<&mut C>,
+        ended: &mut Option<C::Output>,
     ) -> Poll<Result<C::Output, DisconnectReason>> {
-        self.lock().reads = 0;
+        let mut reported = {
+            let mut socket = self.lock();
+            socket.reads = 0;
+            socket.written
+        };
         loop {
-            let ended = hyper.as_mut().poll(context);
+            if ended.is_none()
+                && let Poll::Ready(result) = hyper.as_mut().poll(context)
+            {
+                *ended = Some(result);
+            }
             let mut socket = self.lock();
             let was_full = socket.is_full();
             let sent = socket.poll_send(context)?;
             if let Some(failure) = socket.failure.take() {
                 return Poll::Ready(Err(failure));
             }
-            if let Poll::Ready(ended) = ended {
-                return Poll::Ready(Ok(ended));
+            if let Some(result) = ended.take_if(|_| sent.is_ready()) {
+                return Poll::Ready(Ok(result));
             }
             // If the output was full, hyper has more to write.
-            if !was_full || socket.is_full() {
+            if was_full && !socket.is_full() {
+                continue;
+            }
+            let is_drained = sent.is_ready() && mem::replace(&mut reported, socket.written) != socket.written;
+            if !(is_drained && socket.memory.drains.report(context)) {
                 return socket.poll_stall(context, sent.is_pending()).map(Err);
             }
         }
@@ -312,7 +326,7 @@ impl Write for SharedSocket {
         if socket.is_full() {
             return Poll::Pending;
         }
-        let accepted = bytes.len().min(OUTPUT_BYTES);
+        let accepted = bytes.len().min(OUTPUT_BYTES - socket.output.len());
         socket.output.extend_from_slice(&bytes[..accepted]);
         Poll::Ready(Ok(accepted))
     }

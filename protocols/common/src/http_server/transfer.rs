@@ -1,19 +1,16 @@
-//! Receives and sends the large bodies of objects and files, in pieces.
+//! Receives the large bodies of objects and files, in pieces.
 
 use std::time::Duration;
 
-use api::ContentReader;
 use bytes::Bytes;
-use core_types::{Error, MemoryReservation};
-use futures_util::{StreamExt, stream};
 
-use super::{request_body::RequestBody, response_body::ResponseBody};
+use super::request_body::RequestBody;
 
 /// Time for which a client may send no byte of its body.
 const IDLE_LIMIT: Duration = Duration::from_secs(20);
 
 /// Limits of a batch of a body: its size in bytes, and its number of buffers.
-const BATCH: (usize, usize) = (256 << 10, 64);
+pub(super) const BATCH: (usize, usize) = (256 << 10, 64);
 
 /// Limits of the bytes that [`UploadBody::discard`] reads: their number, and their time.
 const DISCARD_LIMITS: (usize, Duration) = (8 << 20, Duration::from_secs(1));
@@ -101,24 +98,4 @@ impl UploadBody {
         }
         self.body.is_none()
     }
-}
-
-/// Returns a body with the `len` bytes of `reader`, which keeps `memory` until its end. Reads the first bytes at once.
-///
-/// # Errors
-/// If the first bytes cannot be read. A lost object thus gets an error, and no broken response.
-pub async fn download_body(
-    mut reader: Box<dyn ContentReader>,
-    len: u64,
-    memory: MemoryReservation,
-) -> Result<ResponseBody, Error> {
-    let first = reader.next().await?.unwrap_or_default();
-    if first.len() as u64 == len {
-        // A part of a block would keep the store's whole buffer while a slow client reads it.
-        return Ok(ResponseBody::full(first.to_vec()));
-    }
-    let rest = stream::try_unfold((reader, memory), |(mut reader, memory)| async move {
-        Ok(reader.next().await?.map(|bytes| (bytes, (reader, memory))))
-    });
-    Ok(ResponseBody::from_source(stream::iter([Ok(first)]).chain(rest).boxed()))
 }

@@ -51,11 +51,13 @@ pub(super) async fn execute<F: Future<Output = Outcome<Reply>>>(
     call.keep_memory(parts.len() * REPLY_BYTES).await?;
     let (server, client, principal, origin) =
         (&call.server, &call.client, &call.principal, &call.request.origin);
+    let xml_api = &call.xml_api;
     let begin = |part| -> Outcome<F> {
         let (request, body) = decode_call(part, origin)?;
         let route = routing::route(&request)?;
         refusals::check_request(&request)?;
-        let mut call = Call::new(server.clone(), client.clone(), principal.clone(), request)?;
+        let mut call =
+            Call::new((server.clone(), xml_api.clone()), client.clone(), principal.clone(), request)?;
         call.body = Body::of(body);
         Ok(execute(call, route))
     };

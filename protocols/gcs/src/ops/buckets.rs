@@ -1,8 +1,8 @@
 //! Creates, describes, changes, lists and deletes buckets.
 
 use api::{
-    BucketChange, BucketInfo, ListQuery, ListedItem, ObjectDeletion, ObjectError, ObjectName, Permission,
-    Versioning,
+    BucketChange, BucketDocument, BucketInfo, ListQuery, ListedItem, ObjectAction, ObjectDeletion,
+    ObjectError, ObjectName, PublicAccessBlock, Versioning,
 };
 use bytes::Bytes;
 use http::Method;
@@ -13,14 +13,22 @@ use serde_json::{Value, json};
 use super::list;
 use crate::{
     call::{Call, Reply},
-    conditions,
-    failure::{Outcome, invalid, not_implemented, unavailable},
-    refusals,
+    conditions, cors,
+    failure::{Outcome, invalid, unavailable},
+    lifecycle, refusals,
     resource::{self, Attributes},
 };
 
 /// Kind of the document with the [`Settings`] of a bucket.
-const DOCUMENT: &str = "gcs";
+const DOCUMENT: BucketDocument = BucketDocument::Google;
+
+/// The public access block that this API shows as `publicAccessPrevention: enforced`.
+const ENFORCED: Option<PublicAccessBlock> = Some(PublicAccessBlock {
+    blocks_acls: true,
+    ignores_acls: true,
+    blocks_policy: true,
+    restricts_policy: true,
+});
 
 /// Maximum length of a location and of a storage class, in bytes.
 const MAX_NAME_BYTES: usize = 64;
@@ -46,11 +54,6 @@ impl Settings {
     /// Applies the fields of a resource, and returns the changes that store the result.
     fn patch(&mut self, fields: &Value, versioning: Versioning) -> Outcome<Vec<BucketChange>> {
         refusals::check_fields(fields)?;
-        if fields["iamConfiguration"]["publicAccessPrevention"] == "enforced" {
-            return Err(not_implemented(
-                "public access prevention. Only a bucket policy of S3 makes objects public",
-            ));
-        }
         resource::patch_map(&mut self.labels, "", fields, "labels")?;
         for (name, default, value) in
             [("location", "US", &mut self.location), ("storageClass", "STANDARD", &mut self.storage_class)]
@@ -75,6 +78,47 @@ impl Settings {
     }
 }
 
+/// Returns the changes for the fields of a resource that S3 has too. `block` is the bucket's present one.
+fn shared_changes(
+    call: &Call,
+    fields: &Value,
+    block: Option<PublicAccessBlock>,
+) -> Outcome<Vec<BucketChange>> {
+    let mut changes = Vec::new();
+    if let Some(field) = fields.get("cors") {
+        let rules = cors::rules(field)?;
+        let document = (!rules.is_empty()).then(|| call.xml_api.write_cors(&rules).into());
+        changes.push(BucketChange::Document(BucketDocument::Cors, document));
+    }
+    if let Some(field) = fields.get("lifecycle") {
+        let written = match &field["rule"] {
+            Value::Array(written) => &written[..],
+            Value::Null if field.is_null() || field.is_object() => &[],
+            _ => return Err(invalid("The value of lifecycle must be an object with the array rule.")),
+        };
+        let document = (!written.is_empty()).then(|| field["rule"].to_string().into());
+        changes.push(BucketChange::Expiry(lifecycle::rules(written)?));
+        changes.push(BucketChange::Document(BucketDocument::Lifecycle, document));
+    }
+    let is_enforced =
+        fields["iamConfiguration"]["publicAccessPrevention"].as_str().map(|it| it == "enforced");
+    if let Some(is_enforced) = is_enforced.filter(|is_enforced| *is_enforced != (block == ENFORCED)) {
+        changes.push(BucketChange::PublicAccessBlock(ENFORCED.filter(|_| is_enforced)));
+    }
+    Ok(changes)
+}
+
+/// Returns a document of a bucket, if it exists and the client may perform the `action` that reads it.
+async fn readable(
+    call: &mut Call,
+    name: &ObjectName,
+    kind: BucketDocument,
+    action: ObjectAction,
+) -> Outcome<Option<Bytes>> {
+    let document = call.objects.bucket_document(&name.bucket, kind).await?;
+    Ok(if document.is_some() && call.objects.allows(action, name).await? { document } else { None })
+}
+
 /// Returns the settings of a bucket, and their document.
 async fn settings_of(call: &mut Call, bucket: &str) -> Outcome<(Settings, Option<Bytes>)> {
     let document = call.objects.bucket_document(bucket, DOCUMENT).await?;
@@ -87,7 +131,8 @@ async fn settings_of(call: &mut Call, bucket: &str) -> Outcome<(Settings, Option
     ))
 }
 
-fn describe(call: &Call, info: &BucketInfo, settings: &Settings) -> Value {
+async fn describe(call: &mut Call, info: &BucketInfo, settings: &Settings) -> Outcome<Value> {
+    let prevention = if info.public_access_block == ENFORCED { "enforced" } else { "inherited" };
     let mut bucket = json!({
         "kind": "storage#bucket",
         "id": info.name,
@@ -102,23 +147,36 @@ fn describe(call: &Call, info: &BucketInfo, settings: &Settings) -> Value {
         "timeCreated": resource::time(info.created_us),
         "updated": resource::time(settings.changes.map_or(info.created_us, |(_, time_us)| time_us)),
         "versioning": { "enabled": info.versioning == Versioning::Enabled },
-        "iamConfiguration": { "uniformBucketLevelAccess": { "enabled": true }, "bucketPolicyOnly": { "enabled": true }, "publicAccessPrevention": "inherited" },
+        "iamConfiguration": { "uniformBucketLevelAccess": { "enabled": true }, "bucketPolicyOnly": { "enabled": true }, "publicAccessPrevention": prevention },
     });
     if !settings.labels.is_empty() {
         bucket["labels"] = json!(settings.labels);
     }
-    bucket
+    let name = ObjectName { bucket: info.name.clone(), key: String::new() };
+    if let Some(document) = readable(call, &name, BucketDocument::Cors, ObjectAction::GetBucketCORS).await? {
+        bucket["cors"] = cors::describe(call.xml_api.read_cors(&document));
+    }
+    if let Some(document) =
+        readable(call, &name, BucketDocument::Lifecycle, ObjectAction::GetLifecycleConfiguration).await?
+    {
+        let rules = match serde_json::from_slice(&document) {
+            Ok(written) => written,
+            Err(_) => lifecycle::describe(&call.objects.expiry_rules(&info.name).await?),
+        };
+        bucket["lifecycle"] = json!({ "rule": rules });
+    }
+    Ok(bucket)
 }
 
 fn may_see(call: &Call, name: &ObjectName) -> bool {
     call.server.store.authorizer.has_any_within(&call.principal, &name.prefix_resource())
 }
 
-/// Returns a bucket, if the client has any grant in it.
+/// Returns a bucket, if the client has any grant in it, or may read its settings.
 async fn find(call: &mut Call, name: &ObjectName) -> Outcome<(BucketInfo, Settings)> {
-    if !may_see(call, name) {
-        call.allow(Permission::Describe, &name.prefix_resource())?;
-    }
+    let action =
+        if may_see(call, name) { ObjectAction::GetBucketLocation } else { ObjectAction::GetBucketVersioning };
+    call.objects.check(action, name).await?;
     Ok((call.objects.bucket(&name.bucket).await?, settings_of(call, &name.bucket).await?.0))
 }
 
@@ -127,12 +185,12 @@ pub(super) async fn get(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
     let (condition, number) =
         (conditions::of_number(&call.request, "Metageneration")?, settings.metageneration());
     conditions::check_read(&call.request, &[(condition, number)], &[&number.to_string()])?;
-    Ok(Reply::ok(&describe(call, &info, &settings)))
+    Ok(Reply::ok(&describe(call, &info, &settings).await?))
 }
 
 pub(super) async fn storage_layout(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
     let (info, settings) = find(call, name).await?;
-    let bucket = describe(call, &info, &settings);
+    let bucket = describe(call, &info, &settings).await?;
     Ok(Reply::ok(&json!({
         "kind": "storage#storageLayout",
         "bucket": info.name,
@@ -163,9 +221,13 @@ pub(super) async fn list(call: &mut Call) -> Outcome<Reply> {
             break;
         }
         // Another client may have deleted the bucket meanwhile.
-        match settings_of(call, &info.name).await {
+        let described = async {
+            let (settings, _) = settings_of(call, &info.name).await?;
+            describe(call, &info, &settings).await
+        };
+        match described.await {
             Err(failure) if failure.status == http::StatusCode::NOT_FOUND => {}
-            found => items.push(describe(call, &info, &found?.0).to_string()),
+            bucket => items.push(bucket?.to_string()),
         }
         bytes += items.last().map_or(0, String::len);
         last = Some(info.name);
@@ -191,10 +253,11 @@ pub(super) async fn insert(call: &mut Call) -> Outcome<Reply> {
         .ok_or_else(|| invalid(format!("Invalid bucket name: {}", fields["name"])))?;
     let (name, mut settings) =
         (ObjectName { bucket: bucket.to_owned(), key: String::new() }, Settings::default());
-    call.allow(Permission::Create, &name.prefix_resource())?;
-    call.objects.create_bucket(bucket, settings.patch(&fields, Versioning::Off)?).await?;
+    call.allow_early(ObjectAction::CreateBucket, &name).await?;
+    let changes = [settings.patch(&fields, Versioning::Off)?, shared_changes(call, &fields, None)?].concat();
+    call.objects.create_bucket(bucket, changes).await?;
     let info = call.objects.bucket(bucket).await?;
-    Ok(Reply::ok(&describe(call, &info, &settings)))
+    Ok(Reply::ok(&describe(call, &info, &settings).await?))
 }
 
 /// Returns the settings of a bucket and their document, if the request's conditions are true for them.
@@ -208,27 +271,31 @@ async fn settings_to_change(call: &mut Call, bucket: &str) -> Outcome<(Settings,
 
 /// Answers PATCH, and PUT, which replaces the labels.
 pub(super) async fn change(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
-    call.allow(Permission::Alter, &name.prefix_resource())?;
+    call.allow_early(ObjectAction::PutBucketTagging, name).await?;
     let (fields, bucket) = (call.json().await?, &name.bucket);
     for _ in 0..ATTEMPTS {
-        let (versioning, (mut settings, document)) =
-            (call.objects.bucket(bucket).await?.versioning, settings_to_change(call, bucket).await?);
+        let before = call.objects.bucket(bucket).await?;
+        let (mut settings, document) = settings_to_change(call, bucket).await?;
         settings.labels.retain(|_, _| call.request.method != Method::PUT);
         settings.changes = Some((settings.metageneration(), call.server.setup.clock.wall_micros()));
-        let changes =
-            [vec![BucketChange::Expect(DOCUMENT, document)], settings.patch(&fields, versioning)?].concat();
+        let changes = [
+            vec![BucketChange::Expect(DOCUMENT, document)],
+            settings.patch(&fields, before.versioning)?,
+            shared_changes(call, &fields, before.public_access_block)?,
+        ]
+        .concat();
         match call.objects.change_bucket(bucket, changes).await {
             Err(ObjectError::ConditionFailed) => continue,
             changed => changed?,
         }
         let info = call.objects.bucket(bucket).await?;
-        return Ok(Reply::ok(&describe(call, &info, &settings)));
+        return Ok(Reply::ok(&describe(call, &info, &settings).await?));
     }
     Err(unavailable("Too many clients change this bucket."))
 }
 
 pub(super) async fn delete(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
-    call.allow(Permission::Drop, &name.prefix_resource())?;
+    call.allow_early(ObjectAction::DeleteBucket, name).await?;
     settings_to_change(call, &name.bucket).await?;
     loop {
         match call.objects.delete_bucket(&name.bucket).await {

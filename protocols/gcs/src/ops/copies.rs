@@ -1,7 +1,7 @@
 //! Copies, composes and moves objects. The new object shares the bytes of its sources, so each takes one step.
 
 use api::{
-    FoundObject, ObjectDeletion, ObjectDescription, ObjectName, ObjectWrite, Permission, WriteConditions,
+    FoundObject, ObjectAction, ObjectDeletion, ObjectDescription, ObjectName, ObjectWrite, WriteConditions,
 };
 use protocol_common::http_text;
 use serde_json::{Value, json};
@@ -20,9 +20,9 @@ use crate::{
 const MAX_SOURCES: usize = 32;
 
 /// Returns the write of a new object without attributes, if the client may write it.
-fn new_write(call: &Call, target: &ObjectName) -> Outcome<ObjectWrite> {
+async fn new_write(call: &mut Call, target: &ObjectName) -> Outcome<ObjectWrite> {
     let name = new_name(&target.bucket, &target.key)?;
-    call.allow(Permission::Write, &name.resource())?;
+    call.allow_early(ObjectAction::PutObject, &name).await?;
     Ok(ObjectWrite { name, conditions: conditions::of_write(&call.request)?, ..ObjectWrite::default() })
 }
 
@@ -43,7 +43,7 @@ async fn find_source(
 }
 
 pub(super) async fn copy(call: &mut Call, source: &ObjectName, target: &ObjectName) -> Outcome<Value> {
-    let (mut write, fields) = (new_write(call, target)?, call.json().await?);
+    let (mut write, fields) = (new_write(call, target).await?, call.json().await?);
     let found = find_source(
         call,
         &mut write,
@@ -77,7 +77,7 @@ pub(super) async fn rewrite(call: &mut Call, source: &ObjectName, target: &Objec
 }
 
 pub(super) async fn rename(call: &mut Call, source: ObjectName, target: &ObjectName) -> Outcome<Reply> {
-    let write = new_write(call, target)?;
+    let write = new_write(call, target).await?;
     if source == *target {
         return Err(invalid("Source and destination object names must be different."));
     }
@@ -100,7 +100,7 @@ fn generation_in(value: &Value) -> Outcome<Option<u64>> {
 }
 
 pub(super) async fn compose(call: &mut Call, target: &ObjectName) -> Outcome<Reply> {
-    let (mut write, fields) = (new_write(call, target)?, call.json().await?);
+    let (mut write, fields) = (new_write(call, target).await?, call.json().await?);
     refusals::check_fields(&fields)?;
     resource::patch(&mut write.description.attributes, &fields["destination"])?;
     let sources =

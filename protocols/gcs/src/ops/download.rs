@@ -4,7 +4,7 @@ use api::{ContentReader, ObjectName, ObjectVersion};
 use core_types::{Error, MemoryReservation};
 use futures_util::{StreamExt, stream};
 use http::{Method, StatusCode};
-use protocol_common::{HttpResponse, ResponseBody, ResponseHead, download_body, http_text, transfer_memory};
+use protocol_common::{HttpResponse, ResponseBody, ResponseHead, http_text, transfer_memory};
 
 use crate::{
     call::{Call, failure_response},
@@ -50,9 +50,10 @@ pub(super) async fn download(call: &mut Call, name: &ObjectName) -> Outcome<Http
     };
     let length = range.end - range.start;
     if call.request.method == Method::GET {
-        let memory =
-            call.reserve(transfer_memory(if length == size { size } else { length.max(64 << 10) })).await?;
-        *response.body_mut() = download_body(call.objects.read(found.content, range), length, memory).await?;
+        let objects = call.objects.clone();
+        let open = move |range| objects.read(found.content.clone(), range);
+        let body = ResponseBody::download(call.server.downloads.clone(), call.memory(), range, open);
+        *response.body_mut() = body.await?;
     }
     Ok(response.with_header("content-length", length))
 }
@@ -123,9 +124,17 @@ fn describe(request: &Request, version: &ObjectVersion) -> HttpResponse {
     }
     let response =
         attributes.iter().fold(response, |response, (name, value)| match name.strip_prefix(USER_PREFIX) {
-            Some(key) => response.with_header_if(&format!("x-goog-meta-{key}"), is_xml_api.then_some(value)),
-            None => response
-                .with_header_if(name, resource::FIELDS.iter().any(|(_, it)| it == name).then_some(value)),
+            Some(key) => response.with_header_if(
+                &format!("x-goog-meta-{key}"),
+                is_xml_api.then(|| http_text::header_value(value, true)),
+            ),
+            None => response.with_header_if(
+                name,
+                resource::FIELDS
+                    .iter()
+                    .any(|(_, it)| it == name)
+                    .then(|| http_text::header_value(value, false)),
+            ),
         });
     ["content-disposition", CONTENT_TYPE].into_iter().fold(response, |response, name| {
         response.with_header_if(name, request.parameter(&format!("response-{name}")))

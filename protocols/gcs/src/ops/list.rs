@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::{
-    ListQuery, ListedItem, ListedObject, ObjectClient, ObjectError, ObjectName, ObjectVersion, Permission,
+    ListQuery, ListedItem, ListedObject, ObjectAction, ObjectClient, ObjectError, ObjectName, ObjectVersion,
 };
 use base64ct::{Base64UrlUnpadded, Encoding};
 use futures_util::{StreamExt, stream};
@@ -13,6 +13,7 @@ use serde_json::json;
 use crate::{
     call::{Call, Reply},
     failure::{Outcome, invalid},
+    glob,
     request::Request,
     resource,
 };
@@ -61,9 +62,16 @@ fn decode_token(token: &str) -> Option<(String, Option<u64>)> {
 
 pub(super) async fn list(call: &mut Call, bucket: &str) -> Outcome<Reply> {
     let name = |key: &str| ObjectName { bucket: bucket.to_owned(), key: key.to_owned() };
-    let [prefix, delimiter, from, end] = ["prefix", "delimiter", "startOffset", "endOffset"]
+    let [mut prefix, delimiter, from, end] = ["prefix", "delimiter", "startOffset", "endOffset"]
         .map(|it| call.request.parameter(it).unwrap_or_default().to_owned());
-    call.allow(Permission::Read, &name(&prefix).prefix_resource())?;
+    let glob = call.request.parameter("matchGlob");
+    let start =
+        glob.map(glob::literal_start).filter(|start| delimiter.is_empty() && start.starts_with(&prefix));
+    start.into_iter().for_each(|start| start.clone_into(&mut prefix));
+    let glob = glob.map(glob::parse).transpose()?;
+    let has_versions = call.request.is_set("versions");
+    let action = if has_versions { ObjectAction::ListBucketVersions } else { ObjectAction::ListBucket };
+    call.allow_early(action, &name(&prefix)).await?;
     call.keep_memory(PAGE_MEMORY_BYTES).await?;
     let (request, objects) = (&call.request, &call.objects);
     let position = request
@@ -72,7 +80,7 @@ pub(super) async fn list(call: &mut Call, bucket: &str) -> Outcome<Reply> {
     let (after, after_generation) = position.transpose()?.unwrap_or_default();
     let query =
         ListQuery { bucket: bucket.to_owned(), prefix, delimiter, after, from, limit: limit(request)? };
-    let mut listing = if request.is_set("versions") {
+    let mut listing = if has_versions {
         objects.list_generations(query, after_generation).await?
     } else {
         objects.list(query).await?
@@ -82,6 +90,14 @@ pub(super) async fn list(call: &mut Call, bucket: &str) -> Outcome<Reply> {
         listing.items.truncate(count);
         listing.is_truncated = false;
     }
+    // The next page begins after the last item, even if that item does not match.
+    let after_page = listing.items.last().filter(|_| listing.is_truncated).map(token_after);
+    if let Some(glob) = glob {
+        let all = listing.items;
+        listing.items =
+            call.compute(move || all.into_iter().filter(|item| glob.is_match(item.name())).collect()).await?;
+    }
+    let (request, objects) = (&call.request, &call.objects);
     let (has_markers, name) = (request.is_set("includeTrailingDelimiter"), &name);
     let complete =
         |item| async move { object_of(objects, &item, has_markers, name).await.map(|object| (item, object)) };
@@ -100,14 +116,13 @@ pub(super) async fn list(call: &mut Call, bucket: &str) -> Outcome<Reply> {
             items.push(object.to_string());
             bytes += items.last().map_or(0, String::len);
         }
-        let is_cut = if at + 1 == count { listing.is_truncated } else { bytes >= PAGE_BYTES };
-        next = is_cut.then(|| token_after(&item));
+        next = (at + 1 < count && bytes >= PAGE_BYTES).then(|| token_after(&item));
         if let ListedItem::Prefix(prefix) = item {
             bytes += prefix.len();
             prefixes.push(prefix);
         }
     }
-    Ok(page("storage#objects", &items, &prefixes, next))
+    Ok(page("storage#objects", &items, &prefixes, next.or(after_page)))
 }
 
 /// Returns the object of an item, and the time at which it was replaced. With `has_markers`, a prefix may name one too.
@@ -120,8 +135,13 @@ async fn object_of(
     match item {
         ListedItem::Key(_, listed) => Ok(Some((listed.version.clone(), listed.replaced_us))),
         ListedItem::Prefix(_) if !has_markers => Ok(None),
-        ListedItem::Prefix(prefix) => match objects.find(&name(prefix), None).await {
+        ListedItem::Prefix(prefix) => match objects.find(ObjectAction::ListBucket, &name(prefix), None).await
+        {
             Err(ObjectError::NoObject) => Ok(None),
+            // A policy may allow the list of a prefix, but not that of a longer one.
+            Err(ObjectError::Store(cause)) if cause.kind == core_types::ErrorKind::PermissionDenied => {
+                Ok(None)
+            }
             found => Ok(Some((found?.version, None)).filter(|(version, _)| !version.is_delete_marker)),
         },
     }

@@ -1,6 +1,6 @@
 //! Describes, changes and deletes one object.
 
-use api::{ObjectDeletion, ObjectError, ObjectName, Permission, VersionChange, WriteConditions};
+use api::{ObjectAction, ObjectDeletion, ObjectError, ObjectName, VersionChange, WriteConditions};
 use http::Method;
 
 use crate::{
@@ -21,7 +21,7 @@ pub(super) async fn get(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
 
 /// Answers PATCH, and PUT, which replaces all fields.
 pub(super) async fn change(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
-    call.allow(Permission::Write, &name.resource())?;
+    call.allow_early(ObjectAction::PutObject, name).await?;
     let (generation, conditions, fields) =
         (call.request.number("generation")?, conditions::of_write(&call.request)?, call.json().await?);
     for _ in 0..ATTEMPTS {
@@ -42,12 +42,12 @@ pub(super) async fn change(call: &mut Call, name: &ObjectName) -> Outcome<Reply>
 }
 
 pub(super) async fn delete(call: &mut Call, name: &ObjectName) -> Outcome<Reply> {
-    call.allow(Permission::Write, &name.resource())?;
+    call.allow_early(ObjectAction::DeleteObject, name).await?;
     let conditions = WriteConditions { etag: Some("*".to_owned()), ..conditions::of_write(&call.request)? };
     let mut deletion =
         ObjectDeletion { key: name.key.clone(), conditions, hides_older: true, ..ObjectDeletion::default() };
     if let Some(generation) = call.request.number("generation")? {
-        let version = call.find_unchecked(name, Some(generation)).await?.version;
+        let version = call.find_for(ObjectAction::DeleteObject, name, Some(generation)).await?.version;
         conditions::check(&deletion.conditions, &version)?;
         deletion.conditions.generation = conditions::unchanged(&version).generation;
         deletion.version = Some(version.id);

@@ -5,13 +5,13 @@
 use std::{sync::Arc, time::Duration};
 
 use api::{
-    Login, NewPart, ObjectContent, ObjectDescription, ObjectError, ObjectName, ObjectPart, ObjectVersion,
-    ObjectWrite, Permission, Principal, UploadId, WriteConditions,
+    Login, NewPart, ObjectAction, ObjectContent, ObjectDescription, ObjectError, ObjectName, ObjectPart,
+    ObjectVersion, ObjectWrite, Principal, UploadId, WriteConditions,
 };
 use core_types::RoleId;
 use http::{Method, StatusCode};
 use md5::{Digest, Md5};
-use protocol_common::{HttpResponse, ResponseHead, http_text, transfer_memory};
+use protocol_common::{HttpResponse, ResponseHead, UploadBatch, http_text, transfer_memory};
 use serde_json::Value;
 
 use super::upload;
@@ -86,7 +86,8 @@ impl ContentRange {
 }
 
 pub(super) async fn begin(call: &mut Call, bucket: &str, fields: &Value) -> Outcome<HttpResponse> {
-    let write = upload::new_write(call, bucket, fields, call.request.header("x-upload-content-type"))?;
+    let content_type = call.request.header("x-upload-content-type").map(str::to_owned);
+    let write = upload::new_write(call, bucket, fields, content_type.as_deref()).await?;
     let mut session = Session {
         upload: 0,
         bucket: bucket.to_owned(),
@@ -142,18 +143,23 @@ pub(super) async fn resume(call: &mut Call) -> Outcome<HttpResponse> {
             "The upload was cancelled.",
         ));
     }
-    call.keep_memory(transfer_memory(u64::MAX)).await?;
+    let mut batch = UploadBatch::new(call.reserve(transfer_memory(u64::MAX)).await?, &call.server.uploads);
     let outcome = async {
         let (found, parts) = call.objects.find_upload(&name, id, 0, MAX_CHUNKS).await?;
         call.keep_memory(parts.len() * PART_BYTES).await?;
-        advance(call, Upload { session, name: name.clone(), description: found.description, parts }).await
+        advance(
+            call,
+            Upload { session, name: name.clone(), description: found.description, parts },
+            &mut batch,
+        )
+        .await
     };
     let version = match outcome.await {
         Ok(Ok(version)) => version,
         Ok(Err(stored)) => return Ok(incomplete(call, stored)),
         // An earlier request may have finished the upload.
         Err(failure) if failure.status == StatusCode::NOT_FOUND => {
-            let version = call.find_unchecked(&name, None).await?.version;
+            let version = call.find_for(ObjectAction::PutObject, &name, None).await?.version;
             Some(version)
                 .filter(|it| it.description.upload.is_some_and(|(upload, _)| upload == id.0))
                 .ok_or(failure)?
@@ -169,22 +175,21 @@ async fn log_in(call: &mut Call) -> Outcome<(Session, ObjectName)> {
     let session = Session::decode(call.request.parameter("upload_id").unwrap_or_default(), &key)
         .ok_or(ObjectError::NoUpload)?;
     if let Some((role, name)) = session.user.clone() {
-        call.principal = Principal::User(Arc::new(Login {
-            role: RoleId(role),
-            name,
-            protocol: NAME,
-            address: call.client.peer.ip(),
-        }));
-        call.objects = call.server.store.object_client(&call.principal)?;
+        let address = call.client.peer.ip();
+        call.log_in(Principal::User(Arc::new(Login { role: RoleId(role), name, protocol: NAME, address })))?;
     }
     let name = ObjectName { bucket: session.bucket.clone(), key: session.key.clone() };
-    call.allow(Permission::Write, &name.resource())?;
+    call.allow_early(ObjectAction::PutObject, &name).await?;
     call.client.confirm_login(&call.principal);
     Ok((session, name))
 }
 
 /// Returns the object if the request finishes it, and otherwise the number of stored bytes.
-async fn advance(call: &mut Call, mut upload: Upload) -> Outcome<Result<ObjectVersion, u64>> {
+async fn advance(
+    call: &mut Call,
+    mut upload: Upload,
+    batch: &mut UploadBatch,
+) -> Outcome<Result<ObjectVersion, u64>> {
     let stored: u64 = upload.parts.iter().map(|part| part.size).sum();
     let range = range_of(call, &upload, stored)?;
     let (start, is_last) = (range.start.unwrap_or(stored), range.is_last(stored));
@@ -208,7 +213,7 @@ async fn advance(call: &mut Call, mut upload: Upload) -> Outcome<Result<ObjectVe
         None,
         stored - start..length.unwrap_or(upload::MAX_BYTES).min(max.saturating_sub(start)),
         hasher,
-        &mut *writer,
+        (&mut *writer, batch),
     )
     .await?;
     if length.is_some_and(|length| received != length) || start + received < stored {
@@ -307,6 +312,7 @@ async fn finish(
         name,
         description,
         conditions: WriteConditions { generation, metageneration, ..WriteConditions::default() },
+        is_posted: false,
     };
     Ok(call.objects.complete_upload(write, UploadId(session.upload), parts).await?)
 }

@@ -1,9 +1,8 @@
 //! Stores an object that arrives in one request: alone, or after its metadata in a multipart body.
 
-use api::{ContentWriter, ObjectWrite, Permission};
-use bytes::Bytes;
+use api::{ContentWriter, ObjectAction, ObjectWrite};
 use md5::{Digest, Md5};
-use protocol_common::{http_text, transfer_memory};
+use protocol_common::{UploadBatch, http_text, transfer_memory};
 use serde_json::{Value, json};
 
 use crate::{
@@ -19,19 +18,16 @@ use crate::{
 /// Maximum number of bytes in one request. The index names all their chunks in one transaction.
 pub(super) const MAX_BYTES: u64 = 100 << 30;
 
-/// Limits of the bytes that one job hashes: their size, and their number of buffers.
-const BATCH: (usize, usize) = (256 << 10, 64);
-
 /// Returns the write that a request and its metadata describe, if the client may make it.
-pub(super) fn new_write(
-    call: &Call,
+pub(super) async fn new_write(
+    call: &mut Call,
     bucket: &str,
     fields: &Value,
     content_type: Option<&str>,
 ) -> Outcome<ObjectWrite> {
     let name =
         new_name(bucket, call.request.parameter("name").or(fields["name"].as_str()).unwrap_or_default())?;
-    call.allow(Permission::Write, &name.resource())?;
+    call.allow_early(ObjectAction::PutObject, &name).await?;
     let mut write =
         ObjectWrite { name, conditions: conditions::of_write(&call.request)?, ..ObjectWrite::default() };
     let attributes = &mut write.description.attributes;
@@ -57,23 +53,32 @@ pub(super) fn expected_bytes(call: &Call) -> Option<u64> {
 
 pub(super) async fn upload(call: &mut Call, bucket: &str) -> Outcome<Reply> {
     let (size, content_type) = (expected_bytes(call), call.request.header(CONTENT_TYPE).map(str::to_owned));
-    call.keep_memory(transfer_memory(size.unwrap_or(u64::MAX))).await?;
+    let mut batch = UploadBatch::new(
+        call.reserve(transfer_memory(size.unwrap_or(u64::MAX))).await?,
+        &call.server.uploads,
+    );
     let (mut multipart, fields, content_type) = match call.request.parameter("uploadType") {
         Some("multipart") => read_metadata(call, content_type.as_deref()).await?,
         Some("media") | None => (None, json!({}), content_type),
         Some(other) => return Err(invalid(format!("Invalid upload type: {other}"))),
     };
-    let mut write = new_write(call, bucket, &fields, content_type.as_deref())?;
+    let mut write = new_write(call, bucket, &fields, content_type.as_deref()).await?;
     let expected = [Hashes::in_resource(&fields)?, Hashes::in_headers(&call.request)?];
     // The commit checks the same, which is early enough for a small body.
     if size.is_none_or(|size| size > api::INLINE_OBJECT_BYTES) {
         call.objects.check_write(&write).await?;
     }
     let mut writer = call.objects.write(&write.name, size.unwrap_or(0)).await?;
-    let hashes = receive(call, multipart.as_mut(), 0..MAX_BYTES, Hasher::new(Some(Md5::new())), &mut *writer)
-        .await?
-        .0
-        .finish();
+    let hashes = receive(
+        call,
+        multipart.as_mut(),
+        0..MAX_BYTES,
+        Hasher::new(Some(Md5::new())),
+        (&mut *writer, &mut batch),
+    )
+    .await?
+    .0
+    .finish();
     if let Some(multipart) = multipart {
         multipart.finish(&mut call.body).await?;
     }
@@ -111,28 +116,31 @@ pub(super) async fn receive(
     mut multipart: Option<&mut Multipart>,
     taken: std::ops::Range<u64>,
     mut hasher: Hasher,
-    writer: &mut dyn ContentWriter,
+    (writer, batch): (&mut dyn ContentWriter, &mut UploadBatch),
 ) -> Outcome<(Hasher, u64)> {
-    let (mut batch, mut received) = (Vec::<Bytes>::new(), 0);
-    while let Some(bytes) = match &mut multipart {
-        Some(multipart) => multipart.next(&mut call.body).await?,
-        None => call.body.next().await?,
-    } {
-        let new = bytes.slice(taken.start.saturating_sub(received).min(bytes.len() as u64) as usize..);
-        received += bytes.len() as u64;
-        if received > MAX_BYTES {
-            return Err(too_large(
-                "One request may have at most 100 GiB. Use a resumable upload with several chunks.",
-            ));
+    let mut received = 0;
+    loop {
+        while match &mut multipart {
+            Some(multipart) => batch.gather(multipart.next(&mut call.body), writer.pause()).await?,
+            None => batch.gather(call.body.next(), writer.pause()).await?,
+        } {}
+        let Some(mut pieces) = batch.take().await? else { return Ok((hasher, received)) };
+        for bytes in &mut pieces {
+            let repeated = taken.start.saturating_sub(received).min(bytes.len() as u64);
+            received += bytes.len() as u64;
+            if received > MAX_BYTES {
+                return Err(too_large(
+                    "One request may have at most 100 GiB. Use a resumable upload with several chunks.",
+                ));
+            }
+            if received > taken.end {
+                return Err(invalid(
+                    "Invalid request. The body is longer than the headers of its upload allow.",
+                ));
+            }
+            *bytes = bytes.slice(repeated as usize..);
+            writer.write(bytes).await?;
         }
-        if received > taken.end {
-            return Err(invalid("Invalid request. The body is longer than the headers of its upload allow."));
-        }
-        writer.write(&new).await?;
-        batch.push(new);
-        if batch.len() >= BATCH.1 || batch.iter().map(Bytes::len).sum::<usize>() >= BATCH.0 {
-            hasher = call.hash(hasher, std::mem::take(&mut batch)).await?;
-        }
+        hasher = call.hash(hasher, pieces).await?;
     }
-    Ok((call.hash(hasher, batch).await?, received))
 }

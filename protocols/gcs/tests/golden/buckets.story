@@ -77,8 +77,8 @@
 < json:
 <   error: code=400
 <     errors[]: domain=global reason=notImplemented
-<       message="Holdfast does not support notifications and access logs."
-<     message="Holdfast does not support notifications and access logs."
+<       message="Holdfast does not support access logs, and notifications through this API; those of S3 apply to the same buckets."
+<     message="Holdfast does not support access logs, and notifications through this API; those of S3 apply to the same buckets."
 > GET /storage/v1/nonsense
 < status=404 content-type="application/json; charset=UTF-8"
 < json:

@@ -1,7 +1,7 @@
 //! Answers the methods that change names, attributes and closed files.
 
 use api::{
-    AttributeChange, FileChange, FileFault, FilePath, ObjectError, ObjectResult, Permission, RenameMode,
+    AttributeChange, FileChange, FileFault, FilePath, ObjectAction, ObjectError, ObjectResult, RenameMode,
 };
 
 use super::call::{Call, short};
@@ -92,7 +92,7 @@ pub(crate) async fn set_replication(call: &Call<'_>, request: PathAndNumber) -> 
     let path = FilePath::parse(&request.path)?;
     let is_file = call.caller.files.status(&path).await?.is_some_and(|status| status.content.is_some());
     if is_file {
-        call.caller.allow(Permission::Write, &path.object().resource())?;
+        call.caller.files.check(ObjectAction::PutObject, &path, false).await?;
     }
     Ok(Flag { value: is_file })
 }

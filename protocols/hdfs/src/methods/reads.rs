@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use api::{FileFault, FilePath, FileStatus, ObjectError, Permission};
+use api::{FileFault, FilePath, FileStatus, ObjectAction, ObjectError};
 
 use super::call::{Call, describe};
 use crate::{
@@ -135,7 +135,7 @@ pub(crate) async fn is_file_closed(call: &Call<'_>, path: Text) -> Outcome<Flag>
     Ok(Flag { value: call.file(&FilePath::parse(&path.text)?).await?.lease.is_none() })
 }
 
-/// Checks the grants for the bits of a mode: 4 for reading, 2 for writing.
+/// Checks the access for the bits of a mode: 4 for reading, 2 for writing.
 pub(crate) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Outcome<()> {
     let path = FilePath::parse(&request.path)?;
     let status = call
@@ -144,12 +144,10 @@ pub(crate) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Out
         .status(&path)
         .await?
         .ok_or_else(|| FileFault::NotFound.with(format!("Path not found: {path}")))?;
-    let resource =
-        if status.content.is_some() { path.object().resource() } else { path.directory_resource() };
-    for (_, permission) in
-        [(4, Permission::Read), (2, Permission::Write)].iter().filter(|(bit, _)| request.number & bit != 0)
-    {
-        call.caller.allow(*permission, &resource)?;
+    for (bit, action) in [(4, ObjectAction::ListBucket), (2, ObjectAction::PutObject)] {
+        if request.number & bit != 0 {
+            call.caller.files.check(action, &path, status.content.is_none()).await?;
+        }
     }
     Ok(())
 }

@@ -12,14 +12,12 @@ use crate::{
         AddBlock, Append, AppendResult, Block, BlockResult, Complete, Create, Datanode, Flag, Fsync,
         GetAdditionalDatanode, LocatedBlock, Status, StatusResult, Text, UpdateBlockForPipeline,
     },
+    server::Server,
 };
 
 /// Flags of `create`.
 pub(crate) const CREATE: u32 = 1;
 pub(crate) const OVERWRITE: u32 = 2;
-
-/// Smallest size of a block, in bytes. HDFS has the same default.
-const MIN_BLOCK_BYTES: u64 = 1 << 20;
 
 /// Maximum number of nodes that are read from a list in a call.
 const MAX_LISTED_NODES: usize = 15;
@@ -37,19 +35,22 @@ async fn open(call: &Call<'_>, holder: &str, change: FileChange) -> Outcome<(Fil
 }
 
 pub(crate) async fn create(call: &Call<'_>, request: Create) -> Outcome<StatusResult> {
-    let new = new_file(request)?;
+    let new = new_file(call, request)?;
     let holder = new.holder.clone();
     Ok(StatusResult { status: Some(open(call, &holder, FileChange::Create(new)).await?.1) })
 }
 
 /// Checks the arguments of `create`.
-pub(crate) fn new_file(request: Create) -> Outcome<NewFile> {
+pub(crate) fn new_file(call: &Call<'_>, request: Create) -> Outcome<NewFile> {
     let Create { path, mode, holder, flags, makes_parents, block_bytes, erasure_coding } = request;
     if !matches!(&*erasure_coding, "" | "replication") {
         return Err(Exception::refusal("erasure coding"));
     }
-    if !(MIN_BLOCK_BYTES..1 << 60).contains(&block_bytes) {
-        let message = format!("The block size {block_bytes} must be at least {MIN_BLOCK_BYTES}");
+    let Server { name, min_block_bytes, .. } = &*call.caller.server;
+    if !(*min_block_bytes..1 << 60).contains(&block_bytes) {
+        let message = format!(
+            "The block size {block_bytes} must be at least {min_block_bytes}: see the setting {name}.min_block_bytes"
+        );
         return Err(Exception::new(exception::IO, message));
     }
     let (path, holder, mode) = (FilePath::parse(&path)?, short(holder)?, mode.stored());

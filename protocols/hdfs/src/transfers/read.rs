@@ -2,7 +2,7 @@
 
 use std::{ops::Range, time::Duration};
 
-use api::{FilePath, Permission};
+use api::{FilePath, ObjectAction};
 
 use super::{Next, Transfer, send, wrong_token};
 use crate::{
@@ -26,14 +26,14 @@ const MD5_OF_CRCS: u64 = 1;
 const COMPOSITE_CRC: u64 = 2;
 
 /// Returns a range of the block, if the client may read it.
-fn open<'a>(
+async fn open<'a>(
     Transfer { caller, block, grant, .. }: &'a Transfer<'_>,
     range: Range<u64>,
 ) -> Outcome<Pieces<'a>> {
     let read = grant.read.as_ref().ok_or_else(wrong_token)?;
     // A listing can show a path that is too long for a call.
     let path = FilePath::default().join(read.path.trim_start_matches('/'));
-    caller.allow(Permission::Read, &path.object().resource())?;
+    caller.files.check(ObjectAction::GetObject, &path, false).await?;
     if range.end > grant.block_bytes.min(read.size.saturating_sub(block.start())) || block.start() > read.size
     {
         return Err(Exception::new(exception::IO, format!("The block does not have the bytes {range:?}")));
@@ -43,7 +43,7 @@ fn open<'a>(
 
 pub(super) async fn read(transfer: Transfer<'_>, offset: u64, length: u64) -> Outcome<Next> {
     let (mut position, end) = (offset - offset % READ_CHECKED_BYTES as u64, offset.saturating_add(length));
-    let (mut pieces, outbox) = (open(&transfer, position..end)?, &transfer.connection.context.outbox);
+    let (mut pieces, outbox) = (open(&transfer, position..end).await?, &transfer.connection.context.outbox);
     // The first piece is read before the result is sent, so that the client learns the cause of a failure.
     let mut piece = pieces.next().await?;
     let read = ReadStart {
@@ -84,7 +84,7 @@ pub(super) async fn read(transfer: Transfer<'_>, offset: u64, length: u64) -> Ou
 
 /// Sends the checksum of the first [`Block::size`](crate::messages::Block) bytes of the block.
 pub(super) async fn checksum(transfer: Transfer<'_>, kind: u64) -> Outcome<Next> {
-    let pieces = open(&transfer, 0..transfer.block.size)?;
+    let pieces = open(&transfer, 0..transfer.block.size).await?;
     let (kind, value) = match kind {
         COMPOSITE_CRC => (kind, pieces.composite_crc().await?),
         _ => (MD5_OF_CRCS, pieces.md5_of_crcs().await?),

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use api::{CallId, FileAttributes, FileChange, FileLease, FilePath};
+use bytes::Bytes;
 use core_types::{hex_digits, to_hex};
 use http::StatusCode;
 use md5::{Digest, Md5};
-use protocol_common::{HttpResponse, ResponseHead, UploadFault, download_body};
+use protocol_common::{HttpResponse, ResponseBody, ResponseHead, UploadBatch, UploadFault};
+use runtime::Clock;
 use serde_json::json;
 
 use super::{json, request::Request};
@@ -55,12 +57,16 @@ pub(super) async fn open(call: &Call<'_>, request: &Request) -> Outcome<HttpResp
     if let Some(response) = redirect(request)? {
         return Ok(response);
     }
-    let (length, memory) = (length.min(file.size - offset), call.caller.reserve_transfer().await?);
-    let reader = call.caller.files.read(file.content.unwrap_or_default(), offset..offset + length);
-    Ok(HttpResponse::new(download_body(reader, length, memory).await?)
-        .with_header("content-length", length)
-        .with_header("content-type", "application/octet-stream")
-        .with_header("x-content-type-options", "nosniff"))
+    let length = length.min(file.size - offset);
+    let Caller { server, principal, files, .. } = call.caller.clone();
+    let memory = server.transfer_memory.of(principal.user_name());
+    let open = move |range| files.read(file.content.unwrap_or_default(), range);
+    Ok(HttpResponse::new(
+        ResponseBody::download(server.downloads.clone(), memory, offset..offset + length, open).await?,
+    )
+    .with_header("content-length", length)
+    .with_header("content-type", "application/octet-stream")
+    .with_header("x-content-type-options", "nosniff"))
 }
 
 /// Returns a name under which this request alone holds a lease.
@@ -86,12 +92,12 @@ pub(super) async fn create(call: &Call<'_>, request: &mut Request) -> Outcome<Ht
     if let Some(response) = redirect(request)? {
         return Ok(response);
     }
-    let _memory = call.caller.reserve_transfer().await?;
+    let batch = UploadBatch::new(call.caller.reserve_transfer().await?, &call.caller.server.uploads);
     // The old file stays until all bytes have arrived. So an upload that fails or comes late cannot empty it.
-    let new = writers::new_file(create)?;
+    let new = writers::new_file(call, create)?;
     let staged = call.caller.files.change(call.id, FileChange::Stage(new.clone())).await?;
     let file = OpenFile::new(call, staged.and_then(|status| status.lease).unwrap_or_default());
-    file.receive(request, |lease| FileChange::Publish(lease, new)).await?;
+    file.receive(request, batch, |lease| FileChange::Publish(lease, new)).await?;
     Ok(json::nothing(()).with_status(StatusCode::CREATED))
 }
 
@@ -99,12 +105,15 @@ pub(super) async fn append(call: &Call<'_>, request: &mut Request) -> Outcome<Ht
     if let Some(response) = redirect(request)? {
         return Ok(response);
     }
-    let _memory = call.caller.reserve_transfer().await?;
+    let batch = UploadBatch::new(call.caller.reserve_transfer().await?, &call.caller.server.uploads);
     let lease = writers::append(call, Append { path: request.path.clone(), holder: holder(call) })
         .await?
         .status
         .file_id;
-    OpenFile::new(call, lease).receive(request, |lease| FileChange::Close(lease, 0)).await.map(json::nothing)
+    OpenFile::new(call, lease)
+        .receive(request, batch, |lease| FileChange::Close(lease, 0))
+        .await
+        .map(json::nothing)
 }
 
 /// A file that a request has opened. It is closed even if the request is dropped.
@@ -130,6 +139,7 @@ impl OpenFile {
     async fn receive(
         mut self,
         request: &mut Request,
+        mut batch: UploadBatch,
         close: impl FnOnce(FileLease) -> FileChange,
     ) -> Outcome<()> {
         let (files, clock) = (&self.caller.files, &self.caller.server.setup.clock);
@@ -137,21 +147,12 @@ impl OpenFile {
             (files.appender(&self.lease, None).await?, 0, clock.time_since_boot());
         let mut received_at = flushed_at;
         loop {
-            let bytes = match request.body.next_bytes().await {
-                Ok(Some(bytes)) => {
-                    received_at = clock.time_since_boot();
-                    bytes
-                }
-                Ok(None) => break,
-                Err(UploadFault::Idle) if clock.time_since_boot() < received_at + IDLE_LIMIT => {
-                    Default::default()
-                }
-                Err(_) => {
-                    return Err(Exception::new(exception::IO, "The body of the request has ended early"));
-                }
-            };
-            appender.write(&bytes).await?;
-            unflushed += bytes.len();
+            while batch.gather(next_bytes(request, clock, &mut received_at), appender.pause()).await? {}
+            let Some(pieces) = batch.take().await? else { break };
+            for bytes in pieces {
+                appender.write(&bytes).await?;
+                unflushed += bytes.len();
+            }
             if unflushed >= FLUSH_BYTES || clock.time_since_boot() >= flushed_at + FLUSH_INTERVAL {
                 appender.flush().await?;
                 files.change(self.id, FileChange::Renew(self.lease.holder.clone())).await?;
@@ -162,6 +163,24 @@ impl OpenFile {
         files.change(self.id, close(self.lease.clone())).await?;
         self.is_closed = true;
         Ok(())
+    }
+}
+
+/// Receives the next bytes of a body, and notes their time. Returns no bytes if the client has sent none for some seconds.
+async fn next_bytes(
+    request: &mut Request,
+    clock: &Clock,
+    received_at: &mut Duration,
+) -> Outcome<Option<Bytes>> {
+    match request.body.next_bytes().await {
+        Ok(bytes) => {
+            *received_at = clock.time_since_boot();
+            Ok(bytes)
+        }
+        Err(UploadFault::Idle) if clock.time_since_boot() < *received_at + IDLE_LIMIT => {
+            Ok(Some(Bytes::new()))
+        }
+        Err(_) => Err(Exception::new(exception::IO, "The body of the request has ended early")),
     }
 }
 

@@ -3,37 +3,61 @@
 //! A setting that Holdfast lacks can be read, and has the value of a bucket that does not use it. Tools such as Terraform
 //! read all settings. A change is accepted only if it asks for what is true anyway.
 
-use api::{BucketChange, Permission, Versioning};
+use api::{BucketChange, BucketDocument, ObjectAction, ObjectOwnership, VersionChange, Versioning};
 use http::Method;
 
 use super::{buckets, get, tags};
 use crate::{
+    acl,
     call::Call,
     cors, description,
     error::{Code, Outcome, malformed_xml, method_not_allowed, not_implemented},
-    lifecycle, object_lock,
-    policy::{self, Policy},
-    protections::{self, OWNERSHIP},
-    response::{Response, add_owner, is_owner},
+    events, lifecycle, object_lock, protections,
+    response::Response,
     routing, signature,
     xml::{Element, Xml},
 };
 
-/// Maximum size of a setting, in bytes, and of the lifecycle rules.
+/// Maximum size of a setting, in bytes, of the lifecycle rules, and of the policy.
 const MAX_BYTES: usize = 64 << 10;
 const MAX_LIFECYCLE_BYTES: usize = 512 << 10;
+const MAX_POLICY_BYTES: usize = 20 << 10;
 /// Header that Terraform awaits after it has changed the lifecycle rules. It concerns only transitions.
 const TRANSITION_HEADER: (&str, &str) =
     ("x-amz-transition-default-minimum-object-size", "all_storage_classes_128K");
 
 /// Returns the kind of the document that stores a setting, and the error for a bucket without it.
-fn document_of(setting: &str) -> Option<(&'static str, Code)> {
+fn document_of(setting: &str) -> Option<(BucketDocument, Code)> {
     match setting {
-        "cors" => Some((cors::DOCUMENT, Code::NoSuchCORSConfiguration)),
-        "lifecycle" => Some((lifecycle::DOCUMENT, Code::NoSuchLifecycleConfiguration)),
-        "policy" | "policyStatus" => Some((policy::DOCUMENT, Code::NoSuchBucketPolicy)),
-        "tagging" => Some((tags::DOCUMENT, Code::NoSuchTagSet)),
+        "cors" => Some((BucketDocument::Cors, Code::NoSuchCORSConfiguration)),
+        "lifecycle" => Some((BucketDocument::Lifecycle, Code::NoSuchLifecycleConfiguration)),
+        "policy" | "policyStatus" => Some((BucketDocument::Policy, Code::NoSuchBucketPolicy)),
+        "tagging" => Some((BucketDocument::Tags, Code::NoSuchTagSet)),
         _ => None,
+    }
+}
+
+/// Returns the actions that read and change a setting.
+fn actions_of(setting: &str) -> (ObjectAction, ObjectAction) {
+    use ObjectAction::*;
+    match setting {
+        "accelerate" => (GetAccelerateConfiguration, PutAccelerateConfiguration),
+        "cors" => (GetBucketCORS, PutBucketCORS),
+        "encryption" | "encryptionConfig" => (GetEncryptionConfiguration, PutEncryptionConfiguration),
+        "lifecycle" => (GetLifecycleConfiguration, PutLifecycleConfiguration),
+        "logging" => (GetBucketLogging, PutBucketLogging),
+        "notification" => (GetBucketNotification, PutBucketNotification),
+        "object-lock" => (GetBucketObjectLockConfiguration, PutBucketObjectLockConfiguration),
+        "ownershipControls" => (GetBucketOwnershipControls, PutBucketOwnershipControls),
+        "policy" => (GetBucketPolicy, PutBucketPolicy),
+        "policyStatus" => (GetBucketPolicyStatus, PutBucketPolicy),
+        "publicAccessBlock" => (GetBucketPublicAccessBlock, PutBucketPublicAccessBlock),
+        "replication" => (GetReplicationConfiguration, PutReplicationConfiguration),
+        "requestPayment" | "billing" => (GetBucketRequestPayment, PutBucketRequestPayment),
+        "tagging" => (GetBucketTagging, PutBucketTagging),
+        "versioning" => (GetBucketVersioning, PutBucketVersioning),
+        "website" | "websiteConfig" => (GetBucketWebsite, PutBucketWebsite),
+        _ => (GetBucketAcl, PutBucketAcl),
     }
 }
 
@@ -57,7 +81,7 @@ async fn read(call: &mut Call) -> Outcome<Response> {
     if setting == "location" {
         return buckets::location(call).await;
     }
-    call.allow_here(Permission::Describe)?;
+    call.allow(actions_of(&setting).0).await?;
     let missing = |code: Code| match code {
         Code::NoSuchCORSConfiguration => code.with("The CORS configuration does not exist"),
         Code::NoSuchBucketPolicy => code.with("The bucket policy does not exist"),
@@ -75,7 +99,13 @@ async fn read(call: &mut Call) -> Outcome<Response> {
             .ok_or_else(|| missing(code))?;
         return Ok(match &*setting {
             "policy" => Response::document("application/json", document),
-            "policyStatus" => Response::xml(Xml::new("PolicyStatus").add("IsPublic", true)),
+            "policyStatus" => {
+                let bucket = call.objects.bucket(&call.request.name.bucket).await?;
+                Response::xml(Xml::new("PolicyStatus").add("IsPublic", !bucket.has_private_policy))
+            }
+            "lifecycle" if !document.starts_with(b"<") => Response::xml(&mut lifecycle::xml(
+                &call.objects.expiry_rules(&call.request.name.bucket).await?,
+            )),
             "lifecycle" => Response::document("application/xml", document)
                 .header(TRANSITION_HEADER.0, TRANSITION_HEADER.1),
             _ => Response::document("application/xml", document),
@@ -89,18 +119,22 @@ async fn read(call: &mut Call) -> Outcome<Response> {
     };
     Ok(match &*setting {
         "versioning" => Response::xml(Xml::new("VersioningConfiguration").add_some("Status", status)),
-        "acl" | "defaultObjectAcl" => acl(),
+        "acl" | "defaultObjectAcl" => Response::xml(&mut acl::xml(false)),
         "billing" => Response::xml(&mut Xml::new("BillingConfiguration")),
         "encryptionConfig" => Response::xml(&mut Xml::new("EncryptionConfiguration")),
         "storageClass" => Response::xml(Xml::new("StorageClass").text("STANDARD")),
         "accelerate" => Response::xml(&mut Xml::new("AccelerateConfiguration")),
         "logging" => Response::xml(&mut Xml::new("BucketLoggingStatus")),
-        "notification" => Response::xml(&mut Xml::new("NotificationConfiguration")),
+        "notification" => Response::xml(&mut events::xml(&call.objects.event_rules(&bucket.name).await?)),
         "requestPayment" => {
             Response::xml(Xml::new("RequestPaymentConfiguration").add("Payer", "BucketOwner"))
         }
+        "ownershipControls" if bucket.ownership == ObjectOwnership::Deleted => {
+            return Err(missing(Code::OwnershipControlsNotFoundError));
+        }
         "ownershipControls" => Response::xml(
-            Xml::new("OwnershipControls").nest("Rule", |xml| _ = xml.add("ObjectOwnership", OWNERSHIP)),
+            Xml::new("OwnershipControls")
+                .nest("Rule", |xml| _ = xml.add("ObjectOwnership", format_args!("{:?}", bucket.ownership))),
         ),
         "encryption" if call.server.setup.is_encrypted => {
             Response::xml(Xml::new("ServerSideEncryptionConfiguration").nest("Rule", |xml| {
@@ -112,16 +146,21 @@ async fn read(call: &mut Call) -> Outcome<Response> {
             let lock = bucket.lock.ok_or_else(|| missing(Code::ObjectLockConfigurationNotFoundError))?;
             Response::xml(&mut object_lock::settings_xml(lock))
         }
-        "publicAccessBlock" => return Err(missing(Code::NoSuchPublicAccessBlockConfiguration)),
+        "publicAccessBlock" => {
+            let block = bucket
+                .public_access_block
+                .ok_or_else(|| missing(Code::NoSuchPublicAccessBlockConfiguration))?;
+            Response::xml(&mut acl::block_xml(block))
+        }
         "replication" => return Err(missing(Code::ReplicationConfigurationNotFoundError)),
         _ => return Err(missing(Code::NoSuchWebsiteConfiguration)),
     })
 }
 
 pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Alter)?;
     let (setting, bucket) =
         (routing::subresource(&call.request).to_owned(), call.request.name.bucket.clone());
+    call.allow(actions_of(&setting).1).await?;
     let stored = |kind, root, element: &Element| {
         BucketChange::Document(kind, Some(Xml::new(root).copy(element).finish().into()))
     };
@@ -138,24 +177,29 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
         "cors" => {
             let root = call.xml(MAX_BYTES).await?;
             cors::check(&root)?;
-            changes.push(stored(cors::DOCUMENT, "CORSConfiguration", &root));
+            changes.push(stored(BucketDocument::Cors, cors::ROOT, &root));
         }
         "lifecycle" => {
             let mut root = call.xml(MAX_LIFECYCLE_BYTES).await?;
             let rules = lifecycle::rules(&mut root)?;
             changes.push(BucketChange::Expiry(rules));
-            changes.push(stored(lifecycle::DOCUMENT, "LifecycleConfiguration", &root));
+            changes.push(stored(BucketDocument::Lifecycle, lifecycle::ROOT, &root));
             response = response.header(TRANSITION_HEADER.0, TRANSITION_HEADER.1);
         }
         "policy" => {
-            // A policy makes objects public, so its author needs the permission to read them.
-            call.allow_here(Permission::Read)?;
-            let json = call.document(policy::MAX_BYTES).await?;
-            Policy::parse(&json, &bucket)?;
-            changes.push(BucketChange::Document(policy::DOCUMENT, Some(json.into())));
+            let json = call.document(MAX_POLICY_BYTES).await?;
+            changes.push(BucketChange::Document(BucketDocument::Policy, Some(json.into())));
             response = Response::no_content();
         }
-        "acl" => check_acl(call).await?,
+        "acl" if is_public_in_body(call).await? => return Err(acl::unsupported()),
+        "acl" => {}
+        "publicAccessBlock" => {
+            changes.push(BucketChange::PublicAccessBlock(Some(acl::block_in(&call.xml(MAX_BYTES).await?)?)));
+        }
+        "notification" => {
+            let root = call.xml(MAX_BYTES).await?;
+            changes.push(BucketChange::Events(events::rules(&root, &buckets::region_of(call).await?)?));
+        }
         "encryption" => {
             let root = call.xml(MAX_BYTES).await?;
             let default =
@@ -166,11 +210,9 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
             )?;
         }
         "ownershipControls" => {
-            if call.xml(MAX_BYTES).await?.child("Rule").and_then(|rule| rule.text_of("ObjectOwnership"))
-                != Some(OWNERSHIP)
-            {
-                return Err(not_implemented("ACLs"));
-            }
+            let root = call.xml(MAX_BYTES).await?;
+            let name = root.child("Rule").ok_or_else(malformed_xml)?.required("ObjectOwnership")?;
+            changes.push(BucketChange::Ownership(acl::ownership_named(name)?));
         }
         _ => return Err(not_implemented(&format!("the bucket setting ?{setting}"))),
     }
@@ -195,16 +237,17 @@ fn versioning(root: &Element) -> Outcome<BucketChange> {
 }
 
 pub(super) async fn delete(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Alter)?;
-    let setting = routing::subresource(&call.request);
-    let changes = match (setting, document_of(setting)) {
+    let setting = routing::subresource(&call.request).to_owned();
+    call.allow(if setting == "policy" { ObjectAction::DeleteBucketPolicy } else { actions_of(&setting).1 })
+        .await?;
+    let changes = match (&*setting, document_of(&setting)) {
         ("lifecycle", Some((kind, _))) => {
             vec![BucketChange::Document(kind, None), BucketChange::Expiry(Vec::new())]
         }
         ("cors" | "policy" | "tagging", Some((kind, _))) => vec![BucketChange::Document(kind, None)],
-        ("encryption" | "ownershipControls" | "publicAccessBlock" | "replication" | "website", _) => {
-            Vec::new()
-        }
+        ("ownershipControls", _) => vec![BucketChange::Ownership(ObjectOwnership::Deleted)],
+        ("publicAccessBlock", _) => vec![BucketChange::PublicAccessBlock(None)],
+        ("encryption" | "replication" | "website", _) => Vec::new(),
         _ => {
             return Err(method_not_allowed());
         }
@@ -213,31 +256,23 @@ pub(super) async fn delete(call: &mut Call) -> Outcome<Response> {
     Ok(Response::no_content())
 }
 
-/// Reads or sets the ACL of an object, which is always that of its bucket.
+/// Reads or sets the ACL of an object.
 pub(super) async fn object_acl(call: &mut Call) -> Outcome<Response> {
-    let is_read = call.request.method == Method::GET;
-    call.allow_here(if is_read { Permission::Read } else { Permission::Write })?;
-    get::find(call).await?;
-    if is_read { Ok(acl()) } else { check_acl(call).await.map(|()| Response::ok()) }
-}
-
-fn acl() -> Response {
-    let grantee =
-        "Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=\"CanonicalUser\"";
-    Response::xml(add_owner(&mut Xml::new("AccessControlPolicy"), "Owner").nest("AccessControlList", |xml| {
-        xml.nest("Grant", |xml| _ = add_owner(xml, grantee).add("Permission", "FULL_CONTROL"));
-    }))
-}
-
-/// Fails if the ACL in the body names anyone but the owner. The module `protections` has checked the headers.
-async fn check_acl(call: &mut Call) -> Outcome<()> {
-    let document = call.document(MAX_BYTES).await?;
-    if document.is_empty() {
-        return Ok(());
+    if call.request.method == Method::GET {
+        let public_in = get::find(call, ObjectAction::GetObjectAcl).await?.version.description.public_in;
+        let bucket = call.objects.bucket(&call.request.name.bucket).await?;
+        return Ok(Response::xml(&mut acl::xml(bucket.obeys_acls() && public_in == Some(bucket.name))));
     }
-    let root = call.parse(document).await?;
-    let mut grants = root.child("AccessControlList").ok_or_else(malformed_xml)?.children.iter();
-    let is_for_owner =
-        |grant: &Element| grant.child("Grantee").and_then(|it| it.text_of("ID")).is_some_and(is_owner);
-    if grants.all(is_for_owner) { Ok(()) } else { Err(protections::no_acls()) }
+    let id = call.request.version()?;
+    call.allow_early(ObjectAction::PutObjectAcl.for_version(id.is_some())).await?;
+    let is_public = is_public_in_body(call).await? || acl::public_in(&call.request).is_some();
+    let version =
+        call.objects.change_version(&call.request.name, id, VersionChange::Public(is_public)).await?;
+    get::reject_delete_marker(&version, id).map(|()| Response::ok())
+}
+
+/// Returns whether the body has an ACL that lets everybody read. The module `protections` has checked the headers.
+async fn is_public_in_body(call: &mut Call) -> Outcome<bool> {
+    let document = call.document(MAX_BYTES).await?;
+    Ok(!document.is_empty() && acl::is_public(&call.parse(document).await?)?)
 }

@@ -1,19 +1,19 @@
 //! Lists, creates and deletes buckets.
 
-use api::{BucketChange, BucketLock, ObjectError, ObjectName, Permission, Principal};
+use api::{
+    BucketChange, BucketDocument, BucketLock, ObjectAction, ObjectError, ObjectName, Permission, Principal,
+};
 
 use crate::{
+    acl,
     call::Call,
     error::{Outcome, invalid_argument, invalid_bucket_name},
-    policy::PublicAction,
     response::{Response, add_owner},
     text,
     xml::Xml,
 };
 
-/// Kind of the bucket's document with the region that its creator has named. The region has no effect.
-const REGION_DOCUMENT: &str = "s3.region";
-/// Region of a bucket whose creator has named none.
+/// Region of a bucket whose creator has named none. The region has no effect.
 const DEFAULT_REGION: &str = "us-east-1";
 /// Header with which a new bucket gets object lock.
 const LOCK_HEADER: &str = "x-amz-bucket-object-lock-enabled";
@@ -23,7 +23,8 @@ const LIST_BYTES: usize = 2 << 20;
 
 pub(super) async fn list(call: &mut Call) -> Outcome<Response> {
     if call.principal == Principal::Anonymous {
-        call.allow(Permission::Describe, &ObjectName::default().prefix_resource())?;
+        let all = ObjectName::default().prefix_resource();
+        call.server.store.authorizer.check(&call.principal, Permission::Describe, &all)?;
     }
     let limit = call.request.limit("max-buckets", MAX_LISTED)?;
     if limit == 0 {
@@ -58,7 +59,7 @@ pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
     if !is_valid_name(&bucket) {
         return Err(invalid_bucket_name());
     }
-    call.allow_here(Permission::Create)?;
+    call.allow_early(ObjectAction::CreateBucket).await?;
     let (document, mut changes) = (call.document(64 << 10).await?, Vec::new());
     if !document.is_empty() {
         let root = call.parse(document).await?;
@@ -73,7 +74,7 @@ pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
                     "The specified location-constraint is not valid",
                 ));
             }
-            changes.push(BucketChange::Document(REGION_DOCUMENT, Some(region.to_owned().into())));
+            changes.push(BucketChange::Document(BucketDocument::Region, Some(region.to_owned().into())));
         }
         changes.extend(root.child("Tags").map(super::tags::of_bucket).transpose()?);
     }
@@ -84,6 +85,8 @@ pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
         }
         Some(other) => return Err(invalid_argument(LOCK_HEADER, other, "The value must be true or false.")),
     }
+    let ownership = call.request.header("x-amz-object-ownership").map(acl::ownership_named).transpose()?;
+    changes.extend(ownership.filter(|it| it.has_acls()).map(BucketChange::Ownership));
     let has_settings = !changes.is_empty();
     match call.objects.create_bucket(&bucket, changes).await {
         // Amazon's first region accepts a repeated request, and many programs rely on this.
@@ -103,23 +106,13 @@ fn is_valid_name(name: &str) -> bool {
         && name.parse::<std::net::Ipv4Addr>().is_err()
 }
 
-/// Fails unless the client may know that the request's bucket exists.
-async fn allow_seeing(call: &mut Call, action: PublicAction) -> Outcome<()> {
-    let name = call.request.name.clone();
-    if call.may_see(&name.bucket) || call.is_public(&name, action).await? {
-        Ok(())
-    } else {
-        call.allow_here(Permission::Describe)
-    }
-}
-
-async fn region_of(call: &mut Call) -> Outcome<String> {
-    let region = call.objects.bucket_document(&call.request.name.bucket, REGION_DOCUMENT).await?;
+pub(super) async fn region_of(call: &mut Call) -> Outcome<String> {
+    let region = call.objects.bucket_document(&call.request.name.bucket, BucketDocument::Region).await?;
     Ok(region.map_or(DEFAULT_REGION.to_owned(), |region| String::from_utf8_lossy(&region).into_owned()))
 }
 
 pub(super) async fn head(call: &mut Call) -> Outcome<Response> {
-    allow_seeing(call, PublicAction::ListBucket).await?;
+    call.allow(ObjectAction::HeadBucket).await?;
     Ok(Response::ok()
         .header("x-amz-bucket-region", region_of(call).await?)
         .header("content-type", "application/xml"))
@@ -127,7 +120,7 @@ pub(super) async fn head(call: &mut Call) -> Outcome<Response> {
 
 /// Answers `?location`, whose text is empty for the default region.
 pub(super) async fn location(call: &mut Call) -> Outcome<Response> {
-    allow_seeing(call, PublicAction::GetBucketLocation).await?;
+    call.allow(ObjectAction::GetBucketLocation).await?;
     let region = region_of(call).await?;
     Ok(Response::xml(Xml::new("LocationConstraint").text(if region == DEFAULT_REGION {
         ""
@@ -137,7 +130,6 @@ pub(super) async fn location(call: &mut Call) -> Outcome<Response> {
 }
 
 pub(super) async fn delete(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Drop)?;
     call.objects.delete_bucket(&call.request.name.bucket).await?;
     Ok(Response::no_content())
 }

@@ -5,12 +5,13 @@
 use std::ops::Range;
 
 use api::{
-    ContentWriter, FoundObject, ObjectContent, ObjectDescription, ObjectError, ObjectName, ObjectWrite,
-    Permission, VersionId,
+    ContentWriter, FoundObject, ObjectAction, ObjectContent, ObjectDescription, ObjectError, ObjectName,
+    ObjectWrite, VersionId,
 };
 
 use super::{get, locks, multipart};
 use crate::{
+    acl,
     call::Call,
     checksum::{self, Algorithm},
     conditions, description,
@@ -49,8 +50,7 @@ fn source_name(request: &Request) -> Outcome<(ObjectName, Option<VersionId>)> {
 /// Returns the source, after checking the permission to read it and the conditions on it.
 async fn find_source(call: &mut Call) -> Outcome<FoundObject> {
     let (name, id) = source_name(&call.request)?;
-    call.allow_read(&name, get::read_action(id)).await?;
-    let found = match call.objects.find(&name, id).await {
+    let found = match call.objects.find(ObjectAction::GetObject.for_version(id.is_some()), &name, id).await {
         Ok(found) if found.version.is_delete_marker && id.is_some() => {
             return Err(Code::InvalidRequest.with(
                 "The source of a copy request may not specifically refer to a delete marker by version id.",
@@ -89,32 +89,34 @@ fn check_size(size: u64) -> Outcome<()> {
 }
 
 pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::PutObject).await?;
     let source = find_source(call).await?;
     let (request, size) = (&call.request, source.version.size);
     check_size(size)?;
     let mut description = source.version.description.clone();
     description.lock = locks::of_new_version(call)?;
+    description.public_in = acl::public_in(request);
     let replaces_metadata = replaces(request, "x-amz-metadata-directive")?;
     if replaces_metadata {
         description.attributes = description::attributes(request)?;
     }
-    // A copy never takes this attribute from its source.
-    description.attributes.remove(description::REDIRECT);
-    description.attributes.extend(
-        request.header(description::REDIRECT).map(|to| (description::REDIRECT.to_owned(), to.to_owned())),
-    );
+    // A copy never takes these attributes from its source.
+    for name in [description::REDIRECT, description::STORAGE_CLASS] {
+        description.attributes.remove(name);
+        let value = request.header(name).filter(|value| !["", "STANDARD"].contains(value));
+        description.attributes.extend(value.map(|value| (name.to_owned(), value.to_owned())));
+    }
     for name in google::STORED_HEADERS.into_iter().filter(|_| request.is_for_google) {
         description.attributes.extend(request.header(name).map(|value| (name.to_owned(), value.to_owned())));
     }
     if replaces(request, "x-amz-tagging-directive")? {
         description.tags = description::tags_in_header(request)?;
     } else if !description.tags.is_empty() {
-        // A policy for public reads does not include the tags.
-        call.allow(Permission::Read, &source_name(request)?.0.resource())?;
+        let (name, id) = source_name(request)?;
+        call.objects.check(ObjectAction::GetObjectTagging.for_version(id.is_some()), &name).await?;
     }
     let changes = [
-        "x-amz-storage-class",
+        description::STORAGE_CLASS,
         "x-amz-server-side-encryption",
         "x-amz-checksum-algorithm",
         description::REDIRECT,
@@ -130,8 +132,12 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
         ));
     }
     let asked = request.header("x-amz-checksum-algorithm").map(Algorithm::named).transpose()?;
-    let mut write =
-        ObjectWrite { name: request.name.clone(), description, conditions: conditions::of_write(request)? };
+    let mut write = ObjectWrite {
+        name: request.name.clone(),
+        description,
+        conditions: conditions::of_write(request)?,
+        is_posted: false,
+    };
     let algorithm = choose_checksum(call, &source, asked, &mut write.description).await?;
     let version = match algorithm {
         None => call.objects.copy(write, source.content.clone(), size).await?,
@@ -175,7 +181,7 @@ async fn choose_checksum(
 }
 
 pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::PutObject).await?;
     let (upload, number, required) = multipart::find_for_part(call).await?;
     let source = find_source(call).await?;
     let range = source_range(&call.request, source.version.size)?;
@@ -219,8 +225,9 @@ async fn rewrite(
     algorithm: Algorithm,
 ) -> Outcome<(Box<dyn ContentWriter>, Received)> {
     let size = range.end - range.start;
-    call.keep_memory(protocol_common::transfer_memory(size)).await?;
-    let (mut writer, mut reader) = (call.writer(size).await?, call.objects.read(content, range));
+    call.keep_memory(2 * protocol_common::transfer_memory(size)).await?;
+    let mut writer = call.objects.write(&call.request.name, size).await?;
+    let mut reader = call.objects.read(content, range);
     let mut payload = Payload::plain(algorithm);
     while let Some(bytes) = reader.next().await? {
         writer.write(&bytes).await?;

@@ -1,6 +1,6 @@
 //! Deletes one object, or up to 1,000 of them.
 
-use api::{DeletedObject, ObjectDeletion, Permission, WriteConditions};
+use api::{DeletedObject, ObjectAction, ObjectDeletion, WriteConditions};
 
 use super::locks;
 use crate::{
@@ -18,7 +18,8 @@ const MAX_KEYS: usize = 1_000;
 const MAX_BYTES: usize = 4 << 20;
 
 pub(super) async fn one(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::DeleteObject.for_version(call.request.parameter("versionId").is_some()))
+        .await?;
     let request = &call.request;
     let (version, conditions) = (request.version()?, conditions::of_write(request)?);
     let key = request.name.key.clone();
@@ -38,7 +39,7 @@ pub(super) async fn one(call: &mut Call) -> Outcome<Response> {
 
 pub(super) async fn many(call: &mut Call) -> Outcome<Response> {
     if !call.may_see(&call.request.name.bucket) {
-        call.allow_here(Permission::Write)?;
+        call.allow(ObjectAction::DeleteObject).await?;
     }
     let root = call.xml(MAX_BYTES).await?;
     let objects: Vec<&Element> = root.all("Object").collect();

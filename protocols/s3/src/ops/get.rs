@@ -3,18 +3,17 @@
 use std::ops::Range;
 
 use api::{
-    FoundObject, ObjectChecksum, ObjectError, ObjectPart, ObjectVersion, Permission, Principal, VersionId,
+    FoundObject, ObjectAction, ObjectChecksum, ObjectError, ObjectPart, ObjectVersion, Principal, VersionId,
 };
 use http::{Method, StatusCode};
-use protocol_common::{ResponseBody, download_body, transfer_memory};
+use protocol_common::{ResponseBody, http_text::header_value};
 
 use crate::{
     call::Call,
     checksum, conditions,
-    description::STORED_HEADERS,
+    description::{self, STORED_HEADERS, USER_PREFIX},
     error::{Code, Failure, Outcome, invalid_argument, method_not_allowed},
     object_lock,
-    policy::PublicAction,
     response::Response,
     text,
     xml::Xml,
@@ -25,10 +24,14 @@ pub(super) const PART_BYTES: usize = 400;
 /// Maximum number of parts in a response.
 pub(super) const MAX_LISTED_PARTS: usize = 1_000;
 
-/// Returns the version that the request names, which is no delete marker.
-pub(super) async fn find(call: &mut Call) -> Outcome<FoundObject> {
+/// Returns the version that the request names, which is no delete marker, if the client may perform `action` on it.
+pub(super) async fn find(call: &mut Call, action: ObjectAction) -> Outcome<FoundObject> {
     let id = call.request.version()?;
-    let found = call.objects.find(&call.request.name, id).await?;
+    let found = call.objects.find(action.for_version(id.is_some()), &call.request.name, id).await;
+    if !matches!(found, Err(ObjectError::Store(_))) {
+        call.admit();
+    }
+    let found = found?;
     reject_delete_marker(&found.version, id).map(|()| found)
 }
 
@@ -49,25 +52,24 @@ pub(super) fn reject_delete_marker(version: &ObjectVersion, asked: Option<Versio
         .header("x-amz-version-id", text::version_text(version.id)))
 }
 
-pub(super) fn read_action(version: Option<VersionId>) -> PublicAction {
-    if version.is_some() { PublicAction::GetObjectVersion } else { PublicAction::GetObject }
-}
-
 /// Answers GET and HEAD.
 pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
-    let (name, number) = (call.request.name.clone(), call.request.part_number()?);
-    call.allow_read(&name, read_action(call.request.version()?)).await?;
-    let found = find(call).await?;
+    let number = call.request.part_number()?;
+    let found = find(call, ObjectAction::GetObject).await?;
     let version = &found.version;
     if !conditions::check_read(&call.request, "", version, call.now_s())? {
         let response = identify(Response::empty(StatusCode::NOT_MODIFIED), &found);
-        let cached =
-            ["cache-control", "expires"].map(|name| (name, version.description.attributes.get(name)));
+        let cached = ["cache-control", "expires"]
+            .map(|name| (name, version.description.attributes.get(name).map(|it| header_value(it, false))));
         return Ok(cached
             .into_iter()
             .fold(response, |response, (name, value)| response.header_if(name, value)));
     }
     let mut response = describe(call, &found)?;
+    let lock = &version.description.lock;
+    if !lock.is_unset() && call.objects.allows(ObjectAction::GetObjectRetention, &call.request.name).await? {
+        response = object_lock::add_headers(response, lock);
+    }
     let wants_checksum =
         call.request.header("x-amz-checksum-mode").is_some_and(|mode| mode.eq_ignore_ascii_case("ENABLED"));
     let range = match (conditions::range(&call.request, version)?, number) {
@@ -125,12 +127,8 @@ fn describe(call: &Call, found: &FoundObject) -> Outcome<Response> {
         .header_if("x-amz-tagging-count", Some(description.tags.len()).filter(|count| *count > 0))
         // Without logins, a script with the origin of this server could read and change all buckets.
         .header_if("content-security-policy", (!requires_login).then_some("sandbox"));
-    // A policy for public reads does not include the lock.
-    if !description.lock.is_unset() && call.has_permission(Permission::Read, &call.request.name.resource()) {
-        response = object_lock::add_headers(response, &description.lock);
-    }
     for (name, value) in &description.attributes {
-        response = response.header(name, value);
+        response = response.header(name, header_value(value, name.starts_with(USER_PREFIX)));
     }
     for (parameter, value) in &call.request.parameters {
         let Some(name) = parameter.strip_prefix("response-").filter(|name| STORED_HEADERS.contains(name))
@@ -177,16 +175,14 @@ async fn find_part(
 }
 
 async fn body(call: &mut Call, found: FoundObject, range: Range<u64>) -> Outcome<ResponseBody> {
-    let len = range.end - range.start;
-    let reservation = call
-        .reserve(transfer_memory(if len == found.version.size { len } else { len.max(64 << 10) }))
-        .await?;
-    Ok(download_body(call.objects.read(found.content, range), len, reservation).await?)
+    let objects = call.objects.clone();
+    let memory = call.server.memory.of(call.user());
+    let open = move |range| objects.read(found.content.clone(), range);
+    Ok(ResponseBody::download(call.server.downloads.clone(), memory, range, open).await?)
 }
 
 /// Answers GetObjectAttributes.
 pub(super) async fn attributes(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Read)?;
     let asked = call
         .request
         .headers()
@@ -204,7 +200,7 @@ pub(super) async fn attributes(call: &mut Call) -> Outcome<Response> {
             "Invalid attribute name specified.",
         ));
     }
-    let found = find(call).await?;
+    let found = find(call, ObjectAction::GetObjectAttributes).await?;
     let (version, description) = (&found.version, &found.version.description);
     let mut xml = Xml::new("GetObjectAttributesResponse");
     xml.add_some("ETag", asked.contains(&"ETag").then_some(&description.etag));
@@ -231,7 +227,10 @@ pub(super) async fn attributes(call: &mut Call) -> Outcome<Response> {
             }
         });
     }
-    xml.add_some("StorageClass", asked.contains(&"StorageClass").then_some("STANDARD"));
+    xml.add_some(
+        "StorageClass",
+        asked.contains(&"StorageClass").then_some(description::storage_class(description)),
+    );
     let mut response = identify(
         Response::xml(xml.add_some("ObjectSize", asked.contains(&"ObjectSize").then_some(version.size))),
         &found,

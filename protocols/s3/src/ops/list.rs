@@ -1,13 +1,12 @@
 //! Lists the objects, the versions or the multipart uploads of a bucket.
 
-use api::{ListQuery, ListedItem, ObjectDescription, ObjectListing, ObjectName, ObjectVersion, Permission};
+use api::{ListQuery, ListedItem, ObjectAction, ObjectDescription, ObjectListing, ObjectVersion};
 use core_types::to_hex;
 
 use crate::{
     call::Call,
-    checksum,
+    checksum, description,
     error::{Outcome, invalid_argument},
-    policy::PublicAction,
     response::{Response, add_owner},
     signature, text,
     xml::Xml,
@@ -27,12 +26,7 @@ struct Options {
 
 impl Options {
     /// Reads the parameters, checks the permission and reserves the memory. `after` and `limit` name two parameters.
-    async fn read(
-        call: &mut Call,
-        after: &str,
-        limit: &str,
-        action: Option<PublicAction>,
-    ) -> Outcome<Options> {
+    async fn read(call: &mut Call, after: &str, limit: &str, action: ObjectAction) -> Outcome<Options> {
         let request = &call.request;
         let [prefix, delimiter, after] =
             ["prefix", "delimiter", after].map(|name| request.parameter(name).unwrap_or_default().to_owned());
@@ -55,11 +49,8 @@ impl Options {
                 ));
             }
         };
-        let name = ObjectName { bucket: query.bucket.clone(), key: query.prefix.clone() };
-        match action {
-            Some(action) => call.allow_read(&name, action).await?,
-            None => call.allow(Permission::Read, &name.prefix_resource())?,
-        }
+        call.objects.check_early(action, &query.name()).await?;
+        call.admit();
         call.keep_memory(query.limit * ITEM_BYTES).await?;
         Ok(Options { query, escapes })
     }
@@ -109,7 +100,7 @@ fn add_version(xml: &mut Xml, version: &ObjectVersion, has_owner: bool) {
     xml.add("LastModified", text::xml_time(version.modified_us));
     if !version.is_delete_marker {
         add_checksum_kind(xml.add("ETag", text::quoted(&version.description.etag)), &version.description);
-        xml.add("Size", version.size).add("StorageClass", "STANDARD");
+        xml.add("Size", version.size).add("StorageClass", description::storage_class(&version.description));
     }
     if has_owner {
         add_owner(xml, "Owner");
@@ -124,7 +115,7 @@ pub(super) async fn objects(call: &mut Call) -> Outcome<Response> {
         call,
         if is_v2 { "start-after" } else { "marker" },
         "max-keys",
-        Some(PublicAction::ListBucket),
+        ObjectAction::ListBucket,
     )
     .await?;
     let (marker, token) =
@@ -162,7 +153,7 @@ pub(super) async fn objects(call: &mut Call) -> Outcome<Response> {
 
 /// Lists versions as Google does: with generations, and without delete markers.
 async fn generations(call: &mut Call) -> Outcome<Response> {
-    let options = Options::read(call, "marker", "max-keys", None).await?;
+    let options = Options::read(call, "marker", "max-keys", ObjectAction::ListBucketVersions).await?;
     let marker = call.request.parameter("generation-marker").filter(|marker| !marker.is_empty());
     let after = marker.map(text::parse_version).transpose()?;
     let listing = call.objects.list_versions(options.query.clone(), after).await?;
@@ -189,7 +180,7 @@ pub(super) async fn versions(call: &mut Call) -> Outcome<Response> {
     if signature::is_of_google(&call.request) {
         return generations(call).await;
     }
-    let options = Options::read(call, "key-marker", "max-keys", None).await?;
+    let options = Options::read(call, "key-marker", "max-keys", ObjectAction::ListBucketVersions).await?;
     let marker = call.request.parameter("version-id-marker").unwrap_or_default().to_owned();
     if !marker.is_empty() && options.query.after.is_empty() {
         return Err(invalid_argument(
@@ -218,7 +209,8 @@ pub(super) async fn versions(call: &mut Call) -> Outcome<Response> {
 }
 
 pub(super) async fn uploads(call: &mut Call) -> Outcome<Response> {
-    let options = Options::read(call, "key-marker", "max-uploads", None).await?;
+    let options =
+        Options::read(call, "key-marker", "max-uploads", ObjectAction::ListBucketMultipartUploads).await?;
     let marker = call
         .request
         .parameter("upload-id-marker")
@@ -245,7 +237,8 @@ pub(super) async fn uploads(call: &mut Call) -> Outcome<Response> {
                 .add("UploadId", text::upload_text(upload.id))
                 .add("Initiated", text::xml_time(upload.created_us));
             add_checksum_kind(
-                add_owner(add_owner(xml, "Initiator"), "Owner").add("StorageClass", "STANDARD"),
+                add_owner(add_owner(xml, "Initiator"), "Owner")
+                    .add("StorageClass", description::storage_class(&upload.description)),
                 &upload.description,
             );
         });

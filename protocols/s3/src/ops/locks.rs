@@ -1,6 +1,6 @@
 //! Reads and changes the retention and the legal hold of a version.
 
-use api::{ObjectDescription, ObjectError, Permission, VersionChange, VersionLock};
+use api::{ObjectAction, ObjectDescription, ObjectError, VersionChange, VersionLock};
 
 use super::get;
 use crate::{
@@ -32,12 +32,15 @@ pub(super) fn bypasses_governance(call: &Call) -> bool {
 }
 
 pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Read)?;
+    let is_retention = routing::subresource(&call.request) == "retention";
+    let action =
+        if is_retention { ObjectAction::GetObjectRetention } else { ObjectAction::GetObjectLegalHold };
+    call.allow_early(action).await?;
     call.objects.bucket(&call.request.name.bucket).await?.lock.ok_or(ObjectError::NoBucketLock)?;
-    let lock = get::find(call).await?.version.description.lock;
-    let xml = match routing::subresource(&call.request) {
-        "retention" => lock.retention.map(object_lock::retention_xml),
-        _ => lock.legal_hold.map(object_lock::legal_hold_xml),
+    let lock = get::find(call, action).await?.version.description.lock;
+    let xml = match is_retention {
+        true => lock.retention.map(object_lock::retention_xml),
+        false => lock.legal_hold.map(object_lock::legal_hold_xml),
     };
     let missing = || {
         Code::NoSuchObjectLockConfiguration
@@ -47,14 +50,20 @@ pub(super) async fn get(call: &mut Call) -> Outcome<Response> {
 }
 
 pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Alter)?;
+    let is_retention = routing::subresource(&call.request) == "retention";
+    call.allow_early(if is_retention {
+        ObjectAction::PutObjectRetention
+    } else {
+        ObjectAction::PutObjectLegalHold
+    })
+    .await?;
     let (id, root) = (call.request.version()?, call.xml(MAX_BYTES).await?);
-    let change = match routing::subresource(&call.request) {
-        "retention" => VersionChange::Retention {
+    let change = match is_retention {
+        true => VersionChange::Retention {
             retention: object_lock::retention_in(&root, call.now_s())?,
             bypasses_governance: bypasses_governance(call),
         },
-        _ => VersionChange::LegalHold(object_lock::legal_hold_in(&root)?),
+        false => VersionChange::LegalHold(object_lock::legal_hold_in(&root)?),
     };
     let version = call.objects.change_version(&call.request.name, id, change).await?;
     get::reject_delete_marker(&version, id)?;

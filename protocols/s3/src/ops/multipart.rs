@@ -1,7 +1,7 @@
 //! Begins, lists, completes and aborts multipart uploads.
 
 use api::{
-    ObjectChecksum, ObjectDescription, ObjectError, ObjectPart, ObjectVersion, ObjectWrite, Permission,
+    ObjectAction, ObjectChecksum, ObjectDescription, ObjectError, ObjectPart, ObjectVersion, ObjectWrite,
     UploadId,
 };
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use super::{
 use crate::{
     call::Call,
     checksum::{self, Algorithm, COMPOSITE, FULL_OBJECT},
-    conditions,
+    conditions, description,
     error::{Code, Failure, Outcome, invalid_argument, malformed_xml, too_small},
     request::{MAX_PARTS, Request},
     response::{Response, add_owner},
@@ -35,7 +35,7 @@ fn upload_id(request: &Request) -> Outcome<UploadId> {
 }
 
 pub(super) async fn create(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::PutObject).await?;
     let checksum = chosen_checksum(&call.request)?;
     let description = ObjectDescription { checksum: checksum.clone(), ..locks::describe_new_version(call)? };
     let id = call.objects.create_upload(&call.request.name, description, None).await?;
@@ -76,7 +76,7 @@ pub(super) async fn find_for_part(call: &mut Call) -> Outcome<(UploadId, u32, Op
 }
 
 pub(super) async fn list_parts(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow(ObjectAction::ListMultipartUploadParts).await?;
     let (id, limit) = (upload_id(&call.request)?, call.request.limit("max-parts", MAX_LISTED_PARTS)?);
     let has_marker = call.request.parameter("part-number-marker").is_some_and(|marker| !marker.is_empty());
     let after =
@@ -88,7 +88,8 @@ pub(super) async fn list_parts(call: &mut Call) -> Outcome<Response> {
     xml.add("Bucket", &call.request.name.bucket)
         .add("Key", &upload.key)
         .add("UploadId", text::upload_text(id));
-    add_owner(add_owner(&mut xml, "Initiator"), "Owner").add("StorageClass", "STANDARD");
+    add_owner(add_owner(&mut xml, "Initiator"), "Owner")
+        .add("StorageClass", description::storage_class(&upload.description));
     xml.add_some("ChecksumAlgorithm", kind.map(|it| &it.algorithm))
         .add_some("ChecksumType", kind.map(checksum::type_name));
     xml.add("PartNumberMarker", after).add("NextPartNumberMarker", page.last().map_or(0, |part| part.number));
@@ -106,14 +107,14 @@ pub(super) async fn list_parts(call: &mut Call) -> Outcome<Response> {
 }
 
 pub(super) async fn abort(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::AbortMultipartUpload).await?;
     call.keep_memory(END_BYTES).await?;
     call.objects.abort_upload(&call.request.name, upload_id(&call.request)?).await?;
     Ok(Response::no_content())
 }
 
 pub(super) async fn complete(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::PutObject).await?;
     let (id, conditions) = (upload_id(&call.request)?, conditions::of_write(&call.request)?);
     // A checksum in the headers is that of the object, and not of the body.
     let payload = call.payload()?;
@@ -135,7 +136,11 @@ pub(super) async fn complete(call: &mut Call) -> Outcome<Response> {
             let (description, parts) = call.compute(listed * checksum::COMBINE_BYTES, describe).await?;
             check_claims(&call.request, &description, &parts)?;
             call.objects
-                .complete_upload(ObjectWrite { name: name.clone(), description, conditions }, id, parts)
+                .complete_upload(
+                    ObjectWrite { name: name.clone(), description, conditions, is_posted: false },
+                    id,
+                    parts,
+                )
                 .await
         }
         Err(error) => Err(error),
@@ -143,7 +148,8 @@ pub(super) async fn complete(call: &mut Call) -> Outcome<Response> {
     let version = match completed {
         // A client repeats its request if the answer was lost.
         Err(ObjectError::NoUpload) => {
-            let newest = call.objects.find(&name, None).await.ok().map(|found| found.version);
+            let newest =
+                call.objects.find(ObjectAction::PutObject, &name, None).await.ok().map(|found| found.version);
             newest
                 .filter(|it| {
                     it.description.upload == Some((id.0, listed as u32)) && it.description.etag == etag

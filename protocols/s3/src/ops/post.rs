@@ -1,6 +1,6 @@
 //! Stores the file of an HTML form as an object.
 
-use api::{ObjectDescription, ObjectVersion, ObjectWrite, Permission};
+use api::{ObjectAction, ObjectDescription, ObjectVersion, ObjectWrite};
 use bytes::Bytes;
 use http::StatusCode;
 
@@ -28,6 +28,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     let delimiter = form::delimiter(call.request.header("content-type").unwrap_or_default())?;
     let (mut form, first_bytes) = receive_fields(call, &delimiter).await?;
     call.log_in(Signature::of_form(&call.request, |name| form.field(name))?)?;
+    call.check_login()?;
     let key = form
         .field("key")
         .map(|key| key.replace("${filename}", &form.file_name))
@@ -37,17 +38,22 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     call.request.name.key = checked_key(&key)?;
     form.fields.insert("key".to_owned(), key);
     let sizes = form.check_policy(&call.request.name.bucket, call.now_s())?;
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::PutObject).await?;
 
     // `use_fields` replaces the headers, because the policy covers only the fields. So read the length first.
     let expected = call.request.content_length().unwrap_or(MAX_BYTES).min(MAX_BYTES);
     let description = use_fields(call, &form)?;
-    let mut write = ObjectWrite { name: call.request.name.clone(), description, ..ObjectWrite::default() };
+    let mut write = ObjectWrite {
+        name: call.request.name.clone(),
+        description,
+        is_posted: true,
+        ..ObjectWrite::default()
+    };
     let mut payload = Payload::of_form(&call.request, FileDecoder::new(delimiter), *sizes.end())?;
     payload.read_checksum(&call.request)?;
     call.objects.check_write(&write).await?;
-    let mut writer = call.writer(expected).await?;
-    let received = call.receive(payload, vec![first_bytes], &mut *writer).await?;
+    let (mut writer, mut batch) = call.writer(expected).await?;
+    let received = call.receive(payload, vec![first_bytes], &mut *writer, &mut batch).await?;
     if received.size < *sizes.start() {
         return Err(too_small());
     }

@@ -1,6 +1,6 @@
 //! Stores the body of a request as an object, or as a part of a multipart upload.
 
-use api::{ObjectWrite, Permission};
+use api::{ObjectAction, ObjectWrite};
 
 use super::{locks, multipart};
 use crate::{
@@ -22,11 +22,12 @@ fn announced_size(payload: &Payload) -> Outcome<u64> {
 }
 
 pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::PutObject).await?;
     let mut write = ObjectWrite {
         name: call.request.name.clone(),
         description: locks::describe_new_version(call)?,
         conditions: conditions::of_write(&call.request)?,
+        is_posted: false,
     };
     let mut payload = call.payload()?;
     payload.read_checksum(&call.request)?;
@@ -35,8 +36,8 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     if size > api::INLINE_OBJECT_BYTES {
         call.objects.check_write(&write).await?;
     }
-    let mut writer = call.writer(size).await?;
-    let received = call.receive(payload, Vec::new(), &mut *writer).await?;
+    let (mut writer, mut batch) = call.writer(size).await?;
+    let received = call.receive(payload, Vec::new(), &mut *writer, &mut batch).await?;
     (write.description.etag, write.description.checksum) = (received.etag, Some(received.checksum));
     let version = writer.put_object(write).await?;
     let response = Response::ok().header("etag", text::quoted(&version.description.etag));
@@ -44,7 +45,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
 }
 
 pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
-    call.allow_here(Permission::Write)?;
+    call.allow_early(ObjectAction::PutObject).await?;
     let (upload, number, required) = multipart::find_for_part(call).await?;
     let mut payload = call.payload()?;
     let chosen = payload.read_checksum(&call.request)?;
@@ -59,8 +60,8 @@ pub(super) async fn part(call: &mut Call) -> Outcome<Response> {
         (Some(required), None) => payload.use_algorithm(required),
         _ => {}
     }
-    let mut writer = call.writer(announced_size(&payload)?).await?;
-    let received = call.receive(payload, Vec::new(), &mut *writer).await?;
+    let (mut writer, mut batch) = call.writer(announced_size(&payload)?).await?;
+    let received = call.receive(payload, Vec::new(), &mut *writer, &mut batch).await?;
     let header = checksum::header_name(&received.checksum.algorithm);
     let value = chosen.or(required).map(|_| text::base64(&received.checksum.value));
     let part = writer.put_part(received.into_part(upload, number)).await?;

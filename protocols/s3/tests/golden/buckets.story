@@ -142,7 +142,7 @@
   {"Statement":
 < status=400 content-type=application/xml
 < Error: Code=MalformedPolicy BucketName=shop
-<   Message="Policies must be valid JSON."
+<   Message="The policy is not valid, or not supported: EOF while parsing a value at line 1 column 13"
 > PUT /shop?versioning
   <VersioningConfiguration></VersioningConfiguration>
 < status=400 content-type=application/xml
@@ -152,7 +152,7 @@
   x-amz-acl: public-read-write
 < status=400 content-type=application/xml
 < Error: Code=AccessControlListNotSupported BucketName=shop
-<   Message="The bucket does not allow ACLs. Use `holdfast grant`, or a bucket policy for public reads."
+<   Message="Holdfast supports only the ACLs private and, on objects, public-read. Use `holdfast grant`, or a bucket policy."
 > GET /shop?inventory
 < status=501 content-type=application/xml
 < Error: Code=NotImplemented BucketName=shop

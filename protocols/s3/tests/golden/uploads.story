@@ -94,7 +94,7 @@
   x-amz-storage-class: FROZEN
 < status=400 content-type=application/xml
 < Error: Code=InvalidStorageClass BucketName=shop
-<   Message="Holdfast has only the storage class STANDARD."
+<   Message="Holdfast has only the storage classes STANDARD and REDUCED_REDUNDANCY."
 > PUT /shop/%ff
 < status=400 content-type=application/xml
 < Error: Code=InvalidURI

@@ -81,7 +81,7 @@ impl SizeSurvey {
 }
 
 async fn bucket_sizes(store: &Store) -> ObjectResult<Vec<(String, u64)>> {
-    let (objects, mut sizes) = (store.object_client(&api::Principal::Node)?, Vec::new());
+    let (objects, mut sizes) = (store.objects()?.client(api::ObjectCaller::node()), Vec::new());
     for bucket in objects.buckets().await? {
         match bucket_bytes(&*objects, &bucket.name).await {
             Err(ObjectError::NoBucket) => {}

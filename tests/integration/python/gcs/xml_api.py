@@ -163,7 +163,8 @@ def browsers():
     for method in ["OPTIONS", "PUT", "GET"]:
         response = send(200, method, "/xml/form", headers=page | {"access-control-request-method": "PUT"})
         expect(response.headers["access-control-allow-origin"], page["origin"], method)
-    send(403, "GET", "/storage/v1/b/xml/o/form", headers=page)
+    send(200, "GET", "/storage/v1/b/xml/o/form", headers=page)
+    send(403, "DELETE", "/storage/v1/b/xml/o/form", headers=page)
 
 
 def objects_of_s3():

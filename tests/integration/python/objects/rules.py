@@ -1,7 +1,8 @@
 """Tests each effect on objects through each protocol that has it, with and without each permission that it needs.
 
 The arguments are the password of all users, the audit log, and the states whose rows of the table are tested.
-For each permission on objects, a user such as `no-drop` has all the others."""
+For each permission on objects, a user such as `no-drop` has all the others. The state `policy` tests bucket
+policies with the same ways, and the user `stranger`, who has no grants."""
 
 import itertools
 import json
@@ -115,6 +116,33 @@ TABLE = [
     ("held", "alter", [way("S3", "PUT", "/{bucket}/key?legal-hold", "<LegalHold><Status>OFF</Status></LegalHold>")]),
     ("held", None, REMOVALS + s3_removals(BYPASS) + PATCHES),
 ]
+READS = [
+    *xml("GET", "/{bucket}/key"),
+    *xml("PUT", "/{bucket}/copy", headers={"x-amz-copy-source": "{bucket}/key"})[:1],
+    *(way("GCS", "GET", OBJECTS + "/key" + query) for query in ["", "?alt=media", "?alt=media&generation={generation}"]),
+    way("GCS", "POST", OBJECTS + "/key/copyTo/b/{bucket}/o/copy"),
+    hdfs("GET", "/key?op=OPEN&data=true"),
+    rpc("getBlockLocations", "/key", {2: 0, 3: 1}),
+]
+LISTS = [*xml("GET", "/{bucket}"), way("GCS", "GET", OBJECTS), hdfs("GET", "?op=LISTSTATUS"), rpc("getListing", "", {})]
+MOVED_DIRECTORY = [hdfs("PUT", "/dir?op=RENAME&destination=/{bucket}/new"), rpc("rename", "/dir", {2: "/{bucket}/new"})]
+# Each row has an action, a resource on which the ways need it, and the ways. The bucket has `key` and `dir/key`.
+EXPIRATION = "<Expiration><Days>1</Days></Expiration>"
+POLICY_TABLE = [
+    ("GetObject", "/key", READS + MOVES + PATCHES + FILE_MOVES),
+    ("GetObject", "/key", xml("GET", "/{bucket}/key?versionId=null")[:1]),
+    ("GetObject", "/key", [way("GCS", "GET", OBJECTS + "/key?alt=media&generation={generation}")]),
+    ("GetObject", "/key", [way("S3", "GET", "/{bucket}/key?attributes", "", {"x-amz-object-attributes": "ETag"})]),
+    ("ListBucket", "", LISTS + MOVED_DIRECTORY),
+    ("DeleteObject", "/key", [*s3_removals(), way("S3", "PUT", "/{bucket}?lifecycle", RULE % EXPIRATION)]),
+    ("PutObject", "/key", WRITES + PATCHES + FILE_CHANGES[:-2]),
+    ("PutObject", "/new", MOVES + FILE_MOVES),
+    ("DeleteObject", "/key", DELETIONS + BY_GENERATION + MOVES + FILE_CHANGES[-2:] + FILE_MOVES + PURGES),
+    ("DeleteObjectVersion", "/key", s3_removals()),
+    ("GetObject", "/dir/key", MOVED_DIRECTORY),
+    ("DeleteObject", "/dir/key", [*MOVED_DIRECTORY, hdfs("DELETE", "/dir?op=DELETE&recursive=true")]),
+    ("PutObject", "/new/*.exe", MOVED_DIRECTORY),
+]
 
 
 def call(user, method, arguments):
@@ -132,6 +160,7 @@ def send(user, request, names):
     listener, method, path, body, headers = request
     for name, value in names.items():
         path, body = (text.replace("{%s}" % name, value) for text in (path, body))
+        headers = {header: text.replace("{%s}" % name, value) for header, text in headers.items()}
     if listener == "HDFS":
         return call(user, method, {1: path} | {int(number): value for number, value in json.loads(body).items()})
     if listener == "S3":
@@ -176,6 +205,44 @@ def is_audited(user, bucket):
     )
 
 
+def check_policy(action, resource, request):
+    """A Deny refuses a user who has the grants, and one whom the policy allows everything. That Allow alone is enough."""
+    names = prepare("plain")
+    admin.put_object(Bucket=names["bucket"], Key="dir/key", Body=b"precious")
+    arn = f"arn:aws:s3:::{names['bucket']}"
+    stranger = {"AWS": "arn:aws:iam:::user/stranger"}
+    allow = {"Effect": "Allow", "Principal": stranger, "Action": "s3:*", "Resource": [arn, f"{arn}/*"]}
+    conditions = {"Bool": {"aws:SecureTransport": "false"}, "IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
+    deny = {"Effect": "Deny", "Principal": "*", "Action": f"s3:{action}", "Resource": arn + resource}
+    before = contents(names)[0]
+    admin.put_bucket_policy(
+        Bucket=names["bucket"], Policy=json.dumps({"Statement": [allow, deny | {"Condition": conditions}]})
+    )
+    for user in ["admin", "stranger"]:
+        expect(send(user, request, names)[0], 403, f"{user}, {action}: {request}")
+    admin.put_bucket_policy(Bucket=names["bucket"], Policy=json.dumps({"Statement": allow}))
+    expect(contents(names)[0], before, f"{action}: {request} was refused")
+    status, body = send("stranger", request, names)
+    assert status < 300, (action, request, status, body)
+
+
+def check_page():
+    """A page of another website cannot use an Allow for the address of its browser."""
+    bucket = prepare("plain")["bucket"]
+    allow = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
+    admin.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": allow}))
+    field = '--x\r\nContent-Disposition: form-data; name="%s"\r\n\r\nkey\r\n'
+    form = (field % "key" + field % "file" + "--x--\r\n").encode()
+    for origin, status in [({"origin": "http://other.example"}, 403), ({}, 204)]:
+        headers = origin | {"content-type": "multipart/form-data; boundary=x"}
+        expect(s3_checks.send("POST", f"/{bucket}", headers, form).status, status, f"a form with {origin}")
+
+
+for action, resource, requests in POLICY_TABLE if "policy" in sys.argv[3:] else []:
+    for request in requests:
+        check_policy(action, resource, request)
+if "policy" in sys.argv[3:]:
+    check_page()
 refusals = []
 for state, needed, requests in (row for row in TABLE if row[0] in sys.argv[3:]):
     for request in requests:

@@ -6,7 +6,7 @@ The module with the name of a protocol has a class `Probe`:
     Probe(addresses, login)  connects to nodes at `HOST:PORT`, first to the first one. `login` is (user, password) or None
     create()                 creates the table, topic or the like, with three copies if there are enough nodes
     write(number, value)     stores an item, or raises an error. The client itself must find a node that works
-    delete(number)           deletes the oldest item. No write may have failed. `outbox` lacks this method
+    delete(number)           deletes the oldest item. No write may have failed. `outbox` and `events` lack it
     read()                   yields (number, value) for all items
     close()
     store_and_drop(value)    optional: stores a value in further tables or the like, yields, and then drops or empties them
@@ -14,7 +14,7 @@ The module with the name of a protocol has a class `Probe`:
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
     LIMIT_FACTOR             optional: multiplies the time that a write may take beside an attack, if it has many requests
 
-The probe `outbox` uses two protocols, which it names in `LISTENERS`. It gets one list of addresses for each.
+The probes `outbox` and `events` use two protocols, which they name in `LISTENERS`. They get one list of addresses for each.
 """
 
 import importlib

@@ -63,16 +63,16 @@ class Probe:
         kafka_checks.result(admin.delete_topics(["dropped"]))
 
     def read(self):
+        return ((int(record.key()), record.value().decode()) for record in self.records())
+
+    def records(self):
         consumer = kafka_checks.consumer("probe", fetch_wait_max_ms=10, **self.options)
         try:
             for partition in (TopicPartition(self.topic, number, 0) for number in range(PARTITIONS)):
                 start, end = consumer.get_watermark_offsets(partition, timeout=TIMEOUT_S)
                 partition.offset = start
                 consumer.assign([partition])
-                yield from (
-                    (int(record.key()), record.value().decode())
-                    for record in kafka_checks.receive(consumer, end - start)
-                )
+                yield from kafka_checks.receive(consumer, end - start)
         finally:
             consumer.close()
 

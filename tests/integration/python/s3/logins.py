@@ -150,7 +150,7 @@ def public_reads():
         [send(*request).status for request in [("PUT", "/other/logo"), ("GET", "/other"), ("GET", "/team/secret")]],
         [403] * 3,
     )
-    fails("NotImplemented", admin.put_bucket_policy, Bucket="other", Policy=policy(Effect="Deny"))
+    fails("MalformedPolicy", admin.put_bucket_policy, Bucket="other", Policy=policy(NotAction="s3:PutObject"))
     admin.delete_bucket_policy(Bucket="other")
     expect(send("GET", "/other/logo").status, 403)
 

@@ -1,4 +1,4 @@
-//! Drives the console in Chromium with Playwright. The steps are in `tests/integration/node/console`.
+//! Drives the console, and a page that uses GCS, in Chromium with Playwright. The steps are in `tests/integration/node/console`.
 
 use std::{env, process::Command, time::Duration};
 
@@ -87,4 +87,13 @@ fn the_demo_shows_what_answers_while_a_node_is_isolated_paused_or_killed() {
     Program::start_command("console-demo-browser", command).finish();
     demo.tell("q");
     demo.finish();
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clients"]
+fn a_page_of_another_origin_uploads_to_gcs_in_chunks() {
+    let Some(mut command) = browser("resumable.js") else { return };
+    let server = Server::start("gcs-page");
+    command.arg(format!("http://{}", server.address("gcs")));
+    Program::start_command("gcs-page-browser", command).finish();
 }

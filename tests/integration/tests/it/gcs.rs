@@ -5,6 +5,7 @@
 use crate::{
     harness::{
         Program, Server,
+        cluster::LIMIT,
         users::{ADMIN, PASSWORD, add_keys, operate},
     },
     need_python,
@@ -66,6 +67,36 @@ fn each_effect_on_objects_needs_the_same_permissions_through_each_protocol() {
 #[test]
 fn a_lock_protects_its_version_through_each_protocol() {
     check_rules(&["held", "GOVERNANCE", "COMPLIANCE"]);
+}
+
+#[test]
+fn a_bucket_policy_allows_and_denies_the_same_through_each_protocol() {
+    need_python!();
+    let node = Server::start_with_users("objects-policies");
+    operate(&node, &["user", "add", "stranger"]);
+    [ADMIN, "stranger"].iter().for_each(|user| add_keys(&node, user));
+    assert_eq!(Program::run(&node, "objects/rules.py", &[PASSWORD, "", "policy"]), ["done"]);
+}
+
+#[test]
+fn each_change_of_an_object_has_its_event_through_each_protocol() {
+    need_python!();
+    assert_eq!(Program::run(&Server::start("objects-events"), "objects/events.py", &[]), ["done"]);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long delays"]
+fn slow_clients_of_each_protocol_take_little_memory_and_lose_no_byte() {
+    need_python!();
+    let node = Server::start("objects-slow");
+    let before = node.resident_bytes();
+    let mut program = Program::start(&node, "objects/slow_clients.py", &[]);
+    for _ in ["s3", "gcs", "webhdfs"] {
+        program.expect("waiting", LIMIT);
+        assert!(node.resident_bytes() < before + (400 << 20), "{} after {before}", node.resident_bytes());
+        program.tell("go on");
+    }
+    program.expect("done", LIMIT);
 }
 
 /// Tests some rows of the table in `objects/rules.py`. The audit log of one node names only 100 refusals in ten minutes.

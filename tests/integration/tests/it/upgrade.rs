@@ -48,7 +48,11 @@ fn a_cluster_under_load_gets_a_new_build_node_by_node() {
     need_python!();
     let earlier = env::var_os("HOLDFAST_EARLIER_BIN").map_or_else(binary, PathBuf::from);
     let mut cluster = three_nodes_of_any_build("upgrade", |options| options.build(&earlier));
-    let mut probes = Probes::fill(&cluster.nodes);
+    let protocols = client_protocols();
+    // Release 0.1.0 has no events.
+    let names = Vec::from_iter(with_outbox(&protocols).into_iter().filter(|name| *name != "events"));
+    let mut probes = Probes::start(&names, &cluster.nodes, None);
+    probes.write_megabytes(1);
     probes.start_writing(2_000);
     for node in &mut cluster.nodes {
         assert!(node.stop("TERM").success());

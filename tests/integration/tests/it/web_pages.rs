@@ -53,6 +53,21 @@ fn a_foreign_website_gets_no_answers() {
 }
 
 #[test]
+fn an_unknown_host_name_gets_the_error_of_its_protocol_with_the_flag_that_allows_it() {
+    let server = Server::start("web-names");
+    for (protocol, form) in [("s3", "<Code>AccessDenied</Code>"), ("gcs", r#""reason":"forbidden""#)] {
+        let mut stream = TcpStream::connect(server.address(protocol)).unwrap();
+        stream.write_all(b"GET / HTTP/1.1\r\nhost: storage:9000\r\nconnection: close\r\n\r\n").unwrap();
+        let response = std::io::read_to_string(stream).unwrap();
+        let flag = format!("--advertise {protocol}=storage:9000");
+        assert!(
+            response.starts_with("HTTP/1.1 403") && response.contains(form) && response.contains(&flag),
+            "{response}"
+        );
+    }
+}
+
+#[test]
 fn commands_need_a_header_that_foreign_websites_may_not_send() {
     let server = Server::start("web-commands");
     for (headers, status) in [(&[("x-holdfast-order", "1")][..], 200), (&[], 403)] {

@@ -1,62 +1,115 @@
-//! Checks the grants on paths. A file needs them on its key, and a directory on all keys below it.
+//! Checks the access to paths. A file needs an action on its key, and a directory on the keys below it.
+//!
+//! | operation | actions |
+//! |---|---|
+//! | status or read of a file | `GetObject` |
+//! | list or summary of a directory | `ListBucket` |
+//! | create or change a file or directory | `PutObject` |
+//! | delete | `DeleteObject` |
+//! | rename | `GetObject`, `ListBucket` and `DeleteObject` on the source, `PutObject` on the destination |
 
-use api::{FileCaller, FilePath, Permission};
-use core_types::Error;
+use api::{FileCaller, FilePath, ObjectAction, ObjectName};
 
-use super::nodes::{Lookup, Node};
-use crate::index::transaction::{IndexResult, IndexTransaction};
+use super::nodes::Lookup;
+use crate::{
+    index::{
+        access::{self, Extent, Need},
+        transaction::{IndexResult, IndexTransaction},
+    },
+    records::{self, Bucket},
+};
 
 /// Returns the name to which the caller's leases and calls belong. It is empty without a login.
 pub(super) fn user(caller: &FileCaller) -> &str {
-    caller.principal.user_name().unwrap_or_default()
+    caller.access.principal.user_name().unwrap_or_default()
 }
 
-pub(super) fn allow_file(caller: &FileCaller, permission: Permission, path: &FilePath) -> Result<(), Error> {
-    caller.authorizer.check(&caller.principal, permission, &path.object().resource())
+/// Returns the bucket of a name. Each change looks its path up too, and so conflicts with a new policy.
+fn bucket_of(transaction: &IndexTransaction, name: &ObjectName) -> IndexResult<Option<Bucket>> {
+    transaction.get(&records::bucket(&name.bucket))
 }
 
-pub(super) fn allow_directory(
-    caller: &FileCaller,
-    permission: Permission,
+/// Passes the need for an action on a file or directory to `decide`.
+fn with_need<T>(
+    action: ObjectAction,
     path: &FilePath,
-) -> Result<(), Error> {
-    caller.authorizer.check(&caller.principal, permission, &path.directory_resource())
+    is_directory: bool,
+    decide: impl FnOnce(Need<'_>) -> T,
+) -> T {
+    let (action, extent) = match (action, is_directory) {
+        (ObjectAction::ListBucket, false) => (ObjectAction::GetObject, Extent::Key),
+        (_, false) => (action, Extent::Key),
+        (ObjectAction::ListBucket | ObjectAction::PutObject, true) => (action, Extent::Prefix),
+        (_, true) => (action, Extent::Subtree),
+    };
+    decide(Need { action, name: &if is_directory { path.directory() } else { path.object() }, extent })
 }
 
-/// Checks a permission for a node that is at `path`, or that moves there.
-pub(super) fn allow(
-    caller: &FileCaller,
-    permission: Permission,
+/// Fails unless the caller may perform an action on a file or directory that is at `path`.
+pub(crate) fn allow(
+    transaction: &IndexTransaction,
+    action: ObjectAction,
     path: &FilePath,
-    node: &Node,
-) -> Result<(), Error> {
-    if node.is_file() {
-        allow_file(caller, permission, path)
-    } else {
-        allow_directory(caller, permission, path)
-    }
+    is_directory: bool,
+) -> IndexResult<()> {
+    with_need(action, path, is_directory, |need| {
+        access::allow(transaction, bucket_of(transaction, need.name)?.as_ref(), need)
+    })
 }
 
-/// Returns whether the caller may know that `path` is a directory: one of its grants is there or below.
-pub(super) fn may_see(caller: &FileCaller, path: &FilePath) -> bool {
-    caller.authorizer.has_any_within(&caller.principal, &path.directory_resource())
+/// Works like [`allow`], but reports no refusal to the audit log.
+pub(crate) fn is_allowed(
+    transaction: &IndexTransaction,
+    action: ObjectAction,
+    path: &FilePath,
+    is_directory: bool,
+) -> IndexResult<bool> {
+    with_need(action, path, is_directory, |need| Ok(access::verdict(transaction, need)?.is_allowed()))
 }
 
-/// Looks a path up, if the caller has `permission` on what is there. A caller without grants there learns nothing.
+/// Fails unless the caller may move a file, or a directory with any keys, to `path`.
+pub(super) fn allow_arrival(
+    transaction: &IndexTransaction,
+    path: &FilePath,
+    is_directory: bool,
+) -> IndexResult<()> {
+    with_need(ObjectAction::PutObject, path, is_directory, |need| {
+        let extent = if is_directory { Extent::Subtree } else { Extent::Key };
+        let bucket = bucket_of(transaction, need.name)?;
+        // The files in a directory stay public if they are.
+        if is_directory && bucket.as_ref().is_some_and(|bucket| bucket.info.ownership.has_acls()) {
+            access::allow(
+                transaction,
+                bucket.as_ref(),
+                Need { action: ObjectAction::PutObjectAcl, extent, ..need },
+            )?;
+        }
+        access::allow(transaction, bucket.as_ref(), Need { extent, ..need })
+    })
+}
+
+/// Returns whether the caller may know that `path` is a directory: it may list it, or use a key below it.
+pub(super) fn may_see(transaction: &IndexTransaction, path: &FilePath) -> IndexResult<bool> {
+    let name = path.directory();
+    let bucket = bucket_of(transaction, &name)?;
+    let list = access::decide(transaction, bucket.as_ref(), Need::of(ObjectAction::ListBucket, &name))?;
+    Ok(!list.is_denied && (list.is_given || access::reaches_below(transaction, bucket.as_ref(), &name)?))
+}
+
+/// Looks a path up, if the caller may perform `action` on what is there. A caller without access there learns nothing.
 pub(super) fn look_up_place(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
-    permission: Permission,
+    action: ObjectAction,
     path: &FilePath,
 ) -> IndexResult<Lookup> {
-    if !caller.authorizer.has(&caller.principal, permission, &path.directory_resource()) {
-        allow_file(caller, permission, path)?;
+    if !is_allowed(transaction, action, path, true)? {
+        allow(transaction, action, path, false)?;
     }
     let lookup = Lookup::of(transaction, path)?;
     if let Some(node) = lookup.found() {
-        allow(caller, permission, path, node)?;
+        allow(transaction, action, path, !node.is_file())?;
     }
-    if permission == Permission::Write {
+    if action != ObjectAction::ListBucket {
         lookup.check_writable()?;
     }
     Ok(lookup)
@@ -65,11 +118,10 @@ pub(super) fn look_up_place(
 /// Works like [`look_up_place`], for a path that should exist.
 pub(super) fn look_up(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
-    permission: Permission,
+    action: ObjectAction,
     path: &FilePath,
 ) -> IndexResult<Lookup> {
-    let lookup = look_up_place(transaction, caller, permission, path)?;
+    let lookup = look_up_place(transaction, action, path)?;
     lookup.check_not_below_file(path)?;
     Ok(lookup)
 }

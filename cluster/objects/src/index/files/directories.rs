@@ -1,8 +1,8 @@
 //! Creates directories, and stores the attributes of files and directories.
 
 use api::{
-    AttributeChange, FileAttributes, FileCaller, FileFault, FilePath, ObjectDescription, ObjectVersion,
-    Permission, VersionId,
+    AttributeChange, FileAttributes, FileCaller, FileFault, FilePath, ObjectAction, ObjectDescription,
+    ObjectVersion, VersionId,
 };
 use bytes::Bytes;
 
@@ -150,10 +150,10 @@ pub(super) fn make(
     let (lookup, Some((_, name))) = (Lookup::of(transaction, path)?, path.split_last()) else {
         return Ok(());
     };
-    if lookup.found().is_some_and(|node| !node.is_file()) && access::may_see(caller, path) {
+    if lookup.found().is_some_and(|node| !node.is_file()) && access::may_see(transaction, path)? {
         return Ok(());
     }
-    access::allow_directory(caller, Permission::Write, path)?;
+    access::allow(transaction, ObjectAction::PutObject, path, true)?;
     lookup.check_writable()?;
     if lookup.found().is_some() {
         return Err(FileFault::Exists.with(format!("Path is not a directory: {path}")).into());
@@ -169,7 +169,7 @@ pub(super) fn set_attributes(
     path: &FilePath,
     change: &AttributeChange,
 ) -> IndexResult<()> {
-    let lookup = access::look_up(transaction, caller, Permission::Write, path)?;
+    let lookup = access::look_up(transaction, ObjectAction::PutObject, path)?;
     let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
     if change.modified_us.max(change.accessed_us) > Some(LATEST_US) {
         return Err(FileFault::InvalidArgument.with("A time must be before the end of the year 9999").into());

@@ -2,13 +2,13 @@
 //!
 //! Times only decide when a lease may be taken. Each commit of a writer checks its lease, so wrong clocks lose no data.
 
-use api::{FileCaller, FileFault, FileLease, FilePath, Permission, Versioning};
+use api::{EventKind, FileCaller, FileFault, FileLease, FilePath, ObjectAction, Versioning};
 use bytes::Bytes;
 
 use super::{access, nodes};
 use crate::{
     index::{
-        contents,
+        contents, events,
         transaction::{IndexResult, IndexTransaction},
     },
     records::{self, BUCKETS, Bucket, Entry, NAME_AT, OPEN_FILES, OpenFile, RENEWALS, STAGED_FILES},
@@ -60,13 +60,19 @@ fn end(transaction: &mut IndexTransaction, entry: &mut Entry) -> IndexResult<()>
 }
 
 /// Ends the lease on `entry`, and stores the entry under `key`. Deletes a file that is only staged.
-pub(super) fn close(transaction: &mut IndexTransaction, key: &[u8], mut entry: Entry) -> IndexResult<()> {
+pub(super) fn close(
+    transaction: &mut IndexTransaction,
+    path: &FilePath,
+    key: &[u8],
+    mut entry: Entry,
+) -> IndexResult<()> {
     end(transaction, &mut entry)?;
     if key.starts_with(STAGED_FILES) {
         contents::release_file(transaction, &entry.newest)?;
         return transaction.delete(key);
     }
-    transaction.put(key, &entry)
+    transaction.put(key, &entry)?;
+    events::of_file(transaction, &path.object(), EventKind::Put, &entry)
 }
 
 /// Ends the lease on `entry` if its holder has stopped renewing it. Fails if the file still has a writer.
@@ -120,7 +126,7 @@ pub(super) fn find(
             .with("File does not exist: it was deleted or replaced while it was open")
             .into());
     };
-    access::allow_file(caller, Permission::Write, &path)?;
+    access::allow(transaction, ObjectAction::PutObject, &path, false)?;
     if versioning != Versioning::Off {
         return Err(nodes::versioned().into());
     }
@@ -201,12 +207,12 @@ pub(crate) fn expire(transaction: &mut IndexTransaction, key: &[u8]) -> IndexRes
         };
     }
     let Some(open) = transaction.get::<OpenFile>(key)? else { return Ok(()) };
-    let Some((entry, ..)) = file_of(transaction, key, &open)? else { return transaction.delete(key) };
+    let Some((entry, path, _)) = file_of(transaction, key, &open)? else { return transaction.delete(key) };
     if is_ahead(open.opened_us) {
         return transaction.put(key, &OpenFile { opened_us: now_us, ..open });
     }
     if renewal_times(transaction, key)?.all(is_old) {
-        close(transaction, &open.entry, entry)?;
+        close(transaction, &path, &open.entry, entry)?;
     }
     Ok(())
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::ControlFlow};
 
-use api::{DirectoryPage, FileCaller, FilePath, FileStatus, FileSummary, Permission};
+use api::{DirectoryPage, FileCaller, FilePath, FileStatus, FileSummary, ObjectAction};
 use bytes::Bytes;
 
 use super::{
@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     index::{
+        access::{has_grant_below, whole},
         transaction::{IndexResult, IndexTransaction, decode},
         tree::Walker,
     },
@@ -29,10 +30,10 @@ pub(crate) fn status(
     let is_visible = match lookup.found() {
         Some(Node::Root) => true,
         Some(Node::File(..)) => false,
-        _ => access::may_see(caller, path),
+        _ => access::may_see(transaction, path)?,
     };
     if !is_visible {
-        access::allow_file(caller, Permission::Read, path)?;
+        access::allow(transaction, ObjectAction::GetObject, path, false)?;
     }
     lookup.check_not_below_file(path)?;
     lookup.found().map(|node| nodes::status(transaction, caller, node)).transpose()
@@ -49,7 +50,7 @@ pub(crate) fn list(
     let (children, next) = if *path == FilePath::default() {
         buckets(transaction, caller, after, limit)?
     } else {
-        let lookup = access::look_up(transaction, caller, Permission::Read, path)?;
+        let lookup = access::look_up(transaction, ObjectAction::ListBucket, path)?;
         match lookup.found().map(|node| (node, node.directory())) {
             Some((_, Some(directory))) => children(transaction, directory, (after, limit), from)?,
             Some((file, None)) => ([(String::new(), file.clone())].into(), None),
@@ -71,7 +72,7 @@ pub(crate) fn list(
 /// Nodes by their names, and the index key of the next record if there is one.
 type Children = (BTreeMap<String, Node>, Option<Bytes>);
 
-/// Returns the buckets that the caller may see.
+/// Returns the buckets in which the caller has grants. As in S3, a policy adds no bucket to this list.
 fn buckets(
     transaction: &IndexTransaction,
     caller: &FileCaller,
@@ -85,7 +86,7 @@ fn buckets(
             return Ok((found, Some(key)));
         }
         let bucket: Box<Bucket> = decode(&value)?;
-        if access::may_see(caller, &FilePath::default().join(&bucket.info.name)) {
+        if has_grant_below(&caller.access, &whole(&bucket.info.name)) {
             found.insert(bucket.info.name.clone(), Node::Bucket(bucket));
         }
     }
@@ -142,7 +143,7 @@ pub(crate) fn count(
     path: &FilePath,
     (mut summary, from): (FileSummary, Option<&str>),
 ) -> IndexResult<(FileSummary, Option<String>)> {
-    let lookup = access::look_up(transaction, caller, Permission::Read, path)?;
+    let lookup = access::look_up(transaction, ObjectAction::ListBucket, path)?;
     let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
     let Some(directory) = node.directory() else {
         summary.files += 1;

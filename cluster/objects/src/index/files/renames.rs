@@ -1,6 +1,6 @@
-//! Renames and deletes files and directories. Both take the same time for any number of entries.
+//! Renames and deletes files and directories. Both take the same time for any number of entries, unless these have events.
 
-use api::{FileCaller, FileFault, FilePath, Permission, RenameMode};
+use api::{EventKind, FileFault, FilePath, ObjectAction, RenameMode};
 use bytes::Bytes;
 
 use super::{
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     index::{
-        buckets, contents, key_lengths,
+        buckets, contents, events, key_lengths,
         transaction::{IndexResult, IndexTransaction},
         versions,
     },
@@ -18,18 +18,41 @@ use crate::{
 
 pub(super) fn delete(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
     path: &FilePath,
     is_recursive: bool,
 ) -> IndexResult<()> {
-    let lookup = access::look_up(transaction, caller, Permission::Write, path)?;
+    let lookup = access::look_up(transaction, ObjectAction::DeleteObject, path)?;
     let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
     if !is_recursive && has_entries(transaction, node)? {
         return Err(FileFault::NotEmpty
             .with(format!("`{path} is non empty': Directory is not empty"))
             .into());
     }
+    delete_node(transaction, path, node)
+}
+
+/// Deletes the node at `path`, with the events for its files.
+pub(super) fn delete_node(
+    transaction: &mut IndexTransaction,
+    path: &FilePath,
+    node: &Node,
+) -> IndexResult<()> {
+    add_events(transaction, path, node, EventKind::Delete)?;
     remove(transaction, node)
+}
+
+/// Adds an event for each file of a node that is at `path`, or that moves there.
+fn add_events(
+    transaction: &mut IndexTransaction,
+    path: &FilePath,
+    node: &Node,
+    kind: EventKind,
+) -> IndexResult<()> {
+    match (node, node.directory()) {
+        (Node::File(_, entry), _) => events::of_file(transaction, &path.object(), kind, entry),
+        (_, Some(id)) => events::of_directory(transaction, &path.directory(), kind, id),
+        (_, None) => Ok(()),
+    }
 }
 
 /// Returns whether a node has entries besides an empty marker. If it has none, it must get none before the commit.
@@ -45,7 +68,7 @@ fn has_entries(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<b
 }
 
 /// Deletes a node. The entries of a directory are out of sight at once, and are purged later.
-pub(super) fn remove(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<()> {
+fn remove(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<()> {
     detach(transaction, node)?;
     if let Node::File(_, entry) = node {
         contents::release_file(transaction, &entry.newest)?;
@@ -69,28 +92,29 @@ fn detach(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<()> {
 
 pub(super) fn rename(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
     from: &FilePath,
     to: &FilePath,
     mode: RenameMode,
 ) -> IndexResult<()> {
-    let source = access::look_up(transaction, caller, Permission::Write, from)?;
-    if access::may_see(caller, to) {
+    let source = access::look_up(transaction, ObjectAction::DeleteObject, from)?;
+    if access::may_see(transaction, to)? {
         nodes::Lookup::of(transaction, to)?.check_parent(to, true)?;
     }
     let node = source
         .found()
         .ok_or_else(|| FileFault::NotFound.with(format!("rename source {from} is not found")))?;
-    access::allow(caller, Permission::Read, from, node)?;
+    access::allow(transaction, ObjectAction::GetObject, from, !node.is_file())?;
+    // The caller may be able to list the directory in its new place.
+    access::allow(transaction, ObjectAction::ListBucket, from, !node.is_file())?;
     let impossible =
         |why: &str| Err(FileFault::Impossible.with(format!("Cannot rename {from} to {to}: {why}")).into());
     let Some((_, own_name)) = from.split_last() else { return impossible("the source is the root") };
     let is_into = mode == RenameMode::IntoDirectory
-        && access::may_see(caller, to)
+        && access::may_see(transaction, to)?
         && nodes::Lookup::of(transaction, to)?.found().is_some_and(|it| !it.is_file());
     let to = &if is_into { to.join(own_name) } else { to.clone() };
-    access::allow(caller, Permission::Write, to, node)?;
-    let target = access::look_up_place(transaction, caller, Permission::Write, to)?;
+    access::allow_arrival(transaction, to, !node.is_file())?;
+    let target = access::look_up_place(transaction, ObjectAction::PutObject, to)?;
     let exists = || Err(FileFault::Exists.with(format!("rename destination {to} already exists")).into());
     if to == from {
         return if mode == RenameMode::IntoDirectory { Ok(()) } else { exists() };
@@ -121,11 +145,14 @@ pub(super) fn rename(
     if has_settings(transaction, node)? {
         return impossible("the source is a bucket with settings or unfinished uploads of S3");
     }
+    add_events(transaction, from, node, EventKind::Delete)?;
+    add_events(transaction, to, node, EventKind::Copy)?;
     detach(transaction, node)?;
     if let Node::File(_, entry) = node {
         let key = records::entry(parent.ok_or_else(|| nodes::file_in_root(to))?, name.as_bytes());
         leases::follow(transaction, entry, &key)?;
         let mut entry = entry.clone();
+        entry.newest.version.description.public_in = None;
         let replaced =
             target.found().and_then(|old| if let Node::File(_, old) = old { Some(&**old) } else { None });
         entry.newest.version.generation = versions::next_generation(transaction, Some(&entry))
@@ -142,7 +169,10 @@ pub(super) fn rename(
 /// Returns whether a node is a bucket with something that a rename would lose.
 fn has_settings(transaction: &mut IndexTransaction, node: &Node) -> IndexResult<bool> {
     let Node::Bucket(bucket) = node else { return Ok(false) };
-    for prefix in [records::document(bucket.root, ""), records::all_uploads(bucket.root)] {
+    if bucket.info.public_access_block.is_some() || bucket.info.ownership.has_acls() {
+        return Ok(true);
+    }
+    for prefix in [records::documents(bucket.root), records::all_uploads(bucket.root)] {
         transaction.check_prefix(&prefix);
         if transaction.has_any(&prefix, &[])? {
             return Ok(true);

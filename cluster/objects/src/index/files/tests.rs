@@ -1,11 +1,11 @@
 //! Tests the file system on one replica in memory, with a simulated clock.
 #![allow(clippy::unwrap_used)]
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use api::{
-    Authorizer, CallId, FileCaller, FileChange, FileFault, FileLease, FilePath, FileStatus, NewFile,
-    ObjectDeletion, ObjectError, ObjectWrite, Principal, RenameMode,
+    CallId, FileCaller, FileChange, FileFault, FileLease, FilePath, FileStatus, NewFile, ObjectDeletion,
+    ObjectError, ObjectWrite, RenameMode,
 };
 use bytes::Bytes;
 use runtime::Entropy;
@@ -13,7 +13,9 @@ use runtime::Entropy;
 use super::{calls, leases, purge, reads, writes};
 use crate::{
     index::{
-        Freshness, buckets, contents, listing,
+        Freshness,
+        access::Need,
+        buckets, contents, listing,
         tests::{DAY_US, Fixture},
         versions,
     },
@@ -21,11 +23,7 @@ use crate::{
 };
 
 fn caller() -> FileCaller {
-    FileCaller {
-        authorizer: Arc::new(Authorizer::allow_all()),
-        principal: Principal::Anonymous,
-        owner: "ann".to_owned(),
-    }
+    FileCaller { access: api::ObjectCaller::node(), owner: "ann".to_owned() }
 }
 
 fn path(key: &str) -> FilePath {
@@ -150,9 +148,11 @@ fn random_changes_keep_the_bytes_of_all_files_and_leave_no_records() {
                             ObjectWrite { name: path(&key).object(), ..ObjectWrite::default() },
                         );
                         let copy = fixture.run(move |it| {
-                            let found = versions::find(it, &from, None)?;
-                            contents::share(it, &found.content)
-                                .and_then(|id| versions::put(it, &write, id, found.version.size))
+                            let found =
+                                versions::find(it, Need::of(api::ObjectAction::GetObject, &from), None)?;
+                            contents::share(it, &found.content).and_then(|id| {
+                                versions::put(it, &write, (id, found.version.size), api::EventKind::Copy)
+                            })
                         });
                         copy.await;
                         model.insert(key, bytes);

@@ -1,7 +1,8 @@
 //! Creates, opens, extends, closes, shortens and joins files.
 
 use api::{
-    FileAttributes, FileCaller, FileFault, FileLease, FilePath, FileStatus, NewFile, ObjectError, Permission,
+    EventKind, FileAttributes, FileCaller, FileFault, FileLease, FilePath, FileStatus, NewFile, ObjectAction,
+    ObjectError,
 };
 
 use super::{
@@ -12,7 +13,7 @@ use super::{
 };
 use crate::{
     index::{
-        contents,
+        contents, events,
         extents::{self, Prefix},
         transaction::{IndexResult, IndexTransaction},
         versions,
@@ -78,7 +79,7 @@ pub(super) fn publish(
     debug_assert!(open.entry.starts_with(records::STAGED_FILES));
     transaction.delete(open.entry)?;
     let key = make_place(transaction, caller, new, &mut entry)?;
-    finish(transaction, &key, entry)
+    finish(transaction, &new.path, &key, entry)
 }
 
 /// Creates the ancestors of a new file, or releases the file that it replaces. Gives `entry` its attributes and its
@@ -90,7 +91,7 @@ fn make_place(
     entry: &mut Entry,
 ) -> IndexResult<Vec<u8>> {
     let path = &new.path;
-    access::allow_file(caller, Permission::Write, path)?;
+    access::allow(transaction, ObjectAction::PutObject, path, false)?;
     let lookup = nodes::Lookup::of(transaction, path)?;
     lookup.check_writable()?;
     lookup.check_parent(path, new.makes_parents)?;
@@ -142,14 +143,14 @@ fn store_open(
     Ok(nodes::file_status(caller, &entry))
 }
 
-/// Returns the key and the entry of a file that the caller may change. `of_directory` is the fault for a directory.
+/// Returns the key and the entry of a file that the caller may change by `action`. `of_directory` is the fault for a directory.
 fn find_file(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
+    action: ObjectAction,
     path: &FilePath,
     of_directory: FileFault,
 ) -> IndexResult<(Vec<u8>, Entry)> {
-    match access::look_up(transaction, caller, Permission::Write, path)?.found() {
+    match access::look_up(transaction, action, path)?.found() {
         Some(Node::File(key, entry)) => Ok((key.clone(), (**entry).clone())),
         Some(_) => Err(of_directory.with(format!("Path is not a file: {path}")).into()),
         None => Err(nodes::not_found(path).into()),
@@ -162,7 +163,7 @@ pub(super) fn open(
     path: &FilePath,
     holder: &str,
 ) -> IndexResult<FileStatus> {
-    let (key, mut entry) = find_file(transaction, caller, path, FileFault::Exists)?;
+    let (key, mut entry) = find_file(transaction, ObjectAction::PutObject, path, FileFault::Exists)?;
     leases::take_over(transaction, path, &mut entry)?;
     store_open(transaction, caller, holder, (key, entry))
 }
@@ -180,22 +181,23 @@ pub(super) fn close(
             .with(format!("{path} has {stored} bytes, but its writer has sent {size}"))
             .into());
     }
-    finish(transaction, &open.entry, entry)
+    finish(transaction, &path, &open.entry, entry)
 }
 
-pub(super) fn recover(
-    transaction: &mut IndexTransaction,
-    caller: &FileCaller,
-    path: &FilePath,
-) -> IndexResult<()> {
-    let (key, entry) = find_file(transaction, caller, path, FileFault::NotFound)?;
-    if entry.lease.is_some() { finish(transaction, &key, entry) } else { Ok(()) }
+pub(super) fn recover(transaction: &mut IndexTransaction, path: &FilePath) -> IndexResult<()> {
+    let (key, entry) = find_file(transaction, ObjectAction::PutObject, path, FileFault::NotFound)?;
+    if entry.lease.is_some() { finish(transaction, path, &key, entry) } else { Ok(()) }
 }
 
 /// Closes an open file.
-fn finish(transaction: &mut IndexTransaction, key: &[u8], mut entry: Entry) -> IndexResult<()> {
+fn finish(
+    transaction: &mut IndexTransaction,
+    path: &FilePath,
+    key: &[u8],
+    mut entry: Entry,
+) -> IndexResult<()> {
     entry.newest.version.modified_us = transaction.now_us();
-    leases::close(transaction, key, entry)
+    leases::close(transaction, path, key, entry)
 }
 
 fn bytes_of(entry: &Entry) -> Prefix {
@@ -214,27 +216,26 @@ fn set_bytes(transaction: &IndexTransaction, entry: &mut Entry, bytes: Prefix, e
     (entry.newest.content, version.size) = (Some(bytes.content), bytes.size);
     (version.modified_us, version.generation, version.patches) = (transaction.now_us(), generation, None);
     (version.description.etag, version.description.checksum, version.description.upload) = (etag, None, None);
+    version.description.public_in = None;
 }
 
 /// Replaces the content of a file by these bytes, and stores its entry.
 fn replace(
     transaction: &mut IndexTransaction,
+    path: &FilePath,
     (key, mut entry): (Vec<u8>, Entry),
     bytes: &[Prefix],
 ) -> IndexResult<()> {
     let joined = extents::concat(transaction, bytes)?;
     contents::release_file(transaction, &entry.newest)?;
     set_bytes(transaction, &mut entry, joined, etag_of(joined.content));
-    transaction.put(key, &entry)
+    transaction.put(key, &entry)?;
+    events::of_file(transaction, &path.object(), EventKind::Put, &entry)
 }
 
-pub(super) fn truncate(
-    transaction: &mut IndexTransaction,
-    caller: &FileCaller,
-    path: &FilePath,
-    size: u64,
-) -> IndexResult<()> {
-    let (key, mut entry) = find_file(transaction, caller, path, FileFault::NotFound)?;
+pub(super) fn truncate(transaction: &mut IndexTransaction, path: &FilePath, size: u64) -> IndexResult<()> {
+    let (key, mut entry) = find_file(transaction, ObjectAction::PutObject, path, FileFault::NotFound)?;
+    let was_open = entry.lease.is_some();
     leases::take_over(transaction, path, &mut entry)?;
     let old = bytes_of(&entry);
     if size > old.size {
@@ -244,16 +245,15 @@ pub(super) fn truncate(
         );
         return Err(FileFault::InvalidArgument.with(message).into());
     }
-    if size == old.size {
-        transaction.put(key, &entry)
-    } else {
-        replace(transaction, (key, entry), &[Prefix { size, ..old }])
+    match size == old.size {
+        true if was_open => leases::close(transaction, path, &key, entry),
+        true => Ok(()),
+        false => replace(transaction, path, (key, entry), &[Prefix { size, ..old }]),
     }
 }
 
 pub(super) fn concat(
     transaction: &mut IndexTransaction,
-    caller: &FileCaller,
     path: &FilePath,
     sources: &[FilePath],
 ) -> IndexResult<()> {
@@ -261,14 +261,14 @@ pub(super) fn concat(
     if !(1..=MAX_SOURCES).contains(&sources.len()) {
         return Err(invalid(format!("there must be 1 to {MAX_SOURCES} source files")).into());
     }
-    let target = find_file(transaction, caller, path, FileFault::NotFound)?;
+    let target = find_file(transaction, ObjectAction::PutObject, path, FileFault::NotFound)?;
     if target.1.lease.is_some() {
         return Err(invalid(format!("target file {path} is under construction")).into());
     }
     let (mut bytes, mut files) = (vec![bytes_of(&target.1)], Vec::<(&FilePath, Node)>::new());
     for source in sources {
-        let (key, entry) = find_file(transaction, caller, source, FileFault::NotFound)?;
-        access::allow_file(caller, Permission::Read, source)?;
+        let (key, entry) = find_file(transaction, ObjectAction::DeleteObject, source, FileFault::NotFound)?;
+        access::allow(transaction, ObjectAction::GetObject, source, false)?;
         if records::id_in(&key) != records::id_in(&target.0) {
             return Err(invalid(format!("{source} is not in the same directory as {path}")).into());
         }
@@ -281,8 +281,8 @@ pub(super) fn concat(
         bytes.push(bytes_of(&entry));
         files.push((source, Node::File(key, Box::new(entry))));
     }
-    replace(transaction, target, &bytes)?;
-    files.iter().try_for_each(|(_, node)| renames::remove(transaction, node))
+    replace(transaction, path, target, &bytes)?;
+    files.iter().try_for_each(|(source, node)| renames::delete_node(transaction, source, node))
 }
 
 pub(crate) fn append_state(

@@ -28,10 +28,13 @@ pub(crate) fn selected_protocols() -> Vec<String> {
     std::env::var("HOLDFAST_PROBE").map_or_else(|_| client_protocols(), |protocol| vec![protocol])
 }
 
-/// Returns the probes of these protocols, with that of the outbox if SQL is among them.
+/// Returns the probes of these protocols, with those of the outboxes of SQL and of the objects.
 pub(crate) fn with_outbox(protocols: &[impl AsRef<str>]) -> Vec<&str> {
-    let has_sql = protocols.iter().any(|protocol| protocol.as_ref() == "postgresql");
-    protocols.iter().map(AsRef::as_ref).chain(has_sql.then_some("outbox")).collect()
+    let mut probes = Vec::from_iter(protocols.iter().map(AsRef::as_ref));
+    for (protocol, outbox) in [("postgresql", "outbox"), ("s3", "events")] {
+        probes.extend(probes.contains(&protocol).then_some(outbox));
+    }
+    probes
 }
 
 /// Returns the size of the data that each probe writes at first.

@@ -1,0 +1,154 @@
+//! Evaluates bucket policies. Source: Amazon's "IAM JSON policy reference".
+//!
+//! `document` reads the JSON, and refuses it whole if it has any part that this module would not obey.
+
+mod document;
+mod network;
+mod pattern;
+#[cfg(test)]
+mod tests;
+
+use std::net::IpAddr;
+
+use api::{ActionScope, ObjectAction};
+
+use self::{network::Network, pattern::Pattern};
+
+/// The statements of a policy.
+#[derive(Debug, Default)]
+pub(crate) struct Policy(Vec<Statement>);
+
+#[derive(Debug)]
+struct Statement {
+    denies: bool,
+    /// Names of users and roles. `None` stands for everybody, with or without a login.
+    roles: Option<Vec<String>>,
+    actions: Vec<ObjectAction>,
+    /// `true` if the bucket itself is among the resources.
+    has_bucket: bool,
+    keys: Vec<Pattern>,
+    /// All of them must hold.
+    conditions: Vec<Condition>,
+}
+
+/// A condition on a request. With `true`, one of the values must match, and with `false` none.
+#[derive(Debug)]
+enum Condition {
+    SecureTransport(Vec<bool>),
+    SourceIp(bool, Vec<Network>),
+    Prefix(bool, Vec<Pattern>),
+}
+
+/// The client of a request.
+#[derive(Clone, Copy)]
+pub(crate) struct Requester<'a> {
+    /// Names of its user and of that user's roles. Each has `true` if the policy has meant this role, and no earlier one
+    /// with the same name.
+    pub(crate) roles: &'a [(&'a str, bool)],
+    pub(crate) address: IpAddr,
+    pub(crate) is_encrypted: bool,
+}
+
+/// The keys that an action concerns.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Keys<'a> {
+    /// This key, or the prefix of a list.
+    One(&'a str),
+    /// All keys that may ever begin with this prefix. An Allow must cover them all, and a Deny of any of them prevails.
+    Below(&'a str),
+}
+
+impl Policy {
+    /// Returns whether a statement allows an action.
+    pub(crate) fn allows(&self, requester: Requester<'_>, action: ObjectAction, keys: Keys<'_>) -> bool {
+        self.0.iter().any(|statement| !statement.denies && statement.applies(requester, action, keys))
+    }
+
+    /// Returns whether a statement denies an action.
+    pub(crate) fn denies(&self, requester: Requester<'_>, action: ObjectAction, keys: Keys<'_>) -> bool {
+        self.0.iter().any(|statement| statement.denies && statement.applies(requester, action, keys))
+    }
+
+    /// Returns whether a statement allows anything on any key with this prefix.
+    pub(crate) fn allows_any_below(&self, requester: Requester<'_>, prefix: &str) -> bool {
+        self.allowances()
+            .any(|it| it.is_for(requester, None) && it.keys.iter().any(|key| key.overlaps(prefix)))
+    }
+
+    pub(crate) fn has_denials(&self) -> bool {
+        self.0.iter().any(|statement| statement.denies)
+    }
+
+    /// Returns whether the policy allows something to everybody, unless only from some networks.
+    pub(crate) fn is_public(&self) -> bool {
+        let limits = |it: &Condition| matches!(it, Condition::SourceIp(true, all) if all.iter().all(Network::is_narrow));
+        self.allowances().any(|it| it.roles.is_none() && !it.conditions.iter().any(limits))
+    }
+
+    /// Returns the actions that any statement allows, some of them repeatedly.
+    pub(crate) fn allowed_actions(&self) -> impl Iterator<Item = ObjectAction> {
+        self.allowances().flat_map(Statement::effective_actions)
+    }
+
+    /// Returns the names of the users and roles in all statements.
+    pub(crate) fn roles(&self) -> impl Iterator<Item = &String> {
+        self.0.iter().flat_map(|statement| statement.roles.iter().flatten())
+    }
+
+    /// Fails if a statement can never apply. Its author has probably named the bucket instead of its keys, or the reverse.
+    pub(crate) fn check_effects(&self) -> Result<(), String> {
+        match self.0.iter().position(|statement| statement.effective_actions().next().is_none()) {
+            Some(at) => Err(format!("Action does not apply to any resource(s) in statement {}", at + 1)),
+            None => Ok(()),
+        }
+    }
+
+    fn allowances(&self) -> impl Iterator<Item = &Statement> {
+        self.0.iter().filter(|statement| !statement.denies)
+    }
+}
+
+impl Statement {
+    /// Returns the actions for which the statement has a resource.
+    fn effective_actions(&self) -> impl Iterator<Item = ObjectAction> {
+        let has_resource = |action: &ObjectAction| match action.scope() {
+            ActionScope::Object => !self.keys.is_empty(),
+            ActionScope::List | ActionScope::Bucket => self.has_bucket,
+        };
+        self.actions.iter().copied().filter(has_resource)
+    }
+
+    fn applies(&self, requester: Requester<'_>, action: ObjectAction, keys: Keys<'_>) -> bool {
+        let (Keys::One(key) | Keys::Below(key)) = keys;
+        let has_keys = |pattern: &Pattern| match keys {
+            Keys::One(_) => pattern.matches(key),
+            Keys::Below(_) if self.denies => pattern.overlaps(key),
+            Keys::Below(_) => pattern.covers(key),
+        };
+        self.actions.contains(&action)
+            && self.is_for(requester, (action.scope() == ActionScope::List).then_some(key))
+            && if action.scope() == ActionScope::Object {
+                self.keys.iter().any(has_keys)
+            } else {
+                self.has_bucket
+            }
+    }
+
+    /// Returns whether the statement names the requester, and all its conditions hold. Only a list has a `prefix`.
+    fn is_for(&self, requester: Requester<'_>, prefix: Option<&str>) -> bool {
+        let is_named = |names: &Vec<String>| {
+            let mut roles = requester.roles.iter().filter(|(_, is_meant)| *is_meant || self.denies);
+            roles.any(|(role, _)| names.iter().any(|name| name == role))
+        };
+        let holds = |condition: &Condition| match condition {
+            Condition::SecureTransport(values) => values.contains(&requester.is_encrypted),
+            Condition::SourceIp(wanted, all) => {
+                *wanted == all.iter().any(|it| it.contains(requester.address))
+            }
+            Condition::Prefix(wanted, all) => {
+                *wanted == prefix.is_some_and(|prefix| all.iter().any(|it| it.matches(prefix)))
+            }
+        };
+        self.roles.as_ref().is_none_or(is_named) && self.conditions.iter().all(holds)
+    }
+}
