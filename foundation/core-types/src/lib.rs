@@ -25,6 +25,7 @@ mod read_tier;
 mod rows;
 mod scan_direction;
 mod token;
+pub mod vectors;
 
 pub use cell::{Cell, CellView, Element, MIN_TIMESTAMP};
 pub use checksum::checksum;

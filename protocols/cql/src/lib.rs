@@ -34,6 +34,7 @@ mod plan_cache;
 mod planner;
 mod prepared_statements;
 mod protocol;
+mod sai;
 mod sasi;
 mod schema_events;
 mod settings;

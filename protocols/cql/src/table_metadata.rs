@@ -12,6 +12,7 @@ use runtime::sync::RwLock;
 use crate::cql_error::CqlError;
 pub(crate) use crate::syntax::IndexTarget;
 use crate::{
+    sai::{Similarity, TextFolding},
     sasi::SasiOptions,
     types::{CqlType, Native},
 };
@@ -69,7 +70,9 @@ pub(crate) enum IndexKind {
     /// Cassandra's default kind, `legacy_local_table`.
     Legacy,
     /// A storage-attached index (SAI). Such indexes also support ranges, and a query can use several of them.
-    Sai,
+    Sai(Option<TextFolding>),
+    /// A storage-attached index on vectors. It has no entries, because `ORDER BY … ANN OF` reads all rows.
+    Vectors(Similarity),
     /// A SASI index, which also supports LIKE or ranges.
     Sasi(SasiOptions),
 }
@@ -84,7 +87,10 @@ impl IndexMetadata {
             Some(SASI_CLASS) => {
                 IndexKind::Sasi(SasiOptions::read(&index.options, &metadata.columns[column].ty)?)
             }
-            Some(_) => IndexKind::Sai,
+            Some(_) if matches!(metadata.columns[column].ty, CqlType::Vector(..)) => {
+                IndexKind::Vectors(Similarity::read(&index.options)?)
+            }
+            Some(_) => IndexKind::Sai(TextFolding::read(&index.options)?),
         };
         Ok(IndexMetadata {
             id: index.id,
@@ -104,16 +110,21 @@ impl IndexMetadata {
     pub(crate) fn sasi(&self) -> Option<&SasiOptions> {
         match &self.kind {
             IndexKind::Sasi(options) => Some(options),
-            IndexKind::Legacy | IndexKind::Sai => None,
+            _ => None,
         }
     }
 
-    /// Returns the terms under which the index finds a value. Only a SASI index can have other terms than the value
-    /// itself.
+    pub(crate) fn is_sai(&self) -> bool {
+        matches!(self.kind, IndexKind::Sai(_) | IndexKind::Vectors(_))
+    }
+
+    /// Returns the terms under which the index finds a value. Most indexes have only the value itself.
     pub(crate) fn terms<'v>(&self, value: &'v [u8]) -> Box<dyn Iterator<Item = Cow<'v, [u8]>> + 'v> {
-        match self.sasi() {
-            Some(options) => options.terms(value),
-            None => Box::new(iter::once(Cow::Borrowed(value))),
+        match &self.kind {
+            IndexKind::Sasi(options) => options.terms(value),
+            IndexKind::Sai(Some(folding)) => Box::new(iter::once(folding.apply(value).into())),
+            IndexKind::Vectors(_) => Box::new(iter::empty()),
+            IndexKind::Legacy | IndexKind::Sai(None) => Box::new(iter::once(Cow::Borrowed(value))),
         }
     }
 
@@ -122,8 +133,8 @@ impl IndexMetadata {
         let without_ranges = [Native::Ascii, Native::Boolean, Native::Text, Native::Uuid];
         let native = metadata.columns[self.column].ty.native();
         match &self.kind {
-            IndexKind::Legacy => false,
-            IndexKind::Sai => {
+            IndexKind::Legacy | IndexKind::Vectors(_) => false,
+            IndexKind::Sai(_) => {
                 self.target == IndexTarget::Value
                     && native.is_some_and(|native| !without_ranges.contains(&native))
             }
@@ -297,6 +308,12 @@ impl TableMetadata {
     /// Returns the options of the SASI index on the column with this index, or `None` if there is no such index.
     pub(crate) fn sasi(&self, column: usize) -> Option<&SasiOptions> {
         self.indexes.iter().filter(|index| index.column == column).find_map(IndexMetadata::sasi)
+    }
+
+    /// Returns the changes that a storage-attached index makes to the texts in this part of a column.
+    pub(crate) fn folding(&self, column: usize, target: IndexTarget) -> Option<TextFolding> {
+        let mut own = self.indexes.iter().filter(|index| (index.column, index.target) == (column, target));
+        own.find_map(|index| if let IndexKind::Sai(folding) = index.kind { folding } else { None })
     }
 
     /// Returns the index of a column in `columns`, or `None` if there is no column of that name.

@@ -147,7 +147,11 @@ pub(crate) enum Message<'a> {
     CopyData(&'a [u8]),
     CopyDone,
     CopyFail(&'a str),
-    FunctionCall,
+    /// Calls a function by its OID. The lists of `call` have the arguments, and the format of the result.
+    FunctionCall {
+        oid: u32,
+        call: Bind<'a>,
+    },
     SaslResponse(&'a [u8]),
     Terminate,
 }
@@ -218,7 +222,10 @@ impl Message<'_> {
             b'd' => Message::CopyData(reader.rest()),
             b'c' => Message::CopyDone,
             b'f' => Message::CopyFail(reader.string()?),
-            b'F' => return Ok(Message::FunctionCall),
+            b'F' => Message::FunctionCall {
+                oid: reader.array().map(u32::from_be_bytes)?,
+                call: read_call(&mut reader)?,
+            },
             b'p' => Message::SaslResponse(reader.rest()),
             b'X' => Message::Terminate,
             _ => return Err(unknown_tag(tag)),
@@ -236,6 +243,16 @@ fn read_bind<'a>(reader: &mut Reader<'a>) -> Result<Bind<'a>, Failure> {
         parameters: reader.list(Reader::value)?,
         result_formats: Formats::read(reader)?,
     };
+    check_formats(bind)
+}
+
+fn read_call<'a>(reader: &mut Reader<'a>) -> Result<Bind<'a>, Failure> {
+    let (parameter_formats, parameters) = (Formats::read(reader)?, reader.list(Reader::value)?);
+    let result_formats = Formats(vec![reader.u16()? == 1]);
+    check_formats(Bind { portal: "", statement: "", parameter_formats, parameters, result_formats })
+}
+
+fn check_formats(bind: Bind<'_>) -> Result<Bind<'_>, Failure> {
     let (formats, parameters) = (&bind.parameter_formats, bind.parameters.len());
     if !formats.fits(parameters) {
         let message =

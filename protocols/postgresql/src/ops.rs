@@ -2,6 +2,7 @@
 
 mod copy;
 mod extended_query;
+mod function_call;
 mod login;
 mod results;
 mod simple_query;
@@ -10,7 +11,7 @@ mod startup;
 use std::pin::pin;
 
 use bytes::Bytes;
-use sql_types::{SqlError, SqlState};
+use sql_types::SqlState;
 
 pub(crate) use startup::start_up;
 
@@ -102,7 +103,7 @@ async fn answer(client: &mut Client<'_>, message: &[u8]) -> Result<(), Failure> 
         Message::Sync => client.sync().await,
         // A client may still send data after its COPY has failed.
         Message::CopyData(_) | Message::CopyDone | Message::CopyFail(_) | Message::Terminate => Ok(()),
-        Message::FunctionCall => Err(SqlError::unsupported("the message FunctionCall").into()),
+        Message::FunctionCall { oid, call } => Box::pin(function_call::run(client, oid, call)).await,
         Message::SaslResponse(_) => Err(Failure::violation("unexpected SASL response after the login")),
     }
 }

@@ -24,6 +24,7 @@ impl Settings {
         section.read("outbox_bytes", &mut engine.outbox_bytes, within(1 << 10, 1 << 40))?;
         section.read("range_bytes", &mut engine.range_bytes, within(64 << 10, 1 << 40))?;
         section.read("connections", &mut connections.max_connections, within(1, 1_000_000))?;
+        engine.max_connections = connections.max_connections as usize;
         Ok(Settings { engine, connections })
     }
 }

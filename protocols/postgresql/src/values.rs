@@ -55,11 +55,24 @@ impl RowEncoder<'_> {
         is_binary: impl Fn(usize) -> bool,
     ) -> SqlResult<()> {
         out.put_u16(self.columns.len() as u16);
+        self.put_values(out, row, is_binary)
+    }
+
+    /// Appends each value after its length.
+    pub(crate) fn put_values(
+        &self,
+        out: &mut Vec<u8>,
+        row: &[Datum],
+        is_binary: impl Fn(usize) -> bool,
+    ) -> SqlResult<()> {
         for (index, (datum, column)) in row.iter().zip(self.columns).enumerate() {
             sql_types::check_room(datum.string_bytes())?;
             if datum.is_null() {
                 out.put_i32(-1);
             } else if is_binary(index) {
+                if column.sql_type == SqlType::TID {
+                    sql_types::check_binary_tuple_id(datum)?;
+                }
                 wire::put_value(out, |out| sql_types::write_binary(datum, column.sql_type, out));
             } else {
                 wire::put_value(out, |out| {

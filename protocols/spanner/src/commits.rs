@@ -128,8 +128,9 @@ async fn commit_in(
         let sql = &mut session.sql;
         sql.begin_request();
         let committed = async {
-            let count = sql.supervisor().run(|| mutations.count()).await?;
-            if count > 0 {
+            let earlier = sql.mutations_of_statements() as usize;
+            let count = sql.supervisor().run(|| mutations.count(earlier)).await?;
+            if count > earlier {
                 sql.apply_mutations(mutations).await?;
             }
             sql.commit_timed().await.map(|timestamp| (timestamp, Some(count)))

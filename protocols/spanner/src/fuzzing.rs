@@ -67,7 +67,7 @@ fn commit(bytes: &[u8]) -> bool {
 
 /// Decodes all mutations. A written value that can be sent to a client must be accepted again, as the same value.
 fn decode(mutations: &CommitMutations, types: &[SqlType], environment: &dyn Environment) -> SqlResult<()> {
-    mutations.count()?;
+    mutations.count(0)?;
     for mutation in mutations.decode() {
         match mutation?.change {
             RowChange::Delete(keys) => keys.decode(types, environment).try_for_each(|span| span.map(drop))?,

@@ -45,10 +45,19 @@ fn operation(mutation: &[u8]) -> SqlResult<(Option<RowWrite>, &[u8])> {
     }
 }
 
+fn check_count(count: usize) -> SqlResult<usize> {
+    if count > MAX_MUTATIONS {
+        let message = format!("the transaction contains too many mutations; the maximum is {MAX_MUTATIONS}");
+        return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
+    }
+    Ok(count)
+}
+
 impl CommitMutations {
-    /// Returns the number of mutations as Spanner counts them, without the entries of indexes. Fails if there are too many.
-    pub(crate) fn count(&self) -> SqlResult<usize> {
-        let mut count = 0;
+    /// Returns the number of mutations as Spanner counts them, without the entries of indexes. It adds them to the
+    /// `earlier` ones of the transaction, and fails if the sum is too large.
+    pub(crate) fn count(&self, earlier: usize) -> SqlResult<usize> {
+        let mut count = check_count(earlier)?;
         for mutation in wire::repeated(&self.0, self.1) {
             let (write, content) = operation(mutation?)?;
             let length = |message, number| {
@@ -59,11 +68,7 @@ impl CommitMutations {
                 None => wire::fields(wire::single(content, KEY_SET)?)
                     .try_fold(0, |count, field| field.map(|_| count + 1))?,
             };
-            if count > MAX_MUTATIONS {
-                let message =
-                    format!("the transaction contains too many mutations; the maximum is {MAX_MUTATIONS}");
-                return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
-            }
+            check_count(count)?;
         }
         Ok(count)
     }

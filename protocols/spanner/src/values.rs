@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use base64ct::{Base64, Encoding};
 use prost::encoding;
-use sql_functions::googlesql::{fit_numeric, normalize_json};
+use sql_functions::googlesql::{fit_numeric, round_json};
 use sql_types::{
     BaseType, Datum, Environment, RecordField, SqlError, SqlRecord, SqlResult, SqlState, SqlType, TypeTree,
     check_value_size, count_bytes, parse_text, resolve_user_type, to_text,
@@ -146,9 +146,7 @@ fn decode_text(text: &str, base: BaseType, environment: &dyn Environment) -> Sql
     check_value_size(text.len())?;
     Ok(match base {
         BaseType::Bool | BaseType::Record => None,
-        BaseType::Json if environment.is_googlesql() => {
-            unless_invalid(normalize_json(text))?.map(Datum::from)
-        }
+        BaseType::Json if environment.is_googlesql() => unless_invalid(round_json(text))?.map(Datum::from),
         BaseType::Numeric if environment.is_googlesql() => {
             match unless_invalid(parse_text(SqlType::NUMERIC, text, environment))? {
                 // Spanner rounds no value of a client.

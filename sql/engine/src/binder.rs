@@ -122,8 +122,6 @@ struct Binder<'a> {
     hidden_slots: BTreeSet<usize>,
     /// The key slot of the table whose new rows are visible. These have no key yet.
     written_key_slot: Option<usize>,
-    /// The slots that the statement has named as `ctid`.
-    ctid_slots: BTreeSet<usize>,
     /// `true` in `RETURNING` of an `INSERT`, where that slot is 1 for an updated row, and otherwise 0.
     is_insert: bool,
     /// The part of [`MAX_WORK`] that is used.
@@ -291,7 +289,6 @@ impl<'a> Binder<'a> {
             commit_timestamp_slots: Vec::new(),
             hidden_slots: BTreeSet::new(),
             written_key_slot: None,
-            ctid_slots: BTreeSet::new(),
             is_insert: false,
             work: Cell::new(0),
             stack: StackLimit::here(),
@@ -303,9 +300,9 @@ impl<'a> Binder<'a> {
             Statement::Query(query) | Statement::Declare { query, .. } | Statement::CopyTo { query, .. } => {
                 self.result(query, matches!(statement, Statement::CopyTo { is_whole_table: true, .. }))
             }
-            Statement::Insert(insert) => self.insert(insert),
-            Statement::Update(update) => self.update(update),
-            Statement::Delete(delete) => self.delete(delete),
+            Statement::Insert(insert) => self.assert_rows(&insert.asserted_rows)?.insert(insert),
+            Statement::Update(update) => self.assert_rows(&update.asserted_rows)?.update(update),
+            Statement::Delete(delete) => self.assert_rows(&delete.asserted_rows)?.delete(delete),
             Statement::CopyFrom { table, columns, .. } => self.copy_from(table, columns),
             Statement::Call(call) => self.procedure_call(call),
             Statement::Do(body) => Ok(self.command("DO", SpecialFunction::RunBlock, &[body])),

@@ -7,6 +7,7 @@ mod aggregates;
 mod alter_table;
 mod change;
 mod change_streams;
+mod collations;
 mod column_types;
 mod columns;
 mod comments;
@@ -25,6 +26,7 @@ mod extensions;
 mod foreign_keys;
 mod functions;
 mod googlesql;
+mod googlesql_rules;
 mod grants;
 mod identities;
 mod index_methods;
@@ -110,6 +112,7 @@ pub(crate) fn run(
     exclusions::check_built_exclusions(&change)?;
     googlesql::drop_unused_indexes(&mut change)?;
     spanner::check_row_deletions(&change.schema)?;
+    googlesql_rules::check_change(&change)?;
     change_streams::update_watchers(&mut change)?;
     let outcome =
         finish(change, rows.map_or(command_name(statement).to_owned(), |count| format!("SELECT {count}")))?;
@@ -190,6 +193,9 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
         }
         SchemaStatement::AlterSequence { name, if_exists, options } => {
             sequences::alter_sequence(change, name, *if_exists, options)?;
+        }
+        SchemaStatement::CreateCollation { name, if_not_exists, locale } => {
+            collations::create_collation(change, name, *if_not_exists, locale)?
         }
         SchemaStatement::CreateExtension { name, if_not_exists, schema } => {
             extensions::create_extension(change, name, *if_not_exists, schema)?

@@ -57,6 +57,8 @@ pub struct Settings {
     pub outbox_bytes: usize,
     /// Size of the keys and values beyond which a range is split, in bytes. Default 512 MiB.
     pub range_bytes: u64,
+    /// Number of connections that the listener accepts. The engine only shows it.
+    pub max_connections: usize,
 }
 
 impl Default for Settings {
@@ -68,6 +70,7 @@ impl Default for Settings {
             history_ms: 600_000,
             outbox_bytes: 64 << 20,
             range_bytes: 512 << 20,
+            max_connections: 100,
         }
     }
 }
@@ -81,6 +84,7 @@ pub struct SqlEngine {
     pub(crate) memory: MemoryShares,
     pub(crate) step_bytes: usize,
     pub(crate) outbox_bytes: usize,
+    pub(crate) max_connections: usize,
     pub(crate) temporary_folder: Arc<TemporaryFolder>,
     pub(crate) temporary_bytes: MemoryShares,
     /// Limits the number of open temporary files for each user. Its unit is one file.
@@ -130,6 +134,7 @@ impl SqlEngine {
             parked_threads: Arc::new(ComputeQueue::new(MAX_PARKED_THREADS)),
             step_bytes: settings.query_memory_bytes / STEPS_PER_MEMORY,
             outbox_bytes: settings.outbox_bytes,
+            max_connections: settings.max_connections,
             temporary_folder: Arc::new(TemporaryFolder::new(disk, entropy.clone())),
             temporary_bytes: MemoryShares::new(MemoryPool::new(settings.temporary_file_bytes)),
             temporary_files: MemoryShares::new(MemoryPool::new(settings.max_temporary_files)),

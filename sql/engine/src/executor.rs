@@ -24,6 +24,7 @@ mod join;
 mod key_ranges;
 mod key_reads;
 mod key_set;
+mod large_objects;
 mod large_values;
 mod late_reads;
 mod loader;
@@ -137,8 +138,8 @@ pub(crate) struct Services {
     pub(crate) waiting_threads: Arc<ComputeQueue>,
     pub(crate) advisory_locks: Mutex<SessionLocks>,
     pub(crate) routines: Mutex<RoutineCache>,
-    /// The statements of `PREPARE`, which functions can run too.
-    pub(crate) named_statements: Mutex<BTreeMap<String, Arc<prepared_sql::PreparedSql>>>,
+    /// The prepared statements, which functions can run too. The unnamed one has the empty name.
+    pub(crate) named_statements: Mutex<BTreeMap<String, prepared_sql::NamedStatement>>,
     /// Runs a schema change for a function, and returns its tag.
     pub(crate) change_schema: fn(&mut Executor<'_>, &SchemaStatement) -> RunResult<String>,
     /// See [`Settings::outbox_bytes`](crate::Settings::outbox_bytes).
@@ -559,6 +560,15 @@ impl<'a> Executor<'a> {
                 }
             })?,
         };
+        if let Some(asserted) = &plan.layout.asserted_rows {
+            let expected = self.evaluate(asserted, &[])?.as_int();
+            if expected != Some(changed as i64) {
+                let expected = expected.map_or("NULL".to_owned(), |count| count.to_string());
+                let message =
+                    format!("ASSERT_ROWS_MODIFIED expected {expected} rows modified, but found {changed}");
+                return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).into());
+            }
+        }
         if plan.columns.is_some() {
             self.check_no_placeholders(&plan.layout.read_commit_timestamps)?;
         }

@@ -19,6 +19,8 @@
 //! 16 storage  values [row's key]       an index entry; see `index_entries.rs`
 //! 16 storage                           the current number of a sequence
 //! 16 database table 0xff.. key writer   never has a value; see `reference_key`
+//! 16 storage  OID [page]               a large object; see `large_objects.rs`
+//! private 0x3fff transaction number  a descriptor of a large object
 //! private 0 OID                        the definition of a temporary object; without the OID, their version
 //! private storage ..                   the keys of a temporary table, index or sequence
 //! ```
@@ -58,6 +60,9 @@ pub(crate) const REPORTED_LOCKS: [u8; 2] = [SCHEMA, ADVISORY_LOCKS[0]];
 
 /// The key of the version of a session's temporary objects, and the prefix of their definitions. No database has the OID 0.
 pub(crate) const TEMPORARY_SCHEMA: [u8; 5] = [PRIVATE_KEYS, 0, 0, 0, 0];
+
+/// The prefix of the descriptors of large objects. No database has this OID.
+pub(crate) const DESCRIPTORS: [u8; 5] = [PRIVATE_KEYS, 0, 0, 0x3f, 0xff];
 
 /// Length of a [`storage_prefix`].
 pub(crate) const STORAGE_PREFIX_BYTES: usize = TABLE_PREFIX_BYTES + 8;

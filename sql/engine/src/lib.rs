@@ -36,6 +36,7 @@ mod interruption;
 mod kept_cursors;
 mod key_operations;
 mod keys;
+mod large_objects;
 mod limits;
 mod majority;
 mod notifications;
@@ -81,6 +82,7 @@ pub use key_operations::{
     Splitting, TableMutation,
 };
 pub use kv::MAX_WINDOW_BYTES;
+pub use large_objects::query_for_function;
 pub use limits::Canceller;
 pub use majority::await_majority;
 pub use notifications::Notification;

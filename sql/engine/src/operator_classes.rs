@@ -3,8 +3,21 @@
 use sql_types::{BaseType, SqlType};
 
 /// The OID and the name of each index method.
-pub(crate) const INDEX_METHODS: [(u32, &str); 6] =
-    [(403, "btree"), (405, "hash"), (783, "gist"), (2742, "gin"), (4000, "spgist"), (3580, "brin")];
+pub(crate) const INDEX_METHODS: [(u32, &str); 8] = [
+    (403, "btree"),
+    (405, "hash"),
+    (783, "gist"),
+    (2742, "gin"),
+    (4000, "spgist"),
+    (3580, "brin"),
+    (16022, "hnsw"),
+    (16023, "ivfflat"),
+];
+
+/// Returns whether an index method belongs to the extension `vector`.
+pub(crate) fn is_for_vectors(method: &str) -> bool {
+    matches!(method, "hnsw" | "ivfflat")
+}
 
 /// The OIDs of the pseudo-types that stand for several types.
 const ANY_ARRAY: u32 = 2277;
@@ -48,6 +61,7 @@ pub(crate) const OPERATOR_CLASSES: &[OperatorClass] = classes! {
     10022 btree interval_ops 1982 1186 true,
     10088 btree jsonb_ops 4033 3802 true,
     10024 btree macaddr_ops 1984 829 true,
+    10026 btree macaddr8_ops 3371 774 true,
     10028 btree name_ops 1994 19 true,
     3125 btree numeric_ops 1988 1700 true,
     1981 btree oid_ops 1989 26 true,
@@ -79,11 +93,22 @@ pub(crate) const OPERATOR_CLASSES: &[OperatorClass] = classes! {
     10086 spgist text_ops 4017 25 true,
     16002 gin gin_trgm_ops 16002 25 false,
     16003 gist gist_trgm_ops 16003 25 false,
+    16014 btree ltree_ops 16014 16010 true,
+    16015 gist gist_ltree_ops 16015 16010 true,
+    16024 btree vector_ops 16024 16020 true,
+    16025 hnsw vector_l2_ops 16025 16020 false,
+    16026 hnsw vector_ip_ops 16026 16020 false,
+    16027 hnsw vector_cosine_ops 16027 16020 false,
+    16028 hnsw vector_l1_ops 16028 16020 false,
+    16029 ivfflat vector_l2_ops 16029 16020 true,
+    16030 ivfflat vector_ip_ops 16030 16020 false,
+    16031 ivfflat vector_cosine_ops 16031 16020 false,
 };
 
 impl OperatorClass {
     pub(crate) fn extension(&self) -> Option<&'static str> {
-        self.name.ends_with("_trgm_ops").then_some("pg_trgm")
+        let of_type = || SqlType::from_oid(self.input)?.base.extension();
+        if self.name.ends_with("_trgm_ops") { Some("pg_trgm") } else { of_type() }
     }
 }
 

@@ -54,6 +54,8 @@ pub(crate) struct Plan {
 #[derive(Debug, Default)]
 pub(crate) struct Layout {
     pub(crate) slot_count: usize,
+    /// The statement fails unless it changes this number of rows.
+    pub(crate) asserted_rows: Option<Scalar>,
     /// Subqueries and common tables. Expressions and steps name them by position.
     pub(crate) subplans: Vec<Subplan>,
     /// The tables that the statement names, each with a privilege that it needs.

@@ -12,6 +12,7 @@ mod user_types;
 use std::{collections::BTreeMap, sync::Arc};
 
 use serde::{Deserialize, Serialize};
+use sql_functions::Collation;
 use sql_syntax::ast::{self, QualifiedName};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
@@ -90,6 +91,9 @@ pub(crate) struct Namespace {
     pub(crate) comment: Option<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) extensions: Vec<Extension>,
+    /// The [stored name](sql_functions::Collation::name) of each collation that a user has created, by its name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) collations: BTreeMap<String, String>,
     /// The options of Spanner's `ALTER DATABASE`. Only the namespace [`PUBLIC`] has them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) database_options: BTreeMap<String, String>,
@@ -122,13 +126,15 @@ pub(crate) struct Extension {
 }
 
 /// The name, the version and the comment of each built-in extension.
-pub(crate) const EXTENSIONS: [(&str, &str, &str); 6] = [
+pub(crate) const EXTENSIONS: [(&str, &str, &str); 8] = [
     ("btree_gin", "1.3", "support for indexing common datatypes in GIN"),
     ("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
     ("citext", "1.6", "data type for case-insensitive character strings"),
+    ("ltree", "1.2", "data type for hierarchical tree-like structures"),
     ("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"),
     ("pgcrypto", "1.3", "cryptographic functions"),
     ("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
+    ("vector", "0.6.2", "vector data type and ivfflat and hnsw access methods"),
 ];
 
 pub(crate) fn find_extension(name: &str) -> Option<(&'static str, &'static str, &'static str)> {
@@ -444,7 +450,7 @@ impl Sequence {
         self.cache.unwrap_or(1) == 1 && !self.cycles && !self.is_bit_reversed
     }
 
-    /// Returns the sequence that numbers the transactions of a database. The catalog does not list it.
+    /// Returns the sequence that numbers the transactions and the large objects of a database. The catalog does not list it.
     pub(crate) fn of_transactions(database: u32) -> Sequence {
         let (storage, first) = (StorageId { database, ..StorageId::default() }, 1000);
         let (name, access) = Default::default();
@@ -757,6 +763,36 @@ impl DatabaseSchema {
         let has_it =
             |namespace: &&Arc<Namespace>| namespace.extensions.iter().any(|extension| extension.name == name);
         self.namespaces.values().find(has_it).map(|namespace| namespace.oid)
+    }
+
+    /// Finds a built-in collation or one of a user. The name may begin with a namespace and a dot.
+    pub(crate) fn find_collation(&self, name: &str, search_path: &[String]) -> Option<Collation> {
+        let find = |schema: Option<&str>, name: &str| {
+            let namespaces = self
+                .namespaces_for(&QualifiedName::new(schema.map(str::to_owned), name.into(), 0), search_path);
+            namespaces
+                .iter()
+                .find_map(|oid| Collation::from_name(self.namespaces.get(oid)?.collations.get(name)?))
+        };
+        let qualified =
+            || name.match_indices('.').find_map(|(at, _)| find(Some(&name[..at]), &name[at + 1..]));
+        Collation::from_name(name).or_else(qualified).or_else(|| find(None, name))
+    }
+
+    /// Lists the collations of users, each with its namespace and its name.
+    pub(crate) fn collations(&self) -> impl Iterator<Item = (u32, &str, Collation)> {
+        self.namespaces.values().flat_map(|namespace| {
+            let all = namespace.collations.iter();
+            all.filter_map(|(name, stored)| {
+                Some((namespace.oid, name.as_str(), Collation::from_name(stored)?))
+            })
+        })
+    }
+
+    /// Returns the namespace and the name of the collation with this stored name.
+    pub(crate) fn name_of_collation<'a>(&'a self, stored: &'a str) -> (u32, &'a str) {
+        let found = self.collations().find(|(.., collation)| collation.name() == stored);
+        found.map_or((PG_CATALOG, stored), |(namespace, name, _)| (namespace, name))
     }
 
     pub(crate) fn has_temporary_namespace(&self) -> bool {

@@ -305,8 +305,9 @@ impl SqlEngine {
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
         let dialect = if database.is_googlesql { Dialect::GoogleSql } else { dialect };
-        let variables =
+        let mut variables =
             first_variables(&Rights::new(store, principal.clone()), &user, &database, parameters)?;
+        variables.set_constant("max_connections", &self.max_connections.to_string());
         let (services, mut state) =
             self.session_parts(store, principal, (user, process_id), variables, database);
         state.dialect = dialect;

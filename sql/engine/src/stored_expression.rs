@@ -46,6 +46,8 @@ pub(crate) enum Piece {
     OwnTable,
     /// The whole text in GoogleSQL. It is the first piece, and the others only name what it depends on.
     Written(String),
+    /// A collation of a user, by its stored name.
+    Collation(String),
     /// An operator of an extension. Without its namespace, PostgreSQL would restore it as another operator.
     Operator {
         extension: String,

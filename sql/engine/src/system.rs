@@ -36,5 +36,5 @@ pub(crate) use self::{
     relations::{SystemRelation, find_relation, is_missing_relation},
     session_state::{SessionState, Setting, sql_time},
     spanner_definitions::spanner_definitions,
-    stored_rows::StoredFacts,
+    stored_rows::{PreparedFacts, StoredFacts},
 };

@@ -7,7 +7,7 @@ mod tests;
 
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc, time::Duration};
 
-use sql_types::{IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, quote_identifier};
+use sql_types::{DateStyle, IntervalStyle, SessionZone, SqlError, SqlResult, SqlState, quote_identifier};
 
 use self::{
     definitions::{DEFINITIONS, PER_TRANSACTION, REPORTED, find_definition},
@@ -45,6 +45,7 @@ struct Values {
     idle_in_transaction_timeout: Option<Duration>,
     max_staleness: Option<Duration>,
     time_zone: SessionZone,
+    date_style: DateStyle,
     interval_style: IntervalStyle,
     search_path: Arc<[String]>,
     application_name: Arc<str>,
@@ -96,6 +97,7 @@ impl Values {
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
             "holdfast.max_staleness" => self.max_staleness = timeout(),
             "TimeZone" => self.time_zone = SessionZone::parse(value).unwrap_or_else(|_| SessionZone::utc()),
+            "DateStyle" => self.date_style = self.date_style.changed_by(value).unwrap_or_default(),
             "IntervalStyle" => self.interval_style = IntervalStyle::from_name(value).unwrap_or_default(),
             "search_path" => self.search_path = self.resolved_path(value),
             "role" | "session_authorization" => {
@@ -138,6 +140,7 @@ impl Variables {
             idle_in_transaction_timeout: None,
             max_staleness: None,
             time_zone: SessionZone::utc(),
+            date_style: DateStyle::default(),
             interval_style: IntervalStyle::default(),
             search_path: Arc::new([user.to_owned(), "public".to_owned()]),
             application_name: Arc::default(),
@@ -160,6 +163,12 @@ impl Variables {
         Ok(variables)
     }
 
+    /// Gives a variable that describes the server its value.
+    pub(crate) fn set_constant(&mut self, name: &str, value: &str) {
+        Arc::make_mut(&mut self.current).store(name, value);
+        self.initial = self.current.clone();
+    }
+
     /// Executes `SET` with its list of values, or `RESET` if there is none.
     pub(crate) fn set(&mut self, name: &str, values: Option<&[String]>, is_local: bool) -> SqlResult<()> {
         self.set_text(name, setting_text(name, values)?.as_deref(), is_local)
@@ -178,7 +187,7 @@ impl Variables {
         let default_name = PER_TRANSACTION.iter().find(|(own, _)| *own == name).map(|(_, default)| *default);
         let initial = default_name.map_or(self.initial.text(name), |default| self.current.text(default));
         let value = value.unwrap_or(initial);
-        let value = definition.normalize(value, initial)?;
+        let value = definition.normalize(value, initial, self.current.date_style)?;
         self.assign(name, &value, is_local || default_name.is_some());
         if name == "session_authorization" {
             self.assign("role", "none", is_local);
@@ -342,6 +351,10 @@ impl Variables {
 
     pub(crate) fn escapes_bytes(&self) -> bool {
         self.current.escapes_bytes
+    }
+
+    pub(crate) fn date_style(&self) -> DateStyle {
+        self.current.date_style
     }
 
     pub(crate) fn interval_style(&self) -> IntervalStyle {

@@ -19,15 +19,28 @@ use crate::signature::{
 };
 use crate::{
     call::{Accumulator, FunctionCall},
-    signature::{CITEXT, INET, TIMETZ},
+    signature::{CITEXT, INET, TID, TIMETZ},
 };
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.aggregate::<Count>("count", &[], INT8);
     table.aggregate::<Count>("count", &[Any], INT8);
     let numbers = [INT4, INT8, INT2, OID, FLOAT4, FLOAT8, NUMERIC];
-    let others =
-        [TEXT, BPCHAR, CITEXT, DATE, TIME, TIMETZ, TIMESTAMP, TIMESTAMPTZ, INTERVAL, INET, AnyArray, AnyEnum];
+    let others = [
+        TEXT,
+        BPCHAR,
+        CITEXT,
+        DATE,
+        TIME,
+        TIMETZ,
+        TIMESTAMP,
+        TIMESTAMPTZ,
+        INTERVAL,
+        INET,
+        TID,
+        AnyArray,
+        AnyEnum,
+    ];
     for ordered in numbers.into_iter().chain(others) {
         table.aggregate::<Extreme<false>>("min", &[ordered], ordered);
         table.aggregate::<Extreme<true>>("max", &[ordered], ordered);

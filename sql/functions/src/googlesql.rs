@@ -35,7 +35,7 @@ use sql_types::{BaseType, SqlError, SqlResult, SqlState, SqlType};
 
 pub use casts::cast_function;
 pub use decimals::fit_numeric;
-pub use json_text::normalize_json;
+pub use json_text::round_json;
 
 use crate::call::{FunctionBody, ResolvedFunction};
 use crate::resolve::is_listed;

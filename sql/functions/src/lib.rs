@@ -16,6 +16,7 @@ mod errors;
 pub mod googlesql;
 mod json;
 mod keywords;
+mod label_paths;
 mod limits;
 mod multiranges;
 mod networks;
@@ -32,13 +33,14 @@ mod signature;
 mod tests;
 mod text;
 mod uuids;
+mod vectors;
 
 pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
-    extension_of_function, extension_of_overload, function_names, is_aggregate, is_set_returning,
-    operator_symbols, overloading_extension, parameter_lists, resolve_defined, resolve_function,
-    resolve_operator, resolve_variadic,
+    extension_of_function, extension_of_overload, function_names, is_aggregate, is_overloaded_by,
+    is_set_returning, operator_symbols, parameter_lists, resolve_defined, resolve_function, resolve_operator,
+    resolve_variadic,
 };
 pub use signature::Declared;
 pub use text::collations::{Collation, text_of_key_function};

@@ -1,4 +1,4 @@
-//! Functions and operators of the types `inet`, `cidr` and `macaddr`.
+//! Functions and operators of the types `inet`, `cidr`, `macaddr` and `macaddr8`.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -7,7 +7,7 @@ use sql_types::{Datum, Inet, SqlError, SqlResult, SqlState, SqlType};
 use crate::{
     call::FunctionCall,
     errors::{invalid_parameter, out_of_range},
-    signature::{BOOL, CIDR, INET, INT4, INT8, MACADDR, Signatures, TEXT},
+    signature::{BOOL, CIDR, INET, INT4, INT8, MACADDR, MACADDR8, Signatures, TEXT},
 };
 
 pub(crate) fn declare(table: &mut Signatures) {
@@ -57,17 +57,18 @@ fn declare_arithmetic(table: &mut Signatures) {
             i64::try_from(left.abs_diff(right)).map_err(|_| out_of_range("result is out of range"))?;
         Ok(Datum::Int(if left < right { -distance } else { distance }))
     });
-    table
-        .scalar("~", &[MACADDR], MACADDR, |call| combine_bytes(call, &[0xff; 6], |left, right| left ^ right));
-    table.scalar("&", &[MACADDR, MACADDR], MACADDR, |call| {
-        combine_bytes(call, call.bytes(1)?, |left, right| left & right)
-    });
-    table.scalar("|", &[MACADDR, MACADDR], MACADDR, |call| {
-        combine_bytes(call, call.bytes(1)?, |left, right| left | right)
-    });
-    table.scalar("trunc", &[MACADDR], MACADDR, |call| {
-        combine_bytes(call, &[0xff, 0xff, 0xff, 0, 0, 0], |left, right| left & right)
-    });
+    for mac in [MACADDR, MACADDR8] {
+        table.scalar("~", &[mac], mac, |call| combine_bytes(call, &[0xff; 8], |left, right| left ^ right));
+        table.scalar("&", &[mac, mac], mac, |call| {
+            combine_bytes(call, call.bytes(1)?, |left, right| left & right)
+        });
+        table.scalar("|", &[mac, mac], mac, |call| {
+            combine_bytes(call, call.bytes(1)?, |left, right| left | right)
+        });
+        table.scalar("trunc", &[mac], mac, |call| {
+            combine_bytes(call, &[0xff, 0xff, 0xff, 0, 0, 0, 0, 0], |left, right| left & right)
+        });
+    }
 }
 
 fn combine_bytes(call: &FunctionCall<'_>, other: &[u8], operator: fn(u8, u8) -> u8) -> SqlResult<Datum> {

@@ -6,7 +6,7 @@ use sql_types::{SqlError, SqlResult, SqlState, SqlType, cast, cast_context};
 
 use crate::call::{FunctionBody, ResolvedFunction};
 use crate::overloads::{Choice, choose, find_exact, instantiate};
-use crate::signature::{CITEXT, Declared, Signature, Signatures, Volatility};
+use crate::signature::{Declared, Signature, Signatures, Volatility};
 
 /// PostgreSQL's limit for the arguments of one call.
 const MAX_ARGUMENTS: usize = 100;
@@ -56,6 +56,8 @@ pub(crate) static SIGNATURES: LazyLock<Signatures> = LazyLock::new(|| {
     crate::networks::declare(&mut table);
     crate::aggregates::declare(&mut table);
     crate::aggregates::ordered_sets::declare(&mut table);
+    table.extension("vector", crate::vectors::declare);
+    table.extension("ltree", crate::label_paths::declare);
     table.mark_all_cheap();
     crate::numbers::numerics::declare_powers(&mut table);
     crate::regex::declare(&mut table);
@@ -223,22 +225,24 @@ pub fn extension_of_function(name: &str) -> Option<&'static str> {
     SIGNATURES.extensions.get(name).copied()
 }
 
-/// Returns the extension that adds overloads to a function or an operator of `pg_catalog`.
-pub fn overloading_extension(name: &str) -> Option<&'static str> {
+/// Returns whether an extension adds overloads to a function or an operator of `pg_catalog`.
+pub fn is_overloaded_by(name: &str, extension: &str) -> bool {
     let overloads = SIGNATURES.operators.get(name).map_or(function_overloads(name), Vec::as_slice);
+    let is_own = |declared: &Declared| matches!(declared, Declared::Type(own) if own.base.extension() == Some(extension));
     match name {
-        "gen_random_uuid" => Some("pgcrypto"),
-        "=" | "<>" | "<" | "<=" | ">" | ">=" => Some("citext"),
-        _ => overloads.iter().any(|own| own.parameters.contains(&CITEXT)).then_some("citext"),
+        "gen_random_uuid" => extension == "pgcrypto",
+        "=" | "<>" | "<" | "<=" | ">" | ">=" => SqlType::all().any(|own| is_own(&Declared::Type(own))),
+        _ => overloads.iter().any(|own| own.parameters.iter().any(is_own)),
     }
 }
 
 /// Returns the extension that has a function or an operator for these types, if the name alone does not show that.
 pub fn extension_of_overload(name: &str, arguments: &[SqlType]) -> Option<&'static str> {
     match arguments {
-        [SqlType::CITEXT, ..] => overloading_extension(name),
         [SqlType::TEXT, SqlType::TEXT] if crate::text::trigrams::compares_texts(name) => Some("pg_trgm"),
-        _ => None,
+        _ => arguments.iter().filter(|argument| !argument.is_array).find_map(|argument| {
+            argument.base.extension().filter(|extension| is_overloaded_by(name, extension))
+        }),
     }
 }
 

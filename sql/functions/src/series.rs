@@ -11,7 +11,7 @@ use crate::errors::invalid_parameter;
 use crate::signature::{Declared, INT4, INT8, INTERVAL, NUMERIC, Signatures, TIMESTAMP, TIMESTAMPTZ};
 
 pub(crate) fn declare(table: &mut Signatures) {
-    // The engine replaces the argument of these two with an array that has the values of all rows.
+    // The engine replaces the argument of these three with an array that has the values of all rows.
     let relation = Declared::Type(SqlType::REGCLASS);
     table
         .set("pg_partition_ancestors", &[relation], relation, |call| rows_of_array(call, 1))
@@ -24,6 +24,20 @@ pub(crate) fn declare(table: &mut Signatures) {
             ("parentrelid", SqlType::REGCLASS),
             ("isleaf", SqlType::BOOL),
             ("level", SqlType::INT4),
+        ])
+        .stable();
+    table
+        .set(
+            "aclexplode",
+            &[Declared::Type(SqlType::TEXT.array())],
+            Declared::Type(SqlType::RECORD),
+            |call| rows_of_array(call, 4),
+        )
+        .columns(&[
+            ("grantor", SqlType::OID),
+            ("grantee", SqlType::OID),
+            ("privilege_type", SqlType::TEXT),
+            ("is_grantable", SqlType::BOOL),
         ])
         .stable();
     table

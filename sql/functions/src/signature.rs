@@ -29,6 +29,7 @@ macro_rules! declared_types {
 declared_types!(BOOL INT2 INT4 INT8 OID FLOAT4 FLOAT8 NUMERIC TEXT BPCHAR NAME BYTEA);
 declared_types!(DATE TIME TIMESTAMP TIMESTAMPTZ INTERVAL UUID INET JSON JSONB);
 declared_types!(TIMETZ BIT VARBIT CIDR MACADDR CITEXT CHAR TSVECTOR TSQUERY REGCONFIG JSONPATH);
+declared_types!(TID MACADDR8 LTREE LQUERY VECTOR);
 
 pub(crate) const TEXT_ARRAY: Declared = Declared::Type(SqlType { is_array: true, ..SqlType::TEXT });
 

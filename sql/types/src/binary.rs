@@ -18,6 +18,7 @@ use crate::text::{byte_to_char, char_to_byte};
 use crate::{
     Inet, ZonedTime, bits,
     calendar::{Interval, MICROS_PER_DAY, check_date, check_timestamp, is_finite_date, is_finite_timestamp},
+    label_path, mac_address, tuple_id, vector,
 };
 
 const JSONB_VERSION: u8 = 1;
@@ -101,6 +102,13 @@ fn parse_value(sql_type: SqlType, bytes: &[u8], depth: usize) -> SqlResult<Datum
             network.ok_or_else(|| invalid("invalid external \"cidr\" value"))?.to_datum()
         }
         BaseType::Macaddr => Datum::bytes(exactly::<6>(bytes)?),
+        BaseType::Macaddr8 => {
+            mac_address::widen(bytes).ok_or_else(|| invalid("invalid external \"macaddr8\" value"))?
+        }
+        BaseType::Tid => tuple_id::parse_binary(bytes)?,
+        BaseType::Vector => vector::parse_binary(bytes)?,
+        BaseType::Ltree => label_path::parse(versioned_text(base, bytes)?)?,
+        BaseType::Lquery => label_path::PathPattern::parse(versioned_text(base, bytes)?)?.to_string().into(),
         BaseType::TimeTz => ZonedTime::parse_binary(exactly(bytes)?)?.to_datum(),
         BaseType::Bit | BaseType::Varbit => bits::parse_binary(bytes)?,
         BaseType::Int4Range
@@ -141,7 +149,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, message)
 }
 
-/// Returns the text of a `jsonb` or a `jsonpath`, which follows the number of its version.
+/// Returns the text of a type such as `jsonb`, which follows the number of its version.
 fn versioned_text(base: BaseType, mut bytes: &[u8]) -> SqlResult<&str> {
     match take_array(&mut bytes)? {
         [JSONB_VERSION] => decode_utf8(bytes),
@@ -257,7 +265,7 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Text(name), BaseType::RegConfig) => {
             out.extend(SearchConfig::from_name(name).map_or(0, SearchConfig::oid).to_be_bytes())
         }
-        (Datum::Text(text), BaseType::JsonPath) => {
+        (Datum::Text(text), BaseType::JsonPath | BaseType::Ltree | BaseType::Lquery) => {
             out.extend([JSONB_VERSION].into_iter().chain(text.bytes()))
         }
         (Datum::Text(text) | Datum::Caseless(text), _) => out.extend_from_slice(text.as_bytes()),
@@ -273,6 +281,8 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Bytes(_), base @ (BaseType::Inet | BaseType::Cidr)) => Inet::from_datum(datum)
             .into_iter()
             .for_each(|inet| inet.write_binary(base == BaseType::Cidr, out)),
+        (Datum::Bytes(bytes), BaseType::Tid) => tuple_id::write_binary(bytes, out),
+        (Datum::Bytes(bytes), BaseType::Vector) => vector::write_binary(bytes, out),
         (Datum::Bytes(bytes), _) => out.extend_from_slice(bytes),
         (Datum::Date(date), _) => out.extend(date.to_be_bytes()),
         (Datum::Interval(interval), _) => {

@@ -19,6 +19,7 @@ use crate::{
     calendar::{
         Interval, add_to_time, date_to_timestamp, is_finite_timestamp, split_timestamp, timestamp_to_date,
     },
+    mac_address, vector,
 };
 
 /// Converts a value as an explicit cast does, without applying a modifier. NULL stays NULL.
@@ -44,6 +45,14 @@ pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environm
             }
         }
         (Datum::Text(text) | Datum::Caseless(text), _) => parse_text(to, &text, environment),
+        (Datum::Bytes(bytes), BaseType::Macaddr8) => Ok(mac_address::widen(&bytes).into()),
+        (Datum::Bytes(bytes), BaseType::Macaddr) => mac_address::narrow(&bytes),
+        (Datum::Bytes(bytes), BaseType::Float4) if from == SqlType::VECTOR => Ok(Datum::array(
+            vector::elements(&bytes).into_iter().map(|element| Datum::Float(element.into())).collect(),
+        )),
+        (array, BaseType::Vector) => vector::from_array(&array, |element| {
+            cast(element, from.base.into(), SqlType::FLOAT4, environment)
+        }),
         (datum, BaseType::Cidr) => {
             Ok(Inet::from_datum(&datum).map(|inet| inet.to_network().to_datum()).into())
         }

@@ -26,6 +26,12 @@ pub fn cast_context(from: SqlType, to: SqlType) -> Option<CastContext> {
         (Some(element), false) if to == SqlType::OIDVECTOR && element.base.is_oid() => {
             Some(CastContext::Explicit)
         }
+        (Some(SqlType::INT4 | SqlType::FLOAT4 | SqlType::FLOAT8 | SqlType::NUMERIC), false)
+            if to == SqlType::VECTOR =>
+        {
+            Some(CastContext::Assignment)
+        }
+        (None, true) if (from, to.base) == (SqlType::VECTOR, BaseType::Float4) => Some(CastContext::Implicit),
         _ => None,
     };
     // Without a direct cast, a value converts through its text.
@@ -64,6 +70,8 @@ fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
         | (Bit, Varbit)
         | (Varbit, Bit)
         | (Cidr, Inet)
+        | (Macaddr, Macaddr8)
+        | (Macaddr8, Macaddr)
         | (Citext, Text | Varchar) => Implicit,
         (Text | Varchar | Bpchar, Char)
         | (Timestamp | TimestampTz, Date | Time | Timestamp)

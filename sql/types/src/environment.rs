@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::calendar::SessionZone;
+use crate::date_style::DateStyle;
 use crate::datum::Datum;
 use crate::datum::record::RecordField;
 use crate::error::{SqlError, SqlResult};
@@ -16,6 +17,9 @@ use crate::sql_type::BaseType;
 pub trait Environment: Send + Sync {
     fn time_zone(&self) -> &SessionZone;
     fn interval_style(&self) -> IntervalStyle;
+    fn date_style(&self) -> DateStyle {
+        DateStyle::default()
+    }
     /// Returns whether the text of a `bytea` has the format `escape` instead of `hex`.
     fn escapes_bytes(&self) -> bool {
         false

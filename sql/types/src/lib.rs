@@ -5,6 +5,7 @@ mod bits;
 pub mod calendar;
 mod cast;
 mod coercion;
+mod date_style;
 mod datum;
 mod environment;
 mod error;
@@ -14,6 +15,7 @@ mod json;
 pub mod json_path;
 mod key;
 mod keywords;
+pub mod label_path;
 mod mac_address;
 mod modifier;
 mod numeric;
@@ -27,6 +29,8 @@ mod supervision;
 #[cfg(test)]
 mod tests;
 mod text;
+mod tuple_id;
+pub mod vector;
 mod zoned_time;
 
 pub use binary::{parse_binary, write_binary};
@@ -34,6 +38,7 @@ pub use bits::lowest_bits;
 pub use calendar::{Interval, SessionZone};
 pub use cast::{assign, assign_fields, cast, resolve_user_type};
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
+pub use date_style::DateStyle;
 pub use datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
 pub use datum::padding::pad;
 pub use datum::range::{BoundPlace, RangeBound, SqlRange};
@@ -61,5 +66,6 @@ pub use supervision::{
     LONG_WORK_STEPS, WorkStop, check_room, check_value_size, count_bytes, count_long_work, count_steps,
     out_of_query_memory, sort_in_steps, supervise,
 };
-pub use text::{parse_text, parse_zone_interval, to_text, write_text};
+pub use text::{parse_text, parse_zone_interval, to_iso_text, to_text, write_text};
+pub use tuple_id::check_binary_tuple_id;
 pub use zoned_time::ZonedTime;

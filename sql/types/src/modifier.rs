@@ -6,7 +6,7 @@ use crate::datum::padding::max_characters;
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, MAX_TIME_PRECISION, SqlType, precision_and_scale};
-use crate::{ZonedTime, bits};
+use crate::{ZonedTime, bits, vector};
 
 /// Identifiers and values of the type `name` are cut to this length.
 pub const MAX_NAME_BYTES: usize = 63;
@@ -46,6 +46,9 @@ pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explici
             let round =
                 |time: ZonedTime| ZonedTime { micros: round_micros(time.micros, modifier) as i64, ..time };
             ZonedTime::from_datum(&datum).map(round).map(ZonedTime::to_datum).into()
+        }
+        Datum::Bytes(bytes) if base == BaseType::Vector => {
+            vector::check_dimensions(bytes, modifier).map(|()| datum)?
         }
         // Only GoogleSQL gives a modifier to `text` and `bytea`. It is their maximum length.
         Datum::Text(text) if base == BaseType::Text && text.chars().nth(modifier as usize).is_some() => {

@@ -19,6 +19,8 @@ pub const NO_PRECISION: i64 = 0xffff;
 pub const INTERVAL_FIELDS: [(&str, i64); 3] =
     [("second", 0x1000), ("hour to second", 0x1c00), ("day to second", 0x1c08)];
 const MAX_TEXT_LENGTH: i64 = 10_485_760;
+/// Maximum number of elements of a `vector`.
+pub(crate) const MAX_DIMENSIONS: i64 = 16_000;
 /// The OIDs of the types that users create begin here.
 const FIRST_ENUM_OID: u32 = 16_384;
 /// The OIDs of composite types and their arrays. The other types that users create have OIDs outside of this range.
@@ -160,6 +162,11 @@ types! {
     DateMultirange DATEMULTIRANGE 4535 6155 "datemultirange" "datemultirange" -1 b'R',
     TsMultirange TSMULTIRANGE 4533 6152 "tsmultirange" "tsmultirange" -1 b'R',
     TsTzMultirange TSTZMULTIRANGE 4534 6153 "tstzmultirange" "tstzmultirange" -1 b'R',
+    Tid TID 27 1010 "tid" "tid" -1 b'U',
+    Macaddr8 MACADDR8 774 775 "macaddr8" "macaddr8" 8 b'U',
+    Ltree LTREE 16010 16011 "ltree" "ltree" -1 b'U',
+    Lquery LQUERY 16012 16013 "lquery" "lquery" -1 b'U',
+    Vector VECTOR 16020 16021 "vector" "vector" -1 b'U',
 }
 
 /// Each subtype, with its range type and its multirange type.
@@ -199,7 +206,12 @@ impl BaseType {
 
     /// Returns the extension that a database must have to use this type.
     pub fn extension(self) -> Option<&'static str> {
-        (self == Self::Citext).then_some("citext")
+        match self {
+            Self::Citext => Some("citext"),
+            Self::Ltree | Self::Lquery => Some("ltree"),
+            Self::Vector => Some("vector"),
+            _ => None,
+        }
     }
 
     /// Returns true for `record` and composite types.
@@ -325,7 +337,7 @@ impl SqlType {
 
     /// Returns true if values of the type can be compared, sorted and grouped.
     pub fn is_comparable(self) -> bool {
-        !matches!(self.base, BaseType::Json | BaseType::JsonPath | BaseType::Void)
+        !matches!(self.base, BaseType::Json | BaseType::JsonPath | BaseType::Lquery | BaseType::Void)
     }
 
     /// Encodes the numbers in parentheses after a type's name as PostgreSQL's `typmod`. No numbers give -1.
@@ -345,6 +357,11 @@ impl SqlType {
                 ..1 => invalid(format!("length for type {} must be at least 1", self.base_name())),
                 1..=MAX_TEXT_LENGTH => Ok(length as i32),
                 _ => invalid(format!("length for type {} cannot exceed {MAX_TEXT_LENGTH}", self.base_name())),
+            },
+            (BaseType::Vector, &[dimensions]) => match dimensions {
+                ..1 => invalid("dimensions for type vector must be at least 1".into()),
+                1..=MAX_DIMENSIONS => Ok(dimensions as i32),
+                _ => invalid(format!("dimensions for type vector cannot exceed {MAX_DIMENSIONS}")),
             },
             (BaseType::Numeric, &[precision]) => self.modifier(&[precision, 0]),
             (BaseType::Numeric, &[precision, scale]) => {
@@ -378,7 +395,11 @@ impl SqlType {
             _ if self.has_time_precision()
                 || matches!(
                     self.base,
-                    BaseType::Varchar | BaseType::Bpchar | BaseType::Bit | BaseType::Varbit
+                    BaseType::Varchar
+                        | BaseType::Bpchar
+                        | BaseType::Bit
+                        | BaseType::Varbit
+                        | BaseType::Vector
                 ) =>
             {
                 invalid("invalid type modifier".into())
@@ -413,7 +434,9 @@ impl SqlType {
             BaseType::Varchar | BaseType::Bpchar if modifier > MODIFIER_OFFSET => {
                 format!("{name}({})", modifier - MODIFIER_OFFSET)
             }
-            BaseType::Bit | BaseType::Varbit if modifier > 0 => format!("{name}({modifier})"),
+            BaseType::Bit | BaseType::Varbit | BaseType::Vector if modifier > 0 => {
+                format!("{name}({modifier})")
+            }
             BaseType::Numeric if modifier >= MODIFIER_OFFSET => {
                 let (precision, scale) = precision_and_scale(modifier);
                 format!("{name}({precision},{scale})")

@@ -1,4 +1,4 @@
-//! The text format of values, as in PostgreSQL with `DateStyle = ISO, MDY`.
+//! The text format of values, as in PostgreSQL.
 
 mod array;
 mod clock;
@@ -13,7 +13,7 @@ mod scalar;
 
 use core_types::hex_digits;
 
-pub(crate) use self::float::parse_float;
+pub(crate) use self::float::{parse_float, write as write_float};
 pub use self::interval_input::parse_zone_interval;
 pub(crate) use self::scalar::{byte_to_char, char_to_byte};
 use crate::datum::record::unreadable_record;
@@ -28,7 +28,10 @@ use crate::search::{SearchConfig, SearchQuery, SearchVector};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::count_bytes;
-use crate::{Inet, ZonedTime, bits, calendar::format_offset, datum::Datum, mac_address};
+use crate::{
+    DateStyle, Inet, ZonedTime, bits, calendar::format_offset, datum::Datum, label_path, mac_address,
+    tuple_id, vector,
+};
 
 /// Reads a value from its text, without applying a modifier.
 pub fn parse_text(sql_type: SqlType, text: &str, environment: &dyn Environment) -> SqlResult<Datum> {
@@ -66,6 +69,11 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         BaseType::Inet => Inet::parse(text)?.to_datum(),
         BaseType::Cidr => Inet::parse_network(text)?.to_datum(),
         BaseType::Macaddr => mac_address::parse(text)?,
+        BaseType::Macaddr8 => mac_address::parse_long(text)?,
+        BaseType::Tid => tuple_id::parse(text)?,
+        BaseType::Vector => vector::parse(text)?,
+        BaseType::Ltree => label_path::parse(text)?,
+        BaseType::Lquery => label_path::PathPattern::parse(text)?.to_string().into(),
         BaseType::Bit | BaseType::Varbit => bits::parse(text)?,
         BaseType::Int4Range
         | BaseType::Int8Range
@@ -156,12 +164,10 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
             out.extend_from_slice(b"\\x");
             out.extend(hex_digits(bytes).map(|digit| digit as u8));
         }
-        Datum::Date(date) => datetime_output::write_date(*date, out),
-        Datum::Time(time) => datetime_output::write_time(time.unsigned_abs(), out),
-        Datum::Timestamp(timestamp) | Datum::PreciseTimestamp(timestamp, _) => {
-            let zone = (base == BaseType::TimestampTz).then(|| environment.time_zone());
-            datetime_output::write_timestamp(*timestamp, zone, out);
+        Datum::Date(_) | Datum::Timestamp(_) | Datum::PreciseTimestamp(..) => {
+            write_dated(datum, base, (environment.date_style(), environment), out)
         }
+        Datum::Time(time) => datetime_output::write_time(time.unsigned_abs(), out),
         Datum::Interval(interval) => interval_output::write(*interval, environment.interval_style(), out),
         Datum::Uuid(uuid) => scalar::write_uuid(uuid, out),
         Datum::Jsonb(tree) => append(out, tree),
@@ -186,10 +192,32 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
     }
 }
 
+/// Appends the text of a date or a timestamp.
+fn write_dated(
+    datum: &Datum,
+    base: BaseType,
+    (style, environment): (DateStyle, &dyn Environment),
+    out: &mut Vec<u8>,
+) {
+    if let Datum::Date(date) = datum {
+        datetime_output::write_date(*date, style, out);
+    } else if let Some((timestamp, _)) = datum.as_timestamp() {
+        let zone = (base == BaseType::TimestampTz).then(|| environment.time_zone());
+        datetime_output::write_timestamp(timestamp, zone, style, out);
+    }
+}
+
+/// Returns the text of a date or a timestamp in the format ISO, whatever the session's style is. Other values have none.
+pub fn to_iso_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environment) -> Option<String> {
+    let mut out = Vec::new();
+    write_dated(datum, sql_type.base, (DateStyle::default(), environment), &mut out);
+    String::from_utf8(out).ok().filter(|text| !text.is_empty())
+}
+
 /// Returns whether this type stores an encoded value in `Datum::Bytes`, as `inet` does.
 fn has_own_encoding(base: BaseType) -> bool {
     use BaseType::*;
-    matches!(base, Inet | Cidr | Macaddr | TimeTz | TsVector | TsQuery)
+    matches!(base, Inet | Cidr | Macaddr | Macaddr8 | Tid | TimeTz | TsVector | TsQuery | Vector)
 }
 
 /// Appends the text of a value whose type [has its own encoding](has_own_encoding). Returns `None` if the bytes are malformed.
@@ -204,6 +232,8 @@ fn write_encoded(datum: &Datum, bytes: &[u8], base: BaseType, out: &mut Vec<u8>)
             datetime_output::write_time(time.micros.unsigned_abs(), out);
             append(out, format_offset(time.offset_seconds));
         }
+        BaseType::Tid => tuple_id::write(bytes, out),
+        BaseType::Vector => vector::write(bytes, out),
         _ => mac_address::write(bytes, out),
     }
     Some(())

@@ -125,7 +125,9 @@ pub(crate) async fn record(options: PostgresqlDiffOptions) -> BenchResult<()> {
                 Connection::to_new_database(peer.address, &format!("script_{number}")).await?;
             let script = fs::read_to_string(&path)?;
             let recorded = script::with_answers(&script, &mut connection).await?;
-            if recorded != script {
+            if recorded.contains("CREATE EXTENSION vector;\n> ERROR") {
+                println!("kept {}, because this PostgreSQL lacks pgvector", path.display());
+            } else if recorded != script {
                 fs::write(&path, recorded)?;
                 println!("wrote {}", path.display());
             }

@@ -29,6 +29,7 @@ mod index_key;
 mod index_read;
 mod keys;
 mod long_work;
+mod nearest;
 mod paging_state;
 mod partition_edit;
 mod read;

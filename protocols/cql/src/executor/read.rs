@@ -29,6 +29,7 @@ use super::{
     Executor, RetryContext, failed,
     index_read::IndexReader,
     long_work::ThreadChange,
+    nearest::NearestSearch,
     paging_state::PagingState,
     result_builder::{PageFlow, ResultBuilder},
     row_projection::RowFilter,
@@ -71,6 +72,7 @@ pub(super) struct SelectExecution {
     pub(super) limit: Option<u64>,
     pub(super) per_partition: Option<u64>,
     pub(super) resume: Option<PagingState>,
+    pub(super) nearest: Option<NearestSearch>,
     /// True if ORDER BY must sort the rows of several partitions together.
     pub(super) merged: bool,
     pub(super) consistency: Consistency,
@@ -207,9 +209,9 @@ impl SelectExecution {
         let context = executor.evaluation_context(&retry_context.values);
         let (selections, scanned_rows) = selections(plan, &context)?;
         let has_one_row = plan.grouping == Grouping::All;
-        let merged = plan.order_width > 0 && selections.len() > 1 && !has_one_row;
+        let merged = plan.nearest.is_some() || (plan.order_width > 0 && selections.len() > 1 && !has_one_row);
         // The result has only one page if filtering is `Bounded`.
-        let unpaged = has_one_row || implicit_filtering == Some(Filtering::Bounded);
+        let unpaged = has_one_row || plan.nearest.is_some() || implicit_filtering == Some(Filtering::Bounded);
         let page_size = request.page_size.filter(|size| *size > 0 && !unpaged).map(u64::from);
         let several = match &plan.keys {
             PartitionPlan::Keys(choices) => choices.iter().any(|choice| !matches!(choice, KeyValues::One(_))),
@@ -243,6 +245,11 @@ impl SelectExecution {
         };
         Ok(SelectExecution {
             filters: RowFilter::all(plan, &context)?,
+            nearest: plan
+                .nearest
+                .as_ref()
+                .map(|nearest| NearestSearch::new(nearest, limit, &context))
+                .transpose()?,
             scanned_rows,
             now_seconds: executor.now_for(request.now_seconds),
             limit: match (&resume, limit) {

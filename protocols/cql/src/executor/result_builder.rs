@@ -367,12 +367,26 @@ impl<'a> ResultBuilder<'a> {
             let make_room = |bytes| make_room(&mut self.memory, pool, bytes, max_bytes);
             return projector.put(&mut self.cells, key, parts, make_room);
         }
-        let by = row.map_or(Ok(Bytes::new()), |row| self.key_prefix(row, execution.plan.order_width))?;
+        let by = match execution.nearest.as_ref().zip(parts) {
+            Some((nearest, parts)) => {
+                // The rows stay sorted, and only the best ones stay.
+                let worst = self.unsorted.get(nearest.limit - 1).map(|(by, _)| by);
+                let rank = nearest.rank(&execution.plan.table, parts);
+                let Some(rank) = rank.filter(|rank| worst.is_none_or(|worst| rank < worst)) else {
+                    return Ok(());
+                };
+                let dropped = self.unsorted.drain(self.unsorted.len().min(nearest.limit - 1)..);
+                self.unsorted_bytes -= dropped.map(|(by, cells)| by.len() + cells.len()).sum::<usize>();
+                rank
+            }
+            None => row.map_or(Ok(Bytes::new()), |row| self.key_prefix(row, execution.plan.order_width))?,
+        };
         let mut cells = Vec::new();
         let make_room = |bytes| make_room(&mut self.memory, pool, before + by.len() + bytes, max_bytes);
         projector.put(&mut cells, key, parts, make_room)?;
         self.unsorted_bytes += by.len() + cells.len();
-        self.unsorted.push((by, cells));
+        let place = self.unsorted.partition_point(|(other, _)| execution.nearest.is_none() || *other <= by);
+        self.unsorted.insert(place, (by, cells));
         Ok(())
     }
 

@@ -39,8 +39,9 @@ use crate::{
 /// 2024-01-01, in microseconds since 1970.
 const NOW_MICROS: u64 = 1_704_067_200_000_000;
 
-const SCRIPTS: [(&str, &str); 20] = [
+const SCRIPTS: [(&str, &str); 21] = [
     ("define", include_str!("stories/define.txt")),
+    ("vectors", include_str!("stories/vectors.txt")),
     ("alter", include_str!("stories/alter.txt")),
     ("user_types", include_str!("stories/user_types.txt")),
     ("describe", include_str!("stories/describe.txt")),

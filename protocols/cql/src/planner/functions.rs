@@ -21,13 +21,12 @@ use runtime::{Clock, Entropy};
 
 pub(crate) use self::aggregates::{Aggregate, AggregateState};
 pub(super) use self::resolution::{Argument, Callee, check_arity, resolve, wrong_argument};
-use self::{
-    collections::CollectionFunction, masking::MaskingFunction, time::TimeFunction, vectors::Similarity,
-};
+use self::{collections::CollectionFunction, masking::MaskingFunction, time::TimeFunction};
 use super::{Evaluated, Value, value::MarkerBinder};
 use crate::{
     cql_error::CqlError,
     messages::BoundValue,
+    sai::Similarity,
     syntax::{Arithmetic, Term},
     types::{
         CqlType, Native,

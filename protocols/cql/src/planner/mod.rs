@@ -36,7 +36,7 @@ pub(crate) use self::{
     row_selection::{
         ClusteringPlan, IndexPlan, KeyValues, PartitionPlan, Predicate, RangeBound, RangePlan, TokenPlan,
     },
-    select::{Grouping, SelectPlan, SelectedColumn},
+    select::{Grouping, NearestPlan, SelectPlan, SelectedColumn},
     value::{Evaluated, InList, Value, evaluate, evaluate_list, evaluate_tuples},
     where_clause::NEEDS_ALLOW_FILTERING,
     write::{BatchPlan, CellOperation, ColumnCondition, ColumnPart, WriteCondition, WriteEffect, WritePlan},

@@ -1,6 +1,7 @@
 //! Plans SELECT statements.
 
 mod grouping;
+mod nearest;
 mod operand;
 mod result_name;
 mod selectors;
@@ -13,6 +14,7 @@ pub(super) use self::operand::Operand;
 use self::selectors::SelectorBinder;
 pub(crate) use self::{
     grouping::Grouping,
+    nearest::NearestPlan,
     selectors::{AggregateCall, SelectedColumn},
 };
 use super::{
@@ -58,6 +60,8 @@ pub(crate) struct SelectPlan {
     pub(crate) order_width: usize,
     /// True if ORDER BY requests the reverse of the order in which rows are stored.
     pub(crate) reversed: bool,
+    /// Set for `ORDER BY … ANN OF`.
+    pub(crate) nearest: Option<NearestPlan>,
     /// True for SELECT DISTINCT, which needs only one row of each partition.
     pub(crate) distinct: bool,
     pub(crate) limit: Option<Value>,
@@ -105,6 +109,8 @@ pub(super) fn bind(
         return Err(CqlError::invalid("PER PARTITION LIMIT is not allowed with aggregate queries."));
     }
     let order = order(select, &metadata, &restrictions)?;
+    let nearest = nearest::bind(select, (grouping, &restrictions), &metadata, marker_binder)?;
+    indexes.extend(nearest.as_ref().map(|nearest| nearest.column));
     let mut limit = |term: &Option<Term>, name: &str| {
         term.as_ref().map(|term| marker_binder.value(term, name, &CqlType::INT)).transpose()
     };
@@ -146,6 +152,7 @@ pub(super) fn bind(
         rejection: restrictions.rejection.filter(|_| !allow_filtering),
         order_width: order.width,
         reversed: order.reversed,
+        nearest,
         distinct: select.distinct,
         limit,
         per_partition_limit,
@@ -285,7 +292,7 @@ impl SelectPlan {
             }
             _ => false,
         };
-        self.grouping == Grouping::None && self.selected.iter().all(is_copied)
+        self.grouping == Grouping::None && self.nearest.is_none() && self.selected.iter().all(is_copied)
     }
 
     /// Returns true if the query reads a single row, which it selects by the whole primary key.

@@ -342,6 +342,8 @@ pub(crate) struct Select {
     pub(crate) group_by: Vec<Selector>,
     /// Columns of ORDER BY, each with a flag that is true for descending order.
     pub(crate) order_by: Vec<(String, bool)>,
+    /// The column and the vector of `ORDER BY … ANN OF`.
+    pub(crate) nearest: Option<(String, Term)>,
     pub(crate) per_partition_limit: Option<Term>,
     pub(crate) limit: Option<Term>,
     pub(crate) allow_filtering: bool,

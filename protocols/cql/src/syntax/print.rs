@@ -452,6 +452,9 @@ impl Display for Select {
             f.write_str(" ORDER BY ")?;
             joined(f, &self.order_by, ", ", |order, f| direction(f, order))?;
         }
+        if let Some((column, vector)) = &self.nearest {
+            write!(f, " ORDER BY {} ANN OF {vector}", super::quoted_name(column))?;
+        }
         if let Some(limit) = &self.per_partition_limit {
             write!(f, " PER PARTITION LIMIT {limit}")?;
         }

@@ -1,8 +1,8 @@
 //! Binds calls of functions, aggregates and set-returning functions.
 
 use sql_functions::{
-    ResolvedFunction, comparison_type, extension_of_function, is_aggregate, is_set_returning,
-    overloading_extension, resolve_function, resolve_variadic,
+    ResolvedFunction, comparison_type, extension_of_function, is_aggregate, is_overloaded_by,
+    is_set_returning, resolve_function, resolve_variadic,
 };
 use sql_syntax::ast::CallExpr;
 use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, SqlType};
@@ -20,13 +20,20 @@ use super::{
     window::{AGGREGATE_ARGUMENTS, is_window_call},
 };
 use crate::{
+    large_objects::LARGE_OBJECT_FUNCTIONS,
     plan::{AdvisoryCall, Aggregate, Call, CatalogFunction, Scalar, SpecialFunction, StoredFunction},
     schema::DatabaseSchema,
     system::{CATALOG_SETS, find_function},
 };
 
 /// Name, arguments and result of the functions that have effects on the session, or read stored data.
-const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 21] = [
+const SESSION_FUNCTIONS: [(&str, SpecialFunction, &[SqlType], SqlType); 22] = [
+    (
+        "pg_relation_is_updatable",
+        SpecialFunction::UpdatableEvents,
+        &[SqlType::REGCLASS, SqlType::BOOL],
+        SqlType::INT4,
+    ),
     (
         "shobj_description",
         SpecialFunction::Stored(StoredFunction::DatabaseComment),
@@ -237,6 +244,18 @@ impl Binder<'_> {
                 Scalar::Special(SpecialFunction::Advisory(call), self.convert_all(arguments, needed)?);
             return Ok(Typed::new(scalar, result, at));
         }
+        if let Some(function) =
+            LARGE_OBJECT_FUNCTIONS.iter().find(|own| own.name == name && accepts(own.arguments))
+        {
+            // The function writes while the statement reads, as a function of a user may.
+            self.layout.has_calls = true;
+            let arguments = self.convert_all(arguments, function.arguments)?;
+            return Ok(Typed::new(
+                Scalar::Special(SpecialFunction::LargeObject(function.call), arguments),
+                function.result,
+                at,
+            ));
+        }
         if let Some(function) = find_function(name, &types) {
             let arguments = self.convert_all(arguments, function.arguments)?;
             return Ok(Typed::new(Scalar::System(CatalogFunction(function), arguments), function.result, at));
@@ -389,8 +408,10 @@ impl Binder<'_> {
         self.count_work(aggregates.len())?;
         let (result, has_keys) = (aggregate.call.function.result, chooses_key(&aggregate.call));
         let is_same = |other: &&Aggregate| {
-            (&other.call, other.is_distinct, &other.order, &other.filter)
-                == (&aggregate.call, aggregate.is_distinct, &aggregate.order, &aggregate.filter)
+            (&other.call, &other.order, &other.filter)
+                == (&aggregate.call, &aggregate.order, &aggregate.filter)
+                && (other.is_distinct, other.takes_first_peers)
+                    == (aggregate.is_distinct, aggregate.takes_first_peers)
         };
         // Each aggregate makes its own volatile calls, but a sort key stands for the equal output.
         let is_shared = outer.0 == SORT_KEYS
@@ -441,7 +462,8 @@ impl Binder<'_> {
             order.push(self.sort_key(value, item)?);
         }
         let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
-        Ok((Aggregate { call: bound, is_distinct: call.is_distinct, order, filter, slot: 0 }, modifier))
+        let (is_distinct, takes_first_peers) = (call.is_distinct, call.has_having);
+        Ok((Aggregate { call: bound, is_distinct, order, takes_first_peers, filter, slot: 0 }, modifier))
     }
 
     /// Adds a set-returning function to the select list. `bind` returns its call, and the modifier of its result.
@@ -501,9 +523,8 @@ pub(super) fn check_form(schema: &DatabaseSchema, call: &CallExpr, at: usize) ->
     };
     // The functions of an extension are in whichever namespace has the extension.
     let has_overloads = |namespace: &str| {
-        overloading_extension(name)
-            .and_then(|own| schema.extension(own))
-            .is_some_and(|oid| schema.namespace_name(oid) == namespace)
+        let found = schema.namespace_oid(namespace).and_then(|oid| schema.namespaces.get(&oid));
+        found.is_some_and(|found| found.extensions.iter().any(|own| is_overloaded_by(name, &own.name)))
     };
     if let Some(namespace) = call.name.schema.as_ref().filter(|namespace| {
         *namespace != home && extension_of_function(name).is_none() && !has_overloads(namespace)

@@ -7,7 +7,10 @@ use sql_syntax::ast::Expr;
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{Binder, Typed, error_at};
-use crate::plan::{Call, Scalar, SortKey};
+use crate::{
+    plan::{Call, Scalar, SortKey},
+    system::SessionState,
+};
 
 /// The collation of a value, and where it comes from.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -24,8 +27,8 @@ pub(super) enum Derivation {
 }
 
 /// Finds the collation with this name for a value of a type.
-pub(crate) fn resolve_collation(name: &str, sql_type: SqlType) -> SqlResult<Collation> {
-    let found = Collation::from_name(name).ok_or_else(|| {
+pub(crate) fn resolve_collation(state: &SessionState, name: &str, sql_type: SqlType) -> SqlResult<Collation> {
+    let found = state.schema.find_collation(name, state.search_path()).ok_or_else(|| {
         SqlError::new(
             SqlState::UNDEFINED_OBJECT,
             format!("collation \"{name}\" for encoding \"UTF8\" does not exist"),
@@ -152,7 +155,7 @@ impl Binder<'_> {
     /// Binds `COLLATE`.
     pub(super) fn collate(&mut self, operand: &Expr, name: &str, at: usize) -> SqlResult<Typed> {
         let value = self.expression(operand)?;
-        let collation = resolve_collation(name, value.sql_type).map_err(|error| error.at(at))?;
+        let collation = resolve_collation(self.state, name, value.sql_type).map_err(|error| error.at(at))?;
         Ok(Typed { collation: Derivation::Explicit(collation), ..value })
     }
 

@@ -138,9 +138,7 @@ impl Binder<'_> {
             None if matches!(symbol, "=" | "<>") => self.convert(value, to),
             None => collation.sort_key(self.convert(value, to)?, to),
         };
-        let (left, right) = (convert(left)?, convert(right)?);
-        let right = self.as_tuple_id(&left, right);
-        Ok([self.as_tuple_id(&right, left), right])
+        Ok([convert(left)?, convert(right)?])
     }
 
     pub(super) fn compare(
@@ -260,10 +258,8 @@ impl Binder<'_> {
             self.convert(value, to)
         };
         let elements: Vec<_> = values.into_iter().map(convert).collect::<SqlResult<_>>()?;
-        let (test, array) = (
-            ElementTest::Compare(Comparison::Equal),
-            self.as_tuple_id(&left.scalar, Scalar::Special(SpecialFunction::Array, elements)),
-        );
+        let (test, array) =
+            (ElementTest::Compare(Comparison::Equal), Scalar::Special(SpecialFunction::Array, elements));
         Ok(searching(Quantified { left: self.convert(left, to)?, test, array, is_all: false }))
     }
 
@@ -331,7 +327,7 @@ impl Binder<'_> {
         let sql_type = if element == SqlType::UNKNOWN { element } else { element.array() };
         let array = self.convert(Typed { sql_type, ..array }, element_type.array())?;
         let (left, is_all) = (self.convert(left, left_type)?, quantifier == Quantifier::All);
-        Ok(searching(Quantified { array: self.as_tuple_id(&left, array), left, test, is_all }))
+        Ok(searching(Quantified { array, left, test, is_all }))
     }
 
     pub(super) fn quantified_query(

@@ -59,7 +59,7 @@ impl<'a> Binder<'a> {
     }
 
     fn row_value(&mut self, expr: &Expr, target: Target) -> SqlResult<(Scalar, SqlType)> {
-        let value = self.expression(expr)?;
+        let value = self.defined_value(expr)?;
         match target {
             Some(target) => Ok((self.assign(value, target, "the value")?, target.0)),
             None => self.known(value).map(|value| (value.scalar, value.sql_type)),

@@ -279,9 +279,15 @@ impl Printer<'_> {
             ExprKind::Row(values) => self.row(values)?,
             ExprKind::Field { row, name: Some(name) } => self.field(row, name)?,
             ExprKind::Collate { operand, name } => self.enclosed(place != Place::Free, |printer| {
-                printer
-                    .bare(operand, Place::Other)
-                    .map(|()| printer.text(&format!(" COLLATE {}", quote_identifier(name))))
+                let state = printer.binder.state;
+                let found = state.schema.find_collation(name, state.search_path());
+                printer.bare(operand, Place::Other)?;
+                printer.text(" COLLATE ");
+                match found.filter(|_| sql_functions::Collation::from_name(name).is_none()) {
+                    Some(created) => printer.pieces.push(Piece::Collation(created.name())),
+                    None => printer.text(&quote_identifier(name)),
+                }
+                Ok(())
             })?,
             ExprKind::Exists(query) => self.subquery("EXISTS (", query)?,
             ExprKind::Subquery(query) => self.subquery("(", query)?,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use sql_functions::{ResolvedFunction, googlesql};
 use sql_syntax::{
     Dialect,
-    ast::{CallExpr, Expr, ExprKind},
+    ast::{CallExpr, Expr, ExprKind, GoogleSqlExpr},
 };
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
@@ -20,6 +20,10 @@ fn is_pending_commit_timestamp(call: &CallExpr) -> bool {
     call.name.schema.as_deref() == Some("spanner")
         && call.name.name == "pending_commit_timestamp"
         && call.arguments.is_empty()
+}
+
+fn commit_timestamp(at: usize) -> Typed {
+    Typed::new(Scalar::Special(SpecialFunction::CommitTimestamp, Vec::new()), SqlType::TIMESTAMPTZ, at)
 }
 
 /// Returns whether a call names a function of the schema `spanner` that works like the one of GoogleSQL.
@@ -107,13 +111,38 @@ impl Binder<'_> {
     /// Binds the value that `INSERT` or `UPDATE` gives to a column.
     pub(super) fn assigned_value(&mut self, expr: &Expr) -> SqlResult<Typed> {
         match &expr.kind {
-            ExprKind::Call(call) if self.is_spanner() && is_pending_commit_timestamp(call) => Ok(Typed::new(
-                Scalar::Special(SpecialFunction::CommitTimestamp, Vec::new()),
-                SqlType::TIMESTAMPTZ,
-                expr.position,
-            )),
+            ExprKind::Call(call) if self.is_spanner() && is_pending_commit_timestamp(call) => {
+                Ok(commit_timestamp(expr.position))
+            }
             _ => self.expression(expr),
         }
+    }
+
+    /// Binds the expression of a definition. In GoogleSQL, that of a default can be the pending commit timestamp.
+    pub(super) fn defined_value(&mut self, expr: &Expr) -> SqlResult<Typed> {
+        match &expr.kind {
+            ExprKind::GoogleSql(own) if let GoogleSqlExpr::Written { expr, .. } = &**own => {
+                self.defined_value(expr)
+            }
+            ExprKind::Call(call) if self.is_googlesql() && is_pending_commit_timestamp(call) => {
+                Ok(commit_timestamp(expr.position))
+            }
+            _ => self.expression(expr),
+        }
+    }
+
+    /// Binds the number after `ASSERT_ROWS_MODIFIED`, if the statement has one.
+    pub(super) fn assert_rows(&mut self, count: &Option<Expr>) -> SqlResult<&mut Self> {
+        if let Some(count) = count {
+            self.push_level("ASSERT_ROWS_MODIFIED");
+            let outer = self.without_subqueries.replace("ASSERT_ROWS_MODIFIED");
+            let value = self.expression(count)?;
+            self.layout.asserted_rows =
+                Some(self.argument_of("ASSERT_ROWS_MODIFIED", value, SqlType::INT8)?);
+            self.without_subqueries = outer;
+            self.levels.pop();
+        }
+        Ok(self)
     }
 
     /// Fails if `UPDATE` of Spanner sets a column of the primary key, or one from which such a column is generated.

@@ -3,7 +3,7 @@
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{Binder, Typed, error_at, scope::NamedRelation};
-use crate::plan::{Scalar, SpecialFunction};
+use crate::plan::Scalar;
 
 impl Binder<'_> {
     /// Returns the value of a system column, or `None` if no visible table has one of this name.
@@ -36,7 +36,7 @@ impl Binder<'_> {
                 Scalar::Case(vec![[self.is_absent(witness), Scalar::NULL]], Box::new(constant)),
                 SqlType::OID,
             ),
-            ("ctid", Some(slot), _) if !is_written => (Scalar::Slot(slot), SqlType::BYTEA),
+            ("ctid", Some(slot), _) if !is_written => (Scalar::Slot(slot), SqlType::TID),
             ("xmax", Some(slot), _) if is_written && self.is_insert => (Scalar::Slot(slot), SqlType::OID),
             _ => {
                 return Err(
@@ -44,19 +44,9 @@ impl Binder<'_> {
                 );
             }
         };
-        self.ctid_slots.extend(key_slot.filter(|_| name == "ctid"));
         // The constant for `tableoid` counts as a read of the row too.
         self.references.extend(scalar.own_slots().iter().copied().chain(key_slot.filter(|_| is_written)));
         Ok(Some(Typed::new(scalar, sql_type, at)))
-    }
-
-    /// Lets `value` be the text of a tuple id, or an array of those, if it is compared with a `ctid`.
-    pub(super) fn as_tuple_id(&self, compared: &Scalar, value: Scalar) -> Scalar {
-        let is_ctid = matches!(compared, Scalar::Slot(slot) if self.ctid_slots.contains(slot));
-        if is_ctid && !value.reads_slots() && !value.has_subquery() {
-            return Scalar::Special(SpecialFunction::TupleId, vec![value]);
-        }
-        value
     }
 
     /// Returns the named relation, or else the only table of the innermost query that has any.

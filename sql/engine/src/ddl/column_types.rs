@@ -45,7 +45,7 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
         let position = old.column(type_change.column)?;
         let declared @ DeclaredType { sql_type, modifier, domain } =
             resolve_type(change.state, type_change.type_name)?;
-        let collation = column_collation(&change.schema, declared, type_change.collation)?;
+        let collation = column_collation(change, declared, type_change.collation)?;
         check_stored_type(&change.schema, sql_type)?;
         // In GoogleSQL, commit timestamps are an option that stays.
         let is_commit_timestamp = super::columns::is_commit_timestamp(type_change.type_name)

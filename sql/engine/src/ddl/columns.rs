@@ -64,12 +64,12 @@ pub(super) fn check_stored_type(schema: &DatabaseSchema, sql_type: SqlType) -> S
 
 /// Returns the name that a column of this type stores for its collation. The default one has none.
 pub(super) fn column_collation(
-    schema: &DatabaseSchema,
+    change: &Change<'_, '_>,
     declared: DeclaredType,
     name: Option<&str>,
 ) -> SqlResult<Option<String>> {
-    let name = name.or_else(|| schema.domain(declared.domain?)?.value.collation.as_deref());
-    let collation = name.map(|name| resolve_collation(name, declared.sql_type)).transpose()?;
+    let name = name.or_else(|| change.schema.domain(declared.domain?)?.value.collation.as_deref());
+    let collation = name.map(|name| resolve_collation(change.state, name, declared.sql_type)).transpose()?;
     Ok(collation.filter(|collation| *collation != Collation::default()).map(Collation::name))
 }
 
@@ -172,11 +172,8 @@ pub(super) fn define_columns(
         table.columns[position].is_commit_timestamp = is_commit_timestamp(&definition.type_name);
         table.columns[position].is_hidden = definition.is_hidden;
         table.columns[position].default = default;
-        table.columns[position].collation = column_collation(
-            &change.schema,
-            table.columns[position].declared(),
-            definition.collation.as_deref(),
-        )?;
+        table.columns[position].collation =
+            column_collation(change, table.columns[position].declared(), definition.collation.as_deref())?;
     }
     for (position, definition) in (first..).zip(definitions) {
         match &definition.default {

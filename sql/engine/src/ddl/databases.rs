@@ -15,6 +15,7 @@ use crate::{
     executor::Executor,
     interruption::RunResult,
     keys::NEXT_DATABASE_OID,
+    large_objects::large_object_storages,
     schema::{Database, Namespace, PUBLIC, Sequence},
     schema_store::{
         DEFAULT_DATABASE_OID, add_database, find_database, load_schema, remove_database, replace_database,
@@ -110,7 +111,10 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
         return Err(SqlError::unsupported(format_args!("dropping the database \"{name}\"")).into());
     }
     let schema = load_schema(&executor.transaction(), &database, executor.tier)?;
-    for storage in storages(&schema).chain([Sequence::of_transactions(database.oid).storage]) {
+    for storage in storages(&schema)
+        .chain([Sequence::of_transactions(database.oid).storage])
+        .chain(large_object_storages(database.oid))
+    {
         executor.drop_storage(storage);
     }
     for key in remove_database(&mut executor.transaction_mut(), &schema)? {

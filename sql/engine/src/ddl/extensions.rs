@@ -1,4 +1,4 @@
-//! Runs `CREATE EXTENSION` and `DROP EXTENSION`, which change what `pg_extension` lists, and whether `citext` can be named.
+//! Runs `CREATE EXTENSION` and `DROP EXTENSION`, which change what `pg_extension` lists, and whether their types can be named.
 
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};

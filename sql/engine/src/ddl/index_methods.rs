@@ -4,7 +4,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::change::Change;
 use crate::{
-    operator_classes::{INDEX_METHODS, find_class},
+    operator_classes::{INDEX_METHODS, find_class, is_for_vectors},
     schema::{Index, IndexedColumn, Table},
 };
 
@@ -28,7 +28,12 @@ pub(super) fn apply_method(change: &Change<'_, '_>, table: &Table, index: &mut I
     // These two methods have no limit for the size of a value, but the key of an entry has one.
     let has_short_keys = index.columns.iter().all(|column| column.sql_type(table).length() > 0);
     index.has_no_entries = !(index.is_exclusion() || (matches!(method, "hash" | "brin") && has_short_keys));
-    if index.has_no_entries {
+    if is_for_vectors(method) {
+        change.inform(format!(
+            "index \"{}\" is not used: the search for vectors is exact, and reads all rows",
+            index.name
+        ));
+    } else if index.has_no_entries {
         change.inform(format!(
             "index \"{}\" uses the method {method}, and does not make queries faster",
             index.name

@@ -169,9 +169,10 @@ fn index_value(
 ) -> SqlResult<(IndexValue, Option<String>)> {
     let store = |value| store_expression(change.state, table, value, None, "index expressions");
     let (stored, collation) = match (&value.kind, store(value)?) {
-        (ExprKind::Collate { operand, name }, _) => {
-            (store(operand)?, Collation::from_name(name).map(Collation::name))
-        }
+        (ExprKind::Collate { operand, name }, _) => (
+            store(operand)?,
+            change.schema.find_collation(name, change.state.search_path()).map(Collation::name),
+        ),
         (_, stored) => (stored, None),
     };
     Ok(match stored.0[..] {

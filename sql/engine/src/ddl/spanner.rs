@@ -104,7 +104,7 @@ pub(super) fn allow_commit_timestamp(
     let refusal = |problem: &str| {
         SqlError::new(SqlState::INVALID_TABLE_DEFINITION, format!("column \"{name}\" {problem}")).into()
     };
-    if table.columns[position].sql_type != SqlType::TIMESTAMPTZ {
+    if is_allowed && table.columns[position].sql_type != SqlType::TIMESTAMPTZ {
         return Err(refusal("is no timestamp"));
     } else if is_allowed && !table.columns[position].is_commit_timestamp {
         // A time in the future could collide with a later commit.

@@ -58,7 +58,7 @@ pub(super) fn push_attribute(
 ) -> SqlResult<()> {
     let declared = resolve_type(change.state, &definition.type_name)?;
     check_stored_type(&change.schema, declared.sql_type)?;
-    let collation = column_collation(&change.schema, declared, definition.collation.as_deref())?;
+    let collation = column_collation(change, declared, definition.collation.as_deref())?;
     push_column(table, Column { collation, ..Column::new(&definition.name, declared) })
 }
 

@@ -46,6 +46,11 @@ fn sorts_inputs(aggregate: &Aggregate) -> bool {
     aggregate.is_distinct || !aggregate.order.is_empty()
 }
 
+/// Returns whether the function of an aggregate ignores these arguments.
+fn ignores(aggregate: &Aggregate, arguments: &[Datum]) -> bool {
+    aggregate.call.function.is_strict && arguments.iter().any(Datum::is_null)
+}
+
 /// Returns the order in which waiting inputs are sorted first. For `DISTINCT`, it brings equal arguments together.
 fn first_order(aggregate: &Aggregate) -> impl RowOrder {
     let keys = aggregate.order.len();
@@ -172,7 +177,7 @@ impl Executor<'_> {
                 &several
             }
         };
-        if aggregate.call.function.is_strict && arguments.iter().any(Datum::is_null) {
+        if ignores(aggregate, arguments) && !aggregate.takes_first_peers {
             return Ok(());
         }
         if aggregate.order.is_empty() {
@@ -281,7 +286,15 @@ impl Executor<'_> {
     ) -> RunResult<()> {
         let keys = aggregate.order.len();
         let mut add = |row: Vec<Datum>| self.accumulate(&aggregate.call, accumulator, &row[keys..], memory);
-        if !aggregate.is_distinct {
+        if aggregate.takes_first_peers {
+            let Some(key) = inputs.peek().map(|row| row[0].clone()) else { return Ok(()) };
+            while let Some(row) = inputs.next_if(|row| !key.is_null() && row[0] == key)? {
+                if !ignores(aggregate, &row[keys..]) {
+                    add(row)?;
+                }
+            }
+            return Ok(());
+        } else if !aggregate.is_distinct {
             return inputs.try_for_each(|row| add(row?));
         }
         let mut ordered = Sorter::new(&self.services.spill, order_of(&aggregate.order));

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     index_entries::index_prefix,
-    interruption::RunResult,
+    interruption::{Interruption, RunResult},
     keys::prefix_range,
     plan::{
         ChangePlan, ConflictPlan, ConflictUpdate, InsertPlan, Layout, Node, NodeKind, Scalar, TableRules,
@@ -75,11 +75,21 @@ impl Executor<'_> {
         let mut write = |mut row: Vec<Datum>, frame: &mut Frame<'p>| -> RunResult<()> {
             let (named, rules) = (rules, self.route(frame.layout, rules, &mut row)?);
             note_partition(&plan.target, rules, frame);
-            if !self.prepare_row(rules, None, &mut row, &[])? {
-                return Ok(());
+            let conflict = plan.on_conflict.as_ref();
+            match self.prepare_row(rules, None, &mut row, &[]) {
+                Ok(true) => {}
+                // `INSERT OR IGNORE` of GoogleSQL needs no complete row if one with its key exists.
+                Err(Interruption::Error(error))
+                    if error.code == SqlState::NOT_NULL_VIOLATION
+                        && self.state.schema.database.is_googlesql
+                        && let Some(conflict) = conflict.filter(|_| update.is_none())
+                        && self.find_conflict(&rules.table, conflict, &row)?.is_some() =>
+                {
+                    return Ok(());
+                }
+                other => return other.map(drop),
             }
             self.check_policies(&plan.checks.of_new_row, &plan.target, &mut row, frame)?;
-            let conflict = plan.on_conflict.as_ref();
             let old = conflict
                 .map(|conflict| self.find_conflict(&rules.table, conflict, &row))
                 .transpose()?

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sql_types::{Datum, SqlError, SqlResult, SqlState, apply_modifier};
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Executor, frame::Flow, modify::rules_of, references::ReferenceQueue};
 use crate::{
@@ -57,6 +57,17 @@ fn written_columns(table: &Table, names: &[String]) -> SqlResult<Vec<usize>> {
     Ok(positions)
 }
 
+/// Fails unless a mutation names all columns that a new row needs. Spanner also asks for them if the row exists.
+fn require_not_null_columns(table: &Table, positions: &[usize]) -> SqlResult<()> {
+    let mut needed = table.live_columns().filter(|(_, column)| {
+        column.is_not_null && column.default == ColumnDefault::Null && column.domain.is_none()
+    });
+    needed.find(|(position, _)| !positions.contains(position)).map_or(Ok(()), |(_, column)| {
+        let message = format!("the mutation has no value for the NOT NULL column \"{}\"", column.name);
+        Err(SqlError::new(SqlState::NOT_NULL_VIOLATION, message))
+    })
+}
+
 impl Executor<'_> {
     pub(crate) fn apply_mutations(&self, mutations: &dyn Mutations) -> RunResult<()> {
         let (state, mut tables) = (self.state, BTreeMap::new());
@@ -89,6 +100,9 @@ impl Executor<'_> {
                 }
             };
             let positions = written_columns(&rules.table, &names)?;
+            if kind == RowWrite::InsertOrUpdate {
+                require_not_null_columns(&rules.table, &positions)?;
+            }
             let types =
                 Vec::from_iter(positions.iter().map(|position| rules.table.columns[*position].sql_type));
             for values in rows.decode(&types, state) {
@@ -123,7 +137,7 @@ impl Executor<'_> {
             let column = &table.columns[*position];
             given[*position] = Some(match value {
                 pending if pending == PENDING_COMMIT_TIMESTAMP => self.writer().placeholder(),
-                value => apply_modifier(value, column.sql_type, column.modifier, false)?,
+                value => self.fit(value, (column.sql_type, column.modifier), false)?,
             });
         }
         Ok(given)

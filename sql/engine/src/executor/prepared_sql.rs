@@ -123,6 +123,17 @@ pub struct PreparedSql {
     pub(crate) memory: Option<Arc<MemoryReservation>>,
 }
 
+/// A prepared statement that a session keeps under a name.
+pub(crate) struct NamedStatement {
+    pub(crate) prepared: Arc<PreparedSql>,
+    /// Microseconds since 2000.
+    pub(crate) prepared_at: i64,
+    /// `true` if it comes from `PREPARE`, and not from the message Parse.
+    pub(crate) is_from_sql: bool,
+    /// Accounts for the name.
+    pub(crate) _memory: MemoryReservation,
+}
+
 impl PreparedSql {
     /// Returns a statement without parameters whose result has not been described to the client.
     pub(crate) fn undescribed(parsed: ParsedStatement) -> PreparedSql {

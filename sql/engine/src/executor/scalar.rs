@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
+use sql_syntax::Dialect;
 use sql_types::{
-    Datum, SqlArray, SqlError, SqlRecord, SqlResult, SqlState, SqlType, apply_modifier, cast,
+    BaseType, Datum, SqlArray, SqlError, SqlRecord, SqlResult, SqlState, SqlType, apply_modifier, cast,
     check_value_size, count_bytes, count_long_work, count_steps, sort_in_steps, write_key,
 };
 
@@ -39,6 +40,23 @@ fn combine(decisive: bool, values: impl Iterator<Item = RunResult<Option<bool>>>
 }
 
 impl Executor<'_> {
+    /// Applies the modifier of a type. PostgreSQL cuts off the spaces for which a column has no room, but Spanner fails.
+    pub(super) fn fit(
+        &self,
+        value: Datum,
+        (to, modifier): (SqlType, i32),
+        is_explicit: bool,
+    ) -> SqlResult<Datum> {
+        if is_explicit || to.base != BaseType::Varchar || self.state.dialect == Dialect::Postgresql {
+            return apply_modifier(value, to, modifier, is_explicit);
+        }
+        let fitted = apply_modifier(value.clone(), to, modifier, false)?;
+        let message = || format!("value too long for type {}", to.display(modifier));
+        (fitted == value)
+            .then_some(fitted)
+            .ok_or_else(|| SqlError::new(SqlState::STRING_DATA_RIGHT_TRUNCATION, message()))
+    }
+
     pub(super) fn value(&self, scalar: &Scalar, frame: &mut Frame<'_>) -> RunResult<Datum> {
         count_steps(1)?;
         match scalar {
@@ -105,7 +123,7 @@ impl Executor<'_> {
                 Ok(cast(self.value(operand, frame)?, *from, *to, self.state)?)
             }
             Scalar::Fit { operand, sql_type, modifier, is_explicit } => {
-                Ok(apply_modifier(self.value(operand, frame)?, *sql_type, *modifier, *is_explicit)?)
+                Ok(self.fit(self.value(operand, frame)?, (*sql_type, *modifier), *is_explicit)?)
             }
             Scalar::CompareRows(comparison, pairs) => self.compare_rows(*comparison, pairs, frame),
             Scalar::IsDistinct(pair) => {
@@ -370,7 +388,10 @@ impl Executor<'_> {
             }
             _ if values.iter().any(Datum::is_null) => Datum::Null,
             SpecialFunction::Reshape => self.reshape(&values[0], &values[1])?,
-            SpecialFunction::TupleId => row_key_bound(&values[0])?,
+            SpecialFunction::UpdatableEvents => {
+                self.updatable_events(&values[0], values[1] == true.into())?.into()
+            }
+            SpecialFunction::LargeObject(call) => self.call_large_object(call, &values)?,
             SpecialFunction::RunBlock => self.run_block(values[0].as_str().unwrap_or_default())?,
             SpecialFunction::TriggerDepth => Datum::Int(self.nesting.trigger_depth as i64),
             SpecialFunction::Sort => {
@@ -403,25 +424,6 @@ impl Executor<'_> {
             SpecialFunction::Advisory(call) => self.call_advisory(call, &values)?,
             sequence_function => Datum::Int(self.call_sequence(sequence_function, &values)?),
         })
-    }
-}
-
-/// Returns the value with which a `ctid` is compared. Rows have no pages, so only the first and the last tuple id have a meaning.
-fn row_key_bound(value: &Datum) -> SqlResult<Datum> {
-    match value {
-        Datum::Array(_) => value
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(row_key_bound)
-            .collect::<SqlResult<_>>()
-            .map(Datum::array),
-        Datum::Bytes(text) if **text == *b"(0,0)" => Ok(Datum::bytes(&[][..])),
-        Datum::Bytes(text) if text.starts_with(b"(4294967295,") => Ok(Datum::bytes(&[u8::MAX][..])),
-        Datum::Bytes(text) if text.starts_with(b"(") => {
-            Err(SqlError::unsupported("a ctid with the number of a page"))
-        }
-        _ => Ok(value.clone()),
     }
 }
 

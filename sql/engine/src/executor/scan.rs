@@ -45,7 +45,7 @@ impl Executor<'_> {
     }
 
     /// Visits the keys with `from <= key < to`.
-    fn read_range(
+    pub(super) fn read_range(
         &self,
         read_view: Option<usize>,
         (mut from, mut to): (Vec<u8>, Vec<u8>),

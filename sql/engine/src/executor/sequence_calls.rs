@@ -48,7 +48,7 @@ impl Executor<'_> {
         Ok(self.writer().number)
     }
 
-    fn next_counter(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
+    pub(super) fn next_counter(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
         if self.state.variables.is_read_only() && !is_temporary(sequence.oid) {
             return Err(read_only_error("nextval()").into());
         }

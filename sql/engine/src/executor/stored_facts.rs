@@ -2,20 +2,23 @@
 //!
 //! A size is that of the current keys and values before compression. It is an estimate for a large table.
 
+use sql_syntax::ast::{TriggerEvent, TriggerTiming};
 use sql_types::{Datum, SqlError, SqlState, count_long_work};
 
-use super::Executor;
+use super::{Executor, prepared_sql::NamedStatement};
 use crate::{
     access::Privilege,
+    binder::updatable_columns,
     interruption::RunResult,
     keys::{prefix_range, storage_prefix},
+    large_objects::LargeObject,
     plan::StoredFunction,
     privileges::Protected,
     schema::{Database, Index, Sequence, Table},
     schema_store::{databases, load_schema, undefined_database},
     sequences::unused_number,
     statistics::TableCounts,
-    system::StoredFacts,
+    system::{PreparedFacts, StoredFacts},
 };
 
 /// Number of rows or entries from which the size of a large table or index is estimated.
@@ -40,9 +43,45 @@ impl StoredFacts for Executor<'_> {
     fn counts(&self, table: &Table) -> RunResult<TableCounts> {
         Ok(self.services.statistics.counts(&self.transaction(), table.storage, self.tier)?)
     }
+
+    fn large_objects(&self) -> RunResult<Vec<(u32, LargeObject)>> {
+        self.all_large_objects()
+    }
+
+    fn prepared_statements(&self) -> Vec<PreparedFacts> {
+        let all = self.services.named_statements.lock();
+        let describe = |(name, named): (&String, &NamedStatement)| PreparedFacts {
+            name: name.clone(),
+            text: named.prepared.shown_text().unwrap_or_default(),
+            parameter_types: named.prepared.parameter_types.clone(),
+            prepared_at: named.prepared_at,
+            is_from_sql: named.is_from_sql,
+        };
+        all.iter().filter(|(name, _)| !name.is_empty()).map(describe).collect()
+    }
 }
 
 impl Executor<'_> {
+    /// Returns the sum of 4, 8 and 16, as far as a relation accepts `UPDATE`, `INSERT` and `DELETE`.
+    pub(super) fn updatable_events(&self, oid: &Datum, includes_triggers: bool) -> RunResult<i64> {
+        const EVENTS: [(TriggerEvent, i64); 3] =
+            [(TriggerEvent::Update, 4), (TriggerEvent::Insert, 8), (TriggerEvent::Delete, 16)];
+        count_long_work()?;
+        let Some(table) = self.state.schema.tables.get(&(oid.as_int().unwrap_or(0) as u32)) else {
+            return Ok(0);
+        };
+        let columns = if table.is_view() { updatable_columns(self.state, table)? } else { None };
+        let accepts = |event: TriggerEvent| {
+            let mut triggers = table.triggers.iter().filter(|_| includes_triggers);
+            table.query.is_none()
+                || columns
+                    .as_ref()
+                    .is_some_and(|columns| event == TriggerEvent::Delete || !columns.is_empty())
+                || triggers.any(|own| own.timing == TriggerTiming::InsteadOf && own.events.contains(&event))
+        };
+        Ok(EVENTS.into_iter().filter(|(event, _)| accepts(*event)).map(|(_, bit)| bit).sum())
+    }
+
     /// Calls a function whose argument is the OID of a relation, or the name or the OID of a database.
     pub(super) fn call_stored(&self, function: StoredFunction, argument: &Datum) -> RunResult<Datum> {
         count_long_work()?;

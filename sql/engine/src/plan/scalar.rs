@@ -6,6 +6,7 @@ use sql_functions::ResolvedFunction;
 use sql_types::{BaseType, Datum, RecordField, SqlType, count_bytes, write_stored};
 
 use super::slots::Slots;
+use crate::large_objects::LargeObjectCall;
 use crate::{
     schema::{DeclaredType, Sequence},
     system::SystemFunction,
@@ -161,8 +162,9 @@ pub(crate) enum SpecialFunction {
     CheckType(DeclaredType),
     /// Takes a row, and gives it the fields of a second one.
     Reshape,
-    /// Converts the text of a tuple id to a bound for the keys of rows.
-    TupleId,
+    /// `pg_relation_is_updatable`.
+    UpdatableEvents,
+    LargeObject(LargeObjectCall),
     TriggerDepth,
     /// `txid_current`. An optional call gives NULL for a transaction that has no number and no changes.
     TransactionNumber {
@@ -419,12 +421,13 @@ impl Scalar {
 
     /// Returns whether the value or the effect of the expression may depend on who is acting.
     pub(crate) fn needs_rights(&self) -> bool {
-        use SpecialFunction::{Advisory, NextValue, SetValue, Stored};
+        use SpecialFunction::{Advisory, LargeObject, NextValue, SetValue, Stored};
         self.has_call()
             || self.any(&mut |part| {
                 matches!(
                     part,
-                    Scalar::System(..) | Scalar::Special(Advisory(_) | NextValue | SetValue | Stored(_), _)
+                    Scalar::System(..)
+                        | Scalar::Special(Advisory(_) | LargeObject(_) | NextValue | SetValue | Stored(_), _)
                 )
             })
     }
@@ -477,8 +480,8 @@ impl Scalar {
     /// Returns whether two evaluations in one statement may differ, or have an effect.
     pub(crate) fn is_volatile(&self) -> bool {
         use SpecialFunction::{
-            Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LastValue, NextValue, Notify, RunBlock,
-            SetValue, Sleep, Stored, TransactionNumber, TriggerDepth,
+            Advisory, CommitTimestamp, CurrentValue, ExportSnapshot, LargeObject, LastValue, NextValue,
+            Notify, RunBlock, SetValue, Sleep, Stored, TransactionNumber, TriggerDepth, UpdatableEvents,
         };
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.is_volatile,
@@ -503,6 +506,8 @@ impl Scalar {
                         | TransactionNumber { .. }
                         | Advisory(_)
                         | Stored(_)
+                        | LargeObject(_)
+                        | UpdatableEvents
                 )
             }
             _ => false,

@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     access::{Holder, Privilege},
-    schema::{Database, DatabaseSchema, Policy, Table, is_temporary},
+    schema::{Database, DatabaseSchema, PG_TEMP, Policy, Table, is_temporary},
 };
 
 impl Rights {
@@ -110,6 +110,36 @@ impl Rights {
         }
         let message = format!("must be owner of {} {}", object.noun, object.name);
         Err(self.missing_permission(Permission::Write, &whole_database(database), message))
+    }
+
+    /// Returns the owner of a new large object. Unlike in PostgreSQL, the client must be allowed to write to some table.
+    pub(crate) fn owner_of_large_object(&self, schema: &DatabaseSchema) -> SqlResult<Holder> {
+        let may_write = |table: &Table| {
+            [Privilege::Insert, Privilege::Update]
+                .into_iter()
+                .any(|it| self.has(schema, Protected::table(table), it))
+        };
+        if !schema.tables.range(..PG_TEMP).any(|(_, table)| may_write(table)) {
+            self.require_on_database(&schema.database, Privilege::Create)?;
+        }
+        let roles = self.roles();
+        let role = self.name_of(&self.actor.identity, &roles).and_then(|name| roles.roles.get(name));
+        Ok(role.map_or(Holder::Unnamed, |role| Holder::Role(role.id)))
+    }
+
+    /// Fails unless the client owns a large object, or may read or change the whole database.
+    pub(crate) fn require_large_object(
+        &self,
+        database: &Database,
+        (oid, owner): (u32, Holder),
+        changes: bool,
+    ) -> SqlResult<()> {
+        let permission = if changes { Permission::Write } else { Permission::Read };
+        if self.all(|actor| actor.is_member(database, owner) || actor.has_on_all(database, permission)) {
+            return Ok(());
+        }
+        let message = format!("permission denied for large object {oid}");
+        Err(self.missing_permission(permission, &whole_database(database), message))
     }
 
     /// Returns whether the client may change every definition of a database.

@@ -44,6 +44,7 @@ fn is_convertible(group: &Group) -> bool {
     let is_extreme = |aggregate: &Aggregate| {
         matches!((aggregate.call.function.name, &aggregate.call.arguments[..]), ("min" | "max", [value]) if is_indexed(value))
             && aggregate.filter.is_none()
+            && !aggregate.takes_first_peers
     };
     group.aggregates.iter().all(is_extreme) && !group.input.is_volatile()
 }

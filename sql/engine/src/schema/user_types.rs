@@ -150,8 +150,10 @@ impl DatabaseSchema {
     pub(crate) fn find_type(&self, name: &str, search_path: &[String]) -> Option<SqlType> {
         let find_in = |namespace, name: &str| match self.user_type_in(namespace, name) {
             Some(found) => Some(found.sql_type()),
-            None if name == SqlType::CITEXT.name() && self.extension(name) == Some(namespace) => {
-                Some(SqlType::CITEXT)
+            None if let Some(found) = SqlType::from_name(name).filter(|found| !found.is_array)
+                && found.base.extension().and_then(|own| self.extension(own)) == Some(namespace) =>
+            {
+                Some(found)
             }
             None => match self.relation_in(namespace, name)? {
                 Relation::Table(table) | Relation::View(table) if !self.database.is_googlesql => {
@@ -215,8 +217,8 @@ impl DatabaseSchema {
 
     /// Returns the namespace and the name of a type that is not built in, also for the type of its arrays.
     pub(crate) fn name_of_type(&self, sql_type: SqlType) -> Option<(u32, &str)> {
-        if let Some(name) = sql_type.base.extension() {
-            return Some((self.extension(name)?, name));
+        if let Some(extension) = sql_type.base.extension() {
+            return Some((self.extension(extension)?, SqlType::from(sql_type.base).name()));
         }
         let oid = definition_of(sql_type)?;
         match self.types.get(&oid) {

@@ -338,8 +338,7 @@ impl SqlSession {
             .map(|name| Ok(Some(resolve_type(&self.state, name)?.shown().0)))
             .collect::<SqlResult<_>>()?;
         let prepared = self.prepare(statement, &types).await?;
-        self.add_prepared(name, prepared.clone())?;
-        self.services.named_statements.lock().insert(name.to_owned(), prepared);
+        self.add_named(name, prepared, true)?;
         Ok(StatementOutcome::done("PREPARE"))
     }
 

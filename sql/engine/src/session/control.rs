@@ -51,6 +51,8 @@ pub(super) struct Block {
     cursors_at_start: u64,
     pub(super) notifications: SentNotifications,
     pub(super) deferred_checks: DeferredChecks,
+    /// Counts what the statements have changed, as Spanner counts mutations.
+    pub(super) mutation_count: u64,
     savepoints: Vec<Savepoint>,
 }
 
@@ -114,6 +116,7 @@ impl SqlSession {
                 cursors_at_start: self.state.cursors.opened,
                 notifications: SentNotifications::new(&self.services.memory),
                 deferred_checks: DeferredChecks::new(&self.services.memory),
+                mutation_count: 0,
                 savepoints: Vec::new(),
             }
         })

@@ -41,6 +41,11 @@ impl SqlSession {
         self.run_operation(Work::Job(Job::Mutations(mutations)), Attempts::default()).await.map(drop)
     }
 
+    /// Returns the number of mutations that Spanner counts for the statements of the open transaction.
+    pub fn mutations_of_statements(&self) -> u64 {
+        self.block.as_ref().map_or(0, |block| block.mutation_count)
+    }
+
     fn run_operation<'a>(
         &'a mut self,
         work: Work<'a>,

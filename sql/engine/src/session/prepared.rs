@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use core_types::MemoryReservation;
 use futures_util::future::BoxFuture;
 
 use sql_syntax::{Dialect, STEPS_PER_TEXT_BYTE, ast::Statement};
@@ -14,7 +13,7 @@ use crate::{
     binder::bind_statement,
     executor::{
         Attempts, CachedPlan, Executor, estimated_memory,
-        prepared_sql::{ParsedStatement, PreparedSql, undefined_statement},
+        prepared_sql::{NamedStatement, ParsedStatement, PreparedSql, undefined_statement},
     },
     limits::{QueryMemory, Reservation},
     plan::Plan,
@@ -26,8 +25,6 @@ const MAX_RECENT_BYTES: usize = 16 << 10;
 
 /// The statements that a session remembers.
 pub(super) struct StatementCache {
-    /// The statements, each with the memory of its name.
-    named: BTreeMap<String, (Arc<PreparedSql>, MemoryReservation)>,
     recent: BTreeMap<String, Vec<ParsedStatement>>,
     recent_bytes: usize,
     /// Accounts for the statements of the last text, until the next text or sync.
@@ -36,12 +33,7 @@ pub(super) struct StatementCache {
 
 impl StatementCache {
     pub(super) fn new(pool: &QueryMemory) -> StatementCache {
-        StatementCache {
-            named: BTreeMap::new(),
-            recent: BTreeMap::new(),
-            recent_bytes: 0,
-            last_text: pool.reservation(),
-        }
+        StatementCache { recent: BTreeMap::new(), recent_bytes: 0, last_text: pool.reservation() }
     }
 }
 
@@ -230,31 +222,44 @@ impl SqlSession {
     /// # Errors
     /// 42P05 if the name is in use, and 53200 if memory is short.
     pub fn add_prepared(&mut self, name: &str, prepared: Arc<PreparedSql>) -> SqlResult<()> {
+        self.add_named(name, prepared, false)
+    }
+
+    pub(super) fn add_named(
+        &mut self,
+        name: &str,
+        prepared: Arc<PreparedSql>,
+        is_from_sql: bool,
+    ) -> SqlResult<()> {
         if name.is_empty() {
             self.remove_prepared(name);
         }
-        let cache = &mut self.statements;
-        if cache.named.contains_key(name) {
+        let mut named = self.services.named_statements.lock();
+        if named.contains_key(name) {
             let message = format!("prepared statement \"{name}\" already exists");
             return Err(SqlError::new(SqlState::DUPLICATE_PREPARED_STATEMENT, message));
         }
         // The unnamed statement replaces the one before, so it must not fail for the number of others.
-        let others = if name.is_empty() { 0 } else { cache.named.len() };
-        let memory = self.services.memory.keep(size_of::<PreparedSql>() + name.len(), others)?;
-        cache.named.insert(name.to_owned(), (prepared, memory));
+        let others = if name.is_empty() { 0 } else { named.len() };
+        let _memory = self.services.memory.keep(size_of::<PreparedSql>() + name.len(), others)?;
+        let prepared_at = self.state.statement_time;
+        named.insert(name.to_owned(), NamedStatement { prepared, prepared_at, is_from_sql, _memory });
         Ok(())
     }
 
     /// Returns the statement with this name, or the error 26000.
     pub fn prepared(&self, name: &str) -> SqlResult<Arc<PreparedSql>> {
-        self.statements.named.get(name).map(|named| named.0.clone()).ok_or_else(|| undefined_statement(name))
+        self.services
+            .named_statements
+            .lock()
+            .get(name)
+            .map(|named| named.prepared.clone())
+            .ok_or_else(|| undefined_statement(name))
     }
 
     /// Forgets the statement with this name, if there is one.
     pub fn remove_prepared(&mut self, name: &str) {
-        if self.statements.named.remove(name).is_some() && !name.is_empty() {
-            self.services.named_statements.lock().remove(name);
-        }
+        self.services.named_statements.lock().remove(name);
     }
 
     pub(super) fn remove_all_prepared(&mut self) {

@@ -141,6 +141,9 @@ impl SqlSession {
         is_last: bool,
     ) -> SqlResult<StatementOutcome> {
         let output = self.run_job(prepared, attempts, is_last).await?;
+        if let (JobOutput::Plan(plan, output), Some(block)) = (&output, &mut self.block) {
+            block.mutation_count += output.changed * mutations_per_row(prepared, plan);
+        }
         self.outcome_of(output)
     }
 
@@ -570,6 +573,19 @@ fn may_depend_on_others(error: &SqlError, job: &Job) -> bool {
 
 pub(super) fn lost_error() -> SqlError {
     SqlError::internal("the transaction has no snapshot")
+}
+
+/// Returns the number of mutations that Spanner counts for each row that a statement changes, without entries of indexes.
+fn mutations_per_row(prepared: &PreparedSql, plan: &Plan) -> u64 {
+    let count = match (prepared.statement(), &plan.action) {
+        (Some(Statement::Insert(insert)), _) if !insert.columns.is_empty() => insert.columns.len(),
+        (_, Action::Insert(insert)) => insert.target.table.live_columns().count(),
+        (_, Action::Change(change)) if let Some(assignments) = &change.assignments => {
+            assignments.len() + change.target.table.key_positions().count()
+        }
+        _ => 1,
+    };
+    count as u64
 }
 
 fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> StatementOutcome {

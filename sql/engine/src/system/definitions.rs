@@ -215,7 +215,7 @@ fn key_text(state: &SessionState, table: &Table, column: &IndexedColumn, is_pret
     let collation = column
         .collation
         .as_ref()
-        .map_or(String::new(), |name| format!(" COLLATE {}", quote_identifier(name)));
+        .map_or(String::new(), |name| format!(" COLLATE {}", state.collation_text(name)));
     state.index_column_text(table, column, is_pretty)
         + &collation
         + &class

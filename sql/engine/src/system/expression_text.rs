@@ -59,6 +59,7 @@ impl SessionState {
                     }
                 }
                 Piece::Function(oid) if constants.is_some() => format!("{FUNCTION_BY_OID}.\"{oid}\""),
+                Piece::Collation(stored) if constants.is_some() => quote_identifier(stored),
                 Piece::OwnTable if constants.is_some() => quote_identifier(OWN_TABLE),
                 Piece::Operator { symbol, .. } if constants.is_some() => symbol.clone(),
                 Piece::Alias(name) if self.piece_text(table, name) == text[last_start..] => continue,
@@ -82,6 +83,7 @@ impl SessionState {
             Piece::Function(oid) => {
                 self.names().function_name(*oid).unwrap_or_else(|| format!("\"{oid} (dropped)\""))
             }
+            Piece::Collation(stored) => self.collation_text(stored),
             Piece::Extension(name) => self.extension_prefix(name),
             Piece::Operator { extension, symbol } => self.operator_text(Some(extension), symbol),
             Piece::OwnTable => quote_identifier(&table.name),
@@ -117,6 +119,13 @@ impl SessionState {
         hidden.map_or(String::new(), |namespace| {
             format!("{}.", quote_identifier(self.schema.namespace_name(namespace)))
         })
+    }
+
+    /// Spells the collation with this stored name, with its namespace unless the search path has that namespace.
+    pub(super) fn collation_text(&self, stored: &str) -> String {
+        let (namespace, name) = self.schema.name_of_collation(stored);
+        let is_visible = self.names().path(true).contains(&namespace);
+        if is_visible { quote_identifier(name) } else { self.names().qualified(namespace, name) }
     }
 
     /// Spells an operator, with the namespace of its extension unless the search path has that namespace.

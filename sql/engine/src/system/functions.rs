@@ -13,7 +13,7 @@ use super::{
     layouts::{LAYOUTS, PG_CLASS, find_layout},
     partitions,
     privilege_functions::{has_column_privilege, has_privilege, has_role},
-    roles::{initial_grants, role_name},
+    roles::{grant_rows, initial_grants, role_name},
     routines::{arguments_text, definition_text, result_text},
     session_state::SessionState,
     sessions::{blocking_process_ids, signal},
@@ -56,7 +56,7 @@ macro_rules! functions {
     ($($name:ident($($argument:ident),*) -> $result:ident $(, strict $strict:literal)? = $body:expr;)*) => {
         &[$(SystemFunction {
             name: stringify!($name),
-            arguments: &[$(SqlType::$argument),*],
+            arguments: &[$(functions!(@type $argument)),*],
             result: functions!(@type $result),
             is_strict: true $(&& $strict)?,
             body: $body,
@@ -104,7 +104,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_type_is_visible(OID) -> BOOL = is_type_visible;
     pg_function_is_visible(OID) -> BOOL = is_function_visible;
     pg_collation_is_visible(OID) -> BOOL =
-        |_, values| built_in(Collation::all().any(|own| own.oid() == oid(values)));
+        is_collation_visible;
 
     format_type(OID, INT4) -> TEXT, strict false = format_type;
     oidvectortypes(OIDVECTOR) -> TEXT = vector_types;
@@ -114,6 +114,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_constraintdef(OID, BOOL) -> TEXT = constraint_definition;
     pg_get_indexdef(OID) -> TEXT = index_definition;
     pg_get_indexdef(OID, INT4, BOOL) -> TEXT = index_definition;
+    pg_index_column_has_property(REGCLASS, INT4, TEXT) -> BOOL = index_column_property;
     pg_get_viewdef(TEXT) -> TEXT = view_definition;
     pg_get_viewdef(TEXT, BOOL) -> TEXT = view_definition;
     pg_get_viewdef(OID) -> TEXT = view_definition;
@@ -212,6 +213,7 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
 
 /// Lists the set-returning functions that read the catalog. Each returns the values of all its rows as one array.
 pub(crate) static CATALOG_SETS: &[SystemFunction] = functions! {
+    aclexplode(TEXTS) -> TEXTS = |state, values| grant_rows(state, values[0].as_array().unwrap_or_default());
     pg_partition_ancestors(REGCLASS) -> INTEGERS = |state, values| Ok(about_table(state, values, partitions::ancestor_rows));
     pg_partition_tree(REGCLASS) -> INTEGERS = |state, values| Ok(about_table(state, values, partitions::tree_rows));
 };
@@ -301,6 +303,15 @@ fn is_table_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> 
 
 fn is_type_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     Ok(state.schema.type_with_oid(oid(values)).map(|found| state.names().is_type_visible(found)).into())
+}
+
+fn is_collation_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    match state.schema.collations().find(|(.., own)| own.oid() == oid(values)) {
+        Some((_, name, own)) => {
+            Ok((state.schema.find_collation(name, state.search_path()) == Some(own)).into())
+        }
+        None => built_in(Collation::all().any(|own| own.oid() == oid(values))),
+    }
 }
 
 fn is_function_visible(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
@@ -402,6 +413,26 @@ fn index_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> 
         }
     });
     Ok(text.into())
+}
+
+/// Returns a property of the order of an index's column. It is NULL for a column that is only included.
+fn index_column_property(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
+    let found = state.names().indexes().find(|(_, index)| index.oid == oid(values));
+    let place = usize::try_from(integer(values, 1) - 1).ok();
+    let Some((index, column)) =
+        found.and_then(|(_, index)| Some((index, index.declared_columns().nth(place?)?)))
+    else {
+        return Ok(Datum::Null);
+    };
+    let holds = match &*text(values, 2).to_lowercase() {
+        "asc" => !column.is_descending,
+        "desc" => column.is_descending,
+        "nulls_first" => column.nulls_first,
+        "nulls_last" => !column.nulls_first,
+        "orderable" => true,
+        _ => return refuse("this property of the column of an index"),
+    };
+    Ok((holds && index.method.is_none()).into())
 }
 
 /// Spells the query of a view that is given by its name or by its OID.

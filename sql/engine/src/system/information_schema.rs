@@ -9,9 +9,7 @@ use super::{
     schema_rows::{is_identity, namespaces},
     session_state::SessionState,
 };
-use crate::schema::{
-    Column, ColumnDefault, DeclaredType, Deferral, IndexKind, PG_CATALOG, Table, is_temporary,
-};
+use crate::schema::{Column, ColumnDefault, DeclaredType, Deferral, IndexKind, Table, is_temporary};
 
 /// The modifier of `char` and `varchar` exceeds the length by this number.
 const LENGTH_OFFSET: i32 = 4;
@@ -121,8 +119,9 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
                 row.set("is_nullable", !column.is_not_null && !domain.value.is_not_null);
             }
             set_default(&mut row, state, table, column);
-            if let Some(name) = &column.collation {
-                set_name(&mut row, state, "collation", PG_CATALOG, name);
+            if let Some(stored) = &column.collation {
+                let (namespace, name) = state.schema.name_of_collation(stored);
+                set_name(&mut row, state, "collation", namespace, name);
             }
         }
     }

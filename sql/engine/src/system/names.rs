@@ -99,6 +99,11 @@ impl<'a> Names<'a> {
             Some((_, name)) if self.is_type_visible(sql_type) => quote_identifier(name),
             Some((namespace, name)) => self.qualified(namespace, name),
         };
+        let name = if sql_type.base == BaseType::Vector && modifier > 0 {
+            format!("{name}({modifier})")
+        } else {
+            name
+        };
         if sql_type.is_array { format!("{name}[]") } else { name }
     }
 

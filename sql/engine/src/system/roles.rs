@@ -137,6 +137,35 @@ pub(super) fn initial_grants(state: &SessionState, letter: &str, owner: u32) -> 
     Ok(Datum::array(items.collect()))
 }
 
+/// Returns the rows of `aclexplode` as one array. Each item has the form that [`access_item`] gives it.
+pub(super) fn grant_rows(state: &SessionState, items: &[Datum]) -> SqlResult<Datum> {
+    use ObjectKind::{Database, Function, Sequence, Table};
+    let roles = VisibleRoles::new(state);
+    let oids = BTreeMap::from_iter(
+        roles.summaries().map(|role| (quoted(role.1), role.0)).chain([(String::new(), 0)]),
+    );
+    let privileges =
+        BTreeSet::from_iter([Table, Function, Sequence, Database].into_iter().flat_map(Privilege::of));
+    let mut values = Vec::new();
+    for item in items.iter().map(|item| item.as_str().unwrap_or_default()) {
+        sql_types::check_value_size(item.len().max(values.len() * size_of::<Datum>()))?;
+        // A quoted name can contain the separators.
+        let parts = item.match_indices('=').find_map(|(at, _)| {
+            let (grantee, (letters, grantor)) = (oids.get(&item[..at])?, item[at + 1..].split_once('/')?);
+            Some((*grantee, letters, *oids.get(grantor)?))
+        });
+        let invalid =
+            || SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, format!("invalid grant \"{item}\""));
+        let (grantee, letters, grantor) = parts.ok_or_else(invalid)?;
+        for (name, _) in
+            privileges.iter().map(|privilege| privilege.names()).filter(|own| letters.contains(own.1))
+        {
+            values.extend([grantor.into(), grantee.into(), name.into(), false.into()]);
+        }
+    }
+    Ok(Datum::array(values))
+}
+
 /// Returns the name of a role that the client may see.
 pub(super) fn role_name(state: &SessionState, oid: u32) -> Option<String> {
     if oid == OWNER {

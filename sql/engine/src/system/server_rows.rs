@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use sql_functions::Collation;
 use sql_syntax::ast::ObjectKind;
-use sql_types::{BaseType, CastContext, Datum, RANGE_TYPES, SqlType, cast_context, search::SearchConfig};
+use sql_types::{
+    BaseType, CastContext, Datum, Interval, RANGE_TYPES, SessionZone, SqlType, calendar::MICROS_PER_SECOND,
+    cast_context, search::SearchConfig,
+};
 
 use super::{
     definitions::default_text,
@@ -16,7 +19,7 @@ use super::{
     type_facts::{Procedure, collation, collation_of_column, io_functions, procedures, storage},
 };
 use crate::{
-    operator_classes::{INDEX_METHODS, OPERATOR_CLASSES, find_class},
+    operator_classes::{INDEX_METHODS, OPERATOR_CLASSES, find_class, is_for_vectors},
     privileges::Protected,
     schema::{EXTENSIONS, PG_CATALOG, PSEUDO_TYPES, definition_of, find_extension},
     variables::Domain,
@@ -138,8 +141,9 @@ pub(super) fn pg_proc(state: &SessionState, rows: &mut Rows) {
 /// Lists the casts between built-in types, without those that only pass through the text of a value.
 pub(super) fn pg_cast(_: &SessionState, rows: &mut Rows) {
     let types = || {
-        SqlType::all()
-            .filter(|sql_type| !sql_type.is_array && ![SqlType::UNKNOWN, SqlType::CITEXT].contains(sql_type))
+        SqlType::all().filter(|sql_type| {
+            !sql_type.is_array && *sql_type != SqlType::UNKNOWN && sql_type.base.extension().is_none()
+        })
     };
     for (from, to) in
         types().flat_map(|from| types().map(move |to| (from, to))).filter(|(from, to)| from != to)
@@ -185,9 +189,12 @@ pub(super) fn pg_available_extensions(state: &SessionState, rows: &mut Rows) {
     }
 }
 
-pub(super) fn pg_am(_: &SessionState, rows: &mut Rows) {
+pub(super) fn pg_am(state: &SessionState, rows: &mut Rows) {
+    let methods = INDEX_METHODS
+        .into_iter()
+        .filter(|(_, name)| !is_for_vectors(name) || state.schema.extension("vector").is_some());
     for (oid, name, kind) in
-        [(HEAP, "heap", "t")].into_iter().chain(INDEX_METHODS.map(|(oid, name)| (oid, name, "i")))
+        [(HEAP, "heap", "t")].into_iter().chain(methods.map(|(oid, name)| (oid, name, "i")))
     {
         rows.add().set("oid", oid).set("amname", name).set("amhandler", 0).set("amtype", kind);
     }
@@ -245,7 +252,12 @@ pub(super) fn pg_ts_config(_: &SessionState, rows: &mut Rows) {
     }
 }
 
-pub(super) fn pg_collation(_: &SessionState, rows: &mut Rows) {
+pub(super) fn pg_collation(state: &SessionState, rows: &mut Rows) {
+    for (namespace, name, collation) in state.schema.collations() {
+        let mut row = rows.add();
+        row.set("oid", collation.oid()).set("collname", name).set("collnamespace", namespace);
+        row.set("collprovider", "i").set("colliculocale", collation.locale());
+    }
     for collation in Collation::all() {
         let (mut row, name) = (rows.add(), collation.name());
         row.set("oid", collation.oid()).set("collname", name.as_str());
@@ -255,6 +267,19 @@ pub(super) fn pg_collation(_: &SessionState, rows: &mut Rows) {
             None if collation == Collation::default() => row.set("collprovider", "d"),
             None => row.set("collprovider", "c").set("collcollate", locale).set("collctype", locale),
         };
+    }
+}
+
+pub(super) fn pg_timezone_names(state: &SessionState, rows: &mut Rows) {
+    let now = state.transaction_time;
+    for zone in SessionZone::all() {
+        let offset = Interval {
+            micros: i64::from(zone.offset_seconds(now)) * MICROS_PER_SECOND,
+            ..Interval::default()
+        };
+        let mut row = rows.add();
+        row.set("name", zone.name()).set("abbrev", zone.abbreviation(now));
+        row.set("utc_offset", offset).set("is_dst", zone.is_daylight_time(now));
     }
 }
 

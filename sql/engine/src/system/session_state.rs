@@ -5,8 +5,8 @@ use std::sync::Arc;
 use runtime::{Clock, Entropy, sync::ConnectionMutex};
 use sql_syntax::Dialect;
 use sql_types::{
-    BaseType, Datum, Environment, IntervalStyle, RecordField, SessionZone, SqlError, SqlResult, SqlState,
-    SqlType, quote_identifier,
+    BaseType, DateStyle, Datum, Environment, IntervalStyle, RecordField, SessionZone, SqlError, SqlResult,
+    SqlState, SqlType, quote_identifier,
 };
 
 use super::{
@@ -200,6 +200,10 @@ impl Environment for SessionState {
 
     fn is_googlesql(&self) -> bool {
         self.schema.database.is_googlesql
+    }
+
+    fn date_style(&self) -> DateStyle {
+        self.variables.date_style()
     }
 
     fn interval_style(&self) -> IntervalStyle {

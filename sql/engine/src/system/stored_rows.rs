@@ -2,7 +2,9 @@
 //!
 //! The counters are those of this node since its start. Columns that nothing counts are NULL.
 
-use sql_types::Datum;
+use std::sync::Arc;
+
+use sql_types::{Datum, SqlType};
 
 use super::{
     layouts::{Row, Rows},
@@ -10,7 +12,9 @@ use super::{
     session_state::{SessionState, sql_time},
 };
 use crate::{
+    access::Access,
     interruption::RunResult,
+    large_objects::LargeObject,
     schema::{Database, Sequence, Table},
     statistics::TableCounts,
 };
@@ -23,6 +27,46 @@ pub(crate) trait StoredFacts {
     fn last_value(&self, sequence: &Sequence) -> RunResult<Option<i64>>;
 
     fn counts(&self, table: &Table) -> RunResult<TableCounts>;
+
+    fn large_objects(&self) -> RunResult<Vec<(u32, LargeObject)>>;
+
+    fn prepared_statements(&self) -> Vec<PreparedFacts>;
+}
+
+/// Describes a prepared statement of the session that has a name.
+pub(crate) struct PreparedFacts {
+    pub(crate) name: String,
+    pub(crate) text: Arc<str>,
+    pub(crate) parameter_types: Vec<SqlType>,
+    pub(crate) prepared_at: i64,
+    pub(crate) is_from_sql: bool,
+}
+
+pub(super) fn pg_prepared_statements(
+    _: &SessionState,
+    facts: &dyn StoredFacts,
+    rows: &mut Rows,
+) -> RunResult<()> {
+    for PreparedFacts { name, text, parameter_types, prepared_at, is_from_sql } in facts.prepared_statements()
+    {
+        let types = Datum::array(parameter_types.iter().map(|own| own.oid().into()).collect());
+        let mut row = rows.add();
+        row.set("name", name).set("statement", Datum::Text(text)).set("parameter_types", types);
+        row.set("prepare_time", Datum::Timestamp(prepared_at)).set("from_sql", is_from_sql);
+    }
+    Ok(())
+}
+
+pub(super) fn pg_largeobject_metadata(
+    state: &SessionState,
+    facts: &dyn StoredFacts,
+    rows: &mut Rows,
+) -> RunResult<()> {
+    let roles = VisibleRoles::new(state);
+    for (oid, LargeObject { owner, .. }) in facts.large_objects()? {
+        rows.add().set("oid", oid).set("lomowner", roles.owner(&Access { owner, grants: None }).0);
+    }
+    Ok(())
 }
 
 pub(super) fn pg_database(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {

@@ -7,6 +7,7 @@ use sql_types::{BaseType, SqlType};
 
 use crate::schema::FIRST_USER_OID;
 use crate::{
+    large_objects::LARGE_OBJECT_FUNCTIONS,
     operator_classes::find_class,
     schema::{Column, Index},
 };
@@ -102,6 +103,11 @@ pub(super) fn io_functions(sql_type: SqlType) -> (&'static str, [u32; 4]) {
         BaseType::Inet => ("inet_", [910, 911, 2496, 2497]),
         BaseType::Cidr => ("cidr_", [1267, 1427, 2498, 2499]),
         BaseType::Macaddr => ("macaddr_", [436, 437, 2494, 2495]),
+        BaseType::Macaddr8 => ("macaddr8_", [4110, 4111, 3446, 3447]),
+        BaseType::Tid => ("tid", [48, 49, 2438, 2439]),
+        BaseType::Ltree => ("ltree_", [16100, 16101, 16102, 16103]),
+        BaseType::Lquery => ("lquery_", [16104, 16105, 16106, 16107]),
+        BaseType::Vector => ("vector_", [16108, 16109, 16110, 16111]),
         BaseType::TimeTz => ("timetz_", [1350, 1351, 2472, 2473]),
         BaseType::Bit => ("bit_", [1564, 1565, 2456, 2457]),
         BaseType::Varbit => ("varbit_", [1579, 1580, 2458, 2459]),
@@ -153,7 +159,9 @@ pub(super) fn procedures() -> &'static [Procedure] {
         let overloads =
             names.flat_map(|name| parameter_lists(name).map(move |arguments| (name.to_owned(), arguments)));
         let is_new = |(name, arguments): &(String, String)| {
-            !arguments.contains("citext")
+            !arguments
+                .split(',')
+                .any(|name| SqlType::from_name(name).is_some_and(|own| own.base.extension().is_some()))
                 && !all.iter().any(|own| (&own.name, &own.arguments) == (name, arguments))
         };
         let others =
@@ -170,7 +178,7 @@ pub(super) fn procedure(oid: u32) -> Option<&'static Procedure> {
     procedures().binary_search_by_key(&oid, |own| own.oid).ok().map(|position| &procedures()[position])
 }
 
-/// Lists the functions that have the same OIDs as in PostgreSQL: the I/O functions, and `lower`, which Rails looks for.
+/// Lists the functions that have the same OIDs as in PostgreSQL: the I/O functions, those of large objects, and `lower`, which Rails looks for.
 fn fixed_procedures() -> impl Iterator<Item = Procedure> {
     let has_own = |sql_type: &SqlType| {
         sql_type.category() != b'R'
@@ -202,5 +210,14 @@ fn fixed_procedures() -> impl Iterator<Item = Procedure> {
             arguments,
         })
     });
-    of_types.chain([Procedure { oid: 870, name: "lower".to_owned(), arguments: "text".to_owned() }])
+    let of_large_objects = LARGE_OBJECT_FUNCTIONS.iter().map(|function| Procedure {
+        oid: function.oid,
+        name: function.name.to_owned(),
+        arguments: Vec::from_iter(function.arguments.iter().map(SqlType::to_string)).join(","),
+    });
+    of_types.chain(of_large_objects).chain([Procedure {
+        oid: 870,
+        name: "lower".to_owned(),
+        arguments: "text".to_owned(),
+    }])
 }

@@ -1,6 +1,6 @@
 //! Checks the values of variables, and converts between their stored and their shown spelling.
 
-use sql_types::{MAX_NAME_BYTES, SessionZone, SqlError, SqlResult, SqlState, count_steps};
+use sql_types::{DateStyle, MAX_NAME_BYTES, SessionZone, SqlError, SqlResult, SqlState, count_steps};
 
 use super::definitions::{Definition, Domain};
 
@@ -39,7 +39,8 @@ impl Definition {
     }
 
     /// Checks a new value and returns its stored spelling. `initial` is the value at the session's start.
-    pub(super) fn normalize(&self, value: &str, initial: &str) -> SqlResult<String> {
+    /// `style` is the present value of `DateStyle`, of which a new value may keep a part.
+    pub(super) fn normalize(&self, value: &str, initial: &str, style: DateStyle) -> SqlResult<String> {
         let only_if = |is_supported: bool, stored: &str| {
             if is_supported { Ok(stored.to_owned()) } else { Err(self.unsupported(value)) }
         };
@@ -79,18 +80,7 @@ impl Definition {
                     other => only_if(other == "sqlascii", "SQL_ASCII"),
                 }
             }
-            Domain::DateStyle => {
-                for word in split_identifiers(value, ',').ok_or_else(|| self.invalid(value))? {
-                    match word.to_ascii_lowercase().as_str() {
-                        "iso" | "mdy" | "us" | "noneuro" | "noneuropean" | "default" => {}
-                        "sql" | "postgres" | "german" | "ymd" | "dmy" | "euro" | "european" => {
-                            return Err(self.unsupported(value));
-                        }
-                        _ => return Err(self.invalid(value)),
-                    }
-                }
-                Ok(self.default.to_owned())
-            }
+            Domain::DateStyle => Ok(style.changed_by(value).ok_or_else(|| self.invalid(value))?.to_string()),
             Domain::TimeZone => match SessionZone::parse(value) {
                 Ok(zone) => Ok(zone.name().to_owned()),
                 Err(error) if error.code == SqlState::FEATURE_NOT_SUPPORTED => Err(error),

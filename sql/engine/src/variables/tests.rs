@@ -15,7 +15,10 @@ fn defaults_are_sorted_valid_and_equal_to_the_parsed_values() {
     assert!(DEFINITIONS.is_sorted_by_key(|definition| definition.name.to_ascii_lowercase()));
     let mut values = (*variables().current).clone();
     for definition in DEFINITIONS.iter().filter(|definition| definition.domain != Domain::Constant) {
-        assert_eq!(definition.normalize(definition.default, definition.default).unwrap(), definition.default);
+        assert_eq!(
+            definition.normalize(definition.default, definition.default, Default::default()).unwrap(),
+            definition.default
+        );
     }
     values.store("search_path", find_definition("search_path").unwrap().default);
     assert_eq!(&values.search_path, variables().search_path());
@@ -81,7 +84,7 @@ fn bad_values_are_refused() {
         ("a..b", "1", "42602"),
         ("a.b", &long, "54000"),
         ("server_version", "16", "55P02"),
-        ("DateStyle", "German", "0A000"),
+        ("DateStyle", "German, SQL", "22023"),
         ("client_encoding", "LATIN1", "0A000"),
         ("standard_conforming_strings", "off", "0A000"),
         ("extra_float_digits", "0", "0A000"),

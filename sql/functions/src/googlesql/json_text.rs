@@ -12,8 +12,13 @@ use crate::errors::out_of_range;
 use crate::limits::append;
 
 /// Returns the normal form of a document. Fails for a number that would lose digits.
-pub fn normalize_json(text: &str) -> SqlResult<String> {
+pub(super) fn normalize_json(text: &str) -> SqlResult<String> {
     normalize(text, false)
+}
+
+/// Returns the normal form of a document that a client has sent as a value. A number may lose digits.
+pub fn round_json(text: &str) -> SqlResult<String> {
+    normalize(text, true)
 }
 
 /// Works like [`normalize_json`]. With `rounds`, a number may lose digits.

@@ -4,7 +4,9 @@
 
 use sql_types::{Datum, SqlType};
 
-use super::{MISSING, SIGNATURES, cast_function, normalize_json, resolve_function, resolve_operator};
+use super::{
+    MISSING, SIGNATURES, cast_function, json_text::normalize_json, resolve_function, resolve_operator,
+};
 use crate::resolve::is_listed;
 use crate::tests::{Session, run};
 

@@ -131,7 +131,7 @@ impl<'a> JsonNode<'a> {
             Self::Tree(Jsonb::Array(elements)) => step.element(elements).map(Self::Tree),
             // PostgreSQL stores a scalar document as an array of one element, and `->` finds that element.
             Self::Tree(_) => matches!(step, Step::Index(0 | -1)).then_some(self),
-            Self::Text(text) => match JsonText::parse(text)? {
+            Self::Text(text) => match JsonText::parse(text)?.without_nul()? {
                 JsonText::Object(members) => {
                     let last = members.iter().rfind(|(key, _)| Some(key.as_str()) == step.key());
                     last.map(|&(_, value)| Self::Text(value))
@@ -149,7 +149,7 @@ impl<'a> JsonNode<'a> {
             ),
             Self::Tree(Jsonb::Array(elements)) => JsonLevel::Array(elements.iter().map(Self::Tree).collect()),
             Self::Tree(_) => JsonLevel::Scalar,
-            Self::Text(text) => match JsonText::parse(text)? {
+            Self::Text(text) => match JsonText::parse(text)?.without_nul()? {
                 JsonText::Object(members) => JsonLevel::Object(
                     members.into_iter().map(|(key, value)| (key.into(), Self::Text(value))).collect(),
                 ),

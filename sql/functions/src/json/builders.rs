@@ -51,7 +51,10 @@ fn finish(text: String, result: SqlType) -> SqlResult<Datum> {
 
 /// Formats a scalar for JSON, but without quotes.
 pub(crate) fn scalar_text(value: &Datum, of: SqlType, environment: &dyn Environment) -> String {
-    let text = output(value, of, environment).unwrap_or_default();
+    let text = sql_types::to_iso_text(value, of, environment)
+        .map(Into::into)
+        .or_else(|| output(value, of, environment))
+        .unwrap_or_default();
     match (value, text.split_once(' ')) {
         (Datum::Bool(value), _) => value.to_string(),
         // ISO 8601 has a "T" before the time, and always shows the minutes of an offset.

@@ -92,7 +92,7 @@ impl Items {
 
     /// Adds the items of a `json`, whose members keep their order.
     fn add_text(&mut self, text: &str) -> SqlResult<()> {
-        match JsonText::parse(text)? {
+        match JsonText::parse(text)?.without_nul()? {
             JsonText::Array(elements) => elements.into_iter().try_for_each(|element| self.add_text(element)),
             JsonText::Object(members) => members.into_iter().try_for_each(|(key, value)| {
                 self.add("key", &key);

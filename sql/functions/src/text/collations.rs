@@ -19,29 +19,60 @@ const ICU_SUFFIX: &str = "-x-icu";
 /// Work of computing the key of one byte, in comparison with copying it.
 const KEY_WORK: usize = 64;
 
+/// The ending of a locale that orders digits by the numbers that they form.
+const NUMERIC: &str = "-u-kn";
+
 /// Holds the collator of a locale, or `None` if ICU has none.
 type LazyCollator = OnceLock<Option<CollatorBorrowed<'static>>>;
 
-/// The language tags for which PostgreSQL 15 has collations, each with its collator once that is needed.
-static LOCALES: LazyLock<Vec<(&str, LazyCollator)>> = LazyLock::new(|| {
-    include_str!("locales.txt").split_whitespace().map(|tag| (tag, OnceLock::new())).collect()
+/// The language tags for which PostgreSQL 15 has collations. Each has its plain and its numeric collator once that is needed.
+static LOCALES: LazyLock<Vec<(&str, [LazyCollator; 2])>> = LazyLock::new(|| {
+    include_str!("locales.txt").split_whitespace().map(|tag| (tag, Default::default())).collect()
 });
 
-/// An order of text. Its number is valid only in this process, so definitions store its name.
+/// An order of text. Definitions store its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Collation(u16);
+pub struct Collation {
+    /// The place among [`BYTE_ORDERS`] and [`LOCALES`]. It is valid only in this process.
+    number: u16,
+    is_numeric: bool,
+    /// The OID of a collation that a user has created, or 0.
+    created_oid: u32,
+}
 
 impl Collation {
-    pub fn all() -> impl Iterator<Item = Collation> {
-        (0..(BYTE_ORDERS.len() + LOCALES.len()) as u16).map(Collation)
+    fn built_in(number: usize) -> Collation {
+        Collation { number: number as u16, ..Collation::default() }
     }
 
-    /// Finds a collation. A locale of the C library, such as `de_DE.utf8`, stands for the one of ICU.
+    /// Lists the built-in collations.
+    pub fn all() -> impl Iterator<Item = Collation> {
+        (0..BYTE_ORDERS.len() + LOCALES.len()).map(Collation::built_in)
+    }
+
+    /// Returns the collation that a user creates for a locale such as `de-AT`, `de_AT.utf8` or `und-u-kn-true`.
+    pub fn created(oid: u32, locale: &str) -> Option<Collation> {
+        let endings = ["-u-kn-true", NUMERIC, "@colNumeric=yes"];
+        let plain = endings.iter().find_map(|ending| locale.strip_suffix(ending));
+        let name = plain.unwrap_or(locale);
+        let found =
+            Collation::from_name(name).or_else(|| Collation::from_name(&format!("{name}{ICU_SUFFIX}")))?;
+        found.language_tag()?;
+        Some(Collation { is_numeric: plain.is_some(), created_oid: oid, ..found })
+    }
+
+    /// Finds a collation by its [name](Collation::name). A locale of the C library, such as `de_DE.utf8`, stands for the one of ICU.
     pub fn from_name(name: &str) -> Option<Collation> {
+        if let Some((oid, locale)) = name.split_once(':') {
+            return Collation::created(
+                oid.parse().ok()?,
+                locale.strip_suffix(ICU_SUFFIX).filter(|rest| !rest.contains(':'))?,
+            );
+        }
         let locale =
             [".utf8", ".UTF-8"].iter().find_map(|encoding| name.strip_suffix(encoding)).unwrap_or(name);
         if let Some(number) = BYTE_ORDERS.iter().position(|(own, _)| *own == locale) {
-            return Some(Collation(number as u16));
+            return Some(Collation::built_in(number));
         }
         let tag = name
             .strip_suffix(ICU_SUFFIX)
@@ -50,21 +81,34 @@ impl Collation {
         LOCALES
             .iter()
             .position(|(own, _)| *own == tag)
-            .map(|position| Collation((BYTE_ORDERS.len() + position) as u16))
+            .map(|position| Collation::built_in(BYTE_ORDERS.len() + position))
     }
 
+    /// Returns the name that definitions store. For a collation of a user, it has the OID and the locale.
     pub fn name(self) -> String {
-        self.language_tag()
-            .map_or_else(|| BYTE_ORDERS[usize::from(self.0)].0.to_owned(), |tag| format!("{tag}{ICU_SUFFIX}"))
+        match self.locale() {
+            None => BYTE_ORDERS[usize::from(self.number)].0.to_owned(),
+            Some(locale) if self.created_oid == 0 => format!("{locale}{ICU_SUFFIX}"),
+            Some(locale) => format!("{}:{locale}{ICU_SUFFIX}", self.created_oid),
+        }
+    }
+
+    /// Returns the language tag with its options.
+    pub fn locale(self) -> Option<String> {
+        self.language_tag().map(|tag| format!("{tag}{}", if self.is_numeric { NUMERIC } else { "" }))
     }
 
     pub fn oid(self) -> u32 {
-        BYTE_ORDERS.get(usize::from(self.0)).map_or(FIRST_LOCALE_OID + u32::from(self.0), |(_, oid)| *oid)
+        match BYTE_ORDERS.get(usize::from(self.number)) {
+            _ if self.created_oid != 0 => self.created_oid,
+            Some((_, oid)) => *oid,
+            None => FIRST_LOCALE_OID + u32::from(self.number),
+        }
     }
 
     /// Returns the locale, such as `de-AT`. A collation without one orders text by its bytes.
     pub fn language_tag(self) -> Option<&'static str> {
-        Some(LOCALES[usize::from(self.0).checked_sub(BYTE_ORDERS.len())?].0)
+        Some(LOCALES[usize::from(self.number).checked_sub(BYTE_ORDERS.len())?].0)
     }
 
     /// Returns the function that turns a text, or each text of an array, into bytes with this order. It also returns the
@@ -73,7 +117,7 @@ impl Collation {
         let key_type = SqlType { base: SqlType::BYTEA.base, ..text_type };
         (
             internal_function("sort_key", vec![text_type, SqlType::INT4], key_type, sort_key),
-            Datum::Int(self.0.into()),
+            Datum::Int(2 * i64::from(self.number) + i64::from(self.is_numeric)),
         )
     }
 }
@@ -116,10 +160,13 @@ fn each_value(value: &Datum, mut change: impl FnMut(Datum) -> SqlResult<Datum>) 
 
 /// Returns ICU's key, a zero, and the text, which decides between texts with equal keys. Neither contains a zero.
 fn sort_key(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    let (tag, collator) = &LOCALES[call.int(1)? as usize - BYTE_ORDERS.len()];
-    let create =
-        || CollatorBorrowed::try_new(tag.parse::<Locale>().ok()?.into(), CollatorOptions::default()).ok();
-    let Some(collator) = collator.get_or_init(create) else {
+    let (number, variant) = (call.int(1)? as usize / 2, call.int(1)? as usize % 2);
+    let (tag, collators) = &LOCALES[number - BYTE_ORDERS.len()];
+    let create = || {
+        let locale = format!("{tag}{}", ["", NUMERIC][variant]).parse::<Locale>().ok()?;
+        CollatorBorrowed::try_new(locale.into(), CollatorOptions::default()).ok()
+    };
+    let Some(collator) = collators[variant].get_or_init(create) else {
         return Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,
             format!("the locale \"{tag}\" has no collation"),

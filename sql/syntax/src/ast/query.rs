@@ -203,6 +203,8 @@ pub struct CallExpr {
     pub order_by: Vec<OrderItem>,
     /// `true` if `order_by` stands in `WITHIN GROUP`. Its keys are then arguments too.
     pub is_within_group: bool,
+    /// `true` if the first item of `order_by` stands for `HAVING MIN` or `HAVING MAX` of GoogleSQL.
+    pub has_having: bool,
     pub filter: Option<Expr>,
     pub over: Option<WindowSpec>,
 }
@@ -473,6 +475,8 @@ pub struct Insert {
     /// `None` stands for `DEFAULT VALUES`.
     pub source: Option<Box<Query>>,
     pub on_conflict: Option<OnConflict>,
+    /// The number after `ASSERT_ROWS_MODIFIED` of GoogleSQL.
+    pub asserted_rows: Option<Expr>,
     pub returning: Vec<SelectItem>,
 }
 
@@ -544,6 +548,8 @@ pub struct Update {
     pub assignments: Vec<Assignment>,
     pub from: Vec<FromItem>,
     pub filter: Option<Expr>,
+    /// The number after `ASSERT_ROWS_MODIFIED` of GoogleSQL.
+    pub asserted_rows: Option<Expr>,
     pub returning: Vec<SelectItem>,
 }
 
@@ -554,6 +560,8 @@ pub struct Delete {
     pub alias: Option<String>,
     pub using: Vec<FromItem>,
     pub filter: Option<Expr>,
+    /// The number after `ASSERT_ROWS_MODIFIED` of GoogleSQL.
+    pub asserted_rows: Option<Expr>,
     pub returning: Vec<SelectItem>,
 }
 

@@ -110,6 +110,11 @@ pub enum SchemaStatement {
         if_not_exists: bool,
         schema: Option<String>,
     },
+    CreateCollation {
+        name: QualifiedName,
+        if_not_exists: bool,
+        locale: String,
+    },
     DropExtension {
         names: Vec<String>,
         if_exists: bool,

@@ -4,7 +4,7 @@ use sql_types::{SqlError, SqlResult};
 
 use super::{build, lambdas, list_until, object_name, operators::expr, path, queries::order_by};
 use crate::{
-    ast::{CallExpr, Expr, ExprKind, GoogleSqlExpr, IsTest, Literal, QualifiedName},
+    ast::{CallExpr, Expr, ExprKind, GoogleSqlExpr, IsTest, Literal, OrderItem, QualifiedName},
     grammar::build::{build_call, build_literal, build_plain_call},
     parser::{Parser, invalid},
 };
@@ -113,6 +113,8 @@ fn plain_call(parser: &mut Parser<'_>, name: String, position: usize) -> SqlResu
         })?;
         call.arguments.splice(1..1, options.into_iter().map(|(_, value)| value));
         modifiers(parser, &mut call)?;
+    } else if parser.peek() == "having" {
+        modifiers(parser, &mut call)?;
     }
     parser.expect(")").map(|()| call)
 }
@@ -155,7 +157,13 @@ fn modifiers(parser: &mut Parser<'_>, call: &mut CallExpr) -> SqlResult<()> {
         };
         call.filter = parser.push_down(1).map(|()| Some(Expr { kind, position: start }))?;
     }
-    parser.refuse_any("an aggregate with ", &["having"])?;
-    call.order_by = order_by(parser)?;
+    if call.is_distinct || ignores_nulls {
+        parser.refuse("having", "HAVING together with DISTINCT or IGNORE NULLS")?;
+    } else if parser.eat("having") {
+        let is_descending = parser.eat("max") || parser.expect("min").map(|()| false)?;
+        call.order_by.push(OrderItem { expr: expr(parser)?, is_descending, nulls_first: false });
+        call.has_having = true;
+    }
+    call.order_by.extend(order_by(parser)?);
     parser.refuse_any("an aggregate with ", &["limit"])
 }

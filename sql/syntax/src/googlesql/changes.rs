@@ -5,7 +5,7 @@ use sql_types::SqlResult;
 use super::{
     alias, object_name,
     operators::expr,
-    queries::{query, select_item},
+    queries::{count, query, select_item},
 };
 use crate::{
     ast::{
@@ -23,6 +23,10 @@ fn column(parser: &mut Parser<'_>) -> SqlResult<ColumnName> {
 fn value(parser: &mut Parser<'_>) -> SqlResult<Expr> {
     let position = parser.position();
     if parser.eat("default") { Ok(Expr { kind: ExprKind::Default, position }) } else { expr(parser) }
+}
+
+fn asserted_rows(parser: &mut Parser<'_>) -> SqlResult<Option<Expr>> {
+    parser.eat("assert_rows_modified").then(|| count(parser)).transpose()
 }
 
 fn returning(parser: &mut Parser<'_>) -> SqlResult<Vec<SelectItem>> {
@@ -70,7 +74,7 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> SqlResult<Statement> {
         }),
         None => parser.eat_clause("on", "conflict")?.then(|| on_conflict(parser, &table.name)).transpose()?,
     };
-    let (source, returning) = (Some(source), returning(parser)?);
+    let (source, asserted_rows, returning) = (Some(source), asserted_rows(parser)?, returning(parser)?);
     Ok(Statement::Insert(Box::new(Insert {
         with: None,
         table,
@@ -79,6 +83,7 @@ pub(super) fn insert(parser: &mut Parser<'_>) -> SqlResult<Statement> {
         overriding: None,
         source,
         on_conflict,
+        asserted_rows,
         returning,
     })))
 }
@@ -133,7 +138,7 @@ pub(super) fn update(parser: &mut Parser<'_>) -> SqlResult<Statement> {
     parser.skip(1);
     let (table, alias) = (object_name(parser)?, alias(parser)?);
     let assignments = assignments(parser, alias.as_ref().unwrap_or(&table.name))?;
-    let (filter, returning) = (filter(parser)?, returning(parser)?);
+    let (filter, asserted_rows, returning) = (filter(parser)?, asserted_rows(parser)?, returning(parser)?);
     Ok(Statement::Update(Box::new(Update {
         with: None,
         table,
@@ -141,6 +146,7 @@ pub(super) fn update(parser: &mut Parser<'_>) -> SqlResult<Statement> {
         assignments,
         from: Vec::new(),
         filter,
+        asserted_rows,
         returning,
     })))
 }
@@ -149,6 +155,14 @@ pub(super) fn delete(parser: &mut Parser<'_>) -> SqlResult<Statement> {
     parser.skip(1);
     parser.eat("from");
     let (table, alias) = (object_name(parser)?, alias(parser)?);
-    let (filter, returning) = (filter(parser)?, returning(parser)?);
-    Ok(Statement::Delete(Box::new(Delete { with: None, table, alias, using: Vec::new(), filter, returning })))
+    let (filter, asserted_rows, returning) = (filter(parser)?, asserted_rows(parser)?, returning(parser)?);
+    Ok(Statement::Delete(Box::new(Delete {
+        with: None,
+        table,
+        alias,
+        using: Vec::new(),
+        filter,
+        asserted_rows,
+        returning,
+    })))
 }

@@ -10,10 +10,10 @@ use super::{
 };
 use crate::{
     ast::{
-        CommonTable, Distinct, Expr, GoogleSqlExpr, LockStrength, LockWait, LockingClause, OrderItem, Query,
-        QueryBody, Select, SelectItem, SetOperation, SetOperator, ValueQuery, WithClause,
+        CommonTable, Distinct, Expr, ExprKind, GoogleSqlExpr, LockStrength, LockWait, LockingClause,
+        OrderItem, Query, QueryBody, Select, SelectItem, SetOperation, SetOperator, ValueQuery, WithClause,
     },
-    grammar::build::build_query,
+    grammar::build::{build_call, build_query},
     lexer::TokenKind,
     parser::{Parser, QUERY_LEVELS, SET_OPERATION_LEVELS, invalid},
 };
@@ -75,8 +75,11 @@ fn any_query(parser: &mut Parser<'_>) -> SqlResult<(Box<Query>, RowKind)> {
     })
 }
 
-/// Parses the number after `LIMIT` or `OFFSET`.
-fn count(parser: &mut Parser<'_>) -> SqlResult<Expr> {
+/// Parses the number after `LIMIT`, `OFFSET` or `ASSERT_ROWS_MODIFIED`.
+pub(super) fn count(parser: &mut Parser<'_>) -> SqlResult<Expr> {
+    if parser.eat("(") {
+        return parser.nest(1, count).and_then(|number| parser.expect(")").map(|()| number));
+    }
     let is_number =
         matches!(parser.kind(), TokenKind::Integer | TokenKind::Parameter) || parser.peek() == "cast";
     if is_number { parser.nest(1, operand) } else { Err(parser.syntax_error()) }
@@ -187,13 +190,31 @@ pub(super) fn is_descending(parser: &mut Parser<'_>) -> bool {
     !parser.eat("asc") && parser.eat("desc")
 }
 
+/// Parses an optional `COLLATE` after a sort key. English has no rules of its own, so it is like `und`.
+fn collated(parser: &mut Parser<'_>, key: Expr) -> SqlResult<Expr> {
+    if !parser.eat("collate") {
+        return Ok(key);
+    }
+    let (position, name) = (parser.position(), parser.parse_string()?);
+    let (language, attribute) = name.split_once(':').unwrap_or((&name, "cs"));
+    let (operand, name) = match (language, attribute) {
+        ("binary" | "unicode", "cs") => (key, "C"),
+        ("und" | "en" | "en_US" | "en_GB", "cs") => (key, "und-x-icu"),
+        ("unicode" | "und" | "en" | "en_US" | "en_GB", "ci") => {
+            (build_call("lower", vec![key], position), "und-x-icu")
+        }
+        _ => return Err(SqlError::unsupported(format_args!("the collation {name}")).at(position)),
+    };
+    let kind = ExprKind::Collate { operand: Box::new(operand), name: name.to_owned() };
+    parser.push_down(2).map(|()| Expr { kind, position })
+}
+
 pub(super) fn order_by(parser: &mut Parser<'_>) -> SqlResult<Vec<OrderItem>> {
     if !parser.eat_clause("order", "by")? {
         return Ok(Vec::new());
     }
     parser.parse_list(|parser| {
-        let expr = expr(parser)?;
-        parser.refuse("collate", "COLLATE")?;
+        let expr = expr(parser).and_then(|key| collated(parser, key))?;
         let is_descending = is_descending(parser);
         let nulls_first =
             parser.eat_phrase("nulls first") || (!parser.eat_phrase("nulls last") && !is_descending);

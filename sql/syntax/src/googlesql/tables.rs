@@ -122,12 +122,16 @@ fn constraint(parser: &mut Parser<'_>) -> SqlResult<TableConstraint> {
     Ok(TableConstraint { name, ..unnamed(TableConstraintKind::ForeignKey(key), position) })
 }
 
-fn default_clause(parser: &mut Parser<'_>) -> SqlResult<Option<DefaultClause>> {
+fn default_clause(parser: &mut Parser<'_>, is_not_null: bool) -> SqlResult<Option<DefaultClause>> {
     let mut options = Box::new(SequenceOptions { is_bit_reversed: true, ..SequenceOptions::default() });
     Ok(Some(if parser.eat("default") {
         DefaultClause::Expression(written(parser)?)
     } else if parser.eat("as") {
-        written(parser).map(DefaultClause::Generated).inspect(|_| _ = parser.eat("stored"))?
+        let (expr, is_stored) = (written(parser)?, parser.eat("stored"));
+        if is_not_null && !is_stored {
+            return Err(invalid("a generated column that is NOT NULL must be STORED", expr.position));
+        }
+        DefaultClause::Generated(expr)
     } else if parser.eat("auto_increment") || parser.eat_clause("generated", "by default as identity")? {
         if parser.eat("(") {
             while parser.parse_spanner_sequence_option(&mut options)? {}
@@ -155,7 +159,8 @@ fn allows_commit_timestamp(parser: &mut Parser<'_>) -> SqlResult<bool> {
 
 fn column(parser: &mut Parser<'_>) -> SqlResult<ColumnDefinition> {
     let (name, mut type_name) = (new_name(parser)?, column_type(parser)?);
-    let (is_not_null, default) = (parser.eat_clause("not", "null")?, default_clause(parser)?);
+    let is_not_null = parser.eat_clause("not", "null")?;
+    let default = default_clause(parser, is_not_null)?;
     let is_hidden = parser.eat("hidden");
     parser.refuse_any("a column with ", &["placement key", "on update"])?;
     if parser.eat("options") && allows_commit_timestamp(parser)? {

@@ -24,6 +24,7 @@ pub(crate) fn build_plain_call(name: QualifiedName, arguments: Vec<Expr>) -> Box
         is_distinct: false,
         order_by,
         is_within_group: false,
+        has_having: false,
         filter: None,
         over: None,
     })

@@ -36,7 +36,17 @@ impl Parser<'_> {
         let source = if is_default { None } else { Some(self.parse_query()?) };
         let on_conflict = if self.peek() == "on" { Some(self.parse_on_conflict()?) } else { None };
         let returning = self.parse_returning()?;
-        let insert = Insert { with, table, alias, columns, overriding, source, on_conflict, returning };
+        let insert = Insert {
+            with,
+            table,
+            alias,
+            columns,
+            overriding,
+            source,
+            on_conflict,
+            asserted_rows: None,
+            returning,
+        };
         Ok(Statement::Insert(Box::new(insert)))
     }
 
@@ -225,7 +235,16 @@ impl Parser<'_> {
         let from = self.parse_from_list("from")?;
         let filter = self.parse_target_filter()?;
         let returning = self.parse_returning()?;
-        Ok(Statement::Update(Box::new(Update { with, table, alias, assignments, from, filter, returning })))
+        Ok(Statement::Update(Box::new(Update {
+            with,
+            table,
+            alias,
+            assignments,
+            from,
+            filter,
+            asserted_rows: None,
+            returning,
+        })))
     }
 
     fn parse_delete(&mut self, with: Option<WithClause>) -> SqlResult<Statement> {
@@ -236,7 +255,15 @@ impl Parser<'_> {
         let using = self.parse_from_list("using")?;
         let filter = self.parse_target_filter()?;
         let returning = self.parse_returning()?;
-        Ok(Statement::Delete(Box::new(Delete { with, table, alias, using, filter, returning })))
+        Ok(Statement::Delete(Box::new(Delete {
+            with,
+            table,
+            alias,
+            using,
+            filter,
+            asserted_rows: None,
+            returning,
+        })))
     }
 
     fn parse_target_alias(&mut self) -> SqlResult<Option<String>> {

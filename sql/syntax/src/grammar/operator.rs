@@ -242,7 +242,7 @@ impl Parser<'_> {
         Ok(Expr { kind, position })
     }
 
-    /// Parses `COLLATE name`. All collations are in `pg_catalog`, so another namespace stays a part of the name.
+    /// Parses `COLLATE name`. A namespace other than `pg_catalog` stays a part of the name.
     pub(crate) fn parse_collation(&mut self) -> SqlResult<String> {
         self.expect("collate")?;
         let name = self.parse_object_name()?;

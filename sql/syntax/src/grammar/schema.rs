@@ -115,6 +115,7 @@ impl Parser<'_> {
             "type" if !is_unlogged => self.parse_create_type(),
             "domain" if !is_unlogged => self.parse_create_domain(),
             "extension" if !is_unlogged => self.parse_create_extension(),
+            "collation" if !is_unlogged => self.parse_create_collation(),
             "schema" if !is_unlogged => self.parse_create_schema(),
             "database" if !is_unlogged => self.parse_create_database(),
             _ => Err(self.unknown_object("CREATE ")),
@@ -179,6 +180,26 @@ impl Parser<'_> {
         self.expect_phrase("materialized view")?;
         let (is_concurrent, name) = (self.eat("concurrently"), self.parse_object_name()?);
         Ok(SchemaStatement::Refresh { name, is_concurrent, with_data: self.parse_with_data()? })
+    }
+
+    fn parse_create_collation(&mut self) -> SqlResult<SchemaStatement> {
+        self.expect("collation")?;
+        let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_object_name()?);
+        self.refuse("from", "CREATE COLLATION with FROM")?;
+        let options = self.parse_enclosed_list(|parser| {
+            let option = parser.parse_label()?;
+            parser.expect("=")?;
+            match (option.as_str(), parser.parse_option_value()?) {
+                ("locale", locale) => Ok(Some(locale)),
+                ("provider", provider) if matches!(provider.as_str(), "icu" | "libc") => Ok(None),
+                ("deterministic", value) if boolean_option(&value) == Some(true) => Ok(None),
+                (_, value) => Err(parser.unsupported(&format!("a collation with {option} = {value}"))),
+            }
+        })?;
+        let missing =
+            || SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "parameter \"locale\" must be specified");
+        let locale = options.into_iter().flatten().last().ok_or_else(missing)?;
+        Ok(SchemaStatement::CreateCollation { name, if_not_exists, locale })
     }
 
     fn parse_create_extension(&mut self) -> SqlResult<SchemaStatement> {

@@ -15,8 +15,8 @@ use crate::{
 /// Lists the beginnings of the storage parameters that tune how PostgreSQL keeps and samples its files.
 #[rustfmt::skip]
 const TUNING_PARAMETERS: &[&str] = &[
-    "autosummarize", "autovacuum_", "buffering", "deduplicate_items", "fastupdate", "fillfactor", "gin_pending_list_limit",
-    "log_autovacuum_", "n_distinct", "pages_per_range", "parallel_workers", "siglen", "toast", "vacuum_",
+    "autosummarize", "autovacuum_", "buffering", "deduplicate_items", "ef_construction", "fastupdate", "fillfactor", "gin_pending_list_limit",
+    "lists", "log_autovacuum_", "n_distinct", "pages_per_range", "parallel_workers", "siglen", "toast", "vacuum_",
 ];
 
 /// Describes the error of a column that has two sources of its default.
@@ -167,7 +167,8 @@ impl Parser<'_> {
             let name = parser.parse_dotted_after(first)?.join(".");
             let value = if parser.eat("=") { parser.parse_option_value()? } else { String::new() };
             let is_without_oids = name == "oids" && matches!(value.as_str(), "false" | "off" | "0");
-            if is_without_oids || TUNING_PARAMETERS.iter().any(|start| name.starts_with(start)) {
+            if is_without_oids || name == "m" || TUNING_PARAMETERS.iter().any(|start| name.starts_with(start))
+            {
                 return Ok(());
             }
             Err(SqlError::unsupported(format_args!("storage parameter \"{name}\"")).at(position))

@@ -20,7 +20,6 @@ fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
         | "unknown"
         | "line"
         | "lseg"
-        | "macaddr8"
         | "money"
         | "path"
         | "pg_lsn"
@@ -34,7 +33,6 @@ fn refuse_missing(type_name: TypeName) -> SqlResult<TypeName> {
         | "regdictionary"
         | "regoper"
         | "regoperator"
-        | "tid"
         | "txid_snapshot"
         | "xid" => Err(SqlError::unsupported(format_args!("type {}", type_name.name)).at(type_name.position)),
         _ => Ok(type_name),

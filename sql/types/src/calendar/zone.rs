@@ -81,6 +81,16 @@ impl SessionZone {
         Some(Self::new(&name, rules))
     }
 
+    /// Lists the zones that have a name of IANA.
+    pub fn all() -> impl Iterator<Item = Self> {
+        jiff::tz::db().available().filter_map(|name| Self::from_name(name.as_str()))
+    }
+
+    /// Returns whether the zone has daylight saving time at an instant.
+    pub fn is_daylight_time(&self, utc: i64) -> bool {
+        self.rules.to_offset_info(equivalent_instant(utc)).dst().is_dst()
+    }
+
     pub fn name(&self) -> &str {
         &self.name
     }

@@ -31,7 +31,7 @@ pub fn validate_json_escapes(text: &str) -> SqlResult<()> {
     loop {
         match parser.token()? {
             "" => return Ok(()),
-            token if token.starts_with('"') => drop(unescape(token)?),
+            token if token.starts_with('"') => drop(unescape_text(token)?),
             _ => {}
         }
     }
@@ -71,6 +71,16 @@ impl<'a> JsonText<'a> {
         parser.end()?;
         Ok(level)
     }
+
+    /// Fails if the string or a key has the character NUL, which a text of PostgreSQL cannot have.
+    pub fn without_nul(self) -> SqlResult<Self> {
+        match &self {
+            Self::String(text) => refuse_nul(text)?,
+            Self::Object(members) => members.iter().try_for_each(|(key, _)| refuse_nul(key))?,
+            Self::Literal(_) | Self::Array(_) => {}
+        }
+        Ok(self)
+    }
 }
 
 struct Parser<'a> {
@@ -100,7 +110,7 @@ impl<'a> Parser<'a> {
             "{" => {
                 let mut members = Vec::new();
                 self.items("}", |parser, key| {
-                    members.push((Arc::from(unescape(key)?), parser.tree(depth + 1)?));
+                    members.push((Arc::from(unescape_text(key)?), parser.tree(depth + 1)?));
                     Ok(())
                 })?;
                 Jsonb::object(members)
@@ -242,6 +252,19 @@ fn string_length(text: &str) -> SqlResult<usize> {
     }
 }
 
+/// Works like [`unescape`], for a text of PostgreSQL, which cannot have the character NUL.
+fn unescape_text(token: &str) -> SqlResult<String> {
+    unescape(token).and_then(|text| refuse_nul(&text).map(|()| text))
+}
+
+fn refuse_nul(text: &str) -> SqlResult<()> {
+    if text.contains('\0') {
+        return Err(SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, "unsupported Unicode escape sequence")
+            .with_detail("\\u0000 cannot be converted to text."));
+    }
+    Ok(())
+}
+
 /// Decodes a string token that [`string_length`] has accepted.
 fn unescape(token: &str) -> SqlResult<String> {
     let mut rest = &token[1..token.len() - 1];
@@ -273,10 +296,6 @@ fn take_code_point(rest: &mut &str) -> SqlResult<char> {
     let first = take_unit(rest);
     let second = ((0xd800..0xdc00).contains(&first) && take_prefix(rest, "\\u")).then(|| take_unit(rest));
     match char::decode_utf16([first].into_iter().chain(second)).next() {
-        Some(Ok('\0')) => {
-            Err(SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, "unsupported Unicode escape sequence")
-                .with_detail("\\u0000 cannot be converted to text."))
-        }
         Some(Ok(character)) => Ok(character),
         _ => Err(invalid("Unicode low surrogate must follow a high surrogate.")),
     }
@@ -291,7 +310,7 @@ fn scalar_tree(token: &str) -> SqlResult<Jsonb> {
     Ok(match scalar(token)? {
         "null" => Jsonb::Null,
         "true" | "false" => Jsonb::Bool(token == "true"),
-        _ if token.starts_with('"') => Jsonb::String(unescape(token)?.into()),
+        _ if token.starts_with('"') => Jsonb::String(unescape_text(token)?.into()),
         _ => Jsonb::Number(Numeric::parse(token)?),
     })
 }

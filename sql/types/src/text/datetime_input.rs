@@ -9,6 +9,7 @@ use crate::calendar::{
     SessionZone, TIMESTAMP_INFINITY, TIMESTAMP_NEGATIVE_INFINITY, UNIX_EPOCH, WEEKDAY_NAMES, check_date,
     check_timestamp, find_abbreviation, split_timestamp, timestamp_to_date,
 };
+use crate::date_style::DateOrder;
 use crate::datum::Datum;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
@@ -26,8 +27,11 @@ pub(super) fn parse(base: BaseType, text: &str, environment: &dyn Environment) -
     if let Some(datum) = special_value(base, &lower_case, environment)? {
         return Ok(datum);
     }
-    let mut parts =
-        Parts { is_time_only: matches!(base, BaseType::Time | BaseType::TimeTz), ..Parts::default() };
+    let mut parts = Parts {
+        is_time_only: matches!(base, BaseType::Time | BaseType::TimeTz),
+        order: environment.date_style().order,
+        ..Parts::default()
+    };
     let (days, time) =
         parts.read(&lower_case, environment).map_err(|problem| describe(problem, base, text))?;
     let out_of_range = |error: SqlError| SqlError::new(error.code, format!("{}: \"{text}\"", error.message));
@@ -118,6 +122,7 @@ struct Parts<'a> {
     is_time_only: bool,
     /// The numbers of the date, in the order of the text.
     numbers: Vec<&'a str>,
+    order: DateOrder,
     named_month: Option<i64>,
     /// A date that one field gives completely, such as `today`.
     days: Option<i64>,
@@ -204,7 +209,8 @@ impl<'a> Parts<'a> {
                 if length >= 6 && self.date_part_count() == 0 {
                     let (year, month_and_day) = digits.split_at(length - 4);
                     let (month, day) = month_and_day.split_at(2);
-                    self.numbers.extend([month, day, year]);
+                    self.numbers.extend([year, month, day]);
+                    self.order = DateOrder::Ymd;
                 } else {
                     self.numbers.push(digits);
                 }
@@ -327,13 +333,22 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// Assigns the numbers to year, month and day. The year is first only if it has more than two digits.
+    /// Assigns the numbers to year, month and day. A first number of more than two digits is the year in each order.
     fn date(&self) -> Result<i64, Problem> {
         let (year, month, day) = match (self.days, self.named_month, &self.numbers[..]) {
             (Some(days), None, []) => return Ok(days),
-            (None, Some(month), &[year, day]) if year.len() > 2 => (year, Some(month), day),
+            (None, Some(month), &[year, day])
+                if year.len() > 2 || (self.order == DateOrder::Ymd && day.len() <= 2) =>
+            {
+                (year, Some(month), day)
+            }
             (None, Some(month), &[day, year]) => (year, Some(month), day),
-            (None, None, &[year, month, day]) if year.len() > 2 => (year, Some(number(month)?), day),
+            (None, None, &[year, month, day]) if year.len() > 2 || self.order == DateOrder::Ymd => {
+                (year, Some(number(month)?), day)
+            }
+            (None, None, &[day, month, year]) if self.order == DateOrder::Dmy => {
+                (year, Some(number(month)?), day)
+            }
             (None, None, &[month, day, year]) => (year, Some(number(month)?), day),
             (None, None, &[year, day]) if year.len() > 2 && day.len() == 3 => (year, None, day),
             _ => return Err(Problem::Syntax),

@@ -39,6 +39,13 @@ public class Shop {
         @ManyToMany Set<Product> products = new HashSet<>();
     }
 
+    @Entity(name = "Document")
+    public static class Document {
+        @Id Long id = 1L;
+        @Lob String text = "Grüße ".repeat(5000);
+        @Lob byte[] bytes = new byte[100_000];
+    }
+
     static Path folder;
     static String url;
 
@@ -69,6 +76,9 @@ public class Shop {
             factory.getSchemaManager().validate();
             expect(first(factory, "select count(*) from Customer"), 0L, "customers in Hibernate's own tables");
         }
+        try (SessionFactory factory = hibernate("create-drop", Document.class)) {
+            largeObjects(factory);
+        }
         System.out.println("done");
     }
 
@@ -83,8 +93,9 @@ public class Shop {
     }
 
     /** Starts Hibernate, which first applies `action` to the tables. */
-    static SessionFactory hibernate(String action) {
+    static SessionFactory hibernate(String action, Class<?>... further) {
         return new Configuration()
+            .addAnnotatedClasses(further)
             .addAnnotatedClasses(Customer.class, Product.class, Purchase.class)
             .setProperty("hibernate.connection.url", url)
             .setProperty("hibernate.hbm2ddl.auto", action)
@@ -134,6 +145,15 @@ public class Shop {
         twin.name = "anna";
         var error = refused(ConstraintViolationException.class, () -> factory.inTransaction(session -> session.persist(twin)));
         expect(error.getConstraintName(), "customer_login_key", "the violated constraint");
+    }
+
+    static void largeObjects(SessionFactory factory) {
+        var stored = new Document();
+        new Random(1).nextBytes(stored.bytes);
+        factory.inTransaction(session -> session.persist(stored));
+        factory.inTransaction(session -> session.find(Document.class, 1L).text += "!");
+        Document read = factory.fromTransaction(session -> session.find(Document.class, 1L));
+        expect(read.text.equals(stored.text + "!") && Arrays.equals(read.bytes, stored.bytes), true, "the large objects");
     }
 
     static Object first(SessionFactory factory, String query) {

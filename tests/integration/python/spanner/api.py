@@ -257,6 +257,15 @@ def nanoseconds():
     expect(nanos(read(database, "times", ["at"], KeySet([[times[0]]]))), [0])
 
 
+def mutation_counts():
+    transaction = begin()
+    execute(transaction, "INSERT INTO counters (id, value) VALUES (70, 1), (71, 1), (72, 1)", 1)
+    execute(transaction, "UPDATE counters SET value = 2 WHERE id IN (70, 71)", 2)
+    execute(transaction, "DELETE FROM counters WHERE id BETWEEN 70 AND 72", 3)
+    request = {"session": session, "transaction_id": transaction, "return_commit_stats": True}
+    expect(api.commit(request=request).commit_stats.mutation_count, 6 + 4 + 3)
+
+
 def repetitions():
     set_counter(2, 0)
     transaction, add = begin(), "UPDATE counters SET value = value + 1 WHERE id = 2"
@@ -377,6 +386,7 @@ with ThreadPoolExecutor(1) as background:
         commit_timestamps,
         nanoseconds,
         repetitions,
+        mutation_counts,
     )
     for check in *checks, mutations_of_odd_tables, bad_input, costly_googlesql:
         check()

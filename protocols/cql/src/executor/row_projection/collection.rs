@@ -70,6 +70,11 @@ impl<'t> Entries<'t> {
         self.entries.iter().any(|(_, other)| compare(self.value_type, other, value) == Ordering::Equal)
     }
 
+    /// Returns whether a key, or else a value, passes a test.
+    pub(super) fn any(&self, is_key: bool, test: impl Fn(&[u8]) -> bool) -> bool {
+        self.entries.iter().any(|(key, value)| test(if is_key { key } else { value }))
+    }
+
     pub(super) fn has_entry(&self, key: &[u8], value: &[u8]) -> bool {
         let stored = self.position(key).and_then(|position| self.value(position));
         stored.is_some_and(|stored| compare(self.value_type, stored, value) == Ordering::Equal)

@@ -9,9 +9,10 @@ use crate::{
     cql_error::CqlError,
     executor::index_entries::map_entry,
     planner::{Evaluated, EvaluationContext, Predicate, SelectPlan, Value, evaluate, evaluate_list},
+    sai::TextFolding,
     sasi::{LikeOperator, TermFilter},
     syntax::Operator,
-    table_metadata::TableMetadata,
+    table_metadata::{IndexTarget, TableMetadata},
     types::compare,
 };
 
@@ -27,6 +28,8 @@ enum Test {
     In(Vec<Bytes>),
     /// LIKE, or `=` if a SASI index determines which texts are equal.
     Terms(TermFilter),
+    /// `=`, CONTAINS or CONTAINS KEY, if a storage-attached index determines which texts are equal. It has the term.
+    Folded(IndexTarget, TextFolding, Bytes),
     Contains(Bytes),
     ContainsKey(Bytes),
     Entry {
@@ -56,7 +59,18 @@ impl RowFilter {
         let name = &plan.table.columns[column].name;
         let evaluated = |value: &Value, what: &str| required(evaluate(value, context)?, what, name);
         let sasi = plan.table.sasi(column);
+        let equality = match predicate {
+            Predicate::Compare { operator: Operator::Eq, value, .. } => Some((IndexTarget::Value, value)),
+            Predicate::Contains { value, .. } => Some((IndexTarget::Values, value)),
+            Predicate::ContainsKey { key, .. } => Some((IndexTarget::Keys, key)),
+            _ => None,
+        };
         let test = match predicate {
+            _ if let Some((target, value)) = equality
+                && let Some(folding) = plan.table.folding(column, target) =>
+            {
+                Test::Folded(target, folding, folding.apply(&evaluated(value, "value")?).into())
+            }
             Predicate::Compare { operator, value, .. } => {
                 let value = evaluated(value, "value")?;
                 match sasi.filter(|sasi| *operator == Operator::Eq && sasi.has_own_equality()) {
@@ -95,9 +109,10 @@ impl RowFilter {
     /// with different values may pass.
     pub(in crate::executor) fn indexed_value(&self) -> Option<Bytes> {
         match &self.test {
-            Test::Compare(Operator::Eq, value) | Test::Contains(value) | Test::ContainsKey(value) => {
-                Some(value.clone())
-            }
+            Test::Compare(Operator::Eq, value)
+            | Test::Contains(value)
+            | Test::ContainsKey(value)
+            | Test::Folded(.., value) => Some(value.clone()),
             Test::Entry { key, value } => Some(map_entry(key, value)),
             Test::Terms(terms) if terms.operator == LikeOperator::Matches => {
                 terms.indexed_term().map(Bytes::copy_from_slice)
@@ -133,6 +148,10 @@ impl RowFilter {
             Test::Compare(operator, wanted) => holds(*operator, compare(ty, &stored, wanted)),
             Test::In(values) => values.iter().any(|wanted| compare(ty, &stored, wanted) == Ordering::Equal),
             Test::Terms(terms) => terms.passes(&stored),
+            Test::Folded(IndexTarget::Value, folding, term) => folding.apply(&stored) == *term,
+            Test::Folded(target, folding, term) => {
+                entries().any(*target == IndexTarget::Keys, |text| folding.apply(text) == *term)
+            }
             Test::Contains(value) => entries().has_value(value),
             Test::ContainsKey(key) => entries().position(key).is_some(),
             Test::Entry { key, value } => entries().has_entry(key, value),

@@ -12,9 +12,10 @@ use super::{define, is_name, keyspace, no_change};
 use crate::{
     cql_error::CqlError,
     planner::{BindScope, SchemaChangePlan, first_duplicate, options, where_clause::with_durations},
+    sai::{Similarity, TEXT_OPTIONS, TextFolding, VECTOR_OPTIONS},
     sasi::{self, SasiOptions},
     syntax::{CreateIndex, IndexTarget, IndexedColumn, Property, TableName, quoted_name},
-    table_metadata::{INDEX_CLASS, INDEX_KIND, IndexKind, IndexMetadata, SASI_CLASS, TableMetadata},
+    table_metadata::{INDEX_CLASS, INDEX_KIND, IndexMetadata, SASI_CLASS, TableMetadata},
     types::{CqlType, Native},
 };
 
@@ -24,11 +25,8 @@ const SAI_CLASS: &str = "org.apache.cassandra.index.sai.StorageAttachedIndex";
 /// Short names for [`SAI_CLASS`] in CREATE INDEX. They can be written in upper or lower case.
 const SAI_NAMES: [&str; 2] = ["sai", "StorageAttachedIndex"];
 
-/// Options of storage-attached indexes that change how texts are compared.
-const TEXT_OPTIONS: [&str; 3] = ["ascii", "case_sensitive", "normalize"];
-/// Options of storage-attached indexes for vectors.
-const VECTOR_OPTIONS: [&str; 4] =
-    ["construction_beam_width", "maximum_node_connections", "optimize_for", "similarity_function"];
+const EXACT_SEARCH: &str =
+    "The search for vectors is exact: ORDER BY ... ANN OF reads all rows that match the query.";
 
 pub(super) fn create(create: &CreateIndex, scope: &BindScope<'_>) -> Result<SchemaChangePlan, CqlError> {
     let (keyspace, table_name) = scope.resolve(&create.table)?;
@@ -61,14 +59,24 @@ pub(super) fn create(create: &CreateIndex, scope: &BindScope<'_>) -> Result<Sche
     if !is_name(&name) {
         return Err(CqlError::Config(format!("Illegal index name {name}")));
     }
+    let is_vector = |indexed: &IndexedColumn| {
+        metadata.find(&indexed.column).is_some_and(|at| {
+            matches!(indexed.target.value_type(&metadata.columns[at].ty), CqlType::Vector(..))
+        })
+    };
+    let has_vectors = targets.iter().any(is_vector);
     match class {
+        None | Some(SASI_CLASS) if has_vectors => {
+            return Err(CqlError::unsupported("another index on vectors than 'sai'"));
+        }
         None => {}
         Some(SASI_CLASS) => check_sasi(given, &options, &targets, &metadata)?,
-        Some(class) => check_sai(class, given, &targets, &metadata)?,
+        Some(class) => check_sai(class, (given, &options), &targets, &metadata)?,
     }
     let (keyspace, table) = (keyspace.to_owned(), table_name.to_owned());
     let change = SchemaChange::CreateIndex { keyspace, table, name, target, options };
-    Ok(define(Some(change), create.if_not_exists))
+    let warnings = Vec::from_iter(has_vectors.then(|| EXACT_SEARCH.to_owned()));
+    Ok(SchemaChangePlan { warnings, ..define(Some(change), create.if_not_exists) })
 }
 
 pub(super) fn drop(
@@ -203,8 +211,8 @@ fn check_target(indexed: &IndexedColumn, is_custom: bool, metadata: &TableMetada
         format!("Cannot create index on {} of column {name} with non-map type", target.name())
     } else if matches!(ty, CqlType::Udt(_)) {
         format!("Cannot create index on non-frozen UDT column {name}")
-    } else if matches!(target.value_type(ty), CqlType::Vector(..)) {
-        return Err(CqlError::unsupported("an index on vectors"));
+    } else if ty.is_collection() && matches!(target.value_type(ty), CqlType::Vector(..)) {
+        return Err(CqlError::unsupported("an index on a collection of vectors"));
     } else {
         return Ok(());
     };
@@ -242,7 +250,7 @@ fn check_sasi(
 /// Checks the definition of a storage-attached index. Fails if `class` is the class of another kind of index.
 fn check_sai(
     class: &str,
-    given: &[(String, String)],
+    (given, options): (&[(String, String)], &BTreeMap<String, String>),
     targets: &[IndexedColumn],
     metadata: &TableMetadata,
 ) -> Result<(), CqlError> {
@@ -266,18 +274,32 @@ fn check_sai(
     };
     let column = metadata.column(&indexed.column)?;
     let is_same = |index: &IndexMetadata| index.column == column && index.target == indexed.target;
-    if metadata.indexes.iter().any(|index| index.kind == IndexKind::Sai && is_same(index)) {
+    if metadata.indexes.iter().any(|index| index.is_sai() && is_same(index)) {
         return Err(CqlError::Invalid(format!(
             "Cannot create more than one storage-attached index on the same column: {}",
             indexed.column
         )));
     }
-    if let Some(option) = given.iter().find(|option| TEXT_OPTIONS.contains(option)) {
-        return Err(CqlError::unsupported(format!("the index option '{option}'")));
-    }
     let ty = indexed.target.value_type(&metadata.columns[column].ty);
-    if !given.is_empty() {
-        return Err(CqlError::Invalid(format!("CQL type {ty} cannot have vector options")));
+    if given.iter().any(|option| TEXT_OPTIONS.contains(option))
+        && !matches!(ty.native(), Some(Native::Ascii | Native::Text))
+    {
+        return Err(CqlError::Invalid(format!("CQL type {ty} cannot be analyzed.")));
+    }
+    TextFolding::read(options)?;
+    match &ty {
+        CqlType::Vector(element, _) if element.native() == Some(Native::Float) => {
+            _ = Similarity::read(options)?
+        }
+        CqlType::Vector(..) => {
+            return Err(CqlError::invalid(
+                "SAI ANN indexes are only allowed on vector columns with float elements",
+            ));
+        }
+        _ if given.iter().any(|option| VECTOR_OPTIONS.contains(option)) => {
+            return Err(CqlError::Invalid(format!("CQL type {ty} cannot have vector options")));
+        }
+        _ => {}
     }
     let is_blob = |ty: &CqlType| ty.native() == Some(Native::Blob);
     if is_blob(&ty) || (indexed.target == IndexTarget::Entries && ty.parts().into_iter().any(is_blob)) {

@@ -9,16 +9,9 @@ use super::{
 };
 use crate::{
     cql_error::CqlError,
+    sai::{Similarity, floats},
     types::{CqlType, Native},
 };
-
-/// A measure for the similarity of two vectors. The result is higher for more similar vectors.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Similarity {
-    Cosine,
-    DotProduct,
-    Euclidean,
-}
 
 /// The parameters of each function, in error messages.
 const PARAMETERS: &str = "vector<float, n>, vector<float, n>";
@@ -31,11 +24,8 @@ pub(super) fn resolve(
     receiver: Option<&CqlType>,
     shown: &dyn Fn(usize) -> String,
 ) -> Result<Option<Signature>, CqlError> {
-    let similarity = match name {
-        "similarity_cosine" => Similarity::Cosine,
-        "similarity_dot_product" => Similarity::DotProduct,
-        "similarity_euclidean" => Similarity::Euclidean,
-        _ => return Ok(None),
+    let Some(similarity) = name.strip_prefix("similarity_").and_then(Similarity::named) else {
+        return Ok(None);
     };
     let [left, right] = args else {
         return Err(wrong_count(name, PARAMETERS));
@@ -71,30 +61,10 @@ pub(super) fn call(similarity: Similarity, args: &[Option<Bytes>]) -> Result<Opt
         return Ok(None);
     };
     let (left, right) = (floats(left), floats(right));
-    let sum = |term: fn(f32, f32) -> f32| {
-        left.iter().zip(&right).fold(0.0, |sum: f32, (left, right)| sum + term(*left, *right))
-    };
-    let dot_product = sum(|left, right| left * right);
-    let result = match similarity {
-        Similarity::DotProduct => (1.0 + dot_product) / 2.0,
-        Similarity::Euclidean => 1.0 / (1.0 + sum(|left, right| (left - right) * (left - right))),
-        Similarity::Cosine => {
-            let is_zero = |vector: &[f32]| vector.iter().all(|element| *element == 0.0);
-            if is_zero(&left) || is_zero(&right) {
-                return Err(CqlError::invalid(
-                    "Function system.similarity_cosine doesn't support all-zero vectors.",
-                ));
-            }
-            let norms = f64::from(sum(|left, _| left * left)) * f64::from(sum(|_, right| right * right));
-            (1.0 + (f64::from(dot_product) / norms.sqrt()) as f32) / 2.0
-        }
-    };
-    Ok(Some(Bytes::copy_from_slice(&result.to_be_bytes())))
-}
-
-fn floats(vector: &[u8]) -> Vec<f32> {
-    let (elements, _) = vector.as_chunks::<4>();
-    elements.iter().map(|element| f32::from_be_bytes(*element)).collect()
+    if !similarity.accepts(&left) || !similarity.accepts(&right) {
+        return Err(CqlError::invalid("Function system.similarity_cosine doesn't support all-zero vectors."));
+    }
+    Ok(Some(Bytes::copy_from_slice(&similarity.of(&left, &right).to_be_bytes())))
 }
 
 #[cfg(test)]

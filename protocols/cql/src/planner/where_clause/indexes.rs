@@ -88,10 +88,10 @@ impl GatheredRelations<'_> {
     /// indexes with each other, but no other indexes. An index of another kind also supports only one CONTAINS,
     /// CONTAINS KEY or map entry relation on its column.
     fn are_indexed(&self, columns: &[usize]) -> bool {
-        let is_sai = |index: &IndexMetadata| index.kind == IndexKind::Sai;
-        let (sai, others): (Vec<_>, Vec<_>) = self.metadata.indexes.iter().partition(|index| is_sai(index));
+        let (sai, others): (Vec<_>, Vec<_>) = self.metadata.indexes.iter().partition(|index| index.is_sai());
         let is_indexed = |column: usize, index: &IndexMetadata| {
-            self.is_supported(column, index) && (is_sai(index) || self.columns[column].on_elements.len() <= 1)
+            self.is_supported(column, index)
+                && (index.is_sai() || self.columns[column].on_elements.len() <= 1)
         };
         let is_sufficient = |group: Vec<&IndexMetadata>| {
             columns.iter().all(|column| group.iter().any(|index| is_indexed(*column, index)))
@@ -102,7 +102,7 @@ impl GatheredRelations<'_> {
 
 /// Returns true if Cassandra can use an index for a predicate.
 fn supports(index: &IndexMetadata, predicate: &Predicate, metadata: &TableMetadata) -> bool {
-    if predicate.column() != index.column {
+    if predicate.column() != index.column || matches!(index.kind, IndexKind::Vectors(_)) {
         return false;
     }
     match (predicate, index.target) {
@@ -119,10 +119,15 @@ fn supports(index: &IndexMetadata, predicate: &Predicate, metadata: &TableMetada
 }
 
 /// Returns true if an index has an entry for each row that passes the filter `predicate`. An index with the exact values
-/// does not find all rows if a SASI index on the same column determines which values are equal.
+/// does not find all rows if another index on the same column determines which values are equal.
 fn finds_all(index: &IndexMetadata, predicate: &Predicate, metadata: &TableMetadata) -> bool {
     let has_own_equality = metadata.sasi(index.column).is_some_and(SasiOptions::has_own_equality);
-    index.is_ready && supports(index, predicate, metadata) && (index.sasi().is_some() || !has_own_equality)
+    let has_same_equality = match metadata.folding(index.column, index.target) {
+        Some(_) if matches!(predicate, Predicate::Like { .. }) => true,
+        Some(_) => index.is_sai(),
+        None => index.sasi().is_some() || !has_own_equality,
+    };
+    index.is_ready && supports(index, predicate, metadata) && has_same_equality
 }
 
 /// Returns the indexes that can find the rows of a table scan, at most one for each predicate.

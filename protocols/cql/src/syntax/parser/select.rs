@@ -4,7 +4,7 @@ use super::{MAX_NESTING, Parser};
 use crate::{
     cql_error::CqlError,
     syntax::{
-        ast::{NEGATION, Select, Selector, Statement},
+        ast::{NEGATION, Select, Selector, Statement, Term},
         lexer::TokenKind,
     },
 };
@@ -23,7 +23,8 @@ impl Parser<'_> {
         let relations = if self.is_keyword("where") { self.where_clause()? } else { Vec::new() };
         let group_by =
             if self.accept_keywords(&["group", "by"]) { self.list_of(Self::selector)? } else { Vec::new() };
-        let order_by = self.order_by()?;
+        let mut nearest = None;
+        let order_by = self.order_by(&mut nearest)?;
         let mut per_partition_limit = None;
         if self.accept_keyword("per") {
             self.expect_keyword("partition")?;
@@ -43,6 +44,7 @@ impl Parser<'_> {
             relations,
             group_by,
             order_by,
+            nearest,
             per_partition_limit,
             limit,
             allow_filtering,
@@ -233,19 +235,28 @@ impl Parser<'_> {
         self.is_any_keyword_at(self.at, &["true", "false"])
     }
 
-    fn order_by(&mut self) -> Result<Vec<(String, bool)>, CqlError> {
+    /// Parses ORDER BY. With ANN OF, it sets `nearest` and returns no columns.
+    fn order_by(&mut self, nearest: &mut Option<(String, Term)>) -> Result<Vec<(String, bool)>, CqlError> {
         if !self.accept_keyword("order") {
             return Ok(Vec::new());
         }
         self.expect_keyword("by")?;
-        self.list_of(|parser| {
+        let columns = self.list_of(|parser| {
             let name = parser.name()?;
-            if parser.is_keyword("ann") {
-                return Err(CqlError::unsupported("ORDER BY ... ANN OF"));
+            if parser.accept_keywords(&["ann", "of"])
+                && nearest.replace((name.clone(), parser.term()?)).is_some()
+            {
+                return Err(CqlError::invalid("Cannot specify more than one ANN ordering"));
             }
             let stated = parser.is_keyword("asc") || parser.is_keyword("desc");
             let descending = if stated { parser.direction()? } else { false };
             Ok((name, descending))
-        })
+        })?;
+        match columns[..] {
+            _ if nearest.is_none() => Ok(columns),
+            [(_, false)] => Ok(Vec::new()),
+            [_] => Err(CqlError::invalid("Descending ANN ordering is not supported")),
+            _ => Err(CqlError::invalid("ANN ordering does not support any other ordering")),
+        }
     }
 }

@@ -19,7 +19,7 @@ pub(super) fn is_literal(value: &Typed) -> bool {
 /// Returns whether a value converts to a type without a cast. It does not look at the fields of structs.
 pub(super) fn coerces(value: &Typed, to: SqlType) -> bool {
     match (&value.scalar, value.sql_type.element().zip(to.element())) {
-        _ if value.sql_type == to || value.sql_type == SqlType::UNKNOWN => true,
+        _ if value.sql_type == to || has_no_type(value) => true,
         (Scalar::Constant(Datum::Array(elements)), Some((from, to))) => {
             elements.iter().all(Datum::is_null) || type_coerces(from, to, true)
         }
@@ -31,6 +31,16 @@ pub(super) fn coerces(value: &Typed, to: SqlType) -> bool {
         }
         _ => type_coerces(value.sql_type, to, is_literal(value)),
     }
+}
+
+/// Returns whether a value is a call of `ERROR`, which never returns.
+fn is_error(value: &Typed) -> bool {
+    matches!(&value.scalar, Scalar::Call(call) if call.function.name == "error")
+}
+
+/// Returns whether a value takes the type that its place needs.
+fn has_no_type(value: &Typed) -> bool {
+    value.sql_type == SqlType::UNKNOWN || is_error(value)
 }
 
 fn type_coerces(from: SqlType, to: SqlType, is_literal: bool) -> bool {
@@ -60,7 +70,7 @@ pub(in crate::binder) fn require_coercion(value: &Typed, to: SqlType, place: &st
 /// Returns the type to which all values convert. The types of literals are tried last.
 fn supertype(values: &[Typed], construct: &str) -> SqlResult<SqlType> {
     let mut candidates = Vec::new();
-    let typed = values.iter().filter(|value| value.sql_type != SqlType::UNKNOWN);
+    let typed = values.iter().filter(|value| !has_no_type(value));
     let is_float_literal = |value: &&Typed| is_literal(value) && value.sql_type == SqlType::FLOAT8;
     let ordered = typed
         .clone()
@@ -102,7 +112,7 @@ impl Binder<'_> {
     pub(in crate::binder) fn convert_in_googlesql(&self, value: Typed, to: SqlType) -> SqlResult<Scalar> {
         let (from, at) = (value.sql_type, value.position);
         let Scalar::Constant(constant) = &value.scalar else {
-            return if from == to { Ok(value.scalar) } else { cast_call(value, to) };
+            return if from == to || is_error(&value) { Ok(value.scalar) } else { cast_call(value, to) };
         };
         let text = self.decimals.get(&at).filter(|text| {
             to == SqlType::NUMERIC && text.parse().ok().map(Datum::Float).as_ref() == Some(constant)

@@ -86,7 +86,12 @@ impl Executor<'_> {
     }
 
     /// Fails unless a function may run a command that changes or locks something. `is_shared` says whether others see that.
-    pub(super) fn admit_change(&self, command: &str, is_volatile: bool, is_shared: bool) -> SqlResult<()> {
+    pub(in crate::executor) fn admit_change(
+        &self,
+        command: &str,
+        is_volatile: bool,
+        is_shared: bool,
+    ) -> SqlResult<()> {
         if !is_volatile {
             Err(SqlError::new(
                 SqlState::FEATURE_NOT_SUPPORTED,

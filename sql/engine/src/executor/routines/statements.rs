@@ -254,7 +254,12 @@ impl Executor<'_> {
     }
 
     pub(crate) fn named_statement(&self, name: &str) -> SqlResult<Arc<PreparedSql>> {
-        self.services.named_statements.lock().get(name).cloned().ok_or_else(|| undefined_statement(name))
+        self.services
+            .named_statements
+            .lock()
+            .get(name)
+            .map(|named| named.prepared.clone())
+            .ok_or_else(|| undefined_statement(name))
     }
 
     /// Returns the values of the arguments of `EXECUTE`, converted to `types`.

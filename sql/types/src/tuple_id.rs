@@ -1,0 +1,70 @@
+//! Reads and writes values of the type `tid`. The `ctid` of a row is its key.
+//!
+//! Tools read a table in parts that begin at `(PAGE,0)`, which is never a row. Here, all rows are in the first part.
+
+use core_types::{from_hex, to_hex};
+
+use crate::datum::Datum;
+use crate::error::{SqlError, SqlResult};
+use crate::scan::{append, trim_space};
+
+/// First byte of the ids after all rows. No key begins with it.
+const AFTER_ROWS: u8 = 0xff;
+
+fn of_page(page: u32, offset: u16) -> SqlResult<Datum> {
+    match (page, offset) {
+        (0, 0) => Ok(Datum::bytes([])),
+        (_, 0) | (u32::MAX, _) => {
+            Ok(Datum::bytes([&[AFTER_ROWS][..], &page.to_be_bytes(), &offset.to_be_bytes()].concat()))
+        }
+        _ => Err(SqlError::unsupported("a ctid with the number of a row in a page")),
+    }
+}
+
+/// Returns the six bytes of the page and the offset, unless the id is that of a row.
+fn page_and_offset(bytes: &[u8]) -> Option<[u8; 6]> {
+    if bytes.is_empty() { Some([0; 6]) } else { bytes.strip_prefix(&[AFTER_ROWS])?.try_into().ok() }
+}
+
+pub(crate) fn parse(text: &str) -> SqlResult<Datum> {
+    let trimmed = trim_space(text);
+    if let Some(key) = trimmed.strip_prefix("\\x").and_then(from_hex) {
+        return Ok(Datum::bytes(key));
+    }
+    let pair = trimmed.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')?.split_once(','));
+    let numbers =
+        pair.and_then(|(page, offset)| trim_space(page).parse().ok().zip(trim_space(offset).parse().ok()));
+    let (page, offset) = numbers.ok_or_else(|| SqlError::invalid_text("tid", text))?;
+    of_page(page, offset)
+}
+
+pub(crate) fn write(bytes: &[u8], out: &mut Vec<u8>) {
+    match page_and_offset(bytes) {
+        Some([page @ .., high, low]) => {
+            append(out, format_args!("({},{})", u32::from_be_bytes(page), u16::from_be_bytes([high, low])))
+        }
+        None => append(out, format_args!("\\x{}", to_hex(bytes))),
+    }
+}
+
+/// Reads a page and an offset, or a key. Each key is longer than those.
+pub(crate) fn parse_binary(bytes: &[u8]) -> SqlResult<Datum> {
+    match <[u8; 6]>::try_from(bytes) {
+        Ok([page @ .., high, low]) => of_page(u32::from_be_bytes(page), u16::from_be_bytes([high, low])),
+        Err(_) => Ok(Datum::bytes(bytes)),
+    }
+}
+
+/// Fails for the `ctid` of a row. A client that reads the binary form takes its first six bytes for the whole id.
+pub fn check_binary_tuple_id(id: &Datum) -> SqlResult<()> {
+    match id {
+        Datum::Bytes(bytes) if page_and_offset(bytes).is_none() => {
+            Err(SqlError::unsupported("the ctid of a row in the binary format").with_hint("Cast it to text."))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(crate) fn write_binary(bytes: &[u8], out: &mut Vec<u8>) {
+    out.extend_from_slice(page_and_offset(bytes).as_ref().map_or(bytes, |numbers| numbers));
+}
