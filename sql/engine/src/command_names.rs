@@ -44,6 +44,7 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::CreateView(_) => "CREATE VIEW",
         SchemaStatement::Drop { kind: View, .. } => "DROP VIEW",
         SchemaStatement::CreateIndex(_) => "CREATE INDEX",
+        SchemaStatement::SetOwnerOfLargeObject { .. } => "ALTER LARGE OBJECT",
         SchemaStatement::CreateCollation { .. } => "CREATE COLLATION",
         SchemaStatement::CreateExtension { .. } => "CREATE EXTENSION",
         SchemaStatement::DropExtension { .. } => "DROP EXTENSION",

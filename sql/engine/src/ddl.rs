@@ -161,6 +161,9 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
         SchemaStatement::SetOwner { object, if_exists, owner } => {
             owners::set_owner(change, object, *if_exists, owner)?
         }
+        SchemaStatement::SetOwnerOfLargeObject { oid, owner } => {
+            owners::set_owner_of_large_object(change, *oid, owner)?
+        }
         SchemaStatement::SetSchema { object, if_exists, schema } => {
             rename::set_namespace(change, object, *if_exists, schema)?
         }

@@ -7,13 +7,14 @@ use crate::datum::Datum;
 use crate::datum::record::{RecordField, SqlRecord};
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
+use crate::float_text::parse_float;
 use crate::json::Jsonb;
 use crate::modifier::{apply_modifier, string_value};
 use crate::numeric::Numeric;
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, SqlType};
 use crate::supervision::check_value_size;
-use crate::text::{byte_to_char, char_to_byte, parse_float, parse_text, to_text};
+use crate::text::{byte_to_char, char_to_byte, parse_text, to_text};
 use crate::{
     Inet, SqlRange, ZonedTime, bits,
     calendar::{

@@ -9,6 +9,7 @@ mod date_style;
 mod datum;
 mod environment;
 mod error;
+mod float_text;
 mod inet;
 mod interval_style;
 mod json;

@@ -4,7 +4,6 @@ mod array;
 mod clock;
 mod datetime_input;
 mod datetime_output;
-mod float;
 mod interval_input;
 mod interval_output;
 mod range;
@@ -13,12 +12,12 @@ mod scalar;
 
 use core_types::hex_digits;
 
-pub(crate) use self::float::{parse_float, write as write_float};
 pub use self::interval_input::parse_zone_interval;
 pub(crate) use self::scalar::{byte_to_char, char_to_byte};
 use crate::datum::record::unreadable_record;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
+use crate::float_text::{parse_float, write_float};
 use crate::json::{Jsonb, validate_json};
 use crate::json_path::JsonPath;
 use crate::modifier::string_value;
@@ -141,7 +140,7 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
             None => append(out, oid),
         },
         Datum::Int(integer) => append(out, integer),
-        Datum::Float(value) => float::write(base, *value, out),
+        Datum::Float(value) => write_float(base, *value, out),
         Datum::Numeric(number) => append(out, number),
         Datum::Text(text) | Datum::Caseless(text) => out.extend_from_slice(text.as_bytes()),
         Datum::Range(range) => {

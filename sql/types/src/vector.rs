@@ -4,10 +4,10 @@
 
 use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
+use crate::float_text::{parse_float, write_float};
 use crate::scan::{check_consumed, take_array, trim_space};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, MAX_DIMENSIONS};
-use crate::text::{parse_float, write_float};
 
 const SIGN: u32 = 1 << 31;
 

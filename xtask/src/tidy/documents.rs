@@ -56,7 +56,8 @@ pub(super) fn named_tests(sources: &Sources) -> Vec<String> {
 fn item_paths(line: &str) -> impl Iterator<Item = &str> {
     let is_part =
         |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "_:".contains(letter);
-    line.split(['`', '"']).filter(move |text| text.contains("::") && text.chars().all(is_part))
+    line.split(['`', '"'])
+        .filter(move |text| text.contains("::") && !text.starts_with("arn:") && text.chars().all(is_part))
 }
 
 /// Returns whether a module contains the function or module with which `path` ends.

@@ -6,7 +6,9 @@ use sql_functions::{Declared, ResolvedFunction, is_aggregate, resolve_defined, r
 use sql_syntax::ast::{CallExpr, ExprKind, ParameterMode};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Binder, Planned, Typed, bind_stored, error_at, from::column_in_slot, types_of};
+use super::{
+    Binder, Planned, Typed, bind_stored, collations::Derivation, error_at, from::column_in_slot, types_of,
+};
 use crate::{
     plan::{Action, Call, Node, Rows, Scalar, SpecialFunction},
     schema::{DeclaredType, Function, Parameter, ParameterType, Table},
@@ -238,7 +240,14 @@ impl Binder<'_> {
             return value;
         }
         self.layout.has_calls |= !self.state.schema.functions.is_empty();
-        Typed { scalar: Scalar::Special(SpecialFunction::CheckType(declared), vec![value.scalar]), ..value }
+        let of_domain =
+            declared.domain.and_then(|oid| self.state.schema.domain(oid)?.value.collation.as_deref());
+        let collation = match (value.collation, of_domain) {
+            (own @ Derivation::Explicit(_), _) | (own, None) => own,
+            (_, of_domain) => Derivation::of_column(of_domain),
+        };
+        let scalar = Scalar::Special(SpecialFunction::CheckType(declared), vec![value.scalar]);
+        Typed { scalar, collation, ..value }
     }
 }
 

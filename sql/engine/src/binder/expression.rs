@@ -215,7 +215,11 @@ impl Binder<'_> {
             ExprKind::Array(elements) if target.0.is_array => self.array(elements, target.0.element(), at)?,
             _ => self.expression(operand)?,
         };
-        self.cast(value, target, at).map(|value| self.checked(value, declared))
+        let value = self.cast(value, target, at).map(|value| self.checked(value, declared))?;
+        if declared.domain.is_some() {
+            self.operand_collation = value.collation;
+        }
+        Ok(value)
     }
 
     /// Binds a query inside an expression, and returns the outer slots that it reads.

@@ -11,6 +11,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, check_value_size, count_by
 
 use super::{Executor, frame::Flow};
 use crate::{
+    access::Holder,
     interruption::RunResult,
     keys::{DESCRIPTORS, prefix_range, storage_prefix},
     large_objects::{LargeObject, LargeObjectCall, PAGE_BYTES, large_object_storages},
@@ -72,6 +73,12 @@ impl Executor<'_> {
             LargeObjectCall::Open => self.open_large_object(oid, integer(1).unwrap_or(0))?.into(),
             _ => self.use_descriptor(call, first, [integer(1), integer(2)], bytes)?,
         })
+    }
+
+    /// Runs `ALTER LARGE OBJECT .. OWNER TO`, for an owner that the client may name.
+    pub(crate) fn set_owner_of_large_object(&self, oid: u32, owner: Holder) -> RunResult<()> {
+        self.allows_changes.set(true);
+        self.store_large_object(oid, LargeObject { owner, ..self.large_object(oid, true)? })
     }
 
     /// Lists the large objects of the database.
@@ -205,7 +212,7 @@ impl Executor<'_> {
         self.store_large_object(oid, LargeObject { size, ..object })
     }
 
-    /// Returns the key of a descriptor of this transaction. The key of -1 has the number of the next descriptor.
+    /// Returns the key of a descriptor of this transaction. The key of -1 has a number below which none is free.
     fn descriptor_key(&self, number: i64) -> Vec<u8> {
         [&DESCRIPTORS[..], &self.writer().id.to_be_bytes(), &number.to_be_bytes()].concat()
     }
@@ -216,8 +223,13 @@ impl Executor<'_> {
         }
         let read_writer = Some(self.large_object(oid, false)?.writer).filter(|_| mode & WRITE_MODE == 0);
         let next = self.transaction().get(&self.descriptor_key(-1), self.tier)?;
-        let number: i64 = next.as_deref().map_or(Ok(0), decode)?;
-        if number == 0 {
+        let mut number: i64 = next.as_deref().map_or(Ok(0), decode)?;
+        // A dump relies on it that it gets the lowest free number.
+        while self.transaction().get(&self.descriptor_key(number), self.tier)?.is_some() {
+            self.count_row()?;
+            number += 1;
+        }
+        if next.is_none() {
             // Earlier transactions have left their descriptors.
             let (from, to) = prefix_range(DESCRIPTORS.to_vec());
             let old = self.transaction().scan(&from, &to, self.tier)?.collect::<Result<Vec<_>, _>>()?;
@@ -244,7 +256,12 @@ impl Executor<'_> {
         let Descriptor { oid, position: start, read_writer } = decode(&stored.ok_or_else(unknown)?)?;
         let (amount, whence) = (integers[0].unwrap_or(0), integers[1].unwrap_or(1));
         let (result, end) = match call {
-            LargeObjectCall::Close => return self.write(key, None).map(|()| Datum::Int(0)),
+            LargeObjectCall::Close => {
+                let next = self.transaction().get(&self.descriptor_key(-1), self.tier)?;
+                let lowest = number.min(next.as_deref().map_or(Ok(0), decode)?);
+                self.write(self.descriptor_key(-1), Some(encode(&lowest)?))?;
+                return self.write(key, None).map(|()| Datum::Int(0));
+            }
             LargeObjectCall::Write | LargeObjectCall::Truncate if read_writer.is_some() => {
                 let message = format!("large object descriptor {number} was not opened for writing");
                 return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());

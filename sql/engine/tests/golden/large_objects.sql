@@ -90,3 +90,14 @@ SELECT lo_put(900001, 9000, 'x');
 SELECT lo_get(900001, 8190, 3);
 > [lo_get bytea]
 > \x000000
+BEGIN;
+> BEGIN
+SELECT lo_create(900009), lo_open(900009, 131072), lo_open(900009, 131072), lo_close(0), lo_open(900009, 131072), lo_open(900009, 131072);
+> [lo_create oid, lo_open int4, lo_open int4, lo_close int4, lo_open int4, lo_open int4]
+> 900009|0|1|0|0|2
+ALTER LARGE OBJECT 900009 OWNER TO CURRENT_USER;
+> ALTER LARGE OBJECT
+ALTER LARGE OBJECT 900010 OWNER TO CURRENT_USER;
+> ERROR 42704
+ROLLBACK;
+> ROLLBACK

@@ -167,3 +167,8 @@ CREATE INDEX falling ON ports (plain DESC);
 SELECT pg_index_column_has_property('falling'::regclass, 1, 'asc'), pg_index_column_has_property('falling'::regclass, 1, 'nulls_first'), pg_index_column_has_property('falling'::regclass, 2, 'asc');
 > [pg_index_column_has_property bool, pg_index_column_has_property bool, pg_index_column_has_property bool]
 > f|t|NULL
+CREATE DOMAIN label AS text COLLATE numbers;
+> CREATE DOMAIN
+SELECT 'a10'::label < 'a9'::label;
+> [?column? bool]
+> f

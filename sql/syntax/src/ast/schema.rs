@@ -42,6 +42,10 @@ pub enum SchemaStatement {
         if_exists: bool,
         owner: RoleName,
     },
+    SetOwnerOfLargeObject {
+        oid: u32,
+        owner: RoleName,
+    },
     /// `ALTER .. SET SCHEMA`.
     SetSchema {
         object: NamedDefinition,

@@ -38,6 +38,11 @@ impl Parser<'_> {
             return self.parse_alter_function();
         } else if self.peek() == "trigger" {
             return self.parse_alter_trigger();
+        } else if self.eat_phrase("large object") {
+            let oid = self.peek().parse().map_err(|_| self.syntax_error())?;
+            self.skip(1);
+            self.expect_phrase("owner to")?;
+            return Ok(SchemaStatement::SetOwnerOfLargeObject { oid, owner: self.parse_role_name()? });
         } else if self.eat_phrase("default privileges") {
             return self.parse_default_privileges();
         } else if self.eat("database") {

@@ -193,7 +193,7 @@ impl Parser<'_> {
                 ("locale", locale) => Ok(Some(locale)),
                 ("provider", provider) if matches!(provider.as_str(), "icu" | "libc") => Ok(None),
                 ("deterministic", value) if boolean_option(&value) == Some(true) => Ok(None),
-                (_, value) => Err(parser.unsupported(&format!("a collation with {option} = {value}"))),
+                (_, value) => Err(parser.unsupported(format!("a collation with {option} = {value}"))),
             }
         })?;
         let missing =

@@ -119,7 +119,10 @@ TABLE = [
 READS = [
     *xml("GET", "/{bucket}/key"),
     *xml("PUT", "/{bucket}/copy", headers={"x-amz-copy-source": "{bucket}/key"})[:1],
-    *(way("GCS", "GET", OBJECTS + "/key" + query) for query in ["", "?alt=media", "?alt=media&generation={generation}"]),
+    *(
+        way("GCS", "GET", OBJECTS + "/key" + query)
+        for query in ["", "?alt=media", "?alt=media&generation={generation}"]
+    ),
     way("GCS", "POST", OBJECTS + "/key/copyTo/b/{bucket}/o/copy"),
     hdfs("GET", "/key?op=OPEN&data=true"),
     rpc("getBlockLocations", "/key", {2: 0, 3: 1}),

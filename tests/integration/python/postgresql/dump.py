@@ -95,6 +95,19 @@ def check_the_commands_of_the_page_keep_the_dump_of_postgresql():
         expect(len(dumped), len(wanted), name)
 
 
+def check_a_dump_keeps_large_objects_and_their_owners():
+    source, copy = create("files"), create("files_copy")
+    with connect(dbname="files") as files:
+        files.execute(
+            "CREATE ROLE keeper; SELECT lo_from_bytea(7001, 'a'), lo_from_bytea(7002, repeat('b', 50000)::bytea)"
+        )
+        files.execute("ALTER LARGE OBJECT 7002 OWNER TO keeper")
+    shell('pg_dump "$SOURCE" | psql --no-psqlrc --quiet --set=ON_ERROR_STOP=1 "$COPY"', SOURCE=source, COPY=copy)
+    with connect(dbname="files_copy") as files:
+        found = rows(files, "SELECT lo_get(oid), pg_get_userbyid(lomowner) FROM pg_largeobject_metadata ORDER BY oid")
+        expect(found, [(b"a", "postgres"), (b"b" * 50000, "keeper")])
+
+
 def check_a_dump_has_one_snapshot_while_clients_write():
     source, copy, is_over = create("bank"), create("bank_copy"), threading.Event()
     with connect(dbname="bank") as bank:

@@ -17,7 +17,9 @@ TABLES, COLUMNS = ["T", "U", "V"], ["a", "b", "c", "d"]
 TYPES = ["INT64"] * 6 + ["STRING(10)", "STRING(MAX)", "BYTES(10)", "BOOL", "FLOAT64", "FLOAT32", "NUMERIC", "DATE"]
 TYPES += ["TIMESTAMP", "TIMESTAMP", "JSON", "ARRAY<INT64>", "ARRAY<STRING(5)>", "STRING(5)"]
 # Errors for which the emulator differs from Spanner's documentation.
-KNOWN = "NOT NULL must be STORED|cannot become NOT NULL|policy to table .* referenced by|DROP DEFAULT .*Requested change"
+KNOWN = (
+    "NOT NULL must be STORED|cannot become NOT NULL|policy to table .* referenced by|DROP DEFAULT .*Requested change"
+)
 
 
 def maybe(chance, text):

@@ -22,7 +22,7 @@ fn read(base: BaseType, text: &str) -> Option<f64> {
 }
 
 /// Appends the shortest text that is read back as the same number.
-pub(crate) fn write(base: BaseType, float: f64, out: &mut Vec<u8>) {
+pub(crate) fn write_float(base: BaseType, float: f64, out: &mut Vec<u8>) {
     if float.is_nan() {
         return append(out, "NaN");
     }
