@@ -153,7 +153,7 @@ class ProbeRunner:
 
     def write_unless_signed(self, size):
         """Writes an item while the clock of the server is far off. S3 refuses the time in its signatures then."""
-        if self.protocol != "s3":
+        if self.protocol not in ("s3", "events"):
             patiently(lambda: self.write(size))
 
     def forget_delays(self):
