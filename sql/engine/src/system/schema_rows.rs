@@ -146,6 +146,7 @@ pub(super) fn pg_class(state: &SessionState, facts: &dyn StoredFacts, rows: &mut
     for layout in LAYOUTS.iter() {
         let (kind, method) = if layout.is_view { ("v", 0) } else { ("r", HEAP) };
         add_class(rows, layout.oid, layout.namespace, layout.name, kind, layout.columns.len())
+            .set("reltype", layout.oid)
             .set("relam", method);
     }
     Ok(())

@@ -11,7 +11,7 @@ use sql_types::{
 
 use super::{
     definitions::default_text,
-    layouts::{OWNER, Rows},
+    layouts::{LAYOUTS, OWNER, Rows},
     roles::VisibleRoles,
     routines::{LANGUAGES, add_to_pg_proc},
     schema_rows::{HEAP, method_oid},
@@ -68,7 +68,7 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
             .set("typlen", sql_type.length())
             .set("typbyval", is_by_value)
             .set("typtype", kind)
-            .set("typcategory", char::from(sql_type.category()).to_string())
+            .set("typcategory", if kind == "c" { 'C' } else { char::from(sql_type.category()) }.to_string())
             .set("typispreferred", sql_type.is_preferred())
             .set("typelem", element.map_or(0, SqlType::oid))
             .set("typarray", if shown.is_array { 0 } else { shown.array().oid() })
@@ -91,6 +91,27 @@ pub(super) fn pg_type(state: &SessionState, rows: &mut Rows) {
                 .set("typdefaultbin", default.clone())
                 .set("typdefault", default);
         }
+    }
+    // The row type of a system relation has the OID of that relation. No value can have such a type.
+    for layout in LAYOUTS.iter() {
+        let mut row = rows.add();
+        row.set("oid", layout.oid)
+            .set("typname", layout.name)
+            .set("typnamespace", layout.namespace)
+            .set("typrelid", layout.oid)
+            .set("typlen", -1)
+            .set("typbyval", false)
+            .set("typtype", "c")
+            .set("typcategory", "C")
+            .set("typispreferred", false);
+        row.set("typalign", "d").set("typstorage", "x");
+        let (_, functions) = io_functions(SqlType::RECORD);
+        for (column, function) in
+            ["typinput", "typoutput", "typreceive", "typsend"].into_iter().zip(functions)
+        {
+            row.set(column, function);
+        }
+        row.set("typelem", 0).set("typarray", 0).set("typcollation", 0);
     }
     for (name, oid, _) in PSEUDO_TYPES {
         let mut row = rows.add();

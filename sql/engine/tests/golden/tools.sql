@@ -172,3 +172,6 @@ CREATE DOMAIN label AS text COLLATE numbers;
 SELECT 'a10'::label < 'a9'::label;
 > [?column? bool]
 > f
+SELECT DISTINCT typtype, typcategory, typrelid = c.oid FROM pg_class c LEFT JOIN pg_type t ON t.oid = reltype WHERE relkind IN ('r', 'v');
+> [typtype char, typcategory char, ?column? bool]
+> c|C|t
