@@ -232,7 +232,8 @@ impl Authorizer {
         Some((self.rules()?.schema)().access.roles.get(name)?.id)
     }
 
-    /// Returns the role of a valid login, and the roles whose grants it has. Other principals have none.
+    /// Returns the role of a logged-in user, and the roles whose grants the user inherits.
+    /// Other principals have no roles.
     pub fn roles_of(&self, principal: &Principal) -> Vec<Arc<Role>> {
         let (Some(rules), Principal::User(login)) = (self.rules(), principal) else { return Vec::new() };
         let schema = (rules.schema)();

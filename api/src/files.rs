@@ -126,8 +126,8 @@ pub struct FileCaller {
 /// Buckets that keep versions can only be read. Names that a [`FilePath`] cannot have are hidden.
 #[async_trait]
 pub trait FileClient: Send + Sync {
-    /// Fails unless the caller may perform an action on a file, or with `is_directory` on a directory. It needs no other node
-    /// to allow the action, and so may miss a change of the policy in the last second.
+    /// Fails unless the caller may perform an action on a file, or with `is_directory` on a directory.
+    /// Allows the action from this node's own state, and so may miss a policy change of the last second.
     async fn check(&self, action: ObjectAction, path: &FilePath, is_directory: bool) -> ObjectResult<()>;
 
     /// Returns the status of a path, if it exists. If a file and a directory have the same name, returns the directory.

@@ -179,7 +179,7 @@ pub struct NewBatch<'a> {
 
 /// A batch of records from an outbox, in which each record has a position. Positions rise, and are never 0.
 ///
-/// The sender must know that the partition has taken all earlier records for it.
+/// The sender must know that the partition has already appended all earlier records of this outbox.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
     /// The store whose outbox has the records. The positions of two stores are independent.

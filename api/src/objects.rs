@@ -65,7 +65,7 @@ pub enum ObjectError {
     NoBucketLock,
     /// The change would leave a bucket with a [`BucketLock`] that does not keep versions.
     LockNeedsVersions,
-    /// The request asks for a public object, but its bucket has another [`ObjectOwnership`].
+    /// The request asks for a public object, but the bucket's [`ObjectOwnership`] disables ACLs.
     NoAcls,
     /// The policy is not valid, or has a part that is not supported. The text names this part.
     InvalidPolicy(String),
@@ -99,16 +99,17 @@ pub trait Objects: Send + Sync {
 
 /// Reads and changes buckets and objects. Every method that names a bucket may fail with [`ObjectError::NoBucket`].
 ///
-/// Each change, each list and each search for an object checks its [`ObjectAction`] in its own transaction. The caller needs
-/// a grant, or an Allow of the bucket's policy, and a Deny of the policy prevails. Otherwise, the error has the kind
-/// `PermissionDenied`, even if the bucket is missing. The methods that describe buckets check nothing.
+/// Each change, list and lookup of an object checks its [`ObjectAction`] in the same transaction. The caller
+/// needs a grant or an Allow in the bucket's policy, and a Deny overrides both. A refusal has the kind
+/// `PermissionDenied`, even if the bucket is missing. The methods that describe buckets check no permissions.
 #[async_trait]
 pub trait ObjectClient: Send + Sync {
-    /// Fails unless the caller may perform an action. For an action on objects, an empty key stands for any key.
+    /// Fails unless the caller may perform an action.
+    /// An action on objects with an empty key passes if the caller has any access to any key of the bucket.
     async fn check(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()>;
 
-    /// Works like [`ObjectClient::check`], but reads no policy if the caller has the grants. A protocol calls this before
-    /// a change, so that strangers learn nothing and send no body.
+    /// Works like [`ObjectClient::check`], but reads no policy if the caller has the grants.
+    /// Protocols call this before a change, so that unauthorized clients learn nothing and send no body.
     async fn check_early(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()>;
 
     /// Returns whether the caller may perform an action. Reports no refusal to the audit log.
@@ -281,7 +282,7 @@ pub trait ContentWriter: Send {
     /// Appends bytes. After an error, the writer must be dropped.
     async fn write(&mut self, bytes: &[u8]) -> Result<(), Error>;
 
-    /// Frees all but 64 KiB of the memory, until the next call. After an error, the writer must be dropped.
+    /// Frees all but 64 KiB of the writer's memory until the next write. After an error, drop the writer.
     async fn pause(&mut self) -> Result<(), Error>;
 
     /// Stores the content as an object.

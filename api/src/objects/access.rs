@@ -23,7 +23,8 @@ pub struct ObjectCaller {
 }
 
 impl ObjectCaller {
-    /// Returns the node itself. It needs no grants and obeys no policy, but locks bind it too.
+    /// Returns the caller for the node's own work.
+    /// Grants and policies do not limit this caller, but object locks do.
     pub fn node() -> ObjectCaller {
         ObjectCaller {
             authorizer: Arc::new(Authorizer::allow_all()),
@@ -34,7 +35,7 @@ impl ObjectCaller {
     }
 }
 
-/// Says what the key in the name of an [`ObjectAction`] stands for.
+/// Says how an [`ObjectAction`] interprets the key of the name that is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionScope {
     /// The key of an object.
@@ -47,7 +48,8 @@ pub enum ActionScope {
 
 macro_rules! actions {
     ($($scope:ident [$($permission:ident),+]: $($name:ident)+;)+) => {
-        /// An action on a bucket or an object. Policies use these names of Amazon, after `s3:`.
+        /// An action on a bucket or an object.
+        /// The variants have Amazon's names, which policies prefix with `s3:`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[allow(missing_docs, reason = "Amazon documents the names")]
         pub enum ObjectAction {
@@ -80,7 +82,7 @@ actions! {
         GetObjectTagging GetObjectVersionTagging GetObjectRetention GetObjectLegalHold;
     Object [Write]: PutObject DeleteObject PutObjectAcl PutObjectVersionAcl PutObjectTagging PutObjectVersionTagging
         DeleteObjectTagging DeleteObjectVersionTagging AbortMultipartUpload ListMultipartUploadParts;
-    // Versions protect against writers, so `Write` alone does not remove one.
+    // Versioning protects data from writers, so `Write` alone cannot remove a version.
     Object [Write, Drop]: DeleteObjectVersion;
     // A lock needs more than `Write`, because it can keep a disk full for years.
     Object [Alter]: PutObjectRetention PutObjectLegalHold;
@@ -99,7 +101,8 @@ actions! {
 }
 
 impl ObjectAction {
-    /// Returns the action for a request that names a version if `names_version`. Some actions have no other name for that.
+    /// Returns the action's variant for a specific version if `names_version`, such as `GetObjectVersion` for
+    /// `GetObject`. An action without such a variant stays the same.
     #[must_use]
     pub fn for_version(self, names_version: bool) -> ObjectAction {
         use ObjectAction::*;
@@ -117,7 +120,8 @@ impl ObjectAction {
         }
     }
 
-    /// Returns whether a Deny of `other` also denies this action. Naming a version gets around no Deny.
+    /// Returns whether a Deny of `other` also denies this action. A Deny covers requests for specific
+    /// versions too, and a Deny of `GetObject` covers `GetObjectAttributes`.
     pub fn is_denied_with(self, other: ObjectAction) -> bool {
         let is_covered = |action: ObjectAction| self == action || self == action.for_version(true);
         is_covered(other)
@@ -130,7 +134,7 @@ impl ObjectAction {
 pub struct PublicAccessBlock {
     /// `true` if requests that make an object public fail.
     pub blocks_acls: bool,
-    /// `true` if objects that were made public are private all the same.
+    /// `true` if the bucket treats objects with a public ACL as private.
     pub ignores_acls: bool,
     /// `true` if the bucket cannot get a public policy.
     pub blocks_policy: bool,
@@ -138,17 +142,17 @@ pub struct PublicAccessBlock {
     pub restricts_policy: bool,
 }
 
-/// Says whether the writers of a bucket may make single objects public. The names are those of Amazon.
+/// Says whether the writers of a bucket may make single objects public. The variants have Amazon's names.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ObjectOwnership {
-    /// They may not.
+    /// Writers cannot make objects public.
     #[default]
     BucketOwnerEnforced,
-    /// They may not, and the setting was deleted.
+    /// The setting was deleted. Writers cannot make objects public.
     Deleted,
-    /// They may.
+    /// Writers may make objects public.
     BucketOwnerPreferred,
-    /// They may. Objects have no owners, so this differs from the previous value only in its name.
+    /// Works like `BucketOwnerPreferred`, because objects have no owners.
     ObjectWriter,
 }
 

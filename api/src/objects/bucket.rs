@@ -46,9 +46,9 @@ pub enum BucketDocument {
     Cors,
     /// The settings that only Google's JSON API has.
     Google,
-    /// The expiry rules as their client has written them: in the XML of S3, or as an array in the JSON of Google.
+    /// The expiry rules as the client wrote them: in the XML of S3, or as a JSON array of GCS.
     Lifecycle,
-    /// The bucket policy, in Amazon's JSON. The store checks and obeys it.
+    /// The bucket policy, in Amazon's JSON. The store validates and enforces the policy.
     Policy,
     /// The region that the bucket's creator has named.
     Region,
@@ -109,7 +109,7 @@ pub struct ExpiryRule {
     pub from_us: Option<u64>,
     /// Number of days after its replacement at which a version is deleted.
     pub noncurrent_days: Option<u32>,
-    /// Number of the newest replaced versions that stay in any case. Delete markers do not count.
+    /// Number of the newest noncurrent versions that the rule always keeps. Delete markers do not count.
     pub kept_versions: u32,
     /// `true` if a delete marker without older versions is removed at once.
     pub removes_markers: bool,

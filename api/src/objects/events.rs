@@ -1,4 +1,4 @@
-//! Describes the rules by which the changes of a bucket become records of topics.
+//! Describes the rules that publish the changes of a bucket as records of topics.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 pub enum EventKind {
     /// A request has written the object, or a writer has closed, shortened or extended the file.
     Put,
-    /// A form has written the object.
+    /// An upload from an HTML form has written the object.
     Post,
     /// The object was copied, composed or moved to its key.
     Copy,
-    /// A multipart or resumable upload has ended.
+    /// A multipart or resumable upload has completed.
     CompleteMultipartUpload,
     /// The object or one of its versions was removed, or was moved away.
     Delete,
@@ -56,7 +56,7 @@ impl EventKind {
 /// A rule that sends some events of a bucket to a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EventRule {
-    /// Name of the rule, which its events repeat.
+    /// Name of the rule. Each event of the rule contains this name.
     pub id: String,
     /// Patterns for [`EventKind::matches`].
     pub events: Vec<String>,
@@ -64,13 +64,13 @@ pub struct EventRule {
     pub prefix: String,
     /// The rule applies to keys with this suffix.
     pub suffix: String,
-    /// The topic, as the client has named it.
+    /// The ARN of the topic, as the client wrote it.
     pub arn: String,
     /// The region that the events name.
     pub region: String,
     /// Name of the topic.
     pub topic: String,
-    /// Id of the topic and the number of its partitions when the rule was stored. The store sets both, so a key keeps its
-    /// partition, and another topic with the same name gets no events.
+    /// Id and partition count of the topic when the rule was stored; the store sets both. The count keeps
+    /// each key in one partition. The id keeps events out of a later topic with the same name.
     pub partitions: (u128, usize),
 }

@@ -20,7 +20,7 @@ pub struct ListQuery {
 }
 
 impl ListQuery {
-    /// Returns the bucket and the prefix, on which the list needs its [`ObjectAction`](super::ObjectAction).
+    /// Returns the bucket and the prefix on which the list needs its [`ObjectAction`](super::ObjectAction).
     pub fn name(&self) -> ObjectName {
         ObjectName { bucket: self.bucket.clone(), key: self.prefix.clone() }
     }

@@ -190,7 +190,7 @@ pub struct ObjectWrite {
 pub enum VersionChange {
     /// Replaces the tags, or with `None` removes them.
     Tags(Option<Vec<(String, String)>>),
-    /// Lets everybody read the version, or with `false` ends this.
+    /// Makes the version readable by everybody, or with `false` private.
     Public(bool),
     /// Replaces or removes the retention, as far as [`VersionLock::allows_retention`] allows it.
     Retention {

@@ -7,7 +7,8 @@ use core_types::{DecodeError, Decoder, Encoder, GroupId};
 
 use crate::{compaction_state::CompactionState, producers::Producers, transactions::Transactions};
 
-/// Begins a state that has [`PartitionState::delivered_by_objects`]. Other states begin with an offset, as in release 0.1.0.
+/// Marks an encoded state that has [`PartitionState::delivered_by_objects`].
+/// Other states begin with an offset, as in release 0.1.0.
 const HAS_EVENTS: i64 = -1;
 
 /// The state that all replicas of a partition have after the same entry.
@@ -22,7 +23,7 @@ pub(crate) struct PartitionState {
     pub(crate) move_number: u32,
     /// Position of the last record from the outbox of SQL, or 0. Unlike the state of a producer, it never expires.
     pub(crate) delivered_by_sql: u128,
-    /// The same for the outbox of the objects.
+    /// Position of the last record from the outbox of the objects, or 0.
     pub(crate) delivered_by_objects: u128,
 }
 

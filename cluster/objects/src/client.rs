@@ -62,7 +62,7 @@ impl Client {
         .await
     }
 
-    /// Refuses the settings that some nodes would not obey yet, and finds the topics of events.
+    /// Refuses new kinds of settings until all nodes are upgraded, and looks up the topics of event rules.
     async fn prepare(&self, changes: &mut [BucketChange]) -> Result<(), Error> {
         for change in changes {
             let is_new = match change {
@@ -85,7 +85,8 @@ impl Client {
         Ok(())
     }
 
-    /// Sets [`EventRule::partitions`]. Checks the permission first, so that an error tells others nothing about the topic.
+    /// Sets [`EventRule::partitions`].
+    /// Checks the permission first, so that an unauthorized caller cannot learn whether the topic exists.
     fn find_topic(&self, rule: &mut EventRule) -> Result<(), Error> {
         let caller = &self.index.caller;
         caller.authorizer.check(&caller.principal, Permission::Write, &Topic::resource(&rule.topic))?;

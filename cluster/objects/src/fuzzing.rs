@@ -16,7 +16,7 @@ fn policies() -> Vec<Vec<u8>> {
     vec![sample.into()]
 }
 
-/// Checks that the decisions on a directory are never weaker than those on a key in it.
+/// Checks that a policy never protects a directory less than a key in that directory.
 fn policy(bytes: &[u8]) -> bool {
     let Ok(policy) = Policy::parse(bytes, "b") else { return false };
     let requester = Requester { roles: &[("a", true)], address: [127, 0, 0, 1].into(), is_encrypted: false };

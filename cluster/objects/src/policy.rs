@@ -1,6 +1,6 @@
 //! Evaluates bucket policies. Source: Amazon's "IAM JSON policy reference".
 //!
-//! `document` reads the JSON, and refuses it whole if it has any part that this module would not obey.
+//! `document` parses the JSON, and rejects the whole policy if any part is not supported.
 
 mod document;
 mod network;
@@ -27,11 +27,12 @@ struct Statement {
     /// `true` if the bucket itself is among the resources.
     has_bucket: bool,
     keys: Vec<Pattern>,
-    /// All of them must hold.
+    /// The statement applies only if all conditions hold.
     conditions: Vec<Condition>,
 }
 
-/// A condition on a request. With `true`, one of the values must match, and with `false` none.
+/// A condition on a request.
+/// If the variant's flag is `true`, a value must match; if `false`, no value may match.
 #[derive(Debug)]
 enum Condition {
     SecureTransport(Vec<bool>),
@@ -42,8 +43,8 @@ enum Condition {
 /// The client of a request.
 #[derive(Clone, Copy)]
 pub(crate) struct Requester<'a> {
-    /// Names of its user and of that user's roles. Each has `true` if the policy has meant this role, and no earlier one
-    /// with the same name.
+    /// Names of the user and of the user's roles. The flag is `false` if the policy named an earlier role
+    /// with the same name; then only Deny statements apply to the role.
     pub(crate) roles: &'a [(&'a str, bool)],
     pub(crate) address: IpAddr,
     pub(crate) is_encrypted: bool,
@@ -54,7 +55,8 @@ pub(crate) struct Requester<'a> {
 pub(crate) enum Keys<'a> {
     /// This key, or the prefix of a list.
     One(&'a str),
-    /// All keys that may ever begin with this prefix. An Allow must cover them all, and a Deny of any of them prevails.
+    /// All possible keys with this prefix.
+    /// An Allow must cover all these keys, but a Deny needs to match only one.
     Below(&'a str),
 }
 
@@ -79,7 +81,7 @@ impl Policy {
         self.0.iter().any(|statement| statement.denies)
     }
 
-    /// Returns whether the policy allows something to everybody, unless only from some networks.
+    /// Returns whether an Allow applies to everybody, and is not limited to narrow ranges of IP addresses.
     pub(crate) fn is_public(&self) -> bool {
         let limits = |it: &Condition| matches!(it, Condition::SourceIp(true, all) if all.iter().all(Network::is_narrow));
         self.allowances().any(|it| it.roles.is_none() && !it.conditions.iter().any(limits))

@@ -77,7 +77,7 @@ pub(crate) struct Bucket {
     /// See [`api::BucketChange::KeepOlderVersions`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) keeps_older_versions: bool,
-    /// `true` if the bucket's policy has a Deny. Otherwise, a caller with the grants need not read it.
+    /// `true` if the bucket's policy has a Deny. Otherwise, requests that the grants allow skip the policy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_denials: bool,
     /// Ids of the roles that the policy names. A later role with the same name gets nothing from an Allow.

@@ -40,7 +40,8 @@ pub(crate) struct Writer {
     index: Index,
     name: ObjectName,
     size: u64,
-    /// The bytes, as long as they fit into the index. In a paused writer, the bytes of the last block.
+    /// The whole content while it is small enough for the index.
+    /// In a paused writer, the data of the last block.
     inline: Vec<u8>,
     /// The bytes that were not sent yet. They wait even if the blocks are full, because they may be the last ones.
     unsent: Option<BlockWriter>,
@@ -62,7 +63,7 @@ impl Writer {
         Ok(Writer { context, index, name, size: 0, inline: Vec::new(), unsent: None, writes })
     }
 
-    /// Moves the bytes of `inline` into blocks, unless the index takes the content.
+    /// Moves the bytes of `inline` into blocks, unless the content is small enough for the index.
     async fn resume(&mut self) -> Result<(), Error> {
         if self.size <= api::INLINE_OBJECT_BYTES {
             return Ok(());

@@ -1,6 +1,6 @@
 //! Compares vectors of floats, for SQL and CQL. Both vectors must have the same length. Sums have single precision.
 
-/// Number of partial sums. The compiler computes them with one instruction.
+/// Number of independent partial sums, which lets the compiler use SIMD instructions.
 const LANES: usize = 8;
 
 fn sum(left: &[f32], right: &[f32], term: impl Fn(f32, f32) -> f32) -> f32 {

@@ -4,10 +4,11 @@ use crate::http_server::{HttpResponse, ResponseHead};
 
 /// Maximum number of rules of a bucket.
 pub const MAX_RULES: usize = 100;
-/// Maximum number of headers that a preflight request may ask for. Each is compared with each pattern, before any login.
+/// Maximum number of headers in a preflight request.
+/// Limits the pattern matching that a client can cause without a login.
 const MAX_ASKED_HEADERS: usize = 100;
 
-/// A rule that allows some requests of pages. A pattern has at most one star.
+/// A rule that allows some cross-origin requests. A pattern has at most one star.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CorsRule {
     /// Patterns for the origin of the page.

@@ -89,11 +89,12 @@ const MAX_STREAMS: u32 = 10_000;
 const HTTP2_LOGIN_FACTOR: u64 = 3;
 /// Maximum size of a request's headers, in bytes. A URL may have the longest key of an object, with each byte escaped.
 const MAX_HEADER_BYTES: u32 = 32 << 10;
-/// Smallest and largest number of bytes that a client with HTTP/2 may send before the service reads them. A new connection
-/// gets its share of the budget. An upload sends one window for each round trip, so distant clients need large ones.
+/// Smallest and largest flow-control window of an HTTP/2 connection, in bytes. A new connection gets its
+/// share of the memory budget. An upload sends one window per round trip, so distant clients need large
+/// windows.
 const CONNECTION_WINDOW: (usize, usize) = (1 << 20, 16 << 20);
-/// Ratio of the connection's window to that of one request. Two requests that the service does not read cannot hold up
-/// the others.
+/// Ratio of the connection's window to the window of one stream.
+/// With 3, two requests whose bodies the service does not read cannot block the other requests.
 const STREAM_WINDOWS: u32 = 3;
 /// Maximum number of bytes that hyper buffers in each direction of a connection with HTTP/1.1.
 const HTTP1_BUFFER_BYTES: usize = 64 << 10;

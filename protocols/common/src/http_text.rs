@@ -50,8 +50,8 @@ pub fn parameters(text: &str) -> Option<Vec<(String, String)>> {
     pairs.map(|(name, value)| Some((decode(name)?, decode(value)?))).collect()
 }
 
-/// Returns a stored value as ASCII, because many clients fail on other bytes in a header. Like Amazon, encodes the metadata
-/// of a user by RFC 2047. Escapes the other values as in a URL, which browsers reverse in the name of a file.
+/// Encodes a stored value as ASCII, because many clients fail on other bytes in a header. User metadata gets
+/// RFC 2047, as at Amazon. Other values get percent-encoding, which browsers decode in file names.
 pub fn header_value(value: &str, is_of_user: bool) -> Cow<'_, str> {
     if value.bytes().all(|byte| byte == b'\t' || (b' '..=b'~').contains(&byte)) {
         value.into()

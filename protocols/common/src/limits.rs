@@ -2,8 +2,8 @@
 
 use crate::ConnectionQuota;
 
-/// [`ConnectionLimits::write_timeout_ms`] of the protocols for objects and files, whose clients work on a download while
-/// they read it. HDFS has the same default, and Go's client of HDFS relies on it.
+/// [`ConnectionLimits::write_timeout_ms`] for objects and files. The timeout is long because clients process
+/// a download while they read it. HDFS has the same default, on which Go's HDFS client relies.
 pub const DOWNLOAD_TIMEOUT_MS: u64 = 480_000;
 
 /// Limits for the connections of one protocol.

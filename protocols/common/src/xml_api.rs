@@ -23,7 +23,7 @@ pub trait XmlApi: HttpService {
     /// Returns the rules in a bucket's [`api::BucketDocument::Cors`], which has the form of S3.
     fn read_cors(&self, document: &[u8]) -> Vec<CorsRule>;
 
-    /// Returns the document for [`XmlApi::read_cors`].
+    /// Encodes rules as the document that [`XmlApi::read_cors`] reads.
     fn write_cors(&self, rules: &[CorsRule]) -> String;
 }
 

@@ -13,11 +13,11 @@ pub(crate) const TEXT_OPTIONS: [&str; 3] = ["ascii", "case_sensitive", "normaliz
 pub(crate) const VECTOR_OPTIONS: [&str; 4] =
     ["construction_beam_width", "maximum_node_connections", "optimize_for", "similarity_function"];
 
-/// The Latin letters and the punctuation that are no ASCII character with an accent, each with its replacement.
+/// Pairs of a character and its ASCII replacement, for characters that removing accents does not convert.
 const REPLACEMENTS: &str = "ßss ẞSS æae ÆAE œoe ŒOE øo ØO đd ĐD ðd ÐD þth ÞTH łl ŁL ħh ĦH ıi ŧt ŦT ŋn ŊN \
                             ‘' ’' ‚' “\" ”\" „\" «\" »\" ‐- –- —-";
 
-/// The changes that an index makes to a text before it compares it.
+/// The conversions that an index applies to texts before comparing them: lower case, normalization, ASCII.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TextFolding {
     ignores_case: bool,
@@ -43,7 +43,8 @@ impl TextFolding {
         }))
     }
 
-    /// Returns the term of a text. Entries on disk have it.
+    /// Folds a text into its index term.
+    /// Index entries store the result on disk, so the folding must not change.
     pub(crate) fn apply(self, text: &[u8]) -> Vec<u8> {
         let text = String::from_utf8_lossy(text);
         let text = if self.ignores_case { text.to_lowercase() } else { text.into_owned() };

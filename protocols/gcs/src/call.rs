@@ -103,7 +103,8 @@ impl Call {
         Ok(())
     }
 
-    /// Refuses a stranger before a change, which the store checks again. See [`ObjectClient::check_early`].
+    /// Refuses an unauthorized client before a change.
+    /// The store checks again: see [`ObjectClient::check_early`].
     pub(crate) async fn allow_early(&mut self, action: ObjectAction, name: &ObjectName) -> Outcome<()> {
         Ok(self.objects.check_early(action, name).await?)
     }
@@ -179,7 +180,7 @@ impl Call {
         let Some(generation) = generation else {
             return self.find_for(ObjectAction::GetObject, name, None).await;
         };
-        // Clients name the generation of the live object too, which needs no right to read older versions.
+        // Clients also name the generation of the live object, and reading that needs only `GetObject`.
         if !self.objects.allows(ObjectAction::GetObjectVersion, name).await? {
             let live = self.find_for(ObjectAction::GetObject, name, None).await?;
             if live.version.generation == generation {

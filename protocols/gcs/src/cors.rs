@@ -1,7 +1,8 @@
 //! Converts the CORS rules of a bucket, and decides on the requests that pages of other websites send to the JSON API.
 //!
-//! As at Google, any page may send a request with a token, a signature or the id of a resumable upload. Without these, the
-//! page would use only the network of its browser. It then needs a rule of the bucket, and may use only that bucket's objects.
+//! As at Google, any page may send a request with a token, a signature or the id of a resumable upload. Other
+//! requests rely only on the browser's network access. They need a CORS rule, and may use only the objects of
+//! the rule's bucket.
 
 use api::{BucketDocument, ObjectError};
 use http::StatusCode;
@@ -19,7 +20,7 @@ use crate::{
 const EXPOSED: &str =
     "content-range, etag, location, range, x-goog-generation, x-goog-hash, x-guploader-uploadid";
 
-/// A rule as Google writes it. Its headers apply to requests and to responses.
+/// A CORS rule in Google's JSON format. Its list of headers applies to requests and to responses.
 #[derive(Default, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 struct WrittenRule {
@@ -64,8 +65,8 @@ pub(crate) fn describe(rules: Vec<CorsRule>) -> Value {
     json!(Vec::from_iter(rules.into_iter().map(write)))
 }
 
-/// Returns the headers for a request from another website, or for the preflight request that announces it. `is_signed` says
-/// that its signature was checked. The call has no login yet.
+/// Returns the CORS headers for a cross-origin request or its preflight request, or refuses the request.
+/// `is_signed` means that the request's signature was checked. Runs before the login.
 pub(crate) async fn admit(
     call: &mut Call,
     route: &Route,
@@ -76,7 +77,8 @@ pub(crate) async fn admit(
     // A browser never adds a token by itself.
     let may_have_token =
         is_preflight || request.header("authorization").is_some_and(|it| it.starts_with("Bearer "));
-    // Servers name the origin of a page when they begin an upload for it. A page would have needed a preflight request.
+    // A server sends a page's origin when it begins an upload for that page.
+    // A browser sends such JSON only after a preflight request.
     let is_from_server = !is_preflight
         && route.operation == Operation::Upload
         && request.parameter("uploadType") == Some("resumable")

@@ -6,10 +6,10 @@ use crate::failure::{Outcome, invalid};
 
 /// Maximum length of a pattern, in bytes.
 const MAX_BYTES: usize = 1_024;
-/// The characters that do not stand for themselves.
+/// The characters with a special meaning in a pattern.
 const SPECIAL: [char; 5] = ['*', '?', '[', '{', '\\'];
 
-/// Returns the beginning that all names have which match a pattern.
+/// Returns the literal prefix of a pattern. Each matching name begins with this prefix.
 pub(crate) fn literal_start(glob: &str) -> &str {
     glob.split(SPECIAL).next().unwrap_or_default()
 }
@@ -23,7 +23,8 @@ pub(crate) fn parse(glob: &str) -> Outcome<Regex> {
     })
 }
 
-/// Returns `None` for a missing end. Braces that are not closed make the expression invalid.
+/// Translates a pattern into a regular expression. Returns `None` for an unclosed `[` or a final backslash.
+/// An unclosed brace gives an invalid expression.
 fn translate(glob: &str) -> Option<String> {
     let literal = |character: char| escape(character.encode_utf8(&mut [0; 4]));
     let mut characters = glob.chars().peekable();

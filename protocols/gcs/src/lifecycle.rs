@@ -1,7 +1,7 @@
 //! Converts between Google's lifecycle rules and the store's expiry rules.
 //!
-//! The store counts the age of a noncurrent version from its replacement, and Google from its creation. So such a version
-//! may stay longer than at Google, but never goes earlier.
+//! The store counts the age of a noncurrent version from its replacement, and Google from its creation.
+//! So such a version may expire later than at Google, but never earlier.
 
 use api::ExpiryRule;
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ fn rule(written: &Value) -> Outcome<ExpiryRule> {
     }
 }
 
-/// Describes rules that S3 has stored.
+/// Converts expiry rules that were stored through S3 into Google's lifecycle rules.
 pub(crate) fn describe(rules: &[ExpiryRule]) -> Vec<Value> {
     let mut described = Vec::new();
     for rule in rules {
@@ -88,7 +88,8 @@ pub(crate) fn describe(rules: &[ExpiryRule]) -> Vec<Value> {
             if !rule.prefix.is_empty() {
                 condition["matchesPrefix"] = json!([rule.prefix]);
             }
-            // All clients keep this condition if they send the rule back, and `rule` then refuses it.
+            // Mark a filter that Google lacks with a condition that clients preserve.
+            // `rule` refuses the rule if a client sends it back.
             if !rule.tags.is_empty() || rule.larger_than.or(rule.smaller_than).or(rule.from_us).is_some() {
                 condition["matchesStorageClass"] = json!(["CONDITION_OF_S3"]);
             }

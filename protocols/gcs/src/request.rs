@@ -40,7 +40,8 @@ impl Request {
         Ok(Request { method, segments, headers, origin, parameters })
     }
 
-    /// Turns a browser's preflight request into the request that it announces. Returns whether it was one.
+    /// Turns a preflight request into the request that it announces.
+    /// Returns whether the request was a preflight.
     pub(crate) fn follow_preflight(&mut self) -> bool {
         let announced =
             self.header("access-control-request-method").filter(|_| self.method == Method::OPTIONS);

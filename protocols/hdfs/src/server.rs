@@ -133,7 +133,7 @@ impl Connection {
         ClientOrigin { protocol: NAME, address: self.context.peer.ip() }
     }
 
-    /// Returns the address of the client, and whether the connection has TLS. Only WebHDFS can have it.
+    /// Returns the address of the client, and whether the connection uses TLS. Only WebHDFS supports TLS.
     pub(crate) fn link(&self) -> (IpAddr, bool) {
         (self.context.peer.ip(), false)
     }

@@ -58,7 +58,7 @@ impl RowEncoder<'_> {
         self.put_values(out, row, is_binary)
     }
 
-    /// Appends each value after its length.
+    /// Appends each value with a length prefix.
     pub(crate) fn put_values(
         &self,
         out: &mut Vec<u8>,

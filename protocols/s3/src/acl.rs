@@ -12,7 +12,7 @@ use crate::{
 pub(crate) const PUBLIC_READ: &str = "public-read";
 const EVERYBODY: &str = "http://acs.amazonaws.com/groups/global/AllUsers";
 const GRANTEE: &str = "Grantee xmlns:xsi=\"http://www.w3.org/2001/XMLSchema-instance\" xsi:type=";
-/// The elements of a public access block.
+/// Names of the XML elements for the four settings of a [`PublicAccessBlock`], in the order of its fields.
 const BLOCKS: [&str; 4] =
     ["BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets"];
 
@@ -21,12 +21,14 @@ pub(crate) fn unsupported() -> Failure {
         .with("Holdfast supports only the ACLs private and, on objects, public-read. Use `holdfast grant`, or a bucket policy.")
 }
 
-/// Returns [`api::ObjectDescription::public_in`] as the header of a request asks for it.
+/// Returns the bucket's name for [`api::ObjectDescription::public_in`] if the request has
+/// `x-amz-acl: public-read`.
 pub(crate) fn public_in(request: &Request) -> Option<String> {
     (request.header("x-amz-acl") == Some(PUBLIC_READ)).then(|| request.name.bucket.clone())
 }
 
-/// Returns whether a document `AccessControlPolicy` lets everybody read. Fails if it has another grant than that of the owner.
+/// Returns whether an `AccessControlPolicy` lets everybody read.
+/// Fails for any other grant, except grants to the owner.
 pub(crate) fn is_public(root: &Element) -> Outcome<bool> {
     let mut is_public = false;
     for grant in &root.child("AccessControlList").ok_or_else(malformed_xml)?.children {

@@ -88,7 +88,8 @@ impl Call {
         Ok(())
     }
 
-    /// Fails if a page would use only the address of its browser, which a policy may allow.
+    /// Refuses an anonymous change from another website without a CORS rule.
+    /// Otherwise, a page could use a policy that allows its browser's IP address.
     pub(crate) fn check_login(&self) -> Outcome<()> {
         if self.needs_login && self.principal == Principal::Anonymous {
             return Err(
@@ -107,21 +108,23 @@ impl Call {
         self.server.store.authorizer.share_name(&self.principal)
     }
 
-    /// Checks an action on the request's object or bucket. The store does not check the reads of settings itself.
+    /// Checks an action on the request's object or bucket.
+    /// Reads of settings need this, because the store does not check them.
     pub(crate) async fn allow(&mut self, action: ObjectAction) -> Outcome<()> {
         self.objects.check(action, &self.request.name).await?;
         self.admit();
         Ok(())
     }
 
-    /// Refuses a stranger before a change, which the store checks again. See [`ObjectClient::check_early`].
+    /// Refuses an unauthorized client before a change.
+    /// The store checks again: see [`ObjectClient::check_early`].
     pub(crate) async fn allow_early(&mut self, action: ObjectAction) -> Outcome<()> {
         self.objects.check_early(action, &self.request.name).await?;
         self.admit();
         Ok(())
     }
 
-    /// Lifts the time limit of a client without a login, after the store has allowed its request.
+    /// Cancels the login timeout of an anonymous client, after the store has allowed its request.
     pub(crate) fn admit(&self) {
         if self.principal == Principal::Anonymous && self.server.authenticator.is_required() {
             self.client.admit_anonymous();

@@ -9,10 +9,10 @@ use crate::{
 
 pub(crate) const ROOT: &str = "CORSConfiguration";
 const METHODS: [&str; 5] = ["GET", "PUT", "POST", "DELETE", "HEAD"];
-/// The elements of a rule that have lists.
+/// Names of the XML elements that a rule may repeat.
 const LISTS: [&str; 4] = ["AllowedOrigin", "AllowedMethod", "AllowedHeader", "ExposeHeader"];
 
-/// Checks a new document.
+/// Validates a CORS configuration before the bucket stores it.
 pub(crate) fn check(root: &Element) -> Outcome<()> {
     root.allow_only(&["CORSRule"])?;
     if !(1..=MAX_RULES).contains(&root.children.len()) {

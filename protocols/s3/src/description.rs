@@ -24,7 +24,8 @@ pub(crate) const STORED_HEADERS: [&str; 6] = [
 ];
 pub(crate) const REDIRECT: &str = "x-amz-website-redirect-location";
 pub(crate) const STORAGE_CLASS: &str = "x-amz-storage-class";
-/// The only class besides STANDARD, as in MinIO. It is stored and shown, but such an object has as many copies as others.
+/// The only storage class besides STANDARD, as in MinIO.
+/// The class does not change an object's number of copies.
 pub(crate) const REDUCED_REDUNDANCY: &str = "REDUCED_REDUNDANCY";
 pub(crate) const USER_PREFIX: &str = "x-amz-meta-";
 /// Maximum size of the names and values of a user's metadata, in bytes.

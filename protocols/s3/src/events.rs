@@ -8,7 +8,7 @@ use crate::{
 };
 
 const MAX_RULES: usize = 100;
-/// Maximum length of the id of a rule, which each event repeats, in bytes.
+/// Maximum length of a rule's id, in bytes. Each event contains the id.
 const MAX_ID_BYTES: usize = 255;
 
 /// Returns the rules in a document `NotificationConfiguration`. Their events will name `region`.

@@ -1,4 +1,4 @@
-//! Answers the URLs with which Compose files, Kubernetes and `mc ready` check a server of MinIO.
+//! Answers MinIO's health check URLs, which Compose files, Kubernetes and `mc ready` use.
 
 use http::StatusCode;
 
@@ -14,7 +14,7 @@ pub(crate) fn status_of(request: &Request, is_cut_off: impl FnOnce() -> bool) ->
             None
         }
         "live" => Some(StatusCode::OK),
-        // MinIO answers whether the node may be stopped. Only `holdfast status` knows that.
+        // This request asks whether the node may be stopped, which only `holdfast status` can tell.
         "cluster" if request.parameter("maintenance") == Some("true") => Some(StatusCode::NOT_IMPLEMENTED),
         "ready" | "cluster" | "cluster/read" => {
             Some(if is_cut_off() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK })

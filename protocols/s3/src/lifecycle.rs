@@ -124,7 +124,8 @@ fn midnight_us(date: &str) -> Outcome<u64> {
     Ok(time_s.ok_or_else(|| invalid_argument("Date", date, "'Date' must be at midnight GMT"))? * 1_000_000)
 }
 
-/// Describes rules that Google's JSON API has stored. They have no other filter than a prefix.
+/// Converts expiry rules that were stored through Google's JSON API into XML.
+/// Such rules filter only by prefix.
 pub(crate) fn xml(rules: &[ExpiryRule]) -> Xml {
     let mut xml = Xml::new(ROOT);
     for (number, rule) in (1..).zip(rules) {

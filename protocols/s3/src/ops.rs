@@ -1,4 +1,5 @@
-//! Executes the operations. The store checks their access. One that reads a body or a setting asks it first.
+//! Executes the operations.
+//! The store checks access, but operations that read a body or a setting check first.
 
 mod bucket_settings;
 mod buckets;

@@ -54,7 +54,7 @@ impl XmlApi for S3Service {
     }
 
     fn assign(&self, client: &HttpClient, request: &HttpRequest) -> XmlAssignment {
-        // Pages get the answers of S3, unless they begin a resumable upload.
+        // The XML API answers cross-origin requests, except a POST, which may begin a resumable upload.
         if is_from_other_website(request) && request.method() != Method::POST {
             return XmlAssignment::XmlApi;
         }
@@ -204,7 +204,8 @@ async fn execute_operation(
             .with("This node cannot reach the majority of its cluster: use another node."));
     }
     *allowance = find_allowance(call, operation).await?;
-    // Without logins, only a rule may let a page in. With them, a page needs a rule or a signature for each change.
+    // Without logins, each cross-origin request needs a CORS rule.
+    // With logins, a cross-origin change needs a rule or a signature.
     call.needs_login =
         is_foreign && allowance.is_none() && !matches!(call.request.method.as_str(), "GET" | "HEAD");
     let needs_rule =

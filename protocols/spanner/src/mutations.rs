@@ -54,8 +54,8 @@ fn check_count(count: usize) -> SqlResult<usize> {
 }
 
 impl CommitMutations {
-    /// Returns the number of mutations as Spanner counts them, without the entries of indexes. It adds them to the
-    /// `earlier` ones of the transaction, and fails if the sum is too large.
+    /// Returns `earlier` plus the number of these mutations as Spanner counts them, without index entries.
+    /// Fails if the sum exceeds the limit of a transaction.
     pub(crate) fn count(&self, earlier: usize) -> SqlResult<usize> {
         let mut count = check_count(earlier)?;
         for mutation in wire::repeated(&self.0, self.1) {

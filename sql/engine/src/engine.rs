@@ -57,7 +57,7 @@ pub struct Settings {
     pub outbox_bytes: usize,
     /// Size of the keys and values beyond which a range is split, in bytes. Default 512 MiB.
     pub range_bytes: u64,
-    /// Number of connections that the listener accepts. The engine only shows it.
+    /// Maximum number of connections of the listener. The engine reports this limit, but does not enforce it.
     pub max_connections: usize,
 }
 

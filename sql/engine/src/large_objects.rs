@@ -10,7 +10,7 @@ use sql_types::SqlType;
 
 use crate::{access::Holder, schema::StorageId};
 
-/// Size of the parts in which an object is stored, in bytes. This number is on disk.
+/// Size of the pages in which an object is stored, in bytes. This size is part of the disk format.
 pub(crate) const PAGE_BYTES: u64 = 8 << 10;
 
 #[derive(Serialize, Deserialize)]

@@ -163,7 +163,7 @@ impl Variables {
         Ok(variables)
     }
 
-    /// Gives a variable that describes the server its value.
+    /// Sets a read-only variable that describes the server.
     pub(crate) fn set_constant(&mut self, name: &str, value: &str) {
         Arc::make_mut(&mut self.current).store(name, value);
         self.initial = self.current.clone();

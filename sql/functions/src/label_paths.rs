@@ -41,7 +41,8 @@ fn level(call: &FunctionCall<'_>) -> SqlResult<i64> {
     Ok(labels(call.text(0)?).count() as i64)
 }
 
-/// Takes an offset and a length. A negative one counts from the end of the path.
+/// Returns the labels for an offset and an optional length.
+/// A negative offset or length counts from the path's end.
 fn subpath(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let (level, offset) = (level(call)?, call.int(1)?);
     let start = if offset < 0 { level + offset } else { offset };

@@ -11,7 +11,7 @@ use crate::errors::invalid_parameter;
 use crate::signature::{Declared, INT4, INT8, INTERVAL, NUMERIC, Signatures, TIMESTAMP, TIMESTAMPTZ};
 
 pub(crate) fn declare(table: &mut Signatures) {
-    // The engine replaces the argument of these three with an array that has the values of all rows.
+    // For the next three functions, the engine computes all rows, and passes their values as an array.
     let relation = Declared::Type(SqlType::REGCLASS);
     table
         .set("pg_partition_ancestors", &[relation], relation, |call| rows_of_array(call, 1))

@@ -107,13 +107,14 @@ impl TopicWriter {
     }
 }
 
-/// Lets the commit of `transaction` add a small record with a key. `topic` has the topic's id and its number of partitions.
+/// Adds a small record with a key to the outbox when `transaction` commits.
+/// `topic` is the topic's id and `partitions` its partition count.
 ///
-/// The record has no timestamp of its own, so only the topic's limit for batches could refuse it. That limit does not apply.
-/// The caller thus needs no current catalog.
+/// The caller needs no current catalog, because no setting of the topic can refuse the record.
+/// The record has no timestamp of its own, and the topic's batch size limit is not checked.
 ///
 /// # Errors
-/// If `max_queue_bytes` wait for the partition, or if the transaction cannot take the record.
+/// If the partition's queue already holds `max_queue_bytes`, or if the transaction cannot take the record.
 pub fn add_keyed_record(
     transaction: &mut KvTransaction,
     (topic, partitions): (u128, usize),

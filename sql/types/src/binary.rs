@@ -149,7 +149,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, message)
 }
 
-/// Returns the text of a type such as `jsonb`, which follows the number of its version.
+/// Returns the text after the version byte, in the binary format of a type such as `jsonb`.
 fn versioned_text(base: BaseType, mut bytes: &[u8]) -> SqlResult<&str> {
     match take_array(&mut bytes)? {
         [JSONB_VERSION] => decode_utf8(bytes),

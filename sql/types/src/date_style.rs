@@ -54,7 +54,7 @@ impl DateStyle {
     }
 }
 
-/// Sets a part, and returns whether it had another value.
+/// Sets a part of the style, and returns whether that part was already set to a different value.
 fn set<T: Copy + PartialEq>(part: &mut Option<T>, value: T) -> bool {
     part.replace(value).is_some_and(|earlier| earlier != value)
 }

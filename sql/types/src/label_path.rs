@@ -50,7 +50,7 @@ pub struct PathPattern<'a>(Vec<Item<'a>>);
 /// Matches `least` to `most` labels.
 struct Item<'a> {
     is_negated: bool,
-    /// A star has none, and matches each label.
+    /// The alternatives for a label. A star has no alternatives, and matches any label.
     variants: Vec<Variant<'a>>,
     least: usize,
     most: usize,

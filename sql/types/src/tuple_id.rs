@@ -1,6 +1,7 @@
 //! Reads and writes values of the type `tid`. The `ctid` of a row is its key.
 //!
-//! Tools read a table in parts that begin at `(PAGE,0)`, which is never a row. Here, all rows are in the first part.
+//! Tools split a table into `ctid` ranges at `(PAGE,0)`, which is never a row.
+//! Here, all rows are in the first range.
 
 use core_types::{from_hex, to_hex};
 
@@ -8,7 +9,7 @@ use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{append, trim_space};
 
-/// First byte of the ids after all rows. No key begins with it.
+/// First byte of the ids that sort after all rows. No row key begins with this byte.
 const AFTER_ROWS: u8 = 0xff;
 
 fn of_page(page: u32, offset: u16) -> SqlResult<Datum> {
@@ -47,7 +48,8 @@ pub(crate) fn write(bytes: &[u8], out: &mut Vec<u8>) {
     }
 }
 
-/// Reads a page and an offset, or a key. Each key is longer than those.
+/// Reads six bytes as a page and an offset, and other lengths as a row key.
+/// Row keys are longer than six bytes.
 pub(crate) fn parse_binary(bytes: &[u8]) -> SqlResult<Datum> {
     match <[u8; 6]>::try_from(bytes) {
         Ok([page @ .., high, low]) => of_page(u32::from_be_bytes(page), u16::from_be_bytes([high, low])),
@@ -55,7 +57,7 @@ pub(crate) fn parse_binary(bytes: &[u8]) -> SqlResult<Datum> {
     }
 }
 
-/// Fails for the `ctid` of a row. A client that reads the binary form takes its first six bytes for the whole id.
+/// Refuses the `ctid` of a row in the binary format, because a client would read only its first six bytes.
 pub fn check_binary_tuple_id(id: &Datum) -> SqlResult<()> {
     match id {
         Datum::Bytes(bytes) if page_and_offset(bytes).is_none() => {

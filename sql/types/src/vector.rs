@@ -1,6 +1,7 @@
 //! Reads and writes values of the type `vector` of the extension pgvector.
 //!
-//! A datum has four bytes for each element, so that the bytes have the order of the vectors. This format is on disk.
+//! A datum has four bytes for each element, encoded so that byte order equals vector order.
+//! This format is on disk.
 
 use crate::datum::Datum;
 use crate::error::{SqlError, SqlResult};
@@ -19,7 +20,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
 pub fn from_elements(elements: impl IntoIterator<Item = SqlResult<f32>>) -> SqlResult<Datum> {
     let mut bytes = Vec::new();
     for element in elements {
-        // The sum turns minus zero into zero, which must have the same bytes.
+        // Adding zero turns -0.0 into 0.0, so that equal vectors have equal bytes.
         let element = element? + 0.0;
         if !element.is_finite() {
             let what = if element.is_nan() { "NaN" } else { "infinite value" };

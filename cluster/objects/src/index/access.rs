@@ -1,4 +1,4 @@
-//! Decides what a caller may do with buckets and objects. S3, GCS and HDFS all pass here (ADR 85).
+//! Decides what a caller may do with buckets and objects, for S3, GCS and HDFS alike (ADR 85).
 //!
 //! An action is *given* by the caller's grants, or by an Allow of the bucket's policy. It is allowed if it is given, and no
 //! Deny applies. [`ObjectAction::permissions`] lists the grants of each action.
@@ -20,7 +20,8 @@ use crate::{
 
 /// Number of policies that a node keeps decoded.
 const KEPT_POLICIES: usize = 256;
-/// Maximum number of users and roles in a policy. Each request decodes their ids with its bucket.
+/// Maximum number of users and roles in a policy.
+/// Their ids are in the bucket's record, which each request decodes.
 const MAX_POLICY_ROLES: usize = 100;
 
 /// Says which keys the name of a [`Need`] stands for.
@@ -34,7 +35,7 @@ pub(crate) enum Extent {
     Subtree,
 }
 
-/// An action that a request needs.
+/// An action that a request needs permission for, and the keys that the action applies to.
 #[derive(Clone, Copy)]
 pub(crate) struct Need<'a> {
     pub(crate) action: ObjectAction,
@@ -62,7 +63,7 @@ impl Need<'_> {
     }
 
     pub(crate) fn is_granted(&self, caller: &ObjectCaller) -> bool {
-        // Clients ask for these before they use any key.
+        // Clients call these two before they use any key, so a grant on any key is enough.
         if matches!(self.action, ObjectAction::HeadBucket | ObjectAction::GetBucketLocation) {
             return has_grant_below(caller, self.name);
         }
@@ -74,7 +75,7 @@ impl Need<'_> {
     pub(super) fn refuse(&self, caller: &ObjectCaller, verdict: Verdict) -> Error {
         let ObjectCaller { authorizer, principal, .. } = caller;
         let (permissions, resource) = (self.action.permissions(), self.resource());
-        // A stranger learns nothing about the policy.
+        // A caller without a grant or an Allow gets the ordinary error, which does not reveal the policy.
         if !verdict.is_given
             && let Err(refusal) =
                 permissions.iter().try_for_each(|it| authorizer.check(principal, *it, &resource))
@@ -86,7 +87,7 @@ impl Need<'_> {
     }
 }
 
-/// The answers of the grants and the policy to a [`Need`].
+/// The result of checking a [`Need`] against the grants and the policy.
 #[derive(Clone, Copy)]
 pub(crate) struct Verdict {
     pub(crate) is_given: bool,
@@ -121,7 +122,8 @@ pub(super) fn has_grant_below(caller: &ObjectCaller, prefix: &ObjectName) -> boo
     caller.authorizer.has_any_within(&caller.principal, &prefix_resource(prefix))
 }
 
-/// Decides on a need. `bucket` is `None` if it does not exist.
+/// Checks a [`Need`] against the caller's grants and the bucket's policy.
+/// `bucket` is `None` for a missing bucket.
 pub(super) fn decide(
     transaction: &IndexTransaction,
     bucket: Option<&Bucket>,
@@ -147,7 +149,7 @@ pub(super) fn decide(
     })
 }
 
-/// Fails unless the caller may do what it needs.
+/// Fails unless the grants or the policy allow `need`, and no Deny applies.
 pub(super) fn allow(
     transaction: &IndexTransaction,
     bucket: Option<&Bucket>,
@@ -157,7 +159,8 @@ pub(super) fn allow(
     if verdict.is_allowed() { Ok(()) } else { Err(need.refuse(&transaction.caller, verdict).into()) }
 }
 
-/// Fails unless an action is given to the caller on the whole bucket. A setting that passes it on to others needs this.
+/// Fails unless a grant or an Allow gives the caller an action on the whole bucket. Ignores Deny statements.
+/// Used for settings that give this action to others.
 pub(super) fn require_given(
     transaction: &IndexTransaction,
     bucket: &Bucket,
@@ -169,7 +172,7 @@ pub(super) fn require_given(
     if verdict.is_given { Ok(()) } else { Err(need.refuse(&transaction.caller, verdict).into()) }
 }
 
-/// Returns whether any action on any key with a prefix is given to the caller.
+/// Returns whether a grant or an Allow gives the caller any action on any key with a prefix.
 pub(super) fn reaches_below(
     transaction: &IndexTransaction,
     bucket: Option<&Bucket>,
@@ -204,9 +207,10 @@ pub(crate) fn verdict(transaction: &IndexTransaction, need: Need<'_>) -> IndexRe
     decide(transaction, transaction.get::<Bucket>(&records::bucket(&need.name.bucket))?.as_ref(), need)
 }
 
-/// Fails unless a version's lock allows a change. `allows` learns whether the change bypasses the mode GOVERNANCE.
+/// Fails unless a version's lock allows a change.
+/// `allows` receives `true` if the change bypasses GOVERNANCE mode.
 ///
-/// Asking for the bypass without its permission is no error, because many clients ask with each deletion.
+/// A bypass without its permission is ignored, because many clients request the bypass with each deletion.
 pub(super) fn check_lock(
     transaction: &IndexTransaction,
     (bucket, name): (&Bucket, &ObjectName),
@@ -238,7 +242,7 @@ pub(super) fn make_public(
     if bucket.info.ownership.has_acls() {
         return allow(transaction, Some(bucket), Need::of(action, name)).map(|()| Some(name.bucket.clone()));
     }
-    // Programs that were set up for MinIO ask for what the policy does anyway.
+    // Accept `public-read` for a key that the policy makes public: programs set up for MinIO send it.
     let is_public =
         ask_policy(transaction, bucket, &Principal::Anonymous, |policy, requester, may_allow| {
             may_allow && policy.allows(requester, ObjectAction::GetObject, Keys::One(&name.key))
@@ -246,7 +250,7 @@ pub(super) fn make_public(
     if is_public { Ok(None) } else { Err(ObjectError::NoAcls.into()) }
 }
 
-/// Checks a new policy of `bucket`, or the removal of its policy, and notes in the bucket what requests need to know of it.
+/// Validates a new policy, or its removal, and stores a summary of the policy in `bucket` for later requests.
 pub(super) fn admit_policy(
     transaction: &IndexTransaction,
     bucket: &mut Bucket,
@@ -255,7 +259,7 @@ pub(super) fn admit_policy(
     let parsed = json.map(|json| Policy::parse(json, &bucket.info.name)).transpose();
     let policy = parsed.map_err(ObjectError::InvalidPolicy)?.unwrap_or_default();
     policy.check_effects().map_err(ObjectError::InvalidPolicy)?;
-    // Nobody can give an action to others without having it.
+    // The caller must have each action that the policy gives to others.
     let allowed = Vec::from_iter(policy.allowed_actions());
     for action in
         ObjectAction::ALL.iter().filter(|it| allowed.contains(it) && **it != ObjectAction::CreateBucket)
@@ -285,8 +289,8 @@ pub(super) fn admit_policy(
     Ok(())
 }
 
-/// Returns what `ask` finds in the policy of `bucket`, for `principal` on the caller's connection. Its last argument is
-/// `false` if the public access block cancels each Allow.
+/// Calls `ask` with the bucket's policy, and with `principal` on the caller's connection as the requester.
+/// The last argument of `ask` is `false` if the public access block disables all Allow statements.
 fn ask_policy<T>(
     transaction: &IndexTransaction,
     bucket: &Bucket,
@@ -295,7 +299,7 @@ fn ask_policy<T>(
 ) -> IndexResult<T> {
     let ObjectCaller { authorizer, address, is_encrypted, .. } = &*transaction.caller;
     let roles = authorizer.roles_of(principal);
-    // A policy that was stored without logins has no ids.
+    // A policy that was stored while logins were off has no role ids, so names alone match.
     let is_meant = |role: &api::Role| bucket.policy_roles.get(&role.name).is_none_or(|id| *id == role.id.0);
     let names = Vec::from_iter(roles.iter().map(|role| (role.name.as_str(), is_meant(role))));
     let is_restricted = bucket.info.public_access_block.is_some_and(|block| block.restricts_policy);
@@ -315,7 +319,8 @@ fn policy_of(transaction: &IndexTransaction, bucket: &Bucket) -> IndexResult<Arc
     }
     let policy = Arc::new(match Policy::parse(&json, &bucket.info.name) {
         Ok(policy) => policy,
-        // Release 0.1.0 has accepted some fields that are errors now. Its policies only allow.
+        // Release 0.1.0 accepted some fields that are now errors.
+        // Its policies have no Deny, so ignoring one is safe.
         Err(cause) if !bucket.has_denials => {
             tracing::warn!(
                 bucket = bucket.info.name,

@@ -22,7 +22,7 @@ pub(crate) fn find(transaction: &mut IndexTransaction, name: &str) -> IndexResul
     Ok(transaction.get_checked(&records::bucket(name))?.ok_or(ObjectError::NoBucket)?)
 }
 
-/// Works like [`find`], for the bucket of an object or a list on which the caller must be allowed an action.
+/// Works like [`find`], but first checks that the caller may perform an action on an object or a list.
 pub(crate) fn find_for(
     transaction: &mut IndexTransaction,
     action: ObjectAction,
@@ -163,7 +163,7 @@ fn configure(
                 }
             }
             BucketChange::Expiry(rules) => {
-                // The node deletes for the caller, and no policy applies to the node.
+                // Expiry later deletes as the node, which no policy limits, so check the caller now.
                 for rule in rules {
                     let action = ObjectAction::DeleteObject.for_version(rule.noncurrent_days.is_some());
                     let name = &api::ObjectName { bucket: name.clone(), key: rule.prefix.clone() };
@@ -188,7 +188,7 @@ fn configure(
             }
             BucketChange::Events(rules) => {
                 bucket.has_events = !rules.is_empty();
-                // Events show the keys of the bucket.
+                // Events reveal the keys of the bucket, so the caller must be allowed to list the bucket.
                 if bucket.has_events {
                     access::allow(
                         transaction,

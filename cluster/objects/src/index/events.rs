@@ -12,9 +12,10 @@ use serde_json::{Value, json};
 use super::transaction::{IndexError, IndexResult, IndexTransaction, decode};
 use crate::records::{self, Bucket, Entry, NAME_AT};
 
-/// Size of the events that may wait for one partition, in bytes. Further changes then fail as busy.
+/// Maximum size of the undelivered events for one partition, in bytes. Further changes then fail as busy.
 const MAX_WAITING_BYTES: usize = 64 << 20;
-/// Maximum number of entries in and below a directory whose rename or deletion has events. One commit holds all of them.
+/// Maximum number of entries below a directory whose rename or deletion causes events.
+/// One commit holds all events.
 const MAX_DIRECTORY_ENTRIES: usize = 5_000;
 /// The bytes that are escaped in the key of an event. A space becomes a plus.
 const IN_KEY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/').remove(b' ');
@@ -48,7 +49,7 @@ pub(super) fn of_version(
     add(transaction, &rules, name, kind, version)
 }
 
-/// Adds the event for a file. A file that has a writer is announced only when it is closed.
+/// Adds the event for a file. Skips a file that is open for writing, unless the event is a deletion.
 pub(super) fn of_file(
     transaction: &mut IndexTransaction,
     name: &ObjectName,
@@ -59,7 +60,7 @@ pub(super) fn of_file(
     add_of_file(transaction, &rules, name, kind, entry)
 }
 
-/// Adds an event for each file in and below the directory `id`, whose keys have or get the prefix `name`.
+/// Adds an event for each file below the directory `id`. `name` is the directory's old or new key prefix.
 pub(super) fn of_directory(
     transaction: &mut IndexTransaction,
     name: &ObjectName,
@@ -72,7 +73,7 @@ pub(super) fn of_directory(
     let mut room = MAX_DIRECTORY_ENTRIES;
     while let Some((id, path)) = directories.pop() {
         let prefix = records::entry(id, &[]);
-        // A file that another transaction adds meanwhile would lack its event.
+        // Conflict with transactions that add a file meanwhile, because such a file would get no event.
         transaction.check_prefix(&prefix);
         let entries = transaction.scan(&prefix, &[])?.take(room + 1).collect::<IndexResult<Vec<_>>>()?;
         room = room.checked_sub(entries.len()).ok_or_else(|| {
@@ -152,7 +153,8 @@ fn message(
 ) -> Value {
     let caller = &transaction.caller;
     let time = jiff::Timestamp::from_microsecond(transaction.now_us() as i64).unwrap_or_default();
-    // Two changes of a key conflict, so the later one has a later snapshot. Within a transaction, the work grows.
+    // Two changes of a key conflict, so the later change has a later snapshot.
+    // The work counter orders the events within one transaction.
     let sequencer = format!("{:016X}{:08X}", transaction.kv.snapshot_timestamp(), transaction.work());
     let key = utf8_percent_encode(&name.key, IN_KEY).to_string().replace(' ', "+");
     let mut object = json!({ "key": key, "sequencer": sequencer });

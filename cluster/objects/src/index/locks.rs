@@ -30,7 +30,7 @@ pub(super) fn of_new_version(
     let default =
         bucket.info.lock.and_then(|lock| lock.default_retention).map(|(mode, period)| VersionRetention {
             mode,
-            // Some clients keep only milliseconds, and must be able to send the same time again.
+            // Round up to milliseconds, so that clients with that precision can send the same time back.
             until_us: transaction
                 .now_us()
                 .next_multiple_of(1_000)

@@ -245,7 +245,7 @@ fn older_versions_expire_after_their_replacement_and_then_their_delete_marker() 
         fixture.change(BucketChange::Expiry(vec![ExpiryRule { kept_versions: 1, ..rule.clone() }])).await;
         fixture.expire_on(111).await;
         assert_eq!(fixture.versions().await, ["deleted!", "deleted", "kept", "kept"]);
-        // Google's rule for versions that have a newer one keeps the last version of a deleted object.
+        // Google's condition `numNewerVersions` keeps the last version of a deleted object.
         let newer =
             ExpiryRule { kept_versions: 1, counts_current: true, noncurrent_days: Some(0), ..rule.clone() };
         fixture.change(BucketChange::Expiry(vec![newer])).await;

@@ -63,7 +63,7 @@ pub(crate) struct IndexState {
     migrated_at: AtomicU64,
     /// The placements that were read last, with their version.
     pub(super) placements: Mutex<(u128, Arc<Vec<ReplicaSet>>)>,
-    /// Policies that were read lately, each with its text, by the root of its bucket.
+    /// Caches parsed policies with their JSON, by the root id of their bucket.
     pub(super) policies: Mutex<BTreeMap<u128, (Bytes, Arc<Policy>)>>,
 }
 

@@ -128,7 +128,8 @@ pub(crate) fn find_generation(
     })
 }
 
-/// Returns the version that `search` finds, if the caller may do what it needs, or reads a version that was made public.
+/// Returns the version that `search` finds, if `need` is allowed.
+/// Without a Deny, anybody may read a public version.
 fn find_allowed(
     transaction: &mut IndexTransaction,
     need: Need<'_>,
@@ -255,7 +256,7 @@ pub(crate) fn delete(
     delete_with_events(transaction, bucket, deletion, [EventKind::Delete, EventKind::DeleteMarkerCreated])
 }
 
-/// Works like [`delete`], with these events for a removal and for a new delete marker.
+/// Works like [`delete`], but takes the event kinds for a removed version and for a new delete marker.
 pub(super) fn delete_with_events(
     transaction: &mut IndexTransaction,
     bucket: &Bucket,
@@ -295,7 +296,8 @@ pub(super) fn delete_with_events(
     Ok(Ok(DeletedObject { delete_marker: stored.version.is_delete_marker.then_some(stored.version.id) }))
 }
 
-/// Checks the access, the conditions and the lock.
+/// Fails unless the caller may delete the object and the deletion's conditions hold.
+/// If `removes_version`, the version's object lock must allow the removal too.
 fn check_deletion(
     transaction: &IndexTransaction,
     (bucket, name): (&Bucket, &ObjectName),
@@ -369,7 +371,7 @@ pub(crate) fn change(
             VersionChange::Tags(ref tags) => description.tags = tags.clone().unwrap_or_default(),
             VersionChange::Public(false) => description.public_in = None,
             VersionChange::Public(true) => {
-                // Otherwise, a writer could read the objects of others.
+                // Require read access, or a writer could read any object by making it public.
                 let read = Need::of(ObjectAction::GetObject.for_version(id.is_some()), name);
                 access::allow(transaction, Some(bucket), read)?;
                 description.public_in = access::make_public(transaction, (bucket, name), action)?;

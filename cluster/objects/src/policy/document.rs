@@ -1,4 +1,5 @@
-//! Reads the JSON of a policy. An unknown or repeated field is an error, because the policy could mean less without it.
+//! Parses the JSON of a policy.
+//! An unknown or repeated field is an error, because ignoring the field could change the policy's meaning.
 
 use api::ObjectAction;
 use serde::{Deserialize, Deserializer, de::IgnoredAny};
@@ -108,7 +109,7 @@ struct Prefix {
     values: Values<String>,
 }
 
-/// Reads a condition. Dropping one that is `null` would let its statement apply to more requests.
+/// Reads a condition, and rejects `null`. Ignoring the condition would apply its statement to more requests.
 fn not_null<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Option<T>, D::Error> {
     T::deserialize(from).map(Some)
 }
@@ -174,9 +175,9 @@ fn actions(text: &str, denies: bool) -> Result<Vec<ObjectAction>, String> {
     let pattern = Pattern::with_stars(&text.to_ascii_lowercase());
     let is_named = |action: ObjectAction| pattern.matches(&format!("s3:{action:?}").to_ascii_lowercase());
     let is_selected = |action: &ObjectAction| match *action {
-        // Like a grant of `all`, a star does not allow it.
+        // An Allow must name the bypass without a star. A grant of `all` excludes the bypass too.
         ObjectAction::BypassGovernanceRetention if !denies && text.contains('*') => false,
-        // Amazon has no action of this name.
+        // Amazon has no action `HeadBucket`, and uses `ListBucket` for that request.
         ObjectAction::HeadBucket => is_named(*action) || is_named(ObjectAction::ListBucket),
         _ => is_named(*action),
     };

@@ -2,11 +2,11 @@
 
 use std::net::IpAddr;
 
-/// The addresses of one version of IP that begin with the same bits.
+/// A range of IPv4 or IPv6 addresses with a common prefix (CIDR).
 #[derive(Debug)]
 pub(super) struct Network {
     address: IpAddr,
-    /// Number of the last bits, which may differ.
+    /// Number of bits after the prefix.
     free_bits: u32,
 }
 
@@ -18,7 +18,8 @@ impl Network {
         let address: IpAddr = address.parse().ok()?;
         let all_bits: u32 = if address.is_ipv4() { 32 } else { 128 };
         let free_bits = bits.map_or(Some(0), |bits| all_bits.checked_sub(bits.parse().ok()?))?;
-        // `contains` reads such an address of a client as one of IPv4, so it would never match.
+        // Reject IPv4-mapped IPv6 addresses.
+        // `contains` converts clients' addresses to IPv4, so these never match.
         (address.to_canonical() == address).then_some(Network { address, free_bits })
     }
 
@@ -31,7 +32,7 @@ impl Network {
         different.unbounded_shr(self.free_bits) == 0
     }
 
-    /// Returns whether Amazon takes the network for private: it has a prefix of at least 8 bits, or 32 with IPv6.
+    /// Returns whether Amazon treats the range as private: a prefix of at least 8 bits, or 32 with IPv6.
     pub(super) fn is_narrow(&self) -> bool {
         self.free_bits <= if self.address.is_ipv4() { 24 } else { 96 }
     }

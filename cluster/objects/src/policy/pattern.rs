@@ -14,7 +14,8 @@ impl Pattern {
         Pattern(text.split('*').map(str::to_owned).collect())
     }
 
-    /// Returns whether `text` matches. The time is linear, because the first place of each part is the best one.
+    /// Returns whether `text` matches.
+    /// Needs no backtracking, because the earliest match of each part is enough.
     pub(super) fn matches(&self, text: &str) -> bool {
         let [first, middle @ .., last] = &self.0[..] else { return self.0[0] == text };
         let rest = text.strip_prefix(first.as_str()).and_then(|rest| rest.strip_suffix(last.as_str()));

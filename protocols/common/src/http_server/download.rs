@@ -24,9 +24,10 @@ use crate::{memory_wait::wait_for_memory, reserved_bytes::keep_reserved};
 
 /// Memory of a [`ContentReader`] with a long range, in bytes.
 const READER_BYTES: usize = 512 << 10;
-/// Length of the range that a download reads after it has lost its reader, in bytes. It may lose the next one too.
+/// Length of the range that a download reads after its parked reader was dropped, in bytes.
+/// The range is short because the next reader may be dropped too.
 const SHORT_RANGE_BYTES: u64 = 64 << 10;
-/// Factor by which the range grows each time that a reader has lasted to its end.
+/// Factor by which the next range grows after a reader has reached the end of its range.
 const RANGE_GROWTH: u64 = 16;
 /// Time for which a download waits for the memory of its reader.
 const MEMORY_LIMIT: Duration = Duration::from_secs(20);
@@ -38,7 +39,7 @@ pub(super) const PORTION_BYTES: (usize, usize) = (8 << 10, 128 << 10);
 /// Holds the parked readers of one listener.
 pub struct Downloads {
     max_parked: usize,
-    /// The next ticket, and the readers by their tickets. The first reader has waited longest.
+    /// The last ticket issued, and the parked readers by ticket. The first reader has waited longest.
     parked: Mutex<(u64, BTreeMap<u64, OpenReader>)>,
 }
 
@@ -52,7 +53,8 @@ struct OpenReader {
 }
 
 impl Downloads {
-    /// Creates the state of a listener that has `transfer_bytes` of memory. Parked readers take up to a quarter of it.
+    /// Creates the state of a listener with `transfer_bytes` of memory.
+    /// Parked readers use up to a quarter of that.
     pub fn new(transfer_bytes: usize) -> Arc<Downloads> {
         Arc::new(Downloads { max_parked: transfer_bytes / 4 / READER_BYTES, parked: Mutex::default() })
     }
@@ -80,26 +82,26 @@ impl Downloads {
     }
 }
 
-/// A range of an object on its way to a client.
+/// Sends a range of an object to a client.
 pub(super) struct Download {
     downloads: Arc<Downloads>,
     open: Box<dyn Fn(Range<u64>) -> Box<dyn ContentReader> + Send>,
-    /// The bytes that hyper has not got yet.
+    /// The range of bytes that hyper has not received yet.
     rest: Range<u64>,
-    /// The share of the client's user.
+    /// The memory pool of the client's user.
     memory: MemoryPool,
-    /// Counts the pieces that hyper still has.
+    /// Counts the bytes of the pieces that hyper still holds.
     pieces: MemoryPool,
-    /// Ticket of the parked reader, which may be gone.
+    /// Ticket of the parked reader. The listener may have dropped that reader.
     ticket: Option<u64>,
     /// Length of the range of the last reader, in bytes.
     range_bytes: u64,
     reading: Option<BoxFuture<'static, Result<OpenReader, Error>>>,
-    /// Number of bytes that are left of the present portion.
+    /// Number of bytes left in the current portion.
     room: usize,
     /// [`Drains::count`] at the last piece, or when the download last began to wait.
     seen_drains: u64,
-    /// Number under which the download waits for drains.
+    /// Id of this download among the waiters of [`Drains`].
     waiter: u64,
 }
 
@@ -125,18 +127,18 @@ impl Download {
         }
     }
 
-    /// Reads the first bytes. Returns them if they are all bytes of the range.
+    /// Reads the first bytes, and returns them if they cover the whole range. Otherwise parks the reader.
     pub(super) async fn begin(&mut self) -> Result<Option<Bytes>, Error> {
         let reader = poll_fn(|context| self.poll_reader(context)).await?;
         if reader.ready.len() as u64 == self.rest.end - self.rest.start {
-            // A part of a block would keep the store's whole buffer while a slow client reads it.
+            // Copy the bytes, because a slice would keep the store's whole buffer alive for a slow client.
             return Ok(Some(Bytes::copy_from_slice(&reader.ready)));
         }
         self.ticket = Some(self.downloads.park(reader));
         Ok(None)
     }
 
-    /// Lets the first portion wait until the socket has taken the head of the response, which hyper writes next.
+    /// Delays the first portion until the socket has taken the response headers, which hyper writes next.
     pub(super) fn follow_head(&mut self, drains: &Drains) {
         (self.waiter, self.seen_drains) = (drains.new_waiter(), drains.count());
     }
@@ -195,7 +197,7 @@ impl Download {
         read
     }
 
-    /// Opens a reader for up to `range_bytes` of the rest. If memory is short, a parked reader makes room.
+    /// Opens a reader for up to `range_bytes` of `rest`. If memory is short, drops the oldest parked reader.
     fn open_reader(&mut self, range_bytes: u64) -> BoxFuture<'static, Result<OpenReader, Error>> {
         self.range_bytes = range_bytes;
         let end = self.rest.end.min(self.rest.start.saturating_add(range_bytes));

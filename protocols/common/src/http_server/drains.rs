@@ -7,7 +7,8 @@ use std::{
 
 use runtime::sync::ConnectionMutex;
 
-/// Counts the times that a socket has taken all output, and holds the tasks that wait for the next time.
+/// Counts *drains*, the moments when a socket has taken all output, and holds the tasks that wait for the
+/// next drain.
 #[derive(Debug, Default)]
 pub(super) struct Drains(ConnectionMutex<State>);
 
@@ -23,7 +24,7 @@ impl Drains {
         self.0.lock().count
     }
 
-    /// Returns the number under which a new download waits.
+    /// Returns a waiter id for a new download.
     pub(super) fn new_waiter(&self) -> u64 {
         let mut state = self.0.lock();
         state.last_waiter += 1;
@@ -44,8 +45,8 @@ impl Drains {
         Poll::Pending
     }
 
-    /// Counts a drain, and wakes the other tasks that wait for it. Returns whether the calling task has waited too. That
-    /// task goes on by itself, because waking it would also wake another thread.
+    /// Counts a drain, and wakes the other waiting tasks. Returns whether the calling task was waiting too.
+    /// The calling task is not woken, because that would also wake another thread.
     pub(super) fn report(&self, context: &Context<'_>) -> bool {
         let mut state = self.0.lock();
         state.count += 1;

@@ -89,11 +89,12 @@ impl ResponseBody {
         ResponseBody { source: Some(source), ..ResponseBody::default() }
     }
 
-    /// Creates a body with a `range` of an object, whose readers `open` returns. They take `memory` only while the client
-    /// accepts bytes. The caller sets the header `Content-Length`.
+    /// Creates a body that sends a `range` of an object, with readers from `open`. While the client is slow,
+    /// the listener may drop a reader to free `memory`. The caller sets the header `Content-Length`.
     ///
     /// # Errors
-    /// If the first bytes cannot be read. A lost object thus gets an error, and no broken response.
+    /// If the first bytes cannot be read.
+    /// The client then gets an error status instead of a truncated response.
     pub async fn download(
         downloads: Arc<Downloads>,
         memory: MemoryPool,

@@ -11,7 +11,7 @@ use crate::deadline::{Deadline, after};
 
 /// Time within which a fast client fills a batch, in milliseconds.
 const FAST_MS: u64 = 200;
-/// Size of a batch of a slow client, in bytes. A paused writer keeps as much.
+/// Size of a batch of a slow client, in bytes. A paused writer keeps up to the same amount.
 const SLOW_BATCH_BYTES: usize = 64 << 10;
 /// Time between two attempts to get the memory again, and the number of attempts.
 const ATTEMPTS: (Duration, u32) = (Duration::from_millis(20), 3_000);
@@ -19,7 +19,8 @@ const ATTEMPTS: (Duration, u32) = (Duration::from_millis(20), 3_000);
 /// Number of writers for which [`Uploads`] has spare memory.
 const SPARE_WRITERS: usize = 4;
 
-/// Lends memory to the uploads of one listener, for one batch each. So paused uploads end even if they fill a user's share.
+/// Lends spare memory to the uploads of one listener, for one batch at a time.
+/// Paused uploads can thus finish even if they fill their user's memory pool.
 #[derive(Clone)]
 pub struct Uploads {
     spare: MemoryPool,
@@ -31,19 +32,19 @@ impl Default for Uploads {
     }
 }
 
-/// The bytes of an upload that have arrived, and that its writer has not got yet.
+/// Holds the received bytes of an upload until they are passed to its writer.
 pub struct UploadBatch {
     memory: MemoryReservation,
     /// Size of `memory` while the writer works, in bytes.
     working_bytes: usize,
     uploads: Uploads,
-    /// Memory with which the writer works if `memory` could not grow.
+    /// Spare memory that the writer uses if `memory` could not grow.
     borrowed: Option<MemoryReservation>,
     pieces: Vec<Bytes>,
     bytes: usize,
-    /// End of the time for this batch. `None` before its first wait.
+    /// Time at which the client counts as slow. `None` until the batch first waits for bytes.
     deadline: Option<Deadline>,
-    /// `true` once the deadline has passed. Until the next batch begins, it describes the previous one.
+    /// `true` once the deadline has passed. Keeps its value until the next batch begins.
     is_late: bool,
     has_ended: bool,
 }
@@ -95,7 +96,7 @@ impl UploadBatch {
             None => {
                 pause.await?;
                 self.borrowed = None;
-                // A piece keeps the whole buffer into which it was received.
+                // Copy the pieces, because each piece keeps its whole receive buffer alive.
                 self.pieces = Vec::from_iter((self.bytes > 0).then(|| self.pieces.concat().into()));
                 self.memory
                     .resize(self.memory.bytes().min(SLOW_BATCH_BYTES + self.bytes.max(SLOW_BATCH_BYTES)));

@@ -47,7 +47,8 @@ impl NearestSearch {
         Ok(NearestSearch { column: plan.column, similarity: plan.similarity, vector, limit: rows as usize })
     }
 
-    /// Returns a key that is lower for a more similar row. Returns `None` if the row has no vector with a similarity.
+    /// Returns a sort key that is lower for a more similar row.
+    /// Returns `None` if the row's vector is missing or its similarity is undefined.
     pub(super) fn rank(&self, metadata: &TableMetadata, row: &RowParts<'_>) -> Option<Bytes> {
         let stored = floats(&row.value(metadata, self.column)?);
         let similarity = self.similarity.of(&self.vector, &stored);

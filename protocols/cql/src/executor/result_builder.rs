@@ -369,7 +369,7 @@ impl<'a> ResultBuilder<'a> {
         }
         let by = match execution.nearest.as_ref().zip(parts) {
             Some((nearest, parts)) => {
-                // The rows stay sorted, and only the best ones stay.
+                // Keep the rows sorted, and keep only the `limit` most similar rows.
                 let worst = self.unsorted.get(nearest.limit - 1).map(|(by, _)| by);
                 let rank = nearest.rank(&execution.plan.table, parts);
                 let Some(rank) = rank.filter(|rank| worst.is_none_or(|worst| rank < worst)) else {

@@ -78,7 +78,8 @@ impl Settings {
     }
 }
 
-/// Returns the changes for the fields of a resource that S3 has too. `block` is the bucket's present one.
+/// Returns the changes for the bucket settings that GCS shares with S3.
+/// `block` is the current public access block.
 fn shared_changes(
     call: &Call,
     fields: &Value,

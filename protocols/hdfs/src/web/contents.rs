@@ -166,7 +166,8 @@ impl OpenFile {
     }
 }
 
-/// Receives the next bytes of a body, and notes their time. Returns no bytes if the client has sent none for some seconds.
+/// Receives the next bytes of a body, and records the time in `received_at`.
+/// Returns empty bytes if the client is idle, and fails after [`IDLE_LIMIT`].
 async fn next_bytes(
     request: &mut Request,
     clock: &Clock,

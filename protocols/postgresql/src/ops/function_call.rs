@@ -1,4 +1,4 @@
-//! Executes FunctionCall, by which drivers use large objects.
+//! Executes the message FunctionCall, which drivers send to use large objects.
 
 use sql::{ParsedStatement, StatementOutcome};
 use sql_types::{Datum, SqlError, SqlResult};

@@ -18,7 +18,7 @@ use crate::{
     xml::{Element, Xml},
 };
 
-/// Maximum size of a setting, in bytes, of the lifecycle rules, and of the policy.
+/// Maximum size of a setting, in bytes. Lifecycle rules and policies have their own limits below.
 const MAX_BYTES: usize = 64 << 10;
 const MAX_LIFECYCLE_BYTES: usize = 512 << 10;
 const MAX_POLICY_BYTES: usize = 20 << 10;

@@ -24,7 +24,8 @@ pub(super) const PART_BYTES: usize = 400;
 /// Maximum number of parts in a response.
 pub(super) const MAX_LISTED_PARTS: usize = 1_000;
 
-/// Returns the version that the request names, which is no delete marker, if the client may perform `action` on it.
+/// Returns the version that the request names, if the client may perform `action` on it.
+/// Fails for a delete marker.
 pub(super) async fn find(call: &mut Call, action: ObjectAction) -> Outcome<FoundObject> {
     let id = call.request.version()?;
     let found = call.objects.find(action.for_version(id.is_some()), &call.request.name, id).await;

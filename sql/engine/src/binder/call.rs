@@ -247,7 +247,7 @@ impl Binder<'_> {
         if let Some(function) =
             LARGE_OBJECT_FUNCTIONS.iter().find(|own| own.name == name && accepts(own.arguments))
         {
-            // The function writes while the statement reads, as a function of a user may.
+            // Like a user-defined function, this function may write while the statement reads.
             self.layout.has_calls = true;
             let arguments = self.convert_all(arguments, function.arguments)?;
             return Ok(Typed::new(

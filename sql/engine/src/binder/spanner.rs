@@ -118,7 +118,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds the expression of a definition. In GoogleSQL, that of a default can be the pending commit timestamp.
+    /// Binds an expression in a schema definition.
+    /// In GoogleSQL, a default may be `PENDING_COMMIT_TIMESTAMP()`.
     pub(super) fn defined_value(&mut self, expr: &Expr) -> SqlResult<Typed> {
         match &expr.kind {
             ExprKind::GoogleSql(own) if let GoogleSqlExpr::Written { expr, .. } = &**own => {

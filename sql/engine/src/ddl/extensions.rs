@@ -1,4 +1,5 @@
-//! Runs `CREATE EXTENSION` and `DROP EXTENSION`, which change what `pg_extension` lists, and whether their types can be named.
+//! Runs `CREATE EXTENSION` and `DROP EXTENSION`.
+//! They update `pg_extension`, and show or hide the extension's types.
 
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};

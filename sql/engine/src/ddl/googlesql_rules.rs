@@ -14,7 +14,8 @@ use crate::{
     system::SessionState,
 };
 
-/// Fails if the new schema breaks a rule. A rule that an earlier version has let the old schema break stays broken.
+/// Fails if a schema change breaks a rule.
+/// Tolerates violations that the old schema has from an earlier release.
 pub(super) fn check_change(change: &Change<'_, '_>) -> SqlResult<()> {
     let (old, new) = (&*change.state.schema, &change.schema);
     if !new.database.is_googlesql {
@@ -140,7 +141,7 @@ fn reads_plain_column(table: &Table, mut positions: Vec<usize>) -> bool {
     false
 }
 
-/// Adds the faults of the checks and the defaults that a table has not had `before`.
+/// Adds the faults of a table's checks and defaults that are new or have changed since `before`.
 fn add_faults_of_expressions(
     state: &SessionState,
     before: Option<&Table>,

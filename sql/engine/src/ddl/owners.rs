@@ -159,7 +159,8 @@ pub(super) fn set_owner(
 
 pub(super) fn set_owner_of_large_object(change: &Change<'_, '_>, oid: u32, role: &RoleName) -> RunResult<()> {
     match new_owner(change.state, Some(role))? {
-        // A role that is new in this transaction gets its id at the commit, which only changes definitions.
+        // A role created in this transaction gets its id at commit.
+        // The commit updates definitions, but no large objects.
         Holder::Role(id) if change.state.rights.roles().roles.values().all(|own| own.id != id) => {
             Err(SqlError::unsupported("giving a large object to a role that is not committed").into())
         }

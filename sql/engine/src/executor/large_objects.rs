@@ -1,6 +1,6 @@
 //! Runs the functions of large objects. Only the owner of an object, and users of the whole database, may use it.
 //!
-//! The open descriptors are private keys, so that they follow savepoints and repeated runs of a statement.
+//! Open descriptors are stored under private keys, so savepoints and statement retries roll them back.
 
 use std::sync::Arc;
 
@@ -29,7 +29,7 @@ const READ_MODE: i64 = 0x40000;
 struct Descriptor {
     oid: u32,
     position: u64,
-    /// [`LargeObject::writer`] when the object was opened. It is `None` if it was opened for writing.
+    /// [`LargeObject::writer`] at the time of opening, to detect later changes. `None` if opened for writing.
     read_writer: Option<u64>,
 }
 
@@ -75,7 +75,8 @@ impl Executor<'_> {
         })
     }
 
-    /// Runs `ALTER LARGE OBJECT .. OWNER TO`, for an owner that the client may name.
+    /// Runs `ALTER LARGE OBJECT .. OWNER TO`.
+    /// The caller must have checked that the client may choose `owner`.
     pub(crate) fn set_owner_of_large_object(&self, oid: u32, owner: Holder) -> RunResult<()> {
         self.allows_changes.set(true);
         self.store_large_object(oid, LargeObject { owner, ..self.large_object(oid, true)? })
@@ -119,7 +120,8 @@ impl Executor<'_> {
         Ok(object)
     }
 
-    /// Stores the record of an object. Each change does so, and so conflicts with all others.
+    /// Stores the record of an object.
+    /// Each change writes this record, so concurrent changes of an object conflict.
     fn store_large_object(&self, oid: u32, object: LargeObject) -> RunResult<()> {
         let writer = self.writer().id;
         self.write(self.large_object_key(oid), Some(encode(&LargeObject { writer, ..object })?))
@@ -212,7 +214,8 @@ impl Executor<'_> {
         self.store_large_object(oid, LargeObject { size, ..object })
     }
 
-    /// Returns the key of a descriptor of this transaction. The key of -1 has a number below which none is free.
+    /// Returns the key of a descriptor of this transaction.
+    /// The key for -1 stores where the search for a free number starts.
     fn descriptor_key(&self, number: i64) -> Vec<u8> {
         [&DESCRIPTORS[..], &self.writer().id.to_be_bytes(), &number.to_be_bytes()].concat()
     }
@@ -224,13 +227,13 @@ impl Executor<'_> {
         let read_writer = Some(self.large_object(oid, false)?.writer).filter(|_| mode & WRITE_MODE == 0);
         let next = self.transaction().get(&self.descriptor_key(-1), self.tier)?;
         let mut number: i64 = next.as_deref().map_or(Ok(0), decode)?;
-        // A dump relies on it that it gets the lowest free number.
+        // Take the lowest free number, because the scripts of `pg_dump` rely on that.
         while self.transaction().get(&self.descriptor_key(number), self.tier)?.is_some() {
             self.count_row()?;
             number += 1;
         }
         if next.is_none() {
-            // Earlier transactions have left their descriptors.
+            // Delete the descriptors that earlier transactions have left.
             let (from, to) = prefix_range(DESCRIPTORS.to_vec());
             let old = self.transaction().scan(&from, &to, self.tier)?.collect::<Result<Vec<_>, _>>()?;
             old.into_iter().try_for_each(|(key, _)| self.write(key.to_vec(), None))?;
@@ -290,7 +293,8 @@ impl Executor<'_> {
             }
             _ => {
                 let object = self.large_object(oid, false)?;
-                // PostgreSQL would go on reading the bytes of the time when the object was opened.
+                // PostgreSQL would return the bytes as of the time of opening.
+                // This engine cannot, so the read fails.
                 if read_writer.is_some_and(|writer| ![writer, self.writer().id].contains(&object.writer)) {
                     let message = format!("large object {oid} has changed since it was opened");
                     return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message).into());

@@ -126,11 +126,11 @@ pub struct PreparedSql {
 /// A prepared statement that a session keeps under a name.
 pub(crate) struct NamedStatement {
     pub(crate) prepared: Arc<PreparedSql>,
-    /// Microseconds since 2000.
+    /// Time of the preparation, in microseconds since 2000.
     pub(crate) prepared_at: i64,
-    /// `true` if it comes from `PREPARE`, and not from the message Parse.
+    /// `true` if `PREPARE` created the statement, `false` if the message Parse did.
     pub(crate) is_from_sql: bool,
-    /// Accounts for the name.
+    /// Reserves the memory of this entry and its name.
     pub(crate) _memory: MemoryReservation,
 }
 

@@ -40,7 +40,8 @@ fn combine(decisive: bool, values: impl Iterator<Item = RunResult<Option<bool>>>
 }
 
 impl Executor<'_> {
-    /// Applies the modifier of a type. PostgreSQL cuts off the spaces for which a column has no room, but Spanner fails.
+    /// Applies a type modifier, such as a length.
+    /// PostgreSQL trims excess trailing spaces of a `varchar`, but Spanner fails.
     pub(super) fn fit(
         &self,
         value: Datum,

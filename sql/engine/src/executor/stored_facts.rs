@@ -62,7 +62,7 @@ impl StoredFacts for Executor<'_> {
 }
 
 impl Executor<'_> {
-    /// Returns the sum of 4, 8 and 16, as far as a relation accepts `UPDATE`, `INSERT` and `DELETE`.
+    /// Returns a bit mask of the commands that a relation accepts: `UPDATE` 4, `INSERT` 8, `DELETE` 16.
     pub(super) fn updatable_events(&self, oid: &Datum, includes_triggers: bool) -> RunResult<i64> {
         const EVENTS: [(TriggerEvent, i64); 3] =
             [(TriggerEvent::Update, 4), (TriggerEvent::Insert, 8), (TriggerEvent::Delete, 16)];

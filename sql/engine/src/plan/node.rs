@@ -214,7 +214,8 @@ pub(crate) struct Aggregate {
     pub(crate) call: Call,
     pub(crate) is_distinct: bool,
     pub(crate) order: Vec<SortKey>,
-    /// `true` if only those rows count whose first sort key is that of the first row, and not NULL.
+    /// `true` if the aggregate uses only the rows that tie with the first row on the first sort key.
+    /// Rows with NULL in that key are skipped. Implements `HAVING MIN` and `HAVING MAX`.
     pub(crate) takes_first_peers: bool,
     pub(crate) filter: Option<Scalar>,
     pub(crate) slot: usize,

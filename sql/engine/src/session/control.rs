@@ -51,7 +51,7 @@ pub(super) struct Block {
     cursors_at_start: u64,
     pub(super) notifications: SentNotifications,
     pub(super) deferred_checks: DeferredChecks,
-    /// Counts what the statements have changed, as Spanner counts mutations.
+    /// Number of mutations that the transaction's statements have made, as Spanner counts them.
     pub(super) mutation_count: u64,
     savepoints: Vec<Savepoint>,
 }

@@ -415,7 +415,7 @@ fn index_definition(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> 
     Ok(text.into())
 }
 
-/// Returns a property of the order of an index's column. It is NULL for a column that is only included.
+/// Returns an ordering property of an index column, such as `asc`. Returns NULL for an `INCLUDE` column.
 fn index_column_property(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
     let found = state.names().indexes().find(|(_, index)| index.oid == oid(values));
     let place = usize::try_from(integer(values, 1) - 1).ok();

@@ -178,7 +178,8 @@ pub(super) fn procedure(oid: u32) -> Option<&'static Procedure> {
     procedures().binary_search_by_key(&oid, |own| own.oid).ok().map(|position| &procedures()[position])
 }
 
-/// Lists the functions that have the same OIDs as in PostgreSQL: the I/O functions, those of large objects, and `lower`, which Rails looks for.
+/// Lists the functions that have the same OIDs as in PostgreSQL.
+/// These are the I/O functions, the functions of large objects, and `lower`, which Rails looks up.
 fn fixed_procedures() -> impl Iterator<Item = Procedure> {
     let has_own = |sql_type: &SqlType| {
         sql_type.category() != b'R'

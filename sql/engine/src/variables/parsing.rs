@@ -39,7 +39,7 @@ impl Definition {
     }
 
     /// Checks a new value and returns its stored spelling. `initial` is the value at the session's start.
-    /// `style` is the present value of `DateStyle`, of which a new value may keep a part.
+    /// `style` is the current `DateStyle`, which supplies the parts that a new `DateStyle` omits.
     pub(super) fn normalize(&self, value: &str, initial: &str, style: DateStyle) -> SqlResult<String> {
         let only_if = |is_supported: bool, stored: &str| {
             if is_supported { Ok(stored.to_owned()) } else { Err(self.unsupported(value)) }

@@ -19,21 +19,22 @@ const ICU_SUFFIX: &str = "-x-icu";
 /// Work of computing the key of one byte, in comparison with copying it.
 const KEY_WORK: usize = 64;
 
-/// The ending of a locale that orders digits by the numbers that they form.
+/// The locale suffix that turns on numeric ordering, in which `a2` sorts before `a10`.
 const NUMERIC: &str = "-u-kn";
 
 /// Holds the collator of a locale, or `None` if ICU has none.
 type LazyCollator = OnceLock<Option<CollatorBorrowed<'static>>>;
 
-/// The language tags for which PostgreSQL 15 has collations. Each has its plain and its numeric collator once that is needed.
+/// The language tags for which PostgreSQL 15 has collations.
+/// Each tag has a plain and a numeric collator, created on first use.
 static LOCALES: LazyLock<Vec<(&str, [LazyCollator; 2])>> = LazyLock::new(|| {
     include_str!("locales.txt").split_whitespace().map(|tag| (tag, Default::default())).collect()
 });
 
-/// An order of text. Definitions store its name.
+/// A sort order for text. Schema definitions store the collation's name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Collation {
-    /// The place among [`BYTE_ORDERS`] and [`LOCALES`]. It is valid only in this process.
+    /// Index into [`BYTE_ORDERS`] followed by [`LOCALES`]. The index is valid only in this process.
     number: u16,
     is_numeric: bool,
     /// The OID of a collation that a user has created, or 0.
@@ -61,7 +62,8 @@ impl Collation {
         Some(Collation { is_numeric: plain.is_some(), created_oid: oid, ..found })
     }
 
-    /// Finds a collation by its [name](Collation::name). A locale of the C library, such as `de_DE.utf8`, stands for the one of ICU.
+    /// Finds a collation by its [name](Collation::name).
+    /// A C library locale such as `de_DE.utf8` maps to the ICU locale.
     pub fn from_name(name: &str) -> Option<Collation> {
         if let Some((oid, locale)) = name.split_once(':') {
             return Collation::created(
@@ -84,7 +86,8 @@ impl Collation {
             .map(|position| Collation::built_in(BYTE_ORDERS.len() + position))
     }
 
-    /// Returns the name that definitions store. For a collation of a user, it has the OID and the locale.
+    /// Returns the name that definitions store.
+    /// The name of a user-defined collation contains its OID and its locale.
     pub fn name(self) -> String {
         match self.locale() {
             None => BYTE_ORDERS[usize::from(self.number)].0.to_owned(),

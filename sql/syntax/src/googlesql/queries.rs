@@ -190,7 +190,7 @@ pub(super) fn is_descending(parser: &mut Parser<'_>) -> bool {
     !parser.eat("asc") && parser.eat("desc")
 }
 
-/// Parses an optional `COLLATE` after a sort key. English has no rules of its own, so it is like `und`.
+/// Parses an optional `COLLATE` after a sort key. English sorts like the root locale `und`.
 fn collated(parser: &mut Parser<'_>, key: Expr) -> SqlResult<Expr> {
     if !parser.eat("collate") {
         return Ok(key);

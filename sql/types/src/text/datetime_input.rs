@@ -333,7 +333,8 @@ impl<'a> Parts<'a> {
         }
     }
 
-    /// Assigns the numbers to year, month and day. A first number of more than two digits is the year in each order.
+    /// Assigns the numbers to year, month and day.
+    /// A first number of more than two digits is the year, whatever `DateStyle` says.
     fn date(&self) -> Result<i64, Problem> {
         let (year, month, day) = match (self.days, self.named_month, &self.numbers[..]) {
             (Some(days), None, []) => return Ok(days),

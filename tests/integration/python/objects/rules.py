@@ -2,7 +2,7 @@
 
 The arguments are the password of all users, the audit log, and the states whose rows of the table are tested.
 For each permission on objects, a user such as `no-drop` has all the others. The state `policy` tests bucket
-policies with the same ways, and the user `stranger`, who has no grants."""
+policies with the same requests, and the user `stranger`, who has no grants."""
 
 import itertools
 import json
@@ -129,8 +129,8 @@ READS = [
 ]
 LISTS = [*xml("GET", "/{bucket}"), way("GCS", "GET", OBJECTS), hdfs("GET", "?op=LISTSTATUS"), rpc("getListing", "", {})]
 MOVED_DIRECTORY = [hdfs("PUT", "/dir?op=RENAME&destination=/{bucket}/new"), rpc("rename", "/dir", {2: "/{bucket}/new"})]
-# Each row has an action, a resource on which the ways need it, and the ways. The bucket has `key` and `dir/key`.
 EXPIRATION = "<Expiration><Days>1</Days></Expiration>"
+# Each row has an action, a resource, and the requests that need both. The bucket has `key` and `dir/key`.
 POLICY_TABLE = [
     ("GetObject", "/key", READS + MOVES + PATCHES + FILE_MOVES),
     ("GetObject", "/key", xml("GET", "/{bucket}/key?versionId=null")[:1]),
@@ -209,7 +209,7 @@ def is_audited(user, bucket):
 
 
 def check_policy(action, resource, request):
-    """A Deny refuses a user who has the grants, and one whom the policy allows everything. That Allow alone is enough."""
+    """Checks that a Deny overrides both grants and an Allow, and that the Allow alone permits the request."""
     names = prepare("plain")
     admin.put_object(Bucket=names["bucket"], Key="dir/key", Body=b"precious")
     arn = f"arn:aws:s3:::{names['bucket']}"
@@ -230,7 +230,7 @@ def check_policy(action, resource, request):
 
 
 def check_page():
-    """A page of another website cannot use an Allow for the address of its browser."""
+    """Checks that an Allow for everybody does not let a page of another website post a form."""
     bucket = prepare("plain")["bucket"]
     allow = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
     admin.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": allow}))

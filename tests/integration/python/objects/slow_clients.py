@@ -9,7 +9,7 @@ import time
 from helpers import s3_checks
 from helpers.checks import expect, say, wait_for_line
 
-# The files are larger than what the kernel takes for a reader, and the pause is longer than other protocols allow.
+# The downloads exceed the kernel's socket buffers, and the pause exceeds the timeout of other protocols.
 LARGE, UPLOADED, SENT_FIRST, PAUSE_S = s3_checks.data(1, 5 << 20), s3_checks.data(2, 400_000), 330_000, 35
 PATHS = {
     "S3": ("/slow/large", "PUT", "/slow/{}"),

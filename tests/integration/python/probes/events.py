@@ -1,4 +1,4 @@
-"""Stores each item as an object in a bucket with events, and finds it by its event. Each object must have exactly one."""
+"""Stores each item as an object, and finds the item by its event. Each object must cause exactly one event."""
 
 import json
 

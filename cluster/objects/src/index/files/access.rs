@@ -24,12 +24,13 @@ pub(super) fn user(caller: &FileCaller) -> &str {
     caller.access.principal.user_name().unwrap_or_default()
 }
 
-/// Returns the bucket of a name. Each change looks its path up too, and so conflicts with a new policy.
+/// Reads the bucket of a name, without a conflict check.
+/// A change still conflicts with a new policy, because the lookup of its path checks the bucket.
 fn bucket_of(transaction: &IndexTransaction, name: &ObjectName) -> IndexResult<Option<Bucket>> {
     transaction.get(&records::bucket(&name.bucket))
 }
 
-/// Passes the need for an action on a file or directory to `decide`.
+/// Builds the [`Need`] for an action on a file or directory, and calls `decide` with it.
 fn with_need<T>(
     action: ObjectAction,
     path: &FilePath,
@@ -76,7 +77,7 @@ pub(super) fn allow_arrival(
     with_need(ObjectAction::PutObject, path, is_directory, |need| {
         let extent = if is_directory { Extent::Subtree } else { Extent::Key };
         let bucket = bucket_of(transaction, need.name)?;
-        // The files in a directory stay public if they are.
+        // Public files stay public when their directory moves, so the move needs `PutObjectAcl`.
         if is_directory && bucket.as_ref().is_some_and(|bucket| bucket.info.ownership.has_acls()) {
             access::allow(
                 transaction,
@@ -88,7 +89,8 @@ pub(super) fn allow_arrival(
     })
 }
 
-/// Returns whether the caller may know that `path` is a directory: it may list it, or use a key below it.
+/// Returns whether the caller may know that `path` is a directory.
+/// Listing `path` or using a key below it is enough.
 pub(super) fn may_see(transaction: &IndexTransaction, path: &FilePath) -> IndexResult<bool> {
     let name = path.directory();
     let bucket = bucket_of(transaction, &name)?;
@@ -96,7 +98,8 @@ pub(super) fn may_see(transaction: &IndexTransaction, path: &FilePath) -> IndexR
     Ok(!list.is_denied && (list.is_given || access::reaches_below(transaction, bucket.as_ref(), &name)?))
 }
 
-/// Looks a path up, if the caller may perform `action` on what is there. A caller without access there learns nothing.
+/// Looks up a path, and checks `action` on the file or directory there.
+/// A caller without access cannot learn whether the path exists.
 pub(super) fn look_up_place(
     transaction: &mut IndexTransaction,
     action: ObjectAction,

@@ -1,4 +1,5 @@
-//! Renames and deletes files and directories. Both take the same time for any number of entries, unless these have events.
+//! Renames and deletes files and directories.
+//! The time does not depend on the number of entries, unless the change causes events.
 
 use api::{EventKind, FileFault, FilePath, ObjectAction, RenameMode};
 use bytes::Bytes;
@@ -104,7 +105,7 @@ pub(super) fn rename(
         .found()
         .ok_or_else(|| FileFault::NotFound.with(format!("rename source {from} is not found")))?;
     access::allow(transaction, ObjectAction::GetObject, from, !node.is_file())?;
-    // The caller may be able to list the directory in its new place.
+    // Require `ListBucket` on the source, because the caller may be able to list the destination.
     access::allow(transaction, ObjectAction::ListBucket, from, !node.is_file())?;
     let impossible =
         |why: &str| Err(FileFault::Impossible.with(format!("Cannot rename {from} to {to}: {why}")).into());

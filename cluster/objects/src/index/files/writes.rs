@@ -143,7 +143,8 @@ fn store_open(
     Ok(nodes::file_status(caller, &entry))
 }
 
-/// Returns the key and the entry of a file that the caller may change by `action`. `of_directory` is the fault for a directory.
+/// Returns the key and the entry of a file on which the caller may perform `action`.
+/// Fails with `of_directory` if the path is a directory.
 fn find_file(
     transaction: &mut IndexTransaction,
     action: ObjectAction,

@@ -70,7 +70,7 @@ impl<'t> Entries<'t> {
         self.entries.iter().any(|(_, other)| compare(self.value_type, other, value) == Ordering::Equal)
     }
 
-    /// Returns whether a key, or else a value, passes a test.
+    /// Returns whether any key (if `is_key`) or any value passes `test`.
     pub(super) fn any(&self, is_key: bool, test: impl Fn(&[u8]) -> bool) -> bool {
         self.entries.iter().any(|(key, value)| test(if is_key { key } else { value }))
     }

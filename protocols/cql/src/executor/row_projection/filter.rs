@@ -28,7 +28,8 @@ enum Test {
     In(Vec<Bytes>),
     /// LIKE, or `=` if a SASI index determines which texts are equal.
     Terms(TermFilter),
-    /// `=`, CONTAINS or CONTAINS KEY, if a storage-attached index determines which texts are equal. It has the term.
+    /// `=`, CONTAINS or CONTAINS KEY on texts that a storage-attached index folds.
+    /// Holds the folded search term.
     Folded(IndexTarget, TextFolding, Bytes),
     Contains(Bytes),
     ContainsKey(Bytes),

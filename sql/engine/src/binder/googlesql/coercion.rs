@@ -38,7 +38,7 @@ fn is_error(value: &Typed) -> bool {
     matches!(&value.scalar, Scalar::Call(call) if call.function.name == "error")
 }
 
-/// Returns whether a value takes the type that its place needs.
+/// Returns whether a value has no type of its own, and so takes the type that its context needs.
 fn has_no_type(value: &Typed) -> bool {
     value.sql_type == SqlType::UNKNOWN || is_error(value)
 }

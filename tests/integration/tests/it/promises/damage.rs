@@ -125,7 +125,7 @@ fn a_single_node_keeps_its_damaged_files_and_names_them() {
     need_python!();
     let node = ServerOptions::new("promise-last-copy").small_files().start();
     let _probes = Probes::fill(slice::from_ref(&node));
-    // A background commit that needs a damaged block would end the node.
+    // Wait until writes stop, because a background commit that needs a damaged block would end the node.
     let written = || http::metric(node.http(), "holdfast_wal_bytes_total");
     eventually("the node rests", LIMIT, || {
         let before = written();
