@@ -101,11 +101,11 @@ pub trait Objects: Send + Sync {
 ///
 /// Each change, list and lookup of an object checks its [`ObjectAction`] in the same transaction. The caller
 /// needs a grant or an Allow in the bucket's policy, and a Deny overrides both. A refusal has the kind
-/// `PermissionDenied`, even if the bucket is missing. The methods that describe buckets check no permissions.
+/// `PermissionDenied`, even if the bucket is missing. The methods that describe one bucket check no permissions.
 #[async_trait]
 pub trait ObjectClient: Send + Sync {
     /// Fails unless the caller may perform an action.
-    /// An action on objects with an empty key passes if the caller has any access to any key of the bucket.
+    /// An action on objects with an empty key passes if the caller has any grant in the bucket, or an Allow of this action.
     async fn check(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()>;
 
     /// Works like [`ObjectClient::check`], but reads no policy if the caller has the grants.
@@ -115,7 +115,7 @@ pub trait ObjectClient: Send + Sync {
     /// Returns whether the caller may perform an action. Reports no refusal to the audit log.
     async fn allows(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<bool>;
 
-    /// Returns all buckets, ordered by name.
+    /// Returns the buckets in which the caller has any grant, ordered by name.
     async fn buckets(&self) -> ObjectResult<Vec<BucketInfo>>;
 
     /// Returns one bucket.
@@ -240,6 +240,7 @@ pub trait ObjectClient: Send + Sync {
     /// Returns a multipart upload, and up to `limit` of its parts with numbers above `after`.
     async fn find_upload(
         &self,
+        action: ObjectAction,
         name: &ObjectName,
         upload: UploadId,
         after: u32,

@@ -121,10 +121,11 @@ impl ObjectAction {
     }
 
     /// Returns whether a Deny of `other` also denies this action. A Deny covers requests for specific
-    /// versions too, and a Deny of `GetObject` covers `GetObjectAttributes`.
+    /// versions too. That of `GetObject` covers `GetObjectAttributes`, and that of `ListBucket` all lists.
     pub fn is_denied_with(self, other: ObjectAction) -> bool {
         let is_covered = |action: ObjectAction| self == action || self == action.for_version(true);
         is_covered(other)
+            || (other == ObjectAction::ListBucket && self.scope() == ActionScope::List)
             || (other == ObjectAction::GetObject && is_covered(ObjectAction::GetObjectAttributes))
     }
 }

@@ -66,7 +66,8 @@ impl Client {
     async fn prepare(&self, changes: &mut [BucketChange]) -> Result<(), Error> {
         for change in changes {
             let is_new = match change {
-                BucketChange::Document(kind, text) => *kind == BucketDocument::Policy && text.is_some(),
+                BucketChange::Document(BucketDocument::Policy, text) => text.is_some(),
+                BucketChange::Document(BucketDocument::Lifecycle, Some(text)) => text.starts_with(b"["),
                 BucketChange::PublicAccessBlock(block) => block.is_some(),
                 BucketChange::Ownership(ownership) => ownership.has_acls(),
                 BucketChange::Events(rules) => !rules.is_empty(),
@@ -74,7 +75,7 @@ impl Client {
             };
             if is_new && self.context.host.group.has_first_release() {
                 return Err(Error::unsupported(
-                    "this setting needs the upgrade of all nodes: see `holdfast status`",
+                    "upgrade all nodes before you use this setting: see `holdfast status`",
                 ));
             }
             if let BucketChange::Events(rules) = change {
@@ -111,7 +112,7 @@ impl ObjectClient for Client {
     }
 
     async fn check_early(&self, action: ObjectAction, name: &ObjectName) -> ObjectResult<()> {
-        if Need::of(action, name).is_granted(&self.index.caller) {
+        if Need::of(action, name).is_granted_early(&self.index.caller) {
             Ok(())
         } else {
             self.check(action, name).await
@@ -333,6 +334,7 @@ impl ObjectClient for Client {
 
     async fn find_upload(
         &self,
+        action: ObjectAction,
         name: &ObjectName,
         upload: UploadId,
         after: u32,
@@ -341,7 +343,7 @@ impl ObjectClient for Client {
         let find = move |it: &mut IndexTransaction, bucket: &Bucket, key: &str| {
             Ok((uploads::find(it, bucket.root, key, upload)?, uploads::parts(it, upload, after, limit)?))
         };
-        self.run_on(ObjectAction::PutObject, name, find).await
+        self.run_on(action, name, find).await
     }
 
     async fn complete_upload(

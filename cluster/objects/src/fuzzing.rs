@@ -24,7 +24,7 @@ fn policy(bytes: &[u8]) -> bool {
         [Policy::allows, Policy::denies].map(|ask| ask(&policy, requester, ObjectAction::GetObject, keys))
     });
     assert!(directory[0] <= key[0] && directory[1] >= key[1]);
-    policy.check_effects().is_ok()
+    policy.validate().is_ok()
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use catalog::{
     replica_moves::{MoveAction, MoveStep},
     replica_placement::{Movable, next_moves, place_volumes},
 };
-use core_types::Error;
+use core_types::{Error, ErrorKind};
 use runtime::sync::Mutex;
 
 use crate::{
@@ -145,7 +145,11 @@ pub(crate) async fn expire_leases(context: &Context) {
             let Some(last) = found.last() else { return Ok(false) };
             from = [last, &[0][..]].concat();
             for key in found {
-                context.index.run_task(Freshness::Local, move |it| leases::expire(it, &key)).await?;
+                match context.index.run_task(Freshness::Local, move |it| leases::expire(it, &key)).await {
+                    // The events of this file's bucket wait for their topic, which must not hold up other buckets.
+                    Err(cause) if cause.kind == ErrorKind::Busy => {}
+                    expired => expired?,
+                }
             }
             runtime::task::yield_now().await;
         }
@@ -165,7 +169,9 @@ pub(crate) async fn expire(context: &Context) {
             let now = context.host.clock.time_since_boot();
             if schedule.lock().get(&bucket).is_none_or(|(known, due)| *known != rules || *due <= now) {
                 match apply_rules(context, &bucket).await {
-                    Err(cause) if cause.kind == core_types::ErrorKind::Invalid => {
+                    // The events of this bucket wait for their topic, which must not hold up other buckets.
+                    Err(cause) if cause.kind == ErrorKind::Busy => continue,
+                    Err(cause) if cause.kind == ErrorKind::Invalid => {
                         tracing::warn!("the expiry rules of {bucket} fail: {cause}")
                     }
                     applied => applied?,

@@ -14,6 +14,9 @@ use api::{ActionScope, ObjectAction};
 
 use self::{network::Network, pattern::Pattern};
 
+/// Maximum number of values in the conditions on `s3:prefix` of a policy. Each list compares its prefix with all.
+const MAX_PREFIXES: usize = 200;
+
 /// The statements of a policy.
 #[derive(Debug, Default)]
 pub(crate) struct Policy(Vec<Statement>);
@@ -71,10 +74,17 @@ impl Policy {
         self.0.iter().any(|statement| statement.denies && statement.applies(requester, action, keys))
     }
 
-    /// Returns whether a statement allows anything on any key with this prefix.
-    pub(crate) fn allows_any_below(&self, requester: Requester<'_>, prefix: &str) -> bool {
-        self.allowances()
-            .any(|it| it.is_for(requester, None) && it.keys.iter().any(|key| key.overlaps(prefix)))
+    /// Returns whether a statement allows an action on any key, or on any version.
+    pub(crate) fn allows_somewhere(&self, requester: Requester<'_>, action: ObjectAction) -> bool {
+        let has_action = |it: &Statement| it.effective_actions().any(|own| own.is_denied_with(action));
+        self.allowances().any(|it| it.is_for(requester, None) && has_action(it))
+    }
+
+    /// Returns whether an Allow names keys in a directory, or covers the whole directory.
+    /// A pattern such as `*.jpg` does neither, so it reveals no directories.
+    pub(crate) fn names_directory(&self, requester: Requester<'_>, prefix: &str) -> bool {
+        let names = |key: &Pattern| key.starts_with(prefix) || key.covers(prefix);
+        self.allowances().any(|it| it.is_for(requester, None) && it.keys.iter().any(names))
     }
 
     pub(crate) fn has_denials(&self) -> bool {
@@ -97,8 +107,15 @@ impl Policy {
         self.0.iter().flat_map(|statement| statement.roles.iter().flatten())
     }
 
-    /// Fails if a statement can never apply. Its author has probably named the bucket instead of its keys, or the reverse.
-    pub(crate) fn check_effects(&self) -> Result<(), String> {
+    /// Fails if a new policy would make each list slow, or has a statement that can never apply.
+    /// The author of such a statement has probably named the bucket instead of its keys, or the reverse.
+    pub(crate) fn validate(&self) -> Result<(), String> {
+        let count =
+            |condition: &Condition| if let Condition::Prefix(_, all) = condition { all.len() } else { 0 };
+        if self.0.iter().flat_map(|statement| &statement.conditions).map(count).sum::<usize>() > MAX_PREFIXES
+        {
+            return Err(format!("A policy may have at most {MAX_PREFIXES} values for s3:prefix"));
+        }
         match self.0.iter().position(|statement| statement.effective_actions().next().is_none()) {
             Some(at) => Err(format!("Action does not apply to any resource(s) in statement {}", at + 1)),
             None => Ok(()),

@@ -32,6 +32,8 @@ pub async fn listen(address: SocketAddr) -> io::Result<Listener> {
     socket.set_keepalive(true)?;
     #[cfg(target_os = "linux")]
     set_keepalive_times(&socket)?;
+    #[cfg(target_os = "linux")]
+    set_tcp_option(&socket, libc::TCP_NOTSENT_LOWAT, UNSENT_BYTES)?;
     socket.bind(address)?;
     let listener = socket.listen(BACKLOG)?;
     #[cfg(debug_assertions)]
@@ -43,6 +45,11 @@ pub async fn listen(address: SocketAddr) -> io::Result<Listener> {
 /// clients that reconnect at the same time.
 const BACKLOG: u32 = 4096;
 
+/// Maximum number of bytes that the kernel holds for an accepted connection beyond those on their way to the client.
+/// Without a limit, each slow reader takes 4 MiB, and a few hundred of them use up the machine's memory for TCP.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES: libc::c_int = 128 << 10;
+
 /// Makes the kernel check idle connections: after a minute, and then up to four times with 15 seconds in between.
 /// Accepted connections inherit this from the listening socket.
 ///
@@ -50,20 +57,20 @@ const BACKLOG: u32 = 4096;
 /// balancers also forget connections that are idle for some minutes. Clients that only wait for events would then get
 /// none.
 #[cfg(target_os = "linux")]
-#[allow(unsafe_code, reason = "tokio cannot set these times")]
 fn set_keepalive_times(socket: &tokio::net::TcpSocket) -> io::Result<()> {
+    let times = [(libc::TCP_KEEPIDLE, 60), (libc::TCP_KEEPINTVL, 15), (libc::TCP_KEEPCNT, 4)];
+    times.into_iter().try_for_each(|(option, value)| set_tcp_option(socket, option, value))
+}
+
+#[cfg(target_os = "linux")]
+#[allow(unsafe_code, reason = "tokio cannot set these options")]
+fn set_tcp_option(socket: &tokio::net::TcpSocket, option: libc::c_int, value: libc::c_int) -> io::Result<()> {
     let socket = std::os::fd::AsRawFd::as_raw_fd(socket);
-    let times: [(libc::c_int, libc::c_int); 3] =
-        [(libc::TCP_KEEPIDLE, 60), (libc::TCP_KEEPINTVL, 15), (libc::TCP_KEEPCNT, 4)];
-    for (option, value) in times {
-        let (value, length) = (&raw const value, size_of::<libc::c_int>() as libc::socklen_t);
-        // SAFETY: `value` points to a `c_int`, whose size is `length`. It is read only during the call.
-        let result = unsafe { libc::setsockopt(socket, libc::IPPROTO_TCP, option, value.cast(), length) };
-        if result != 0 {
-            return Err(io::Error::last_os_error());
-        }
-    }
-    Ok(())
+    let length = size_of::<libc::c_int>() as libc::socklen_t;
+    // SAFETY: the pointer points to a `c_int`, whose size is `length`. It is read only during the call.
+    let result =
+        unsafe { libc::setsockopt(socket, libc::IPPROTO_TCP, option, (&raw const value).cast(), length) };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
 /// Returns the addresses of the host `name` with `port`, at least one. `name` may also be an IP address. In a

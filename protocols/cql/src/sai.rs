@@ -96,7 +96,18 @@ impl Similarity {
 
     /// Returns whether the measure is defined for a vector. A vector of zeros has no cosine.
     pub(crate) fn accepts(self, vector: &[f32]) -> bool {
-        self != Similarity::Cosine || vector.iter().any(|element| *element != 0.0)
+        self != Similarity::Cosine || dot_product(vector, vector) != 0.0
+    }
+
+    /// Fails unless an index with this measure can rank a vector, or search for it.
+    pub(crate) fn check(self, vector: &[f32]) -> Result<(), &'static str> {
+        if !vector.iter().all(|element| element.is_finite()) {
+            Err("A vector with an element that is not finite cannot be indexed or queried")
+        } else if !self.accepts(vector) {
+            Err("Zero and near-zero vectors cannot be indexed or queried with cosine similarity")
+        } else {
+            Ok(())
+        }
     }
 
     pub(crate) fn of(self, left: &[f32], right: &[f32]) -> f32 {

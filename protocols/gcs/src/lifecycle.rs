@@ -10,6 +10,8 @@ use crate::failure::{Outcome, invalid, not_implemented};
 
 /// Maximum number of rules, if each prefix counts as one.
 const MAX_RULES: usize = 1_000;
+/// A storage class that marks a rule of S3 which Google cannot express. Clients keep it, and [`rule`] then refuses the rule.
+const OF_S3: &str = "CONDITION_OF_S3";
 const ABORT: &str = "AbortIncompleteMultipartUpload";
 const CONDITIONS: [&str; 5] =
     ["age", "daysSinceNoncurrentTime", "isLive", "matchesPrefix", "numNewerVersions"];
@@ -82,16 +84,18 @@ pub(crate) fn describe(rules: &[ExpiryRule]) -> Vec<Value> {
             ("Delete", rule.days.map(|age| json!({ "age": age, "isLive": true }))),
             ("Delete", rule.from_us.map(|_| json!({ "isLive": true }))),
             ("Delete", rule.noncurrent_days.map(noncurrent)),
+            (
+                "Delete",
+                rule.removes_markers.then(|| json!({ "isLive": false, "matchesStorageClass": [OF_S3] })),
+            ),
             (ABORT, rule.upload_days.map(|age| json!({ "age": age }))),
         ];
         for (action, mut condition) in actions.into_iter().filter_map(|(action, it)| Some((action, it?))) {
             if !rule.prefix.is_empty() {
                 condition["matchesPrefix"] = json!([rule.prefix]);
             }
-            // Mark a filter that Google lacks with a condition that clients preserve.
-            // `rule` refuses the rule if a client sends it back.
             if !rule.tags.is_empty() || rule.larger_than.or(rule.smaller_than).or(rule.from_us).is_some() {
-                condition["matchesStorageClass"] = json!(["CONDITION_OF_S3"]);
+                condition["matchesStorageClass"] = json!([OF_S3]);
             }
             described.push(json!({ "action": { "type": action }, "condition": condition }));
         }

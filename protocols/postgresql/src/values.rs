@@ -18,6 +18,9 @@ pub(crate) fn parse(
 ) -> SqlResult<Datum> {
     match bytes {
         None => Ok(Datum::Null),
+        Some(bytes) if is_binary && sql_type == SqlType::TID => {
+            sql_types::parse_binary_tuple_id(bytes, environment)
+        }
         Some(bytes) if is_binary => {
             sql_types::resolve_user_type(sql_types::parse_binary(sql_type, bytes)?, sql_type, environment)
         }
@@ -69,10 +72,10 @@ impl RowEncoder<'_> {
             sql_types::check_room(datum.string_bytes())?;
             if datum.is_null() {
                 out.put_i32(-1);
+            } else if is_binary(index) && column.sql_type == SqlType::TID {
+                let id = sql_types::numbered_tuple_id(datum, self.environment)?;
+                wire::put_value(out, |out| sql_types::write_binary(&id, column.sql_type, out));
             } else if is_binary(index) {
-                if column.sql_type == SqlType::TID {
-                    sql_types::check_binary_tuple_id(datum)?;
-                }
                 wire::put_value(out, |out| sql_types::write_binary(datum, column.sql_type, out));
             } else {
                 wire::put_value(out, |out| {

@@ -76,7 +76,7 @@ impl S3Browser {
 async fn buckets(call: &mut Call, request: &DataRequest) -> Outcome<DataPage> {
     let mut list = NameList::new(request, &[("bucket", "text"), ("created", "time")])?;
     for bucket in call.objects.buckets().await? {
-        if !list.has_ended() && call.may_see(&bucket.name) && list.admit(&bucket.name) {
+        if !list.has_ended() && list.admit(&bucket.name) {
             list.page.push(vec![DataCell::text(&bucket.name), time(bucket.created_us)], &[&bucket.name]);
         }
     }

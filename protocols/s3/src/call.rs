@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use api::{ContentWriter, ObjectAction, ObjectClient, ObjectName, ObjectVersion, Principal};
+use api::{ContentWriter, ObjectAction, ObjectClient, ObjectVersion, Principal};
 use bytes::Bytes;
 use core_types::MemoryReservation;
 use futures_util::TryFutureExt;
@@ -88,13 +88,11 @@ impl Call {
         Ok(())
     }
 
-    /// Refuses an anonymous change from another website without a CORS rule.
+    /// Refuses an anonymous change by a web page without a CORS rule.
     /// Otherwise, a page could use a policy that allows its browser's IP address.
     pub(crate) fn check_login(&self) -> Outcome<()> {
         if self.needs_login && self.principal == Principal::Anonymous {
-            return Err(
-                Code::AccessForbidden.with("A page of another website needs a signature or a CORS rule.")
-            );
+            return Err(Code::AccessForbidden.with("A web page needs a signature or a CORS rule."));
         }
         Ok(())
     }
@@ -129,12 +127,6 @@ impl Call {
         if self.principal == Principal::Anonymous && self.server.authenticator.is_required() {
             self.client.admit_anonymous();
         }
-    }
-
-    /// Returns whether the client has any permission on any key of a bucket. It may then know that the bucket exists.
-    pub(crate) fn may_see(&self, bucket: &str) -> bool {
-        let all = ObjectName { bucket: bucket.to_owned(), key: String::new() }.prefix_resource();
-        self.server.store.authorizer.has_any_within(&self.principal, &all)
     }
 
     /// Returns the URL of the request's object, with the host that the client has used.

@@ -125,7 +125,7 @@ fn midnight_us(date: &str) -> Outcome<u64> {
 }
 
 /// Converts expiry rules that were stored through Google's JSON API into XML.
-/// Such rules filter only by prefix.
+/// Such rules filter only by prefix. Zero days become one, which is the minimum of S3.
 pub(crate) fn xml(rules: &[ExpiryRule]) -> Xml {
     let mut xml = Xml::new(ROOT);
     for (number, rule) in (1..).zip(rules) {
@@ -133,16 +133,19 @@ pub(crate) fn xml(rules: &[ExpiryRule]) -> Xml {
             xml.add("ID", format_args!("rule-{number}")).add("Status", "Enabled");
             xml.nest("Filter", |xml| _ = xml.add("Prefix", &rule.prefix));
             if let Some(days) = rule.days {
-                xml.nest("Expiration", |xml| _ = xml.add("Days", days));
+                xml.nest("Expiration", |xml| _ = xml.add("Days", days.max(1)));
             }
             if let Some(days) = rule.noncurrent_days {
-                let kept = Some(rule.kept_versions).filter(|kept| *kept > 0);
+                let kept = Some(rule.kept_versions.saturating_sub(rule.counts_current.into()))
+                    .filter(|kept| *kept > 0);
                 xml.nest("NoncurrentVersionExpiration", |xml| {
-                    xml.add("NoncurrentDays", days).add_some("NewerNoncurrentVersions", kept);
+                    xml.add("NoncurrentDays", days.max(1)).add_some("NewerNoncurrentVersions", kept);
                 });
             }
             if let Some(days) = rule.upload_days {
-                xml.nest("AbortIncompleteMultipartUpload", |xml| _ = xml.add("DaysAfterInitiation", days));
+                xml.nest("AbortIncompleteMultipartUpload", |xml| {
+                    _ = xml.add("DaysAfterInitiation", days.max(1))
+                });
             }
         });
     }

@@ -205,9 +205,10 @@ async fn execute_operation(
     }
     *allowance = find_allowance(call, operation).await?;
     // Without logins, each cross-origin request needs a CORS rule.
-    // With logins, a cross-origin change needs a rule or a signature.
+    // With logins, a change by any page needs a rule or a signature, because each bucket can hold a page of this origin.
+    let is_from_page = call.server.authenticator.is_required() && call.request.header("origin").is_some();
     call.needs_login =
-        is_foreign && allowance.is_none() && !matches!(call.request.method.as_str(), "GET" | "HEAD");
+        is_from_page && allowance.is_none() && !matches!(call.request.method.as_str(), "GET" | "HEAD");
     let needs_rule =
         operation == Operation::Preflight || (is_foreign && !call.server.authenticator.is_required());
     if needs_rule && allowance.is_none() {

@@ -46,6 +46,8 @@ pub(crate) fn command_name(statement: &SchemaStatement) -> &'static str {
         SchemaStatement::CreateIndex(_) => "CREATE INDEX",
         SchemaStatement::SetOwnerOfLargeObject { .. } => "ALTER LARGE OBJECT",
         SchemaStatement::CreateCollation { .. } => "CREATE COLLATION",
+        SchemaStatement::SetOwnerOfCollation { .. } => "ALTER COLLATION",
+        SchemaStatement::DropCollation { .. } => "DROP COLLATION",
         SchemaStatement::CreateExtension { .. } => "CREATE EXTENSION",
         SchemaStatement::DropExtension { .. } => "DROP EXTENSION",
         SchemaStatement::CreateEnum { .. } | SchemaStatement::CreateComposite { .. } => "CREATE TYPE",

@@ -26,7 +26,6 @@ mod extensions;
 mod foreign_keys;
 mod functions;
 mod googlesql;
-mod googlesql_rules;
 mod grants;
 mod identities;
 mod index_methods;
@@ -42,6 +41,8 @@ mod policies;
 mod rename;
 mod sequences;
 mod spanner;
+mod spanner_forms;
+mod spanner_rules;
 mod table_rows;
 mod temporary;
 mod triggers;
@@ -53,9 +54,9 @@ use std::sync::Arc;
 
 use sql_syntax::{
     Dialect,
-    ast::{CreateTable, CreateTableAs, SchemaStatement, TriggerTiming},
+    ast::{SchemaStatement, TriggerTiming},
 };
-use sql_types::{SqlError, SqlResult};
+use sql_types::SqlResult;
 
 use self::change::Change;
 pub(crate) use self::copied_rows::{can_load, load_rows};
@@ -83,19 +84,12 @@ pub(crate) fn authorize(state: &SessionState, statement: &SchemaStatement) -> Sq
         SchemaStatement::CreateDatabase { .. } if !state.rights.has_option(CREATES_DATABASES) => {
             Err(state.refusal("permission denied to create database"))
         }
-        SchemaStatement::CreateComposite { .. }
-        | SchemaStatement::CreateDomain { .. }
-        | SchemaStatement::Function(_)
-        | SchemaStatement::Trigger(_)
-        | SchemaStatement::Policy(_)
-        | SchemaStatement::CreateTable(CreateTable { partition_key: Some(_), .. })
-        | SchemaStatement::CreateTableAs(CreateTableAs { is_materialized_view: true, .. })
-            if state.dialect != Dialect::Postgresql || state.schema.database.is_googlesql =>
-        {
-            Err(SqlError::unsupported(format_args!("{} in a dialect of Spanner", command_name(statement))))
-        }
         // Spanner has no owners.
-        _ if state.dialect != Dialect::Postgresql => state.rights.require_schema_change(&state.schema),
+        _ if state.dialect == Dialect::GoogleSql => state.rights.require_schema_change(&state.schema),
+        _ if state.dialect == Dialect::SpannerPostgresql => state
+            .rights
+            .require_schema_change(&state.schema)
+            .and_then(|()| spanner_forms::check_statement(statement)),
         _ => Ok(()),
     }
 }
@@ -112,7 +106,7 @@ pub(crate) fn run(
     exclusions::check_built_exclusions(&change)?;
     googlesql::drop_unused_indexes(&mut change)?;
     spanner::check_row_deletions(&change.schema)?;
-    googlesql_rules::check_change(&change)?;
+    spanner_rules::check_change(&change)?;
     change_streams::update_watchers(&mut change)?;
     let outcome =
         finish(change, rows.map_or(command_name(statement).to_owned(), |count| format!("SELECT {count}")))?;
@@ -202,6 +196,14 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
         }
         SchemaStatement::CreateExtension { name, if_not_exists, schema } => {
             extensions::create_extension(change, name, *if_not_exists, schema)?
+        }
+        SchemaStatement::SetOwnerOfCollation { name, owner } => {
+            // Dumps have this statement. It has no effect, because a collation has no owner of its own.
+            collations::owned_collation(change, name)?;
+            owners::new_owner(change.state, Some(owner))?;
+        }
+        SchemaStatement::DropCollation { names, if_exists } => {
+            collations::drop_collations(change, names, *if_exists)?
         }
         SchemaStatement::DropExtension { names, if_exists } => {
             extensions::drop_extensions(change, names, *if_exists)?

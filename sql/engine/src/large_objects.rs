@@ -13,17 +13,20 @@ use crate::{access::Holder, schema::StorageId};
 /// Size of the pages in which an object is stored, in bytes. This size is part of the disk format.
 pub(crate) const PAGE_BYTES: u64 = 8 << 10;
 
+/// The OID of `pg_largeobject_metadata`. Writers lock it like the definition of a table, so `DROP DATABASE` waits for them.
+pub(crate) const OBJECTS_OID: u32 = 2995;
+
 #[derive(Serialize, Deserialize)]
 pub(crate) struct LargeObject {
     pub(crate) owner: Holder,
     pub(crate) size: u64,
-    /// The id of the transaction that has changed the object last.
-    pub(crate) writer: u64,
+    /// Each change adds the id of its transaction. So a new object with the same OID has other versions.
+    pub(crate) version: u64,
 }
 
 /// Returns the storages of the objects of a database, and of their pages. They have the OIDs of PostgreSQL's two tables.
 pub(crate) fn large_object_storages(database: u32) -> [StorageId; 2] {
-    [2995, 2613].map(|owner| StorageId { database, owner, number: 0 })
+    [OBJECTS_OID, 2613].map(|owner| StorageId { database, owner, number: 0 })
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -52,6 +52,7 @@ mod rewrite;
 mod role_changes;
 mod role_options;
 mod role_statements;
+mod row_numbers;
 mod row_queue;
 mod row_security;
 mod rows;

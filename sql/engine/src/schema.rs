@@ -776,7 +776,9 @@ impl DatabaseSchema {
         };
         let qualified =
             || name.match_indices('.').find_map(|(at, _)| find(Some(&name[..at]), &name[at + 1..]));
-        Collation::from_name(name).or_else(qualified).or_else(|| find(None, name))
+        // A name of the C library is only an alias here, so a collation of a user hides it.
+        let built_in = Collation::from_name(name);
+        built_in.filter(|own| own.name() == name).or_else(qualified).or_else(|| find(None, name)).or(built_in)
     }
 
     /// Lists the collations of users, each with its namespace and its name.

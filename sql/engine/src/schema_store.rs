@@ -21,6 +21,7 @@ use crate::{
         DATABASES, NEXT_DATABASE_OID, TEMPORARY_SCHEMA, database_key, definition_key, prefix_range,
         schema_key, uncommitted_header_key,
     },
+    large_objects::OBJECTS_OID,
     schema::{
         Database, DatabaseSchema, FIRST_USER_OID, Function, Namespace, PUBLIC, Sequence, Table, UserType,
         is_temporary,
@@ -138,7 +139,7 @@ pub(crate) fn remove_database(
     schema: &DatabaseSchema,
 ) -> RunResult<Vec<Vec<u8>>> {
     let Database { oid, name, .. } = &schema.database;
-    let mut keys = vec![database_key(name), schema_key(*oid)];
+    let mut keys = vec![database_key(name), schema_key(*oid), definition_key(*oid, OBJECTS_OID)];
     keys.extend(schema.accesses().map(|(object, _)| definition_key(*oid, object)));
     for key in &keys {
         transaction.delete(key.clone())?;

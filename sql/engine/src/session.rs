@@ -80,6 +80,7 @@ use crate::{
     limits::{Canceller, QueryMemory},
     privileges::Rights,
     results::{Notice, ResultColumn, ResultRows},
+    row_numbers::RowNumbers,
     schema::{Database, DatabaseSchema},
     schema_store::{find_database, undefined_database},
     session_defaults::first_variables,
@@ -220,7 +221,9 @@ impl SqlEngine {
         variables: Variables,
         database: Database,
     ) -> (Services, SessionState) {
-        let memory = QueryMemory::new(self.memory.of(principal.user_name()));
+        let share = self.memory.of(principal.user_name());
+        let row_numbers = Arc::new(runtime::sync::ConnectionMutex::new(RowNumbers::new(&share)));
+        let memory = QueryMemory::new(share);
         let services = Services {
             spill: SpillSpace {
                 memory: memory.clone(),
@@ -260,6 +263,7 @@ impl SqlEngine {
             activity: self.activity.clone(),
             session: None,
             cursors: Arc::default(),
+            row_numbers,
             transaction_time: 0,
             statement_time: 0,
             clock: self.clock.clone(),

@@ -38,6 +38,15 @@ pub trait Environment: Send + Sync {
         None
     }
 
+    /// Returns a number of 48 bits that names the row with this key until the transaction ends.
+    fn number_of_row(&self, _key: &[u8]) -> SqlResult<u64> {
+        Err(SqlError::unsupported("the ctid of a row in the binary format"))
+    }
+    /// Returns the `ctid` of the row that has got this number in the transaction.
+    fn row_with_number(&self, _number: u64) -> Option<Datum> {
+        None
+    }
+
     fn transaction_time(&self) -> i64;
     fn statement_time(&self) -> i64;
     fn current_time(&self) -> i64;

@@ -68,5 +68,5 @@ pub use supervision::{
     out_of_query_memory, sort_in_steps, supervise,
 };
 pub use text::{parse_text, parse_zone_interval, to_iso_text, to_text, write_text};
-pub use tuple_id::check_binary_tuple_id;
+pub use tuple_id::{numbered_tuple_id, parse_binary_tuple_id};
 pub use zoned_time::ZonedTime;

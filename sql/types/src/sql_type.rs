@@ -241,6 +241,17 @@ impl BaseType {
                 | Self::RegRole
         )
     }
+
+    /// Returns whether the text of a value may depend on the session, the time or the names in the schema.
+    pub fn depends_on_session(self) -> bool {
+        use BaseType::*;
+        matches!(self, Date | Time | TimeTz | Timestamp | TimestampTz)
+            || matches!(
+                self,
+                DateRange | TsRange | TsTzRange | DateMultirange | TsMultirange | TsTzMultirange
+            )
+            || self.is_oid_alias()
+    }
 }
 
 /// The type of a value, without its modifier. It is serialized as its OID.

@@ -69,7 +69,7 @@ fn parse_checked(sql_type: SqlType, text: &str, environment: &dyn Environment) -
         BaseType::Cidr => Inet::parse_network(text)?.to_datum(),
         BaseType::Macaddr => mac_address::parse(text)?,
         BaseType::Macaddr8 => mac_address::parse_long(text)?,
-        BaseType::Tid => tuple_id::parse(text)?,
+        BaseType::Tid => tuple_id::parse(text, environment)?,
         BaseType::Vector => vector::parse(text)?,
         BaseType::Ltree => label_path::parse(text)?,
         BaseType::Lquery => label_path::PathPattern::parse(text)?.to_string().into(),

@@ -71,6 +71,15 @@ impl Need<'_> {
         self.action.permissions().iter().all(|it| caller.authorizer.has(&caller.principal, *it, &resource))
     }
 
+    /// Returns whether the grants alone pass [`check`], unless a Deny applies.
+    pub(crate) fn is_granted_early(&self, caller: &ObjectCaller) -> bool {
+        if self.extent == Extent::Subtree {
+            has_grant_below(caller, self.name)
+        } else {
+            self.is_granted(caller)
+        }
+    }
+
     /// Returns the error for a refusal, and reports it to the audit log.
     pub(super) fn refuse(&self, caller: &ObjectCaller, verdict: Verdict) -> Error {
         let ObjectCaller { authorizer, principal, .. } = caller;
@@ -172,18 +181,29 @@ pub(super) fn require_given(
     if verdict.is_given { Ok(()) } else { Err(need.refuse(&transaction.caller, verdict).into()) }
 }
 
-/// Returns whether a grant or an Allow gives the caller any action on any key with a prefix.
+/// Fails if a Deny applies to `need`. The caller needs no grant and no Allow.
+pub(super) fn refuse_if_denied(
+    transaction: &IndexTransaction,
+    bucket: Option<&Bucket>,
+    need: Need<'_>,
+) -> IndexResult<()> {
+    let verdict = Verdict { is_given: true, ..decide(transaction, bucket, need)? };
+    if verdict.is_denied { Err(need.refuse(&transaction.caller, verdict).into()) } else { Ok(()) }
+}
+
+/// Returns whether the caller has a grant on a key with a prefix, or else what `ask` says of the Allow statements.
 pub(super) fn reaches_below(
     transaction: &IndexTransaction,
     bucket: Option<&Bucket>,
     prefix: &ObjectName,
+    ask: impl FnOnce(&Policy, Requester<'_>) -> bool,
 ) -> IndexResult<bool> {
     let caller = &*transaction.caller;
     match bucket {
         _ if has_grant_below(caller, prefix) => Ok(true),
         None => Ok(false),
         Some(bucket) => ask_policy(transaction, bucket, &caller.principal, |policy, requester, may_allow| {
-            may_allow && policy.allows_any_below(requester, &prefix.key)
+            may_allow && ask(policy, requester)
         }),
     }
 }
@@ -196,7 +216,11 @@ pub(crate) fn check(
 ) -> IndexResult<()> {
     let bucket = transaction.get::<Bucket>(&records::bucket(&name.bucket))?;
     let need = Need::of(action, name);
-    if need.extent == Extent::Subtree && reaches_below(transaction, bucket.as_ref(), name)? {
+    if need.extent == Extent::Subtree
+        && reaches_below(transaction, bucket.as_ref(), name, |policy, requester| {
+            policy.allows_somewhere(requester, action)
+        })?
+    {
         return Ok(());
     }
     allow(transaction, bucket.as_ref(), need)
@@ -258,7 +282,7 @@ pub(super) fn admit_policy(
 ) -> IndexResult<()> {
     let parsed = json.map(|json| Policy::parse(json, &bucket.info.name)).transpose();
     let policy = parsed.map_err(ObjectError::InvalidPolicy)?.unwrap_or_default();
-    policy.check_effects().map_err(ObjectError::InvalidPolicy)?;
+    policy.validate().map_err(ObjectError::InvalidPolicy)?;
     // The caller must have each action that the policy gives to others.
     let allowed = Vec::from_iter(policy.allowed_actions());
     for action in
@@ -325,7 +349,7 @@ fn policy_of(transaction: &IndexTransaction, bucket: &Bucket) -> IndexResult<Arc
             tracing::warn!(
                 bucket = bucket.info.name,
                 cause,
-                "the policy of a bucket allows nothing; store it again"
+                "the policy of a bucket cannot be parsed, and allows nothing; store it again"
             );
             Policy::default()
         }

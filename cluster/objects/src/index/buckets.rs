@@ -35,7 +35,9 @@ pub(crate) fn find_for(
 
 pub(crate) fn list(transaction: &IndexTransaction) -> IndexResult<Vec<BucketInfo>> {
     let buckets = transaction.records::<Bucket>(BUCKETS, &[], usize::MAX)?;
-    Ok(buckets.into_iter().map(|(_, bucket)| bucket.info).collect())
+    let is_visible =
+        |info: &BucketInfo| access::has_grant_below(&transaction.caller, &access::whole(&info.name));
+    Ok(buckets.into_iter().map(|(_, bucket)| bucket.info).filter(is_visible).collect())
 }
 
 pub(crate) fn create(
@@ -140,6 +142,16 @@ fn action_of(change: &BucketChange) -> Option<ObjectAction> {
     })
 }
 
+/// Returns the actions that an expiry rule performs.
+fn actions_of_rule(rule: &ExpiryRule) -> impl Iterator<Item = ObjectAction> {
+    let all = [
+        (rule.days.is_some() || rule.from_us.is_some() || rule.removes_markers, ObjectAction::DeleteObject),
+        (rule.noncurrent_days.is_some(), ObjectAction::DeleteObjectVersion),
+        (rule.upload_days.is_some(), ObjectAction::AbortMultipartUpload),
+    ];
+    all.into_iter().filter_map(|(is_performed, action)| is_performed.then_some(action))
+}
+
 fn configure(
     transaction: &mut IndexTransaction,
     mut bucket: Bucket,
@@ -165,13 +177,11 @@ fn configure(
             BucketChange::Expiry(rules) => {
                 // Expiry later deletes as the node, which no policy limits, so check the caller now.
                 for rule in rules {
-                    let action = ObjectAction::DeleteObject.for_version(rule.noncurrent_days.is_some());
                     let name = &api::ObjectName { bucket: name.clone(), key: rule.prefix.clone() };
-                    access::allow(
-                        transaction,
-                        Some(&bucket),
-                        Need { action, name, extent: access::Extent::Subtree },
-                    )?;
+                    for action in actions_of_rule(rule) {
+                        let need = Need { action, name, extent: access::Extent::Subtree };
+                        access::allow(transaction, Some(&bucket), need)?;
+                    }
                 }
                 put_or_delete(
                     transaction,

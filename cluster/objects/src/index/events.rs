@@ -78,7 +78,8 @@ pub(super) fn of_directory(
         let entries = transaction.scan(&prefix, &[])?.take(room + 1).collect::<IndexResult<Vec<_>>>()?;
         room = room.checked_sub(entries.len()).ok_or_else(|| {
             FileFault::Impossible.with(format!(
-                "/{name} has events, so a rename or deletion may have at most {MAX_DIRECTORY_ENTRIES} entries. Do it in parts"
+                "The bucket of /{name} has rules for events, so a rename or deletion may have at most {MAX_DIRECTORY_ENTRIES} entries. \
+                 Do it in parts, or remove the rules"
             ))
         })?;
         for (key, value) in entries.into_iter().filter(|(key, _)| key.len() > NAME_AT) {
@@ -138,7 +139,7 @@ fn add(
         )
         .map_err(|cause| match cause {
             RecordError::Transaction(cause) => IndexError::from(cause),
-            cause => Error::busy(format!("the topic {} takes no events: {cause}", rule.topic)).into(),
+            cause => Error::busy(format!("cannot add an event for the topic {}: {cause}", rule.topic)).into(),
         })?;
     }
     Ok(())

@@ -3,18 +3,19 @@
 use std::iter::{self, Peekable};
 
 use api::{
-    ListQuery, ListedItem, ListedObject, MultipartUpload, ObjectAction, ObjectListing, ObjectVersion,
-    UploadId, VersionId, Versioning,
+    ListQuery, ListedItem, ListedObject, MultipartUpload, ObjectAction, ObjectListing, ObjectName,
+    ObjectVersion, UploadId, VersionId, Versioning,
 };
 use core_types::key_encoding::after_components;
 
 use super::{
+    access::{self, Extent, Need, Verdict},
     buckets,
     transaction::{IndexResult, IndexTransaction, Scan, decode},
     tree::{Visit, Walker},
     versions,
 };
-use crate::records::{self, Entry, NAME_AT, StoredVersion};
+use crate::records::{self, Bucket, Entry, NAME_AT, StoredVersion};
 
 /// Total length of the keys at which a page ends, in bytes. A full page of keys of S3 has less.
 const PAGE_KEY_BYTES: usize = 1 << 20;
@@ -146,7 +147,32 @@ pub(crate) fn objects(
             }
         }
     }
+    hide_unreadable_metadata(transaction, &bucket, query, &mut page.listing)?;
     Ok(page.listing)
+}
+
+/// Removes the metadata of the objects that the caller may list, but not read. A list of GCS would show it.
+fn hide_unreadable_metadata(
+    transaction: &IndexTransaction,
+    bucket: &Bucket,
+    query: &ListQuery,
+    listing: &mut ObjectListing<ListedObject>,
+) -> IndexResult<()> {
+    let may_read = |name: &ObjectName, extent| {
+        let need = Need { action: ObjectAction::GetObject, name, extent };
+        access::decide(transaction, Some(bucket), need).map(Verdict::is_allowed)
+    };
+    if may_read(&query.name(), Extent::Subtree)? {
+        return Ok(());
+    }
+    for item in &mut listing.items {
+        if let ListedItem::Key(key, listed) = item
+            && !may_read(&ObjectName { bucket: query.bucket.clone(), key: key.clone() }, Extent::Key)?
+        {
+            listed.version.description.attributes.clear();
+        }
+    }
+    Ok(())
 }
 
 /// Adds the versions of one key that are older than the version `after`. If that was a null version which no longer

@@ -329,6 +329,7 @@ pub(crate) fn rename(
     }
     let (bucket, content) =
         (buckets::find(transaction, &from.bucket)?, contents::share(transaction, &content)?);
+    access::refuse_if_denied(transaction, Some(&bucket), Need::of(ObjectAction::GetObjectTagging, from))?;
     let deletion =
         ObjectDeletion { key: from.key.clone(), conditions: conditions.clone(), ..ObjectDeletion::default() };
     delete(transaction, &bucket, &deletion)??;

@@ -1,6 +1,8 @@
 //! Parses the JSON of a policy.
 //! An unknown or repeated field is an error, because ignoring the field could change the policy's meaning.
 
+use std::sync::LazyLock;
+
 use api::ObjectAction;
 use serde::{Deserialize, Deserializer, de::IgnoredAny};
 
@@ -172,8 +174,11 @@ fn role(principal: &str) -> Result<Option<String>, String> {
 
 /// Returns the actions that a pattern such as `s3:Get*` names.
 fn actions(text: &str, denies: bool) -> Result<Vec<ObjectAction>, String> {
+    static NAMES: LazyLock<Vec<String>> = LazyLock::new(|| {
+        ObjectAction::ALL.iter().map(|action| format!("s3:{action:?}").to_ascii_lowercase()).collect()
+    });
     let pattern = Pattern::with_stars(&text.to_ascii_lowercase());
-    let is_named = |action: ObjectAction| pattern.matches(&format!("s3:{action:?}").to_ascii_lowercase());
+    let is_named = |action: ObjectAction| pattern.matches(&NAMES[action as usize]);
     let is_selected = |action: &ObjectAction| match *action {
         // An Allow must name the bypass without a star. A grant of `all` excludes the bypass too.
         ObjectAction::BypassGovernanceRetention if !denies && text.contains('*') => false,

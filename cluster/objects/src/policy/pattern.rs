@@ -30,8 +30,13 @@ impl Pattern {
         matches!(&self.0[..], [_, .., last] if last.is_empty()) && self.matches(prefix)
     }
 
+    /// Returns whether each text that matches has this prefix.
+    pub(super) fn starts_with(&self, prefix: &str) -> bool {
+        self.0[0].starts_with(prefix)
+    }
+
     /// Returns whether any text with this prefix matches.
     pub(super) fn overlaps(&self, prefix: &str) -> bool {
-        self.0[0].starts_with(prefix) || (self.0.len() > 1 && prefix.starts_with(&self.0[0]))
+        self.starts_with(prefix) || (self.0.len() > 1 && prefix.starts_with(&self.0[0]))
     }
 }

@@ -131,5 +131,5 @@ fn a_policy_with_a_part_that_would_not_be_obeyed_is_refused() {
         r#"*", "Resource": ["arn:aws:s3:::b", "arn:aws:s3:::b/*"]"#,
         r#"GetObject", "Resource": "arn:aws:s3:::b""#,
     );
-    assert!(on_bucket.unwrap().check_effects().is_err());
+    assert!(on_bucket.unwrap().validate().is_err());
 }

@@ -222,8 +222,11 @@ impl Drop for Download {
 
 impl OpenReader {
     async fn read(mut self) -> Result<OpenReader, Error> {
-        self.ready =
-            self.reader.next().await?.ok_or_else(|| Error::corrupt("an object is shorter than its size"))?;
+        self.ready = self
+            .reader
+            .next()
+            .await?
+            .ok_or_else(|| Error::corrupt("an object has fewer bytes than its record says"))?;
         Ok(self)
     }
 }

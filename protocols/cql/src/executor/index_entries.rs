@@ -24,6 +24,7 @@ use runtime::Clock;
 
 use super::{combined_rows::combine_rows, index_key, keys};
 use crate::{
+    sai::floats,
     table_metadata::{IndexKind, IndexMetadata, IndexTarget, TableMetadata, TableMetadataCache},
     types::{CqlType, composite::join_tuple, elements::value_of_key, partition_key::split_partition_key},
 };
@@ -176,6 +177,9 @@ impl IndexEntries<'_> {
                 self.metadata,
                 self.metadata.columns[self.index.column].name,
             )));
+        }
+        if let (IndexKind::Vectors(similarity), EntryOrigin::NewWrite) = (&self.index.kind, self.origin) {
+            similarity.check(&floats(value)).map_err(Error::invalid)?;
         }
         let (first, bytes_before) = (self.changes.len(), self.bytes);
         for term in self.index.terms(value) {

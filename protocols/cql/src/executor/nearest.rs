@@ -37,13 +37,7 @@ impl NearestSearch {
             return Err(CqlError::invalid("Unsupported null value for ANN OF"));
         };
         let vector = floats(&vector);
-        if !plan.similarity.accepts(&vector) {
-            return Err(CqlError::invalid(
-                "Zero and near-zero vectors cannot be indexed or queried with cosine similarity",
-            ));
-        } else if !vector.iter().all(|element| element.is_finite()) {
-            return Err(CqlError::invalid("The vector of ANN OF has an element that is not finite"));
-        }
+        plan.similarity.check(&vector).map_err(CqlError::invalid)?;
         Ok(NearestSearch { column: plan.column, similarity: plan.similarity, vector, limit: rows as usize })
     }
 

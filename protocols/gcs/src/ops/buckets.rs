@@ -150,10 +150,10 @@ async fn describe(call: &mut Call, info: &BucketInfo, settings: &Settings) -> Ou
         "versioning": { "enabled": info.versioning == Versioning::Enabled },
         "iamConfiguration": { "uniformBucketLevelAccess": { "enabled": true }, "bucketPolicyOnly": { "enabled": true }, "publicAccessPrevention": prevention },
     });
-    if !settings.labels.is_empty() {
+    let name = ObjectName { bucket: info.name.clone(), key: String::new() };
+    if !settings.labels.is_empty() && call.objects.allows(ObjectAction::GetBucketTagging, &name).await? {
         bucket["labels"] = json!(settings.labels);
     }
-    let name = ObjectName { bucket: info.name.clone(), key: String::new() };
     if let Some(document) = readable(call, &name, BucketDocument::Cors, ObjectAction::GetBucketCORS).await? {
         bucket["cors"] = cors::describe(call.xml_api.read_cors(&document));
     }
@@ -169,14 +169,10 @@ async fn describe(call: &mut Call, info: &BucketInfo, settings: &Settings) -> Ou
     Ok(bucket)
 }
 
-fn may_see(call: &Call, name: &ObjectName) -> bool {
-    call.server.store.authorizer.has_any_within(&call.principal, &name.prefix_resource())
-}
-
 /// Returns a bucket, if the client has any grant in it, or may read its settings.
 async fn find(call: &mut Call, name: &ObjectName) -> Outcome<(BucketInfo, Settings)> {
-    let action =
-        if may_see(call, name) { ObjectAction::GetBucketLocation } else { ObjectAction::GetBucketVersioning };
+    let has_grant = call.server.store.authorizer.has_any_within(&call.principal, &name.prefix_resource());
+    let action = if has_grant { ObjectAction::GetBucketLocation } else { ObjectAction::GetBucketVersioning };
     call.objects.check(action, name).await?;
     Ok((call.objects.bucket(&name.bucket).await?, settings_of(call, &name.bucket).await?.0))
 }
@@ -214,9 +210,6 @@ pub(super) async fn list(call: &mut Call) -> Outcome<Reply> {
         ["prefix", "pageToken"].map(|name| call.request.parameter(name).unwrap_or_default().to_owned());
     let (mut items, mut bytes, mut last, mut next) = (Vec::new(), 0, None, None);
     for info in all.into_iter().filter(|it| it.name.starts_with(&prefix) && it.name > after) {
-        if !may_see(call, &ObjectName { bucket: info.name.clone(), key: String::new() }) {
-            continue;
-        }
         if items.len() == limit || bytes >= list::PAGE_BYTES {
             next = last;
             break;

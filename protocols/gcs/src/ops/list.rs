@@ -62,12 +62,12 @@ fn decode_token(token: &str) -> Option<(String, Option<u64>)> {
 
 pub(super) async fn list(call: &mut Call, bucket: &str) -> Outcome<Reply> {
     let name = |key: &str| ObjectName { bucket: bucket.to_owned(), key: key.to_owned() };
-    let [mut prefix, delimiter, from, end] = ["prefix", "delimiter", "startOffset", "endOffset"]
+    let [prefix, delimiter, from, end] = ["prefix", "delimiter", "startOffset", "endOffset"]
         .map(|it| call.request.parameter(it).unwrap_or_default().to_owned());
     let glob = call.request.parameter("matchGlob");
-    let start =
-        glob.map(glob::literal_start).filter(|start| delimiter.is_empty() && start.starts_with(&prefix));
-    start.into_iter().for_each(|start| start.clone_into(&mut prefix));
+    // The list leaves out the names without the pattern's start. A policy must still see the client's own prefix.
+    let start = glob.filter(|_| delimiter.is_empty()).map_or("", glob::literal_start).to_owned();
+    let from = from.max(start.clone());
     let glob = glob.map(glob::parse).transpose()?;
     let has_versions = call.request.is_set("versions");
     let action = if has_versions { ObjectAction::ListBucketVersions } else { ObjectAction::ListBucket };
@@ -85,8 +85,8 @@ pub(super) async fn list(call: &mut Call, bucket: &str) -> Outcome<Reply> {
     } else {
         objects.list(query).await?
     };
-    if let Some(count) = listing.items.iter().position(|item| !end.is_empty() && item.name() >= end.as_str())
-    {
+    let is_past_end = |name: &str| !name.starts_with(&start) || (!end.is_empty() && name >= end.as_str());
+    if let Some(count) = listing.items.iter().position(|item| is_past_end(item.name())) {
         listing.items.truncate(count);
         listing.is_truncated = false;
     }
@@ -135,14 +135,15 @@ async fn object_of(
     match item {
         ListedItem::Key(_, listed) => Ok(Some((listed.version.clone(), listed.replaced_us))),
         ListedItem::Prefix(_) if !has_markers => Ok(None),
-        ListedItem::Prefix(prefix) => match objects.find(ObjectAction::ListBucket, &name(prefix), None).await
-        {
-            Err(ObjectError::NoObject) => Ok(None),
-            // A policy may allow the list of a prefix, but not that of a longer one.
-            Err(ObjectError::Store(cause)) if cause.kind == core_types::ErrorKind::PermissionDenied => {
-                Ok(None)
+        ListedItem::Prefix(prefix) => {
+            match objects.find(ObjectAction::GetObject, &name(prefix), None).await {
+                Err(ObjectError::NoObject) => Ok(None),
+                // A client may be allowed to list a prefix, but not to read its marker.
+                Err(ObjectError::Store(cause)) if cause.kind == core_types::ErrorKind::PermissionDenied => {
+                    Ok(None)
+                }
+                found => Ok(Some((found?.version, None)).filter(|(version, _)| !version.is_delete_marker)),
             }
-            found => Ok(Some((found?.version, None)).filter(|(version, _)| !version.is_delete_marker)),
-        },
+        }
     }
 }

@@ -145,7 +145,8 @@ pub(super) async fn resume(call: &mut Call) -> Outcome<HttpResponse> {
     }
     let mut batch = UploadBatch::new(call.reserve(transfer_memory(u64::MAX)).await?, &call.server.uploads);
     let outcome = async {
-        let (found, parts) = call.objects.find_upload(&name, id, 0, MAX_CHUNKS).await?;
+        let (found, parts) =
+            call.objects.find_upload(ObjectAction::PutObject, &name, id, 0, MAX_CHUNKS).await?;
         call.keep_memory(parts.len() * PART_BYTES).await?;
         advance(
             call,
@@ -232,7 +233,8 @@ async fn advance(
     if let Some(failure) =
         expected.iter().find_map(|expected| hashes.check(expected).err()).filter(|_| is_last)
     {
-        call.objects.abort_upload(&upload.name, id).await?;
+        // A writer may lack the permission to abort. The upload then expires.
+        _ = call.objects.abort_upload(&upload.name, id).await;
         return Err(failure);
     }
     if size > 0 || upload.parts.is_empty() {

@@ -41,7 +41,7 @@
 <     NoncurrentVersionExpiration: NoncurrentDays=30
 <   Rule: ID=rule-3 Status=Enabled
 <     Filter: Prefix=""
-<     NoncurrentVersionExpiration: NoncurrentDays=0 NewerNoncurrentVersions=3
+<     NoncurrentVersionExpiration: NoncurrentDays=1 NewerNoncurrentVersions=2
 <   Rule: ID=rule-4 Status=Enabled
 <     Filter: Prefix=""
 <     AbortIncompleteMultipartUpload: DaysAfterInitiation=1

@@ -37,11 +37,7 @@ pub(super) async fn list(call: &mut Call) -> Outcome<Response> {
     call.keep_memory(LIST_BYTES).await?;
     let mut buckets = call.objects.buckets().await?;
     let [prefix, after] = ["prefix", "continuation-token"].map(|name| call.request.parameter(name));
-    buckets.retain(|it| {
-        it.name.starts_with(prefix.unwrap_or_default())
-            && Some(it.name.as_str()) > after
-            && call.may_see(&it.name)
-    });
+    buckets.retain(|it| it.name.starts_with(prefix.unwrap_or_default()) && Some(it.name.as_str()) > after);
     let token = (buckets.len() > limit).then(|| &buckets[limit - 1].name);
     let mut xml = Xml::new("ListAllMyBucketsResult");
     add_owner(&mut xml, "Owner").nest("Buckets", |xml| {

@@ -67,10 +67,18 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
             .fold(response, |response, (name, value)| response.header_if(name, value)));
     }
     let mut response = describe(call, &found)?;
-    let lock = &version.description.lock;
-    if !lock.is_unset() && call.objects.allows(ObjectAction::GetObjectRetention, &call.request.name).await? {
-        response = object_lock::add_headers(response, lock);
+    let mut lock = version.description.lock;
+    if lock.retention.is_some()
+        && !call.objects.allows(ObjectAction::GetObjectRetention, &call.request.name).await?
+    {
+        lock.retention = None;
     }
+    if lock.legal_hold.is_some()
+        && !call.objects.allows(ObjectAction::GetObjectLegalHold, &call.request.name).await?
+    {
+        lock.legal_hold = None;
+    }
+    response = object_lock::add_headers(response, &lock);
     let wants_checksum =
         call.request.header("x-amz-checksum-mode").is_some_and(|mode| mode.eq_ignore_ascii_case("ENABLED"));
     let range = match (conditions::range(&call.request, version)?, number) {

@@ -71,18 +71,19 @@ pub(super) async fn find_for_part(call: &mut Call) -> Outcome<(UploadId, u32, Op
         .part_number()?
         .ok_or_else(|| invalid_argument("partNumber", "", "A part needs a number."))?;
     let id = upload_id(&call.request)?;
-    let (upload, _) = call.objects.find_upload(&call.request.name, id, 0, 0).await?;
+    let (upload, _) = call.objects.find_upload(ObjectAction::PutObject, &call.request.name, id, 0, 0).await?;
     Ok((id, number, upload.description.checksum.map(|it| Algorithm::named(&it.algorithm)).transpose()?))
 }
 
 pub(super) async fn list_parts(call: &mut Call) -> Outcome<Response> {
-    call.allow(ObjectAction::ListMultipartUploadParts).await?;
+    let action = ObjectAction::ListMultipartUploadParts;
+    call.allow_early(action).await?;
     let (id, limit) = (upload_id(&call.request)?, call.request.limit("max-parts", MAX_LISTED_PARTS)?);
     let has_marker = call.request.parameter("part-number-marker").is_some_and(|marker| !marker.is_empty());
     let after =
         if has_marker { call.request.limit("part-number-marker", MAX_PARTS as usize)? as u32 } else { 0 };
     call.keep_memory(2 * limit * PART_BYTES).await?;
-    let (upload, parts) = call.objects.find_upload(&call.request.name, id, after, limit + 1).await?;
+    let (upload, parts) = call.objects.find_upload(action, &call.request.name, id, after, limit + 1).await?;
     let (page, kind) = (&parts[..parts.len().min(limit)], upload.description.checksum.as_ref());
     let mut xml = Xml::new("ListPartsResult");
     xml.add("Bucket", &call.request.name.bucket)
@@ -128,7 +129,7 @@ pub(super) async fn complete(call: &mut Call) -> Outcome<Response> {
     let listed = list.children.len();
     let etag =
         etag_of(list.children.iter().map(|part| text::unquoted(part.text_of("ETag").unwrap_or_default())));
-    let completed = match call.objects.find_upload(&name, id, 0, usize::MAX).await {
+    let completed = match call.objects.find_upload(ObjectAction::PutObject, &name, id, 0, usize::MAX).await {
         Ok((upload, stored)) => {
             let describe = move || {
                 choose(&list, stored).and_then(|parts| Ok((describe(id, upload.description, &parts)?, parts)))

@@ -7,13 +7,6 @@ use sql_types::{
 use super::{Binder, Typed, collations::Derivation, error_at, types_of};
 use crate::plan::Scalar;
 
-/// Returns whether a conversion to this type may depend on the session, the time or the schema.
-fn depends_on_session(sql_type: SqlType) -> bool {
-    use BaseType::{Date, DateRange, Time, TimeTz, Timestamp, TimestampTz, TsRange, TsTzRange};
-    matches!(sql_type.base, Date | Time | TimeTz | Timestamp | TimestampTz | DateRange | TsRange | TsTzRange)
-        || sql_type.base.is_oid_alias()
-}
-
 impl Binder<'_> {
     /// Converts a value with a cast that the caller knows to be allowed. A parameter without a type gets this type.
     pub(super) fn convert(&mut self, value: Typed, to: SqlType) -> SqlResult<Scalar> {
@@ -41,7 +34,8 @@ impl Binder<'_> {
             match converted {
                 // The plan may be cached, so only conversions that always give the same value are done now.
                 Ok(value)
-                    if value.is_null() || !(depends_on_session(to) || from.base == BaseType::Interval) =>
+                    if value.is_null()
+                        || !(to.base.depends_on_session() || from.base == BaseType::Interval) =>
                 {
                     return Ok(Scalar::Constant(value));
                 }

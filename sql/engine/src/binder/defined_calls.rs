@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use sql_functions::{Declared, ResolvedFunction, is_aggregate, resolve_defined, resolve_function};
+use sql_functions::{
+    Declared, ResolvedFunction, extension_of_function, is_aggregate, resolve_defined, resolve_function,
+};
 use sql_syntax::ast::{CallExpr, ExprKind, ParameterMode};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
@@ -114,7 +116,9 @@ impl Binder<'_> {
         let overloads = fitting.iter().map(|own| (own.0.oid, declared(own), own.0.result.accepted()));
         let resolved = resolve_defined(name, overloads, &types).map_err(|error| error.at(at))?;
         let is_plain = call.name.schema.is_none() && call.argument_names.is_empty() && !is_procedure;
-        let found = resolved.filter(|own| !is_plain || !is_built_in(name, &types, own));
+        let lacks_extension =
+            extension_of_function(name).is_some_and(|own| self.state.schema.extension(own).is_none());
+        let found = resolved.filter(|own| !is_plain || lacks_extension || !is_built_in(name, &types, own));
         let Some((resolved, (function, positions))) = found
             .and_then(|own| Some((own.defined_oid()?, own)))
             .and_then(|(oid, own)| Some((own, fitting.iter().find(|found| found.0.oid == oid)?)))

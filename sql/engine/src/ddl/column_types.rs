@@ -50,7 +50,7 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
         // In GoogleSQL, commit timestamps are an option that stays.
         let is_commit_timestamp = super::columns::is_commit_timestamp(type_change.type_name)
             || (change.schema.database.is_googlesql && old.columns[position].is_commit_timestamp);
-        super::spanner::check_new_type(&change.schema, &old, position, sql_type)?;
+        super::spanner::check_new_type(change.state.dialect, &old, position, sql_type)?;
         // A time in the future could collide with a later commit, and no row is checked here.
         if is_commit_timestamp && !old.columns[position].is_commit_timestamp {
             return Err(SqlError::unsupported("changing a column to spanner.commit_timestamp").into());
@@ -72,7 +72,10 @@ pub(super) fn set_types(change: &mut Change<'_, '_>, oid: u32, changes: &[TypeCh
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
         }
         check_default(change, &old, &column)?;
-        check_users(&change.schema, &old, position)?;
+        // GoogleSQL repeats the type to change only the length or NOT NULL.
+        if !(change.schema.database.is_googlesql && sql_type == old.columns[position].sql_type) {
+            check_users(&change.schema, &old, position)?;
+        }
         *change.column_mut(oid, position)? = column;
     }
     check_indexes(change, oid)?;

@@ -9,8 +9,7 @@ use sql_syntax::{
     parse_object_name,
 };
 use sql_types::{
-    CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, apply_modifier, cast, cast_context,
-    write_stored,
+    CastContext, Datum, SqlError, SqlResult, SqlState, SqlType, cast, cast_context, write_stored,
 };
 
 use super::{
@@ -383,7 +382,7 @@ fn number_rows(change: &mut Change<'_, '_>, table: &Table, position: usize, sequ
         let number =
             if is_new { take_first_number(&mut advanced)? } else { executor.evaluate(&next, &[])? };
         let value = cast(number, SqlType::INT8, *sql_type, executor.state)?;
-        row[position] = apply_modifier(value, *sql_type, *modifier, false)?;
+        row[position] = executor.fit(value, (*sql_type, *modifier), false)?;
         Ok(row)
     })?;
     if is_new {

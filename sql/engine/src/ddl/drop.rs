@@ -156,7 +156,7 @@ fn check_partition_part(
 /// Drops objects and their dependents. A table that loses its primary key is rewritten, because its rows need
 /// new keys.
 pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], cascade: bool) -> RunResult<()> {
-    targets.iter().try_for_each(|target| super::spanner::check_drop(&change.schema, *target))?;
+    targets.iter().try_for_each(|target| super::spanner::check_drop(change, *target))?;
     let objects = objects_to_drop(change, targets, cascade)?;
     objects.iter().try_for_each(|object| check_partition_part(change, *object, &objects))?;
     let mut without_key = Vec::new();

@@ -1,4 +1,4 @@
-//! Applies the rules for schema changes that only GoogleSQL has. In other databases, these functions do nothing.
+//! Applies the rules for schema changes that only GoogleSQL has. `spanner.rs` applies some to both dialects.
 //!
 //! Nothing is dropped together with another object. A foreign key gets the indexes that it needs, and they go with it.
 
@@ -77,19 +77,12 @@ pub(super) fn check_index(schema: &DatabaseSchema, table: &Table, index: &Index)
             );
         }
     }
-    if !schema.database.is_googlesql {
-        Ok(())
-    } else if index.positions().any(|position| table.columns[position].sql_type.is_array) {
-        refuse(SqlState::INVALID_OBJECT_DEFINITION, "cannot have an array in its key")
-    } else if index
-        .positions()
-        .chain(table.key_positions())
-        .any(|position| index.included.contains(&position))
+    if schema.database.is_googlesql
+        && index.positions().any(|position| table.columns[position].sql_type.is_array)
     {
-        refuse(SqlState::INVALID_TABLE_DEFINITION, "cannot store a column of its key, or of the primary key")
-    } else {
-        Ok(())
+        return refuse(SqlState::INVALID_OBJECT_DEFINITION, "cannot have an array in its key");
     }
+    Ok(())
 }
 
 /// Returns whether an index finds the rows with given values in these columns.
@@ -257,7 +250,9 @@ fn require_of_readers(
 
 /// Returns whether a column of one type may get the other one.
 pub(super) fn are_convertible(old: SqlType, new: SqlType) -> bool {
-    [old, new].iter().all(|own| matches!(own.base, BaseType::Text | BaseType::Bytea) && !own.is_array)
+    let is_string = |own: SqlType| matches!(own.base, BaseType::Text | BaseType::Varchar);
+    let is_scalar = |own: SqlType| (is_string(own) || own.base == BaseType::Bytea) && !own.is_array;
+    (is_scalar(old) && is_scalar(new)) || (is_string(old) && is_string(new) && old.is_array == new.is_array)
 }
 
 /// Returns the expression that converts a column from its old to its new type, if it needs a cast.

@@ -2,7 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use sql_syntax::ast::{ReferentialAction, RowDeletion};
+use sql_syntax::{
+    Dialect,
+    ast::{ReferentialAction, RowDeletion},
+};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, count_steps};
 
 use super::{
@@ -129,7 +132,7 @@ fn refuse_policy_column(table: &Table, position: usize) -> SqlResult<()> {
 
 /// Fails if a column must not get this type.
 pub(super) fn check_new_type(
-    schema: &DatabaseSchema,
+    dialect: Dialect,
     table: &Table,
     position: usize,
     new: SqlType,
@@ -137,19 +140,20 @@ pub(super) fn check_new_type(
     let old = table.columns[position].sql_type;
     if old == new {
         return Ok(());
-    } else if schema.database.is_googlesql && !googlesql::are_convertible(old, new) {
+    } else if dialect != Dialect::Postgresql && !googlesql::are_convertible(old, new) {
         return Err(invalid("the type of a column can only change between STRING and BYTES".to_owned()));
     }
     refuse_policy_column(table, position)
 }
 
 /// Fails if a statement must not drop this object.
-pub(super) fn check_drop(schema: &DatabaseSchema, object: Object) -> SqlResult<()> {
+pub(super) fn check_drop(change: &Change<'_, '_>, object: Object) -> SqlResult<()> {
+    let schema = &change.schema;
     if let Object::Column(oid, position) = object {
         refuse_policy_column(schema.table(oid)?, position)?;
     }
     super::change_streams::check_drop(schema, object)?;
-    if schema.database.is_googlesql { googlesql::check_drop(schema, object) } else { Ok(()) }
+    if change.state.dialect == Dialect::Postgresql { Ok(()) } else { googlesql::check_drop(schema, object) }
 }
 
 /// Runs `ALTER DATABASE`.

@@ -14,7 +14,7 @@ use crate::{
     access::Holder,
     interruption::RunResult,
     keys::{DESCRIPTORS, prefix_range, storage_prefix},
-    large_objects::{LargeObject, LargeObjectCall, PAGE_BYTES, large_object_storages},
+    large_objects::{LargeObject, LargeObjectCall, OBJECTS_OID, PAGE_BYTES, large_object_storages},
     schema::{FIRST_USER_OID, Sequence},
     schema_store::{decode, encode},
 };
@@ -29,8 +29,8 @@ const READ_MODE: i64 = 0x40000;
 struct Descriptor {
     oid: u32,
     position: u64,
-    /// [`LargeObject::writer`] at the time of opening, to detect later changes. `None` if opened for writing.
-    read_writer: Option<u64>,
+    /// [`LargeObject::version`] at the time of opening, to detect later changes. `None` if opened for writing.
+    read_version: Option<u64>,
 }
 
 fn invalid(message: String) -> SqlError {
@@ -47,8 +47,10 @@ fn position(offset: i64) -> SqlResult<u64> {
 impl Executor<'_> {
     /// Calls a function of large objects. No argument is NULL.
     pub(super) fn call_large_object(&self, call: LargeObjectCall, arguments: &[Datum]) -> RunResult<Datum> {
-        if !self.allows_changes.get() || self.transaction.try_borrow_mut().is_err() {
-            return Err(SqlError::unsupported("a large object in this place").into());
+        let may_write = || self.allows_changes.get() && self.transaction.try_borrow_mut().is_ok();
+        if call != LargeObjectCall::Get && !may_write() {
+            let what = "opening or changing a large object in a schema change, a cursor or a function that is not volatile";
+            return Err(SqlError::unsupported(what).with_hint("Read the object with lo_get().").into());
         }
         let integer = |place: usize| arguments.get(place).and_then(Datum::as_int);
         let bytes = if let Some(Datum::Bytes(bytes)) = arguments.last() { &bytes[..] } else { &[] };
@@ -82,17 +84,19 @@ impl Executor<'_> {
         self.store_large_object(oid, LargeObject { owner, ..self.large_object(oid, true)? })
     }
 
-    /// Lists the large objects of the database.
-    pub(super) fn all_large_objects(&self) -> RunResult<Vec<(u32, LargeObject)>> {
-        let prefix = storage_prefix(large_object_storages(self.state.schema.database.oid)[0]);
-        let (mut all, mut memory) = (Vec::new(), self.services.memory.reservation());
+    /// Calls `visit` with the OID and the record of each large object of a database.
+    pub(super) fn visit_large_objects(
+        &self,
+        database: u32,
+        mut visit: impl FnMut(u32, LargeObject) -> SqlResult<()>,
+    ) -> RunResult<()> {
+        let prefix = storage_prefix(large_object_storages(database)[0]);
         self.read_range(None, prefix_range(prefix), ScanDirection::Forward, &mut |key, value| {
             self.count_row()?;
-            memory.add(256)?;
-            all.push((key.last_chunk().map_or(0, |oid| u32::from_be_bytes(*oid)), decode(&value)?));
+            visit(key.last_chunk().map_or(0, |oid| u32::from_be_bytes(*oid)), decode(&value)?)?;
             Ok(Flow::Continue)
-        })?;
-        Ok(all)
+        })
+        .map(drop)
     }
 
     fn large_object_key(&self, oid: u32) -> Vec<u8> {
@@ -114,6 +118,7 @@ impl Executor<'_> {
         self.state.rights.require_large_object(&self.state.schema.database, (oid, object.owner), changes)?;
         if changes {
             self.admit_change("a change of a large object", true, true)?;
+            self.protect_definition(OBJECTS_OID)?;
             self.memory.borrow_mut().add(128)?;
             self.lock(key, LockMode::Update);
         }
@@ -123,8 +128,8 @@ impl Executor<'_> {
     /// Stores the record of an object.
     /// Each change writes this record, so concurrent changes of an object conflict.
     fn store_large_object(&self, oid: u32, object: LargeObject) -> RunResult<()> {
-        let writer = self.writer().id;
-        self.write(self.large_object_key(oid), Some(encode(&LargeObject { writer, ..object })?))
+        let version = object.version.wrapping_add(self.writer().id);
+        self.write(self.large_object_key(oid), Some(encode(&LargeObject { version, ..object })?))
     }
 
     /// Creates an object with these bytes. It chooses an OID if `wanted` is 0.
@@ -150,7 +155,7 @@ impl Executor<'_> {
                 .into());
             }
         };
-        self.store_large_object(oid, LargeObject { owner, size: 0, writer: 0 })?;
+        self.store_large_object(oid, LargeObject { owner, size: 0, version: 0 })?;
         self.write_pages(oid, 0, bytes).map(|()| oid)
     }
 
@@ -221,10 +226,11 @@ impl Executor<'_> {
     }
 
     fn open_large_object(&self, oid: u32, mode: i64) -> RunResult<i64> {
+        self.state.rights.require_unrestricted("lo_open()")?;
         if mode & (READ_MODE | WRITE_MODE) == 0 {
             return Err(invalid(format!("invalid flags for opening a large object: {mode}")).into());
         }
-        let read_writer = Some(self.large_object(oid, false)?.writer).filter(|_| mode & WRITE_MODE == 0);
+        let read_version = Some(self.large_object(oid, false)?.version).filter(|_| mode & WRITE_MODE == 0);
         let next = self.transaction().get(&self.descriptor_key(-1), self.tier)?;
         let mut number: i64 = next.as_deref().map_or(Ok(0), decode)?;
         // Take the lowest free number, because the scripts of `pg_dump` rely on that.
@@ -239,7 +245,7 @@ impl Executor<'_> {
             old.into_iter().try_for_each(|(key, _)| self.write(key.to_vec(), None))?;
         }
         self.write(self.descriptor_key(-1), Some(encode(&(number + 1))?))?;
-        let descriptor = Descriptor { oid, position: 0, read_writer };
+        let descriptor = Descriptor { oid, position: 0, read_version };
         self.write(self.descriptor_key(number), Some(encode(&descriptor)?)).map(|()| number)
     }
 
@@ -251,12 +257,14 @@ impl Executor<'_> {
         integers: [Option<i64>; 2],
         bytes: &[u8],
     ) -> RunResult<Datum> {
+        // The trigger of another user must not move the caller's position.
+        self.state.rights.require_unrestricted("a function on a descriptor of a large object")?;
         let key = self.descriptor_key(number);
         let stored = self.transaction().get(&key, self.tier)?.filter(|_| number >= 0);
         let unknown = || {
             SqlError::new(SqlState::UNDEFINED_OBJECT, format!("invalid large-object descriptor: {number}"))
         };
-        let Descriptor { oid, position: start, read_writer } = decode(&stored.ok_or_else(unknown)?)?;
+        let Descriptor { oid, position: start, read_version } = decode(&stored.ok_or_else(unknown)?)?;
         let (amount, whence) = (integers[0].unwrap_or(0), integers[1].unwrap_or(1));
         let (result, end) = match call {
             LargeObjectCall::Close => {
@@ -265,7 +273,7 @@ impl Executor<'_> {
                 self.write(self.descriptor_key(-1), Some(encode(&lowest)?))?;
                 return self.write(key, None).map(|()| Datum::Int(0));
             }
-            LargeObjectCall::Write | LargeObjectCall::Truncate if read_writer.is_some() => {
+            LargeObjectCall::Write | LargeObjectCall::Truncate if read_version.is_some() => {
                 let message = format!("large object descriptor {number} was not opened for writing");
                 return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
             }
@@ -295,7 +303,7 @@ impl Executor<'_> {
                 let object = self.large_object(oid, false)?;
                 // PostgreSQL would return the bytes as of the time of opening.
                 // This engine cannot, so the read fails.
-                if read_writer.is_some_and(|writer| ![writer, self.writer().id].contains(&object.writer)) {
+                if read_version.is_some_and(|version| version != object.version) {
                     let message = format!("large object {oid} has changed since it was opened");
                     return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, message).into());
                 }
@@ -304,6 +312,6 @@ impl Executor<'_> {
                 (read, end)
             }
         };
-        self.write(key, Some(encode(&Descriptor { oid, position: end, read_writer })?)).map(|()| result)
+        self.write(key, Some(encode(&Descriptor { oid, position: end, read_version })?)).map(|()| result)
     }
 }

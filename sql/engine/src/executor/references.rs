@@ -500,7 +500,7 @@ impl Executor<'_> {
     ) -> SqlResult<Datum> {
         let (from, column) = (parent.columns[source].sql_type, &child.columns[position]);
         let value = sql_types::cast(row[source].clone(), from, column.sql_type, self.state)?;
-        sql_types::apply_modifier(value, column.sql_type, column.modifier, false)
+        self.fit(value, (column.sql_type, column.modifier), false)
     }
 
     fn first_child(&self, child: &Table, key: &ForeignKey, parent: &[Datum]) -> RunResult<Option<StoredRow>> {

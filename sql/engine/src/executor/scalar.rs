@@ -42,7 +42,7 @@ fn combine(decisive: bool, values: impl Iterator<Item = RunResult<Option<bool>>>
 impl Executor<'_> {
     /// Applies a type modifier, such as a length.
     /// PostgreSQL trims excess trailing spaces of a `varchar`, but Spanner fails.
-    pub(super) fn fit(
+    pub(crate) fn fit(
         &self,
         value: Datum,
         (to, modifier): (SqlType, i32),

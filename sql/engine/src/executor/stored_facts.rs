@@ -45,7 +45,12 @@ impl StoredFacts for Executor<'_> {
     }
 
     fn large_objects(&self) -> RunResult<Vec<(u32, LargeObject)>> {
-        self.all_large_objects()
+        let mut all = Vec::new();
+        let mut memory = self.services.memory.reservation();
+        self.visit_large_objects(self.state.schema.database.oid, |oid, object| {
+            memory.add(256).map(|()| all.push((oid, object)))
+        })?;
+        Ok(all)
     }
 
     fn prepared_statements(&self) -> Vec<PreparedFacts> {
@@ -57,7 +62,11 @@ impl StoredFacts for Executor<'_> {
             prepared_at: named.prepared_at,
             is_from_sql: named.is_from_sql,
         };
-        all.iter().filter(|(name, _)| !name.is_empty()).map(describe).collect()
+        // The trigger of another user must not read the caller's statements.
+        all.iter()
+            .filter(|(name, _)| !name.is_empty() && !self.state.rights.is_restricted())
+            .map(describe)
+            .collect()
     }
 }
 
@@ -150,7 +159,12 @@ impl Executor<'_> {
         let schema = load_schema(&self.transaction(), database, self.tier)?;
         let sizes =
             schema.tables.values().map(|table| Ok(self.size(table, None)? + self.indexes_size(table)?));
-        Ok(schema.stored_bytes as i64 + sizes.sum::<RunResult<i64>>()?)
+        let mut bytes = schema.stored_bytes as i64 + sizes.sum::<RunResult<i64>>()?;
+        self.visit_large_objects(database.oid, |_, object| {
+            bytes = bytes.saturating_add_unsigned(object.size);
+            Ok(())
+        })?;
+        Ok(bytes)
     }
 
     fn indexes_size(&self, table: &Table) -> RunResult<i64> {

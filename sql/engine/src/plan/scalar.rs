@@ -411,23 +411,25 @@ impl Scalar {
         self.children_mut().into_iter().for_each(|child| child.substitute(value_of));
     }
 
-    /// Returns whether the expression may call a function of a user.
+    /// Returns whether the expression may call a function of a user, or one of large objects. Both may write.
     pub(crate) fn has_call(&self) -> bool {
         self.any(&mut |part| match part {
             Scalar::Call(call) => call.function.defined_oid().is_some(),
-            other => matches!(other, Scalar::Special(SpecialFunction::CheckType(_), _)),
+            other => matches!(
+                other,
+                Scalar::Special(SpecialFunction::CheckType(_) | SpecialFunction::LargeObject(_), _)
+            ),
         })
     }
 
     /// Returns whether the value or the effect of the expression may depend on who is acting.
     pub(crate) fn needs_rights(&self) -> bool {
-        use SpecialFunction::{Advisory, LargeObject, NextValue, SetValue, Stored};
+        use SpecialFunction::{Advisory, NextValue, SetValue, Stored};
         self.has_call()
             || self.any(&mut |part| {
                 matches!(
                     part,
-                    Scalar::System(..)
-                        | Scalar::Special(Advisory(_) | LargeObject(_) | NextValue | SetValue | Stored(_), _)
+                    Scalar::System(..) | Scalar::Special(Advisory(_) | NextValue | SetValue | Stored(_), _)
                 )
             })
     }
@@ -516,15 +518,10 @@ impl Scalar {
 
     /// Returns whether the value depends only on the slots, and not on the time, the schema or the session.
     pub(crate) fn is_immutable(&self) -> bool {
-        use BaseType::{
-            Date, DateRange, Interval, Record, Time, TimeTz, Timestamp, TimestampTz, TsRange, TsTzRange,
-        };
+        use BaseType::{Interval, Record, TimeTz, TimestampTz};
         // The texts of these types depend on the session, the time or the schema.
         let varies = |one: &SqlType, other: &SqlType| {
-            let has_text = matches!(
-                one.base,
-                Date | Time | Timestamp | Interval | Record | DateRange | TsRange | TsTzRange
-            ) || one.base.is_oid_alias();
+            let has_text = matches!(one.base, Interval | Record) || one.base.depends_on_session();
             matches!(one.base, TimestampTz | TimeTz)
                 || one.base.is_user_defined()
                 || (has_text && other.base.is_string())

@@ -298,6 +298,7 @@ impl SqlSession {
         self.state.variables.end_transaction();
         self.state.constraint_modes = ConstraintModes::default();
         self.state.role_changes.0.clear();
+        self.state.row_numbers.lock().clear();
         if self.variables_memory.bytes() > 0 {
             self.variables_memory.resize(VARIABLE_VERSIONS * self.state.variables.memory_bytes_beyond(None));
         }

@@ -20,6 +20,7 @@ use crate::{
     key_operations::Partition,
     privileges::Rights,
     role_changes::RoleChanges,
+    row_numbers::RowNumbers,
     schema::{DatabaseSchema, PG_TEMP, fields_of},
     variables::Variables,
 };
@@ -52,6 +53,7 @@ pub(crate) struct SessionState {
     /// `None` for work of the node itself.
     pub(crate) session: Option<Arc<SessionActivity>>,
     pub(crate) cursors: Arc<KeptCursors>,
+    pub(crate) row_numbers: Arc<ConnectionMutex<RowNumbers>>,
     pub(crate) transaction_time: i64,
     pub(crate) statement_time: i64,
     pub(crate) clock: Clock,
@@ -79,6 +81,7 @@ impl SessionState {
             activity: self.activity.clone(),
             session: self.session.clone(),
             cursors: self.cursors.clone(),
+            row_numbers: self.row_numbers.clone(),
             deferred_settings: Default::default(),
             function_settings: self.function_settings.clone(),
             ..*self
@@ -212,6 +215,14 @@ impl Environment for SessionState {
 
     fn variable(&self, name: &str) -> Option<String> {
         self.variables.show(name).ok().map(|(_, value)| value)
+    }
+
+    fn number_of_row(&self, key: &[u8]) -> SqlResult<u64> {
+        self.row_numbers.lock().number(key)
+    }
+
+    fn row_with_number(&self, number: u64) -> Option<Datum> {
+        self.row_numbers.lock().find(number)
     }
 
     fn transaction_time(&self) -> i64 {

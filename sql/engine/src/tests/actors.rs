@@ -131,6 +131,11 @@ async fn restricted_work_leaves_the_session_of_its_client_alone() {
             DELETE FROM parent; SET CONSTRAINTS ALL IMMEDIATE";
         assert_eq!(ask(&mut admin, theft).await, if is_own { "SET CONSTRAINTS" } else { "34000" });
         run(&mut admin, "ROLLBACK").await;
+        run(&mut admin, "PREPARE secret AS SELECT 1").await;
+        let with_descriptor = "SELECT lo_open(lo_create(0), 131072); DELETE FROM parent";
+        assert_eq!(permits(&mut admin, with_descriptor, "SELECT lo_lseek(0, 0, 0)").await, is_own);
+        let read = "DO 'BEGIN IF NOT EXISTS (TABLE pg_prepared_statements) THEN RAISE insufficient_privilege; END IF; END'";
+        assert_eq!(permits(&mut admin, "DELETE FROM parent", read).await, is_own);
         run(&mut admin, setting).await;
         assert_eq!(ask(&mut admin, "SHOW work_mem").await, if is_own { "100kB" } else { "4MB" });
     }
@@ -225,7 +230,7 @@ async fn neither_spanner_nor_the_owner_of_a_database_makes_a_superuser() {
     let (setup, mut admin) = with_code("ALTER FUNCTION act SECURITY DEFINER", ["ann"; 2]).await;
     setup.grant("ann", api::Permission::Write, "postgres/*");
     let (mut ann, mut in_spanner) = (setup.log_in("ann").await, setup.log_in_to_spanner("ann").await);
-    assert_eq!(ask(&mut in_spanner, "ALTER FUNCTION act OWNER TO admin").await, DENIED);
+    assert_eq!(ask(&mut in_spanner, "ALTER FUNCTION act OWNER TO admin").await, "42P16");
     run(&mut admin, "ALTER DATABASE postgres OWNER TO admin; ALTER FUNCTION act OWNER TO pg_database_owner")
         .await;
     assert!(!permits(&mut ann, "SELECT act()", "TABLE t").await);

@@ -105,6 +105,18 @@ async fn connect(test: &TestEngine, database: &str) -> SqlResult<SqlSession> {
 }
 
 #[tokio::test]
+async fn a_database_is_not_dropped_while_a_transaction_writes_a_large_object() {
+    let engine = TestEngine::new(Settings::default());
+    let mut admin = engine.session().await;
+    run(&mut admin, "CREATE DATABASE d").await.unwrap();
+    let mut writer = connect(&engine, "d").await.unwrap();
+    run(&mut writer, "BEGIN; SELECT lo_from_bytea(0, 'abc')").await.unwrap();
+    let outcome =
+        super::concurrency::after_waiting(&mut admin, "DROP DATABASE d", &mut writer, "COMMIT").await;
+    assert_eq!(outcome, "DROP DATABASE");
+}
+
+#[tokio::test]
 async fn a_database_that_is_created_again_is_another_one() {
     let engine = TestEngine::new(Settings::default());
     let mut admin = engine.session().await;

@@ -101,3 +101,29 @@ ALTER LARGE OBJECT 900010 OWNER TO CURRENT_USER;
 > ERROR 42704
 ROLLBACK;
 > ROLLBACK
+
+-- Defaults create objects, and schema changes read them.
+CREATE TABLE letters (id int, body oid DEFAULT lo_from_bytea(0, 'dear'));
+> CREATE TABLE
+INSERT INTO letters (id) SELECT generate_series(1, 2);
+> INSERT 0 2
+UPDATE letters SET body = DEFAULT WHERE id = 1;
+> UPDATE 1
+CREATE TABLE copied_letters AS SELECT id, lo_get(body) FROM letters;
+> SELECT 2
+ALTER TABLE letters ALTER body DROP DEFAULT;
+> ALTER TABLE
+ALTER TABLE letters ALTER body TYPE bytea USING lo_get(body);
+> ALTER TABLE
+SELECT * FROM letters JOIN copied_letters USING (id) ORDER BY id;
+> [id int4, body bytea, lo_get bytea]
+> 1|\x64656172|\x64656172
+> 2|\x64656172|\x64656172
+CREATE TABLE size_before AS SELECT pg_database_size(current_database()) AS bytes;
+> SELECT 1
+SELECT lo_from_bytea(7100, string_agg(sha512(n::text::bytea), '')) FROM generate_series(1, 3000) n;
+> [lo_from_bytea oid]
+> 7100
+SELECT pg_database_size(current_database()) - bytes > 150000 FROM size_before;
+> [?column? bool]
+> t

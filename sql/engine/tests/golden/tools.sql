@@ -19,6 +19,9 @@ SELECT '(7,0)'::tid, pg_typeof(ctid) FROM part;
 > [tid tid, pg_typeof regtype]
 > (7,0)|tid
 > (7,0)|tid
+SELECT '''(7,0)'''::tid;
+> [tid tid]
+> (7,0)
 SELECT '(7)'::tid;
 > ERROR 22P02
 
@@ -89,6 +92,35 @@ SELECT collation_name FROM information_schema.columns WHERE table_name = 'ports'
 > [collation_name name]
 > NULL
 > numbers
+
+ALTER COLLATION public.numbers OWNER TO CURRENT_USER;
+> ALTER COLLATION
+DROP COLLATION numbers;
+> ERROR 2BP01
+CREATE COLLATION "de_LU" (provider = icu, locale = 'de-u-kn-true');
+> CREATE COLLATION
+SELECT 'a10' < 'a9' COLLATE "de_LU";
+> [?column? bool]
+> f
+DROP COLLATION "de_LU";
+> DROP COLLATION
+DROP COLLATION "de_LU";
+> ERROR 42704
+DROP COLLATION IF EXISTS "de_LU";
+> DROP COLLATION
+
+-- A function of a user may have the name of one in an extension that the database lacks.
+CREATE FUNCTION nlevel(text) RETURNS int LANGUAGE sql AS 'SELECT 42';
+> CREATE FUNCTION
+SELECT nlevel('a.b');
+> [nlevel int4]
+> 42
+
+-- The text of a multirange depends on DateStyle.
+CREATE TABLE stays (days datemultirange);
+> CREATE TABLE
+CREATE INDEX ON stays ((days::text));
+> ERROR 42P17
 
 SELECT current_setting('max_connections')::int > 0, current_setting('wal_level'), current_setting('shared_buffers') IS NOT NULL;
 > [?column? bool, current_setting text, ?column? bool]

@@ -119,6 +119,14 @@ pub enum SchemaStatement {
         if_not_exists: bool,
         locale: String,
     },
+    SetOwnerOfCollation {
+        name: QualifiedName,
+        owner: RoleName,
+    },
+    DropCollation {
+        names: Vec<QualifiedName>,
+        if_exists: bool,
+    },
     DropExtension {
         names: Vec<String>,
         if_exists: bool,

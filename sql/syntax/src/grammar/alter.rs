@@ -43,6 +43,12 @@ impl Parser<'_> {
             self.skip(1);
             self.expect_phrase("owner to")?;
             return Ok(SchemaStatement::SetOwnerOfLargeObject { oid, owner: self.parse_role_name()? });
+        } else if self.eat("collation") {
+            let name = self.parse_object_name()?;
+            if !self.eat_phrase("owner to") {
+                return Err(self.unsupported("this form of ALTER COLLATION"));
+            }
+            return Ok(SchemaStatement::SetOwnerOfCollation { name, owner: self.parse_role_name()? });
         } else if self.eat_phrase("default privileges") {
             return self.parse_default_privileges();
         } else if self.eat("database") {

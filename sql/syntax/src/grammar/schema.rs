@@ -11,7 +11,7 @@ use crate::parser::Parser;
 /// Lists the kinds of objects that are not supported.
 #[rustfmt::skip]
 const MISSING_OBJECTS: &[&str] = &[
-    "access method", "cast", "collation", "conversion",
+    "access method", "cast", "conversion",
     "default conversion", "event trigger", "extension",
     "foreign data wrapper", "foreign table", "group", "language", "large object",
     "operator", "owned", "procedural language", "publication",
@@ -85,7 +85,7 @@ impl Parser<'_> {
             }
         }
         // `UNLOGGED` is ignored: it allows a crash to lose data, but does not require that.
-        let is_unlogged = !is_temporary && self.eat("unlogged");
+        let is_unlogged = !is_temporary && !self.is_spanner() && self.eat("unlogged");
         match self.peek() {
             "view" if !is_unlogged => self.parse_create_view(is_replacing, is_temporary),
             "function" | "procedure" if !is_unlogged && !is_temporary => {
@@ -394,6 +394,11 @@ impl Parser<'_> {
             let (if_exists, names) = (self.eat_phrase("if exists"), self.parse_list(Self::parse_name)?);
             self.parse_cascade();
             Ok(SchemaStatement::DropExtension { names, if_exists })
+        } else if self.eat("collation") {
+            let if_exists = self.eat_phrase("if exists");
+            let names = self.parse_list(Self::parse_object_name)?;
+            self.parse_cascade();
+            Ok(SchemaStatement::DropCollation { names, if_exists })
         } else if self.eat("database") {
             let if_exists = self.eat_phrase("if exists");
             let name = self.parse_name()?;

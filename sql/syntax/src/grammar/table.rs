@@ -157,7 +157,7 @@ impl Parser<'_> {
 
     /// Parses an optional `WITH (name = value, ..)`. No accepted parameter changes a result.
     pub(super) fn parse_storage_parameters(&mut self) -> SqlResult<()> {
-        if self.eat("with") { self.parse_tuning_parameters() } else { Ok(()) }
+        if !self.is_spanner() && self.eat("with") { self.parse_tuning_parameters() } else { Ok(()) }
     }
 
     pub(super) fn parse_tuning_parameters(&mut self) -> SqlResult<()> {

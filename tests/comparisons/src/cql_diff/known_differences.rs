@@ -17,7 +17,7 @@ struct Difference<'a> {
 /// The reason for a difference, and the function that recognizes the difference.
 type Rule = (&'static str, fn(&Difference<'_>) -> bool);
 
-const RULES: [Rule; 15] = [
+const RULES: [Rule; 16] = [
     ("a feature that Holdfast does not support yet", |difference| {
         difference.ours.error().is_some_and(|(_, message)| message.ends_with("is not supported yet"))
     }),
@@ -60,8 +60,13 @@ const RULES: [Rule; 15] = [
             && difference.ours.has_failed_with(error_code::UNAVAILABLE)
             && difference.contains(&[" if "])
     }),
-    ("the warning that SASI indexes are experimental", |difference| {
-        difference.contains(&["sasiindex"]) && difference.disappears_without(warnings)
+    ("the warning that SASI indexes, or indexes on vectors, are experimental", |difference| {
+        difference.contains(&["sasiindex", "'sai'"]) && difference.disappears_without(warnings)
+    }),
+    ("a statement with vectors or options of an index that both refuse, with other errors", |difference| {
+        difference.contains(&[" ann of ", "'sai' with options", "(k, c, v) values (9, 9, ["])
+            && difference.ours.has_failed_with(error_code::INVALID)
+            && difference.theirs.error().is_some()
     }),
     ("options for Cassandra's storage engine, which Holdfast does not validate", |difference| {
         difference.ours.error().is_none()
@@ -71,7 +76,11 @@ const RULES: [Rule; 15] = [
 ];
 
 /// Statements with a known difference, in lower case, each with its reason.
-const STATEMENTS: [(&str, &str); 8] = [
+const STATEMENTS: [(&str, &str); 9] = [
+    (
+        "select k from items order by v ann of [1e-30, 0] limit 1",
+        "a vector whose length rounds to zero, for which Cassandra returns any rows",
+    ),
     (
         "select de, vi, do from sorted where k = 1",
         "clustering values that compare as equal have one canonical form",

@@ -32,13 +32,14 @@ class Failure(Exception):
 class Database:
     """Creates an empty database in an instance of its own. The end of a `with` block deletes both."""
 
-    def __init__(self, address):
+    def __init__(self, address, dialect="GOOGLE_STANDARD_SQL"):
         self.address, self.channel, name = address, grpc.insecure_channel(address), f"g{uuid.uuid4().hex[:20]}"
         self.instance = f"projects/test/instances/{name}"
         self.name = f"{self.instance}/databases/googlesql"
         settings = {"config": "projects/test/instanceConfigs/emulator-config", "display_name": name, "node_count": 1}
         self.operate(instances, "CreateInstance", parent="projects/test", instance_id=name, instance=settings)
-        self.operate(databases, "CreateDatabase", parent=self.instance, create_statement="CREATE DATABASE googlesql")
+        creation = {"create_statement": "CREATE DATABASE googlesql", "database_dialect": dialect}
+        self.operate(databases, "CreateDatabase", parent=self.instance, **creation)
         self.session = self.call(data, "CreateSession", data.Session, database=self.name).name
 
     def __enter__(self):

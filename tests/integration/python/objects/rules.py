@@ -130,6 +130,7 @@ READS = [
 LISTS = [*xml("GET", "/{bucket}"), way("GCS", "GET", OBJECTS), hdfs("GET", "?op=LISTSTATUS"), rpc("getListing", "", {})]
 MOVED_DIRECTORY = [hdfs("PUT", "/dir?op=RENAME&destination=/{bucket}/new"), rpc("rename", "/dir", {2: "/{bucket}/new"})]
 EXPIRATION = "<Expiration><Days>1</Days></Expiration>"
+ABORT = "<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
 # Each row has an action, a resource, and the requests that need both. The bucket has `key` and `dir/key`.
 POLICY_TABLE = [
     ("GetObject", "/key", READS + MOVES + PATCHES + FILE_MOVES),
@@ -137,6 +138,10 @@ POLICY_TABLE = [
     ("GetObject", "/key", [way("GCS", "GET", OBJECTS + "/key?alt=media&generation={generation}")]),
     ("GetObject", "/key", [way("S3", "GET", "/{bucket}/key?attributes", "", {"x-amz-object-attributes": "ETag"})]),
     ("ListBucket", "", LISTS + MOVED_DIRECTORY),
+    ("ListBucket", "", [way("S3", "GET", "/{bucket}?versions"), way("GCS", "GET", OBJECTS + "?versions=true")]),
+    ("GetObjectTagging", "/key", MOVES[:1] + FILE_MOVES),
+    ("GetObjectTagging", "/dir/key", MOVED_DIRECTORY),
+    ("AbortMultipartUpload", "/key", [way("S3", "PUT", "/{bucket}?lifecycle", RULE % ABORT)]),
     ("DeleteObject", "/key", [*s3_removals(), way("S3", "PUT", "/{bucket}?lifecycle", RULE % EXPIRATION)]),
     ("PutObject", "/key", WRITES + PATCHES + FILE_CHANGES[:-2]),
     ("PutObject", "/new", MOVES + FILE_MOVES),
@@ -230,15 +235,38 @@ def check_policy(action, resource, request):
 
 
 def check_page():
-    """Checks that an Allow for everybody does not let a page of another website post a form."""
+    """Checks that an Allow for everybody does not let a web page post a form, even one in another bucket."""
     bucket = prepare("plain")["bucket"]
     allow = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject", "Resource": f"arn:aws:s3:::{bucket}/*"}
     admin.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": allow}))
     field = '--x\r\nContent-Disposition: form-data; name="%s"\r\n\r\nkey\r\n'
     form = (field % "key" + field % "file" + "--x--\r\n").encode()
-    for origin, status in [({"origin": "http://other.example"}, 403), ({}, 204)]:
+    own = f"http://{os.environ['HOLDFAST_S3']}"
+    for origin, status in [({"origin": "http://other.example"}, 403), ({"origin": own}, 403), ({}, 204)]:
         headers = origin | {"content-type": "multipart/form-data; boundary=x"}
         expect(s3_checks.send("POST", f"/{bucket}", headers, form).status, status, f"a form with {origin}")
+
+
+def check_leaks():
+    """Checks that a user learns nothing about the keys that a policy does not let that user read."""
+    names = prepare("plain")
+    arn = f"arn:aws:s3:::{names['bucket']}"
+    for key in ["open/key", "secret/dir/key"]:
+        admin.put_object(Bucket=names["bucket"], Key=key, Body=b"", Metadata={"about": f"about {key}"})
+
+    def store(*statements):
+        written = [dict(zip(["Effect", "Action", "Resource"], it), Principal="*") for it in statements]
+        admin.put_bucket_policy(Bucket=names["bucket"], Policy=json.dumps({"Statement": written}))
+
+    all_but_secrets = [("Allow", "s3:GetObject", f"{arn}/*"), ("Deny", "s3:*", f"{arn}/secret/*")]
+    for statements in [all_but_secrets, [("Allow", "s3:GetObject", f"{arn}/*.jpg")]]:
+        store(*statements)
+        for path in ["/secret/dir/key", "/secret/dir/missing", "/secret/dir"]:
+            expect(send("stranger", hdfs("GET", f"{path}?op=GETFILESTATUS"), names)[0], 403, f"{statements}: {path}")
+    expect(send("stranger", way("S3", "POST", "/{bucket}?delete", "not even XML"), names)[0], 403)
+    store(*all_but_secrets, ("Allow", "s3:ListBucket", arn))
+    listed = send("stranger", way("GCS", "GET", OBJECTS), names)[1]
+    expect([text in listed for text in [b"about open/", b"secret/dir/key", b"about secret/"]], [True, True, False])
 
 
 for action, resource, requests in POLICY_TABLE if "policy" in sys.argv[3:] else []:
@@ -246,6 +274,7 @@ for action, resource, requests in POLICY_TABLE if "policy" in sys.argv[3:] else 
         check_policy(action, resource, request)
 if "policy" in sys.argv[3:]:
     check_page()
+    check_leaks()
 refusals = []
 for state, needed, requests in (row for row in TABLE if row[0] in sys.argv[3:]):
     for request in requests:

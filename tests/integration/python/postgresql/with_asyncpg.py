@@ -123,6 +123,16 @@ async def check_copy(db):
     expect(output.getvalue(), b'1,"a,b"\n2,\n3,c\n')
 
 
+async def check_a_binary_ctid_names_its_row_until_the_transaction_ends(db):
+    await db.execute("CREATE TABLE numbered AS SELECT generate_series(1, 4) AS n")
+    async with db.transaction():
+        ids = dict(await db.fetch("SELECT n, ctid FROM numbered"))
+        expect(dict(await db.fetch("SELECT n, ctid FROM numbered")), ids)
+        expect(await db.fetchval("DELETE FROM numbered WHERE ctid = $1 RETURNING n", ids[1]), 1)
+        expect(await db.fetchval(f"UPDATE numbered SET n = -n WHERE ctid IN ('{ids[2]}') RETURNING n"), -2)
+    await fails(db.execute("DELETE FROM numbered WHERE ctid = $1", ids[3]), asyncpg.FeatureNotSupportedError)
+
+
 async def check_a_timeout_cancels_the_statement(db):
     await fails(db.execute("SELECT pg_sleep(600)", timeout=0.3), asyncio.TimeoutError)
     expect(await db.fetchval("SELECT 1"), 1)

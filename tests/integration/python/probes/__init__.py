@@ -14,7 +14,7 @@ The module with the name of a protocol has a class `Probe`:
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
     LIMIT_FACTOR             optional: multiplies the time that a write may take beside an attack, if it has many requests
 
-The probes `outbox` and `events` use two protocols, which they name in `LISTENERS`. They get one list of addresses for each.
+The probes `outbox`, `events` and `large_objects` name their protocols in `LISTENERS`. They get one list of addresses for each.
 """
 
 import importlib

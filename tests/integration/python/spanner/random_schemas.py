@@ -1,4 +1,4 @@
-"""Sends random schema changes of GoogleSQL to two servers, and reports those that only one of them accepts.
+"""Sends random schema changes to two servers, and reports those that only one of them accepts.
 
 Holdfast must refuse what Spanner refuses. Otherwise a test would pass here and fail in production. A program ends at
 its first difference, because the schemas then differ."""
@@ -16,10 +16,32 @@ from helpers.spanner_statements import Database
 TABLES, COLUMNS = ["T", "U", "V"], ["a", "b", "c", "d"]
 TYPES = ["INT64"] * 6 + ["STRING(10)", "STRING(MAX)", "BYTES(10)", "BOOL", "FLOAT64", "FLOAT32", "NUMERIC", "DATE"]
 TYPES += ["TIMESTAMP", "TIMESTAMP", "JSON", "ARRAY<INT64>", "ARRAY<STRING(5)>", "STRING(5)"]
-# Errors for which the emulator differs from Spanner's documentation.
-KNOWN = (
-    "NOT NULL must be STORED|cannot become NOT NULL|policy to table .* referenced by|DROP DEFAULT .*Requested change"
-)
+# Errors for which the emulator differs from Spanner's documentation, or refuses a statement that changes nothing.
+KNOWN = "NOT NULL must be STORED|cannot become NOT NULL|policy to table .* referenced by|ZETASQL_RET_CHECK"
+KNOWN += "|(DROP DEFAULT|= null.) .*(Requested change|Cannot alter parent key|is a generated column)"
+KNOWN += "|Type not found: FLOAT|NULL AS STRING|Expected type (PG.NUMERIC|FLOAT(64)?); found|Cannot change key column"
+# Replacements that turn a statement of GoogleSQL into one of the dialect of PostgreSQL, in this order.
+TO_POSTGRESQL = {
+    r"TIMESTAMP((?: NOT NULL)?) OPTIONS \(allow_commit_timestamp = true\)": r"spanner.commit_timestamp\1",
+    r"ARRAY<(\w+(\(\d+\))?)>": r"\1[]",
+    r"STRING\(MAX\)": "text",
+    r"BYTES\(10\)": "bytea",
+    "STRING": "varchar",
+    "INT64": "bigint",
+    "FLOAT64": "float8",
+    "FLOAT32": "float4",
+    "JSON": "jsonb",
+    r"CURRENT_TIMESTAMP\(\)": "now()",
+    r"\bTIMESTAMP": "timestamptz",
+    "GENERATE_UUID": "spanner.generate_uuid",
+    r" AS (\((?:[^()]|\([^()]*\))*\))( STORED)?": r" GENERATED ALWAYS AS \1 STORED",
+    r"\) PRIMARY KEY \((.*?)( DESC)?\)": r", PRIMARY KEY (\1))",
+    r", INTERLEAVE": " INTERLEAVE",
+    r",? ROW DELETION POLICY \(OLDER_THAN\((\w+).*": r" TTL INTERVAL '1 day' ON \1",
+    "STORING": "INCLUDE",
+    r"NULL_FILTERED (.*\((\w).*)": r"\1 WHERE \2 IS NOT NULL",
+    r"ALTER COLUMN (\w) (?!SET|DROP)(\S+).*": r"ALTER COLUMN \1 TYPE \2",
+}
 
 
 def maybe(chance, text):
@@ -89,10 +111,16 @@ def statement():
     return choice([f"ALTER TABLE {table} {choice(actions)}", choice(others)])
 
 
+def in_dialect(text):
+    for pattern, replacement in TO_POSTGRESQL.items() if arguments.postgresql else []:
+        text = re.sub(pattern, replacement, text)
+    return text
+
+
 def compare(tested, other, counts):
     """Runs one program. Returns the accepted statements and the first difference, if there is one."""
     accepted = []
-    for text in [*map(create_table, TABLES * 2), *(statement() for _ in range(40))]:
+    for text in map(in_dialect, [*map(create_table, TABLES * 2), *(statement() for _ in range(40))]):
         (got, message), (wanted, other_message) = tested.answer(text), other.answer(text)
         if (got == "OK") != (wanted == "OK"):
             if re.search(KNOWN, f"{text} {message} {other_message}"):
@@ -109,11 +137,13 @@ parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--beside", required=True, metavar="HOST:PORT", help="the server whose answers count as wanted")
 parser.add_argument("--seed", type=int, default=random.randrange(10**6))
 parser.add_argument("--count", type=int, default=100, help="number of programs")
+parser.add_argument("--postgresql", action="store_true", help="uses the dialect of PostgreSQL instead of GoogleSQL")
 arguments = parser.parse_args()
+dialect = "POSTGRESQL" if arguments.postgresql else "GOOGLE_STANDARD_SQL"
 random.seed(arguments.seed)
 counts, causes = collections.Counter(), set()
 for _ in range(arguments.count):
-    with Database(os.environ["SPANNER_EMULATOR_HOST"]) as tested, Database(arguments.beside) as other:
+    with Database(os.environ["SPANNER_EMULATOR_HOST"], dialect) as tested, Database(arguments.beside, dialect) as other:
         difference = compare(tested, other, counts)
     if difference and (cause := re.sub(r"\b[A-Z]?[a-zA-Z]\b|`\w+`|\d", "", difference[2])[:90]) not in causes:
         causes.add(cause)

@@ -24,7 +24,7 @@ use crate::{
         backups::{BackupTarget, check_exit},
         cluster::{LIMIT, await_health, await_status},
         http,
-        probes::{Probes, SMALL, client_protocols, with_outbox},
+        probes::{Probes, SMALL, client_protocols, with_features},
         root,
         server::binary,
         source,
@@ -49,8 +49,10 @@ fn a_cluster_under_load_gets_a_new_build_node_by_node() {
     let earlier = env::var_os("HOLDFAST_EARLIER_BIN").map_or_else(binary, PathBuf::from);
     let mut cluster = three_nodes_of_any_build("upgrade", |options| options.build(&earlier));
     let protocols = client_protocols();
-    // Release 0.1.0 has no events.
-    let names = Vec::from_iter(with_outbox(&protocols).into_iter().filter(|name| *name != "events"));
+    // Release 0.1.0 has neither events nor large objects.
+    let names = Vec::from_iter(
+        with_features(&protocols).into_iter().filter(|name| !["events", "large_objects"].contains(name)),
+    );
     let mut probes = Probes::start(&names, &cluster.nodes, None);
     probes.write_megabytes(1);
     probes.start_writing(2_000);
@@ -137,11 +139,11 @@ fn record(archive: &Path) {
     let scratch = TestDir::new("format-recording");
     let (folder, protocols) = (scratch.path(), client_protocols());
     settings_with_new_key(folder, "test");
-    fs::write(folder.join("probes"), with_outbox(&protocols).join("\n")).unwrap();
+    fs::write(folder.join("probes"), with_features(&protocols).join("\n")).unwrap();
     let mut node = options(folder, "data").requires_login().start();
     operate(&node, &["user", "add", ADMIN, "--superuser"]);
     add_keys(&node, ADMIN);
-    let mut probes = Probes::start(&with_outbox(&protocols), slice::from_ref(&node), Some(ADMIN));
+    let mut probes = Probes::start(&with_features(&protocols), slice::from_ref(&node), Some(ADMIN));
     probes.write_megabytes(0);
     IN_BACKUP.iter().for_each(|size| probes.run(json!(["write", size])));
     node.kill();

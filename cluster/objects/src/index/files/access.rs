@@ -90,12 +90,36 @@ pub(super) fn allow_arrival(
 }
 
 /// Returns whether the caller may know that `path` is a directory.
-/// Listing `path` or using a key below it is enough.
+/// Listing `path` is enough, and so is using a key below it, unless a Deny hides that path.
 pub(super) fn may_see(transaction: &IndexTransaction, path: &FilePath) -> IndexResult<bool> {
     let name = path.directory();
     let bucket = bucket_of(transaction, &name)?;
     let list = access::decide(transaction, bucket.as_ref(), Need::of(ObjectAction::ListBucket, &name))?;
-    Ok(!list.is_denied && (list.is_given || access::reaches_below(transaction, bucket.as_ref(), &name)?))
+    if list.is_denied || list.is_given {
+        return Ok(list.is_allowed());
+    }
+    for name in [&name, &path.object()] {
+        let read = Need { action: ObjectAction::GetObject, name, extent: Extent::Key };
+        if access::decide(transaction, bucket.as_ref(), read)?.is_denied && !name.key.is_empty() {
+            return Ok(false);
+        }
+    }
+    access::reaches_below(transaction, bucket.as_ref(), &name, |policy, requester| {
+        policy.names_directory(requester, &name.key)
+    })
+}
+
+/// Fails unless the caller may learn all about a file or directory, which its new place may show.
+pub(super) fn allow_departure(
+    transaction: &IndexTransaction,
+    path: &FilePath,
+    is_directory: bool,
+) -> IndexResult<()> {
+    allow(transaction, ObjectAction::GetObject, path, is_directory)?;
+    allow(transaction, ObjectAction::ListBucket, path, is_directory)?;
+    with_need(ObjectAction::GetObjectTagging, path, is_directory, |need| {
+        access::refuse_if_denied(transaction, bucket_of(transaction, need.name)?.as_ref(), need)
+    })
 }
 
 /// Looks up a path, and checks `action` on the file or directory there.

@@ -104,9 +104,7 @@ pub(super) fn rename(
     let node = source
         .found()
         .ok_or_else(|| FileFault::NotFound.with(format!("rename source {from} is not found")))?;
-    access::allow(transaction, ObjectAction::GetObject, from, !node.is_file())?;
-    // Require `ListBucket` on the source, because the caller may be able to list the destination.
-    access::allow(transaction, ObjectAction::ListBucket, from, !node.is_file())?;
+    access::allow_departure(transaction, from, !node.is_file())?;
     let impossible =
         |why: &str| Err(FileFault::Impossible.with(format!("Cannot rename {from} to {to}: {why}")).into());
     let Some((_, own_name)) = from.split_last() else { return impossible("the source is the root") };

@@ -286,10 +286,17 @@ fn check_sai(
     {
         return Err(CqlError::Invalid(format!("CQL type {ty} cannot be analyzed.")));
     }
+    if given.iter().any(|option| TEXT_OPTIONS.contains(option)) && metadata.columns[column].is_key() {
+        return Err(CqlError::invalid("Analysis options are not supported on primary key columns"));
+    }
     TextFolding::read(options)?;
     match &ty {
-        CqlType::Vector(element, _) if element.native() == Some(Native::Float) => {
-            _ = Similarity::read(options)?
+        CqlType::Vector(element, dimensions) if element.native() == Some(Native::Float) => {
+            if Similarity::read(options)? == Similarity::Cosine && *dimensions == 1 {
+                return Err(CqlError::invalid(
+                    "Cosine similarity is not supported for single-dimension vectors",
+                ));
+            }
         }
         CqlType::Vector(..) => {
             return Err(CqlError::invalid(

@@ -244,7 +244,7 @@ impl Parser<'_> {
         let columns = self.list_of(|parser| {
             let name = parser.name()?;
             if parser.accept_keywords(&["ann", "of"])
-                && nearest.replace((name.clone(), parser.term()?)).is_some()
+                && nearest.replace((name.clone(), parser.expression()?)).is_some()
             {
                 return Err(CqlError::invalid("Cannot specify more than one ANN ordering"));
             }

@@ -61,6 +61,15 @@ impl Binder<'_> {
         if symbol == "[]" && operands[0].sql_type.is_array {
             return self.googlesql_function("array_at_offset", operands, at);
         }
+        // Spanner has no arithmetic of dates, but a definition of release 0.1.0 may use it.
+        if matches!(symbol, "+" | "-")
+            && !self.is_stored
+            && operands.iter().any(|own| own.sql_type == SqlType::DATE)
+        {
+            let message =
+                format!("No matching signature for operator {symbol} with a DATE. Use DATE_ADD or DATE_SUB");
+            return Err(error_at(SqlState::UNDEFINED_FUNCTION, message, at));
+        }
         let find = |types: &[SqlType]| {
             googlesql::resolve_operator(
                 symbol,

@@ -28,11 +28,11 @@ pub(crate) fn selected_protocols() -> Vec<String> {
     std::env::var("HOLDFAST_PROBE").map_or_else(|_| client_protocols(), |protocol| vec![protocol])
 }
 
-/// Returns the probes of these protocols, with those of the outboxes of SQL and of the objects.
-pub(crate) fn with_outbox(protocols: &[impl AsRef<str>]) -> Vec<&str> {
+/// Returns the probes of these protocols, with those of the further kinds of data that they store.
+pub(crate) fn with_features(protocols: &[impl AsRef<str>]) -> Vec<&str> {
     let mut probes = Vec::from_iter(protocols.iter().map(AsRef::as_ref));
-    for (protocol, outbox) in [("postgresql", "outbox"), ("s3", "events")] {
-        probes.extend(probes.contains(&protocol).then_some(outbox));
+    for (protocol, feature) in [("postgresql", "outbox"), ("postgresql", "large_objects"), ("s3", "events")] {
+        probes.extend(probes.contains(&protocol).then_some(feature));
     }
     probes
 }
@@ -51,7 +51,7 @@ pub(crate) struct Probes {
 impl Probes {
     /// Starts the selected probes, and writes their first data.
     pub(crate) fn fill(nodes: &[Server]) -> Probes {
-        let mut probes = Probes::start(&with_outbox(&selected_protocols()), nodes, None);
+        let mut probes = Probes::start(&with_features(&selected_protocols()), nodes, None);
         probes.write_megabytes(megabytes());
         probes
     }

@@ -10,7 +10,7 @@ use crate::{
         Server, ServerOptions,
         cluster::LIMIT,
         eventually, http,
-        probes::{Probes, SMALL, selected_protocols, with_outbox},
+        probes::{Probes, SMALL, selected_protocols, with_features},
     },
     need_python,
 };
@@ -35,7 +35,7 @@ fn with_short_histories(options: ServerOptions) -> ServerOptions {
 /// Deletes a small and a large item of each probe, and keeps a larger one in the same files. Also drops tables,
 /// topics and the like.
 fn check_erasure(nodes: &[Server]) {
-    let mut probes = Probes::start(&with_outbox(&selected_protocols()), nodes, None);
+    let mut probes = Probes::start(&with_features(&selected_protocols()), nodes, None);
     probes.write_megabytes(0);
     probes.run(json!(["store_for_erasure", [SMALL, 30_000, 100_000]]));
     let files = || {

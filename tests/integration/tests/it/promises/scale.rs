@@ -17,7 +17,7 @@ use crate::{
         backups::{BackupTarget, check_exit, names_in},
         cluster::{LIMIT, await_health, await_problem, await_status, certificates, groups, launch, tool},
         eventually, http,
-        probes::{Probes, client_protocols, with_outbox},
+        probes::{Probes, client_protocols, with_features},
         root,
         server::can_mount,
         skip,
@@ -275,7 +275,7 @@ fn three_nodes_become_nine_and_three_again_under_load() {
     need_python!();
     let mut nodes = Nodes::start(3, |_, options| options);
     let protocols = client_protocols();
-    let others = Vec::from_iter(with_outbox(&protocols).into_iter().filter(|name| !SHARDED.contains(name)));
+    let others = Vec::from_iter(with_features(&protocols).into_iter().filter(|name| !SHARDED.contains(name)));
     let mut all_probes = [(&SHARDED[..], 400), (&others, 1)].map(|(names, megabytes)| {
         let mut probes = Probes::start(names, &nodes.all, None);
         probes.write_megabytes(megabytes);

@@ -1,10 +1,11 @@
-//! Refuses the schemas that Spanner refuses in GoogleSQL, although Holdfast could store them.
+//! Refuses the schemas that Spanner refuses, although Holdfast could store them.
 //!
 //! Otherwise a test would pass here and fail in production. `spanner/random_schemas.py` compares these rules with the emulator.
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use sql_types::{SqlError, SqlResult, SqlState, count_steps};
+use sql_syntax::Dialect;
+use sql_types::{BaseType, CastContext, SqlError, SqlResult, SqlState, SqlType, cast_context, count_steps};
 
 use super::{change::Change, names::constraints};
 use crate::{
@@ -14,14 +15,21 @@ use crate::{
     system::SessionState,
 };
 
+/// The modifier of `varchar(2621440)`, which is Spanner's longest text.
+const MAX_VARCHAR_MODIFIER: i32 = 2_621_440 + 4;
+
 /// Fails if a schema change breaks a rule.
-/// Tolerates violations that the old schema has from an earlier release.
+/// Tolerates violations that the old schema has from an earlier release, or from a client of PostgreSQL.
 pub(super) fn check_change(change: &Change<'_, '_>) -> SqlResult<()> {
     let (old, new) = (&*change.state.schema, &change.schema);
-    if !new.database.is_googlesql {
+    if change.state.dialect == Dialect::Postgresql {
         return Ok(());
     }
-    let mut faults = Vec::from_iter(faults_of(new).difference(&faults_of(old)).cloned());
+    let mut faults = Vec::from_iter(faults_of(new));
+    if !faults.is_empty() {
+        let old_faults = faults_of(old);
+        faults.retain(|fault| !old_faults.contains(fault));
+    }
     for table in new.tables.values().filter(|table| !table.is_view()) {
         count_steps(table.columns.len())?;
         let before = old.tables.get(&table.oid);
@@ -50,9 +58,43 @@ fn faults_of(schema: &DatabaseSchema) -> BTreeSet<String> {
             own.chain([&*table.name]).filter(|name| !names.insert((table.namespace, name.to_lowercase())));
         faults.extend(repeated.map(|name| format!("the schema already has the name \"{name}\"")));
         let mut add = |fault: String| faults.insert(format!("table \"{}\": {fault}", table.name));
-        keys_faults(schema, table).into_iter().chain(source_faults(table)).for_each(|fault| _ = add(fault));
+        let of_parts = [keys_faults(schema, table), source_faults(table), type_faults(schema, table)];
+        of_parts.into_iter().flatten().for_each(|fault| _ = add(fault));
     }
     faults
+}
+
+/// Describes the columns whose types or names Spanner's dialect of PostgreSQL refuses. GoogleSQL has no such types.
+fn type_faults(schema: &DatabaseSchema, table: &Table) -> Vec<String> {
+    use BaseType::*;
+    let mut names = BTreeSet::new();
+    let mut fault_of = |position: usize, column: &Column| {
+        let SqlType { base, is_array, .. } = column.sql_type;
+        let is_plain = matches!(
+            base,
+            Bool | Int8 | Float4 | Float8 | Numeric | Text | Bytea | Date | TimestampTz | Jsonb | Uuid
+        );
+        let is_key = table.indexes.iter().any(|index| index.positions().any(|own| own == position));
+        if !names.insert(column.name.to_lowercase()) {
+            Some("differs from another one only in its case".to_owned())
+        } else if !(is_plain && column.modifier < 0
+            || base == Varchar && column.modifier <= MAX_VARCHAR_MODIFIER)
+        {
+            Some(format!("has the type {}, which Spanner lacks", column.sql_type.display(column.modifier)))
+        } else {
+            (is_key && (is_array || matches!(base, Numeric | Jsonb)))
+                .then(|| format!("cannot be in a key, because it has the type {}", column.sql_type))
+        }
+    };
+    let columns = table.live_columns().filter(|_| !schema.database.is_googlesql && !table.is_view());
+    let faults = columns.filter_map(|(position, column)| Some((&column.name, fault_of(position, column)?)));
+    faults.map(|(name, fault)| format!("column \"{name}\" {fault}")).collect()
+}
+
+/// Returns the type of Spanner that stands for a column's type.
+fn spanner_type(column: &Column) -> SqlType {
+    let base = if column.sql_type.base == BaseType::Varchar { BaseType::Text } else { column.sql_type.base };
+    SqlType { base, ..column.sql_type }
 }
 
 fn parent_of<'s>(schema: &'s DatabaseSchema, table: &Table) -> Option<&'s Table> {
@@ -93,17 +135,31 @@ fn keys_faults(schema: &DatabaseSchema, table: &Table) -> Vec<String> {
         }
     }
     for key in table.foreign_keys.iter().filter(|key| !key.is_interleave) {
-        let parent = schema.tables.get(&key.parent);
-        let referenced =
-            parent.into_iter().flat_map(|parent| key.parent_columns.iter().map(|at| &parent.columns[*at]));
-        if key
-            .columns
-            .iter()
-            .map(|at| &table.columns[*at])
-            .chain(referenced)
-            .any(|own| own.is_commit_timestamp)
-        {
+        let Some(parent) = schema.tables.get(&key.parent) else { continue };
+        let positions = key.columns.iter().zip(&key.parent_columns);
+        let mut pairs = positions.map(|(own, other)| (&table.columns[*own], &parent.columns[*other]));
+        if pairs.clone().any(|(own, other)| own.is_commit_timestamp || other.is_commit_timestamp) {
             faults.push(format!("foreign key \"{}\" cannot use a commit timestamp", key.name));
+        } else if pairs.any(|(own, other)| spanner_type(own) != spanner_type(other)) {
+            faults.push(format!(
+                "foreign key \"{}\" needs the types of the columns that it refers to",
+                key.name
+            ));
+        }
+    }
+    for index in table.indexes.iter().filter(|index| index.storage.is_some() && !index.is_constraint()) {
+        let mut seen = BTreeSet::new();
+        if !index.positions().all(|position| seen.insert(position)) {
+            faults.push(format!("index \"{}\" has a column twice", index.name));
+        } else if seen
+            .into_iter()
+            .chain(table.key_positions())
+            .any(|position| index.included.contains(&position))
+        {
+            faults.push(format!(
+                "index \"{}\" cannot store a column of its key, or of the primary key",
+                index.name
+            ));
         }
     }
     faults
@@ -159,13 +215,22 @@ fn add_faults_of_expressions(
         let is_same = |old: &Column| {
             (&old.default, old.is_commit_timestamp) == (&column.default, column.is_commit_timestamp)
         };
-        let ColumnDefault::Expression(default) = &column.default else { continue };
+        let (ColumnDefault::Expression(default) | ColumnDefault::Generated(default)) = &column.default else {
+            continue;
+        };
         if old.flatten().is_some_and(is_same) {
             continue;
         }
-        let (value, _) = bind_stored(state, table, default, None)?;
+        let (value, from) = bind_stored(state, table, default, None)?;
         let is_pending = matches!(value, Scalar::Special(SpecialFunction::CommitTimestamp, _));
-        if is_pending != column.is_commit_timestamp {
+        // PostgreSQL would cast the value as in an assignment, such as a number to a text.
+        let is_cast = cast_context(from, column.sql_type) == Some(CastContext::Assignment);
+        if is_cast && state.dialect == Dialect::SpannerPostgresql && column.sql_type != SqlType::FLOAT4 {
+            faults.push(format!(
+                "column \"{}\" needs a value of the type {}, not {from}",
+                column.name, column.sql_type
+            ));
+        } else if is_pending != column.is_commit_timestamp {
             faults.push(format!(
                 "column \"{}\" must allow commit timestamps exactly if its default is PENDING_COMMIT_TIMESTAMP()",
                 column.name
@@ -193,10 +258,10 @@ fn fault_of_columns(schema: &DatabaseSchema, before: &Table, table: &Table) -> O
             table.live_columns().any(|(_, other)| other.default.source_columns().contains(&position))
                 || table.checks.iter().any(|check| check.expression.columns().contains(&position));
         if old.is_not_null != column.is_not_null && is_key {
-            fault("cannot get or lose NOT NULL, because a key or an index has it")
+            fault("is in a key or an index, so its NOT NULL cannot change")
         } else if column.is_not_null && !old.is_not_null && column.sql_type.is_array {
             fault("is an array, and cannot become NOT NULL")
-        } else if old.sql_type != column.sql_type && (is_key || is_source) {
+        } else if spanner_type(old) != spanner_type(column) && (is_key || is_source) {
             fault("cannot change its type, because a key, a check or a generated column uses it")
         } else {
             None
