@@ -8,7 +8,7 @@ use std::{
     time::Instant,
 };
 
-use super::{LIMIT, run_with_failures};
+use super::{CQL, LIMIT, run_with_failures};
 use crate::{
     cluster::{ClientProtocol, Cluster},
     java, node, python, run, target,
@@ -22,7 +22,7 @@ const GOLANG_MIGRATE: &str = "github.com/golang-migrate/migrate/v4/cmd/migrate@v
 /// Finds or installs a program. Returns the path that `postgresql/frameworks.py` needs for it.
 type Install = fn(root: &Path) -> Result<PathBuf, String>;
 
-const PROGRAMS: [(&str, Install); 15] = [
+const PROGRAMS: [(&str, Install); 17] = [
     ("rails", |_| from_debian("rails", "ruby-railties ruby-activerecord ruby-pg")),
     ("flyway", flyway),
     ("golang-migrate", golang_migrate),
@@ -36,6 +36,8 @@ const PROGRAMS: [(&str, Install); 15] = [
     ("river-failover", river),
     ("mlflow", |root| python::environment_with(root, "requirements/mlflow.txt", "mlflow")),
     ("superset", |root| python::environment_with(root, "requirements/superset.txt", "superset")),
+    ("langchain", |root| python::environment_with(root, "requirements/langchain.txt", "langchain")),
+    ("postgraphile", node_modules),
     ("psql", |_| from_debian("psql", "postgresql-client")),
     ("postgres-exporter", |_| from_debian("prometheus-postgres-exporter", "prometheus-postgres-exporter")),
 ];
@@ -88,8 +90,8 @@ fn run_program(root: &Path, name: &str, install: Install, server: &Server<'_>) -
             )?
         }
         (Server::Binary(binary), None) => {
-            let cluster = Cluster::start(binary, &folder, &POSTGRESQL, 1)?;
-            run::succeeds(program.arg(&folder).envs(cluster.variables()))
+            let cluster = Cluster::start_with_protocols(binary, &folder, &[POSTGRESQL, CQL], 1)?;
+            run::succeeds(program.arg(&folder).envs(cluster.variables_of_all_nodes()))
         }
         (Server::Running(address), Some(_)) => run::succeeds(program.arg(address)),
         (Server::Running(address), None) => {

@@ -265,6 +265,32 @@ def create_accounts(db):
         db.execute(file.read_text())
 
 
+def langchain(_):
+    cql = os.environ.get("HOLDFAST_CQL", "").split()
+    output = output_of(INSTALLED, PROJECTS / "langchain/stores.py", URL.replace("://", "+psycopg://"), *cql)
+    expect_in(output, "PGVector works", "PGVectorStore works", *(["Cassandra works"] if cql else []))
+
+
+def postgraphile(db):
+    def ask(query):
+        headers = {"content-type": "application/json"}
+        return download(urllib.request.Request(url, json.dumps({"query": query}).encode(), headers))
+
+    db.execute("CREATE TABLE authors (id serial PRIMARY KEY, name text NOT NULL)")
+    db.execute("CREATE TABLE books (id serial PRIMARY KEY, author_id int REFERENCES authors, title text)")
+    db.execute("CREATE VIEW titles AS SELECT title FROM books")
+    port = free_port()
+    url = f"http://127.0.0.1:{port}/graphql"
+    with running("server.log", Path(INSTALLED, ".bin/postgraphile"), "-c", URL, "-n", "127.0.0.1", "-p", str(port)):
+        soon("the server answers", lambda: ask("{ nodeId }"))
+        ask('mutation { createAuthor(input: {author: {name: "Ann"}}) { author { id } } }')
+        ask('mutation { createBook(input: {book: {authorId: 1, title: "Maps"}}) { book { id } } }')
+        ask('mutation { updateBookById(input: {id: 1, bookPatch: {title: "Seas"}}) { book { id } } }')
+        answer = ask("{ allTitles { totalCount } authorById(id: 1) { name booksByAuthorId { nodes { title } } } }")
+    author = {"name": "Ann", "booksByAuthorId": {"nodes": [{"title": "Seas"}]}}
+    expect(json.loads(answer), {"data": {"allTitles": {"totalCount": 1}, "authorById": author}})
+
+
 def psql(db):
     def run(command):
         return output_of(INSTALLED, "--no-psqlrc", "--no-align", "--command", command)
