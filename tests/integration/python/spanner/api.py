@@ -17,7 +17,7 @@ DEFINITIONS = [
     "CREATE TABLE counters (id bigint PRIMARY KEY, value bigint NOT NULL DEFAULT 0, CHECK (value >= 0))",
     """CREATE TABLE events (id bigint, at spanner.commit_timestamp, again spanner.commit_timestamp, "Note" varchar(9), PRIMARY KEY (id, at))
        INTERLEAVE IN PARENT counters ON DELETE CASCADE""",
-    "CREATE INDEX newest ON events (again DESC) INCLUDE (at) WHERE again IS NOT NULL",
+    'CREATE INDEX newest ON events (again DESC) INCLUDE ("Note") WHERE again IS NOT NULL',
     "CREATE TABLE times (at timestamptz PRIMARY KEY, id serial, twice bigint GENERATED ALWAYS AS (id * 2) STORED)",
     "CREATE VIEW sums SQL SECURITY DEFINER AS SELECT sum(value) AS total FROM counters",
 ]
@@ -126,7 +126,7 @@ def information_schema():
     indexes = view("indexes", "index_name, is_unique, filter", "table_name = 'events'")
     expect(indexes, [["PRIMARY_KEY", "YES", None], ["newest", "NO", "(again IS NOT NULL)"]])
     columns = view("index_columns", "column_name, ordinal_position, column_ordering", "index_name = 'newest'")
-    expect(columns, [["again", 1, "DESC"], ["at", None, None]])
+    expect(columns, [["again", 1, "DESC"], ["Note", None, None]])
     options = new_database(
         "options",
         "ALTER DATABASE options SET spanner.default_sequence_kind TO 'bit_reversed_positive'",

@@ -292,7 +292,8 @@ fn check_sai(
     TextFolding::read(options)?;
     match &ty {
         CqlType::Vector(element, dimensions) if element.native() == Some(Native::Float) => {
-            if Similarity::read(options)? == Similarity::Cosine && *dimensions == 1 {
+            let similarity = Similarity::read(options)?;
+            if similarity == Similarity::Cosine && *dimensions == 1 {
                 return Err(CqlError::invalid(
                     "Cosine similarity is not supported for single-dimension vectors",
                 ));
