@@ -6,6 +6,7 @@ use std::{
     io,
     net::{IpAddr, SocketAddr},
     ops::RangeInclusive,
+    task::{Context, Poll, ready},
 };
 
 #[cfg(debug_assertions)]
@@ -71,6 +72,30 @@ fn set_tcp_option(socket: &tokio::net::TcpSocket, option: libc::c_int, value: li
     let result =
         unsafe { libc::setsockopt(socket, libc::IPPROTO_TCP, option, (&raw const value).cast(), length) };
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Returns `Ready` when an accepted connection has room for about 64 KiB more, or has failed. Each call asks the kernel.
+///
+/// A writer that waits for this need not hold its bytes while its client is slow.
+pub fn poll_room(stream: &Stream, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+    #[cfg(debug_assertions)]
+    let Stream::Real(stream) = stream else { return Poll::Ready(Ok(())) };
+    loop {
+        // tokio takes a socket for writable until a call has failed with `WouldBlock`.
+        ready!(stream.poll_write_ready(context))?;
+        if stream.try_io(tokio::io::Interest::WRITABLE, || require_room(stream)).is_ok() {
+            return Poll::Ready(Ok(()));
+        }
+    }
+}
+
+#[allow(unsafe_code, reason = "tokio cannot ask the kernel without writing")]
+fn require_room(stream: &tokio::net::TcpStream) -> io::Result<()> {
+    let mut asked =
+        libc::pollfd { fd: std::os::fd::AsRawFd::as_raw_fd(stream), events: libc::POLLOUT, revents: 0 };
+    // SAFETY: the pointer points to one `pollfd`, which is used only during the call.
+    let ready = unsafe { libc::poll(&raw mut asked, 1, 0) };
+    if ready == 0 { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
 }
 
 /// Returns the addresses of the host `name` with `port`, at least one. `name` may also be an IP address. In a

@@ -1,7 +1,7 @@
 //! Sends a range of an object, and holds almost no memory while its client takes no bytes.
 //!
-//! A download gives hyper one *portion* of bytes, and waits until the socket has taken them. The more downloads are open,
-//! the smaller is a portion. Meanwhile, its reader is *parked* with the bytes that it has read ahead. A listener keeps
+//! A download gives hyper one *portion* of bytes, and waits until the kernel has room for the next one. The more downloads are
+//! open, the smaller is a portion. Meanwhile, its reader is *parked* with the bytes that it has read ahead. A listener keeps
 //! only the readers that were parked last. The other downloads open a new reader when their clients go on.
 
 use std::{
@@ -32,9 +32,17 @@ const RANGE_GROWTH: u64 = 16;
 /// Time for which a download waits for the memory of its reader.
 const MEMORY_LIMIT: Duration = Duration::from_secs(20);
 /// Total size of the portions of all downloads, in bytes. [`PORTION_BYTES`] takes precedence.
-const ALL_PORTIONS_BYTES: usize = 16 << 20;
+const ALL_PORTIONS_BYTES: usize = 8 << 20;
 /// Smallest and largest size of a portion, in bytes. A socket's output must have room for the largest one.
-pub(super) const PORTION_BYTES: (usize, usize) = (8 << 10, 128 << 10);
+///
+/// After smaller writes, Linux drops packets for a client on the same machine whose buffer is full, and waits for seconds.
+pub(super) const PORTION_BYTES: (usize, usize) = (64 << 10, 128 << 10);
+/// Smallest size of a portion with HTTP/2, where the portion may wait in memory for the client's window.
+const HTTP2_PORTION_BYTES: usize = 8 << 10;
+
+/// A listener is *crowded* if it has this many times more downloads than it may park readers. Hardly any reader then
+/// lasts until its client goes on. So the listener parks this many times fewer, and new downloads begin with a short range.
+const CROWDING: usize = 8;
 
 /// Holds the parked readers of one listener.
 pub struct Downloads {
@@ -59,14 +67,19 @@ impl Downloads {
         Arc::new(Downloads { max_parked: transfer_bytes / 4 / READER_BYTES, parked: Mutex::default() })
     }
 
-    /// Stores a reader, and returns its ticket. Drops the oldest reader if there are too many.
-    fn park(&self, reader: OpenReader) -> u64 {
+    fn is_crowded(self: &Arc<Downloads>) -> bool {
+        Arc::strong_count(self) > CROWDING * self.max_parked
+    }
+
+    /// Stores a reader, and returns its ticket. Drops the oldest readers if there are too many.
+    fn park(self: &Arc<Downloads>, reader: OpenReader) -> u64 {
         let mut parked = self.parked.lock();
         let (next, readers) = &mut *parked;
         *next += 1;
         let ticket = *next;
         readers.insert(ticket, reader);
-        let oldest = (readers.len() > self.max_parked).then(|| readers.pop_first());
+        let limit = if self.is_crowded() { self.max_parked.div_ceil(CROWDING) } else { self.max_parked };
+        let oldest = Vec::from_iter((limit..readers.len()).map(|_| readers.pop_first()));
         // Dropping a reader closes a file, which other downloads should not wait for.
         drop(parked);
         drop(oldest);
@@ -163,7 +176,8 @@ impl Download {
             self.seen_drains = ready!(drains.poll_after(context, self.waiter, self.seen_drains));
             if self.pieces.used() == 0 {
                 let open = Arc::strong_count(&self.downloads);
-                self.room = (ALL_PORTIONS_BYTES / open).clamp(PORTION_BYTES.0, PORTION_BYTES.1);
+                let smallest = if is_http2 { HTTP2_PORTION_BYTES } else { PORTION_BYTES.0 };
+                self.room = (ALL_PORTIONS_BYTES / open).clamp(smallest, PORTION_BYTES.1);
             }
         }
         let mut reader = ready!(self.poll_reader(context))?;
@@ -199,6 +213,9 @@ impl Download {
 
     /// Opens a reader for up to `range_bytes` of `rest`. If memory is short, drops the oldest parked reader.
     fn open_reader(&mut self, range_bytes: u64) -> BoxFuture<'static, Result<OpenReader, Error>> {
+        let is_crowded = self.downloads.is_crowded();
+        let range_bytes =
+            if is_crowded && self.range_bytes == u64::MAX { SHORT_RANGE_BYTES } else { range_bytes };
         self.range_bytes = range_bytes;
         let end = self.rest.end.min(self.rest.start.saturating_add(range_bytes));
         let bytes = transfer_memory(end - self.rest.start).min(READER_BYTES);

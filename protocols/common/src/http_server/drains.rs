@@ -1,4 +1,4 @@
-//! Tells the downloads of a connection when its socket has taken all output.
+//! Tells the downloads of a connection when its socket has taken all output, and has room for more.
 
 use std::{
     collections::BTreeMap,
@@ -16,6 +16,8 @@ pub(super) struct Drains(ConnectionMutex<State>);
 struct State {
     count: u64,
     last_waiter: u64,
+    /// Number of open downloads.
+    downloads: usize,
     wakers: BTreeMap<u64, Waker>,
 }
 
@@ -28,11 +30,18 @@ impl Drains {
     pub(super) fn new_waiter(&self) -> u64 {
         let mut state = self.0.lock();
         state.last_waiter += 1;
+        state.downloads += 1;
         state.last_waiter
     }
 
     pub(super) fn remove(&self, waiter: u64) {
-        self.0.lock().wakers.remove(&waiter);
+        let mut state = self.0.lock();
+        state.downloads -= 1;
+        state.wakers.remove(&waiter);
+    }
+
+    pub(super) fn has_downloads(&self) -> bool {
+        self.0.lock().downloads > 0
     }
 
     /// Returns the count as soon as it is above `seen`.

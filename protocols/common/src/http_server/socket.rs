@@ -57,6 +57,8 @@ pub(super) struct HttpSocket {
     reads: u32,
     /// Number of bytes written to the socket.
     written: usize,
+    /// Value of [`HttpSocket::written`] at the last drain.
+    drained: usize,
     /// Reason why the client's bytes could not be read.
     failure: Option<DisconnectReason>,
     /// Time by which the client must accept more bytes, while it accepts none.
@@ -85,6 +87,7 @@ impl HttpSocket {
             output: BytesMut::new(),
             reads: 0,
             written: 0,
+            drained: 0,
             failure: None,
             stall: None,
             progress: 0,
@@ -191,6 +194,19 @@ impl HttpSocket {
         }
     }
 
+    /// Reports a drain after the output was written, as soon as the kernel has room for the next portion of a download.
+    /// Returns whether the calling task has waited for that drain.
+    fn poll_drain(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
+        if self.drained == self.written {
+            return Poll::Ready(Ok(false));
+        }
+        if self.memory.drains.has_downloads() {
+            ready!(runtime::net::poll_room(&self.stream, context))?;
+        }
+        self.drained = self.written;
+        Poll::Ready(Ok(self.memory.drains.report(context)))
+    }
+
     /// Returns the reason to disconnect a client that accepts no bytes for too long. Such a client does not read from
     /// its socket, or it does not allow the server to send large responses (flow control of HTTP/2).
     fn poll_stall(&mut self, context: &mut Context<'_>, is_blocked: bool) -> Poll<DisconnectReason> {
@@ -244,11 +260,7 @@ impl SharedSocket {
         mut hyper: Pin<&mut C>,
         ended: &mut Option<C::Output>,
     ) -> Poll<Result<C::Output, DisconnectReason>> {
-        let mut reported = {
-            let mut socket = self.lock();
-            socket.reads = 0;
-            socket.written
-        };
+        self.lock().reads = 0;
         loop {
             if ended.is_none()
                 && let Poll::Ready(result) = hyper.as_mut().poll(context)
@@ -268,9 +280,9 @@ impl SharedSocket {
             if was_full && !socket.is_full() {
                 continue;
             }
-            let is_drained = sent.is_ready() && mem::replace(&mut reported, socket.written) != socket.written;
-            if !(is_drained && socket.memory.drains.report(context)) {
-                return socket.poll_stall(context, sent.is_pending()).map(Err);
+            let drained = if sent.is_ready() { socket.poll_drain(context)? } else { Poll::Pending };
+            if drained != Poll::Ready(true) {
+                return socket.poll_stall(context, drained.is_pending()).map(Err);
             }
         }
     }
