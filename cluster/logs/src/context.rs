@@ -1,6 +1,12 @@
 //! State that the event loop shares with the threads of protocols, and the events that these threads send to it.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 use api::{CompactionPolicy, Completion, PartitionLeader};
 use bytes::Bytes;
@@ -181,6 +187,8 @@ pub struct LogsContext {
     /// Numbers of the batch files: see [`LogsContext::batch_files`].
     files: RwLock<Vec<u64>>,
     sections: RwLock<RunSections>,
+    /// See [`LogsContext::take_file_reads`].
+    has_file_reads: AtomicBool,
 }
 
 impl LogsContext {
@@ -204,6 +212,7 @@ impl LogsContext {
             leaders: RwLock::default(),
             files: RwLock::default(),
             sections: RwLock::default(),
+            has_file_reads: AtomicBool::new(false),
         })
     }
 
@@ -249,6 +258,11 @@ impl LogsContext {
         self.leaders.write()
     }
 
+    /// Returns whether a reader has needed a file since the last call. Such a reader will probably need the next file too.
+    pub(crate) fn take_file_reads(&self) -> bool {
+        self.has_file_reads.swap(false, Ordering::Relaxed)
+    }
+
     /// Works like [`LogsContext::read_run`], but may leave out the batches before `offset`, and those beyond `max_bytes` after it.
     pub(crate) fn read_part(
         &self,
@@ -257,6 +271,9 @@ impl LogsContext {
         offset: i64,
         max_bytes: usize,
     ) -> Result<Bytes, DiskError> {
+        if run.file().is_some() {
+            self.has_file_reads.store(true, Ordering::Relaxed);
+        }
         let sections = self.sections.read().select(run, offset, max_bytes);
         // After an error, reading the whole run reports the damage.
         if let Some(Ok(bytes)) =

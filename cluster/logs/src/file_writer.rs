@@ -1,7 +1,7 @@
 //! Writes a [batch file](crate::batch_file).
 
 use crc_fast::Digest;
-use runtime::{Disk, DiskError, File};
+use runtime::{BufferPool, Disk, DiskError, File, PooledBuffer};
 
 use crate::{
     batch_file::{self, CHECKSUM, FOLDER, StoredPartition},
@@ -24,11 +24,13 @@ pub(crate) enum WrittenFile {
 /// copied. After an error, the file does not exist.
 ///
 /// With `cut_batch_bytes`, the copies lose their removed records. The number is the limit for [`first_run::cut`].
+/// Unless `is_cached`, the file bypasses the page cache, whose new pages can cost more CPU time than all other work.
 pub(crate) fn write(
     disk: &Disk,
     number: u64,
     partitions: &mut [StoredPartition],
     cut_batch_bytes: Option<usize>,
+    is_cached: bool,
 ) -> Result<WrittenFile, DiskError> {
     disk.make_folder(FOLDER)?;
     let path = batch_file::path(number);
@@ -43,7 +45,9 @@ pub(crate) fn write(
         file,
         number,
         written_bytes: 0,
-        buffer: Vec::new(),
+        piece: BufferPool::new(PIECE_BYTES).take(),
+        piece_bytes: 0,
+        is_cached,
         condition: WrittenFile::Intact,
     };
     writer.write_all(partitions, cut_batch_bytes).inspect_err(|_| {
@@ -57,7 +61,10 @@ struct FileWriter<'a> {
     file: File,
     number: u64,
     written_bytes: u64,
-    buffer: Vec<u8>,
+    /// Holds the bytes that follow the written ones.
+    piece: PooledBuffer,
+    piece_bytes: usize,
+    is_cached: bool,
     condition: WrittenFile,
 }
 
@@ -84,28 +91,25 @@ impl FileWriter<'_> {
             }
             partition.runs = stored;
         }
-        self.buffer.extend(batch_file::encode_directory(self.number, partitions));
-        self.write_buffer()?;
+        self.append(&batch_file::encode_directory(self.number, partitions))?;
+        self.write_piece()?;
         self.file.sync_data()?;
         self.disk.sync_folder(FOLDER).map(|()| self.condition)
     }
 
     /// Writes consecutive runs as one, and returns it.
     fn write_run(&mut self, parts: &[Run]) -> Result<Run, DiskError> {
-        let position = self.written_bytes + self.buffer.len() as u64;
+        let position = self.written_bytes + self.piece_bytes as u64;
         let mut run = Run { bytes: 0, ..parts[0].clone() };
         let mut digest = Digest::new(CHECKSUM);
         for part in parts {
             let bytes = batch_file::read_unchecked(self.disk, part)?;
             digest.update(&bytes);
-            self.buffer.extend_from_slice(&bytes);
+            self.append(&bytes)?;
             run.bytes += part.bytes;
             run.end_offset = part.end_offset;
             run.max_timestamp = run.max_timestamp.max(part.max_timestamp);
             run.appended_ms = run.appended_ms.max(part.appended_ms);
-            if self.buffer.len() >= PIECE_BYTES {
-                self.write_buffer()?;
-            }
         }
         // A copied run keeps its checksum, so that damaged bytes stay recognizable and do not stop the copying.
         let actual = digest.finalize() as u32;
@@ -119,11 +123,28 @@ impl FileWriter<'_> {
         Ok(Run { place: Place::File { number: self.number, position, checksum }, ..run })
     }
 
-    fn write_buffer(&mut self) -> Result<(), DiskError> {
-        self.file.write_at(&self.buffer, self.written_bytes)?;
-        self.file.write_back(self.written_bytes, self.buffer.len() as u64)?;
-        self.written_bytes += self.buffer.len() as u64;
-        self.buffer.clear();
+    fn append(&mut self, mut bytes: &[u8]) -> Result<(), DiskError> {
+        while !bytes.is_empty() {
+            if self.piece_bytes == PIECE_BYTES {
+                self.write_piece()?;
+            }
+            let (part, rest) = bytes.split_at(bytes.len().min(PIECE_BYTES - self.piece_bytes));
+            self.piece[self.piece_bytes..][..part.len()].copy_from_slice(part);
+            self.piece_bytes += part.len();
+            bytes = rest;
+        }
+        Ok(())
+    }
+
+    fn write_piece(&mut self) -> Result<(), DiskError> {
+        let bytes = &self.piece[..std::mem::take(&mut self.piece_bytes)];
+        if self.is_cached {
+            self.file.write_at(bytes, self.written_bytes)?;
+            self.file.write_back(self.written_bytes, bytes.len() as u64)?;
+        } else {
+            self.file.write_through(bytes, self.written_bytes)?;
+        }
+        self.written_bytes += bytes.len() as u64;
         Ok(())
     }
 }

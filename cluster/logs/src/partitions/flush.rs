@@ -285,9 +285,10 @@ impl Partitions {
                 path: batch_file::path(number),
                 why: cause.to_string(),
             };
-            let result = ready
-                .map_err(not_begun)
-                .and_then(|()| file_writer::write(&context.env.disk, number, &mut content, cut_batch_bytes));
+            let is_cached = context.take_file_reads();
+            let result = ready.map_err(not_begun).and_then(|()| {
+                file_writer::write(&context.env.disk, number, &mut content, cut_batch_bytes, is_cached)
+            });
             context.post(Event::FileWritten(content, result));
         }));
     }
