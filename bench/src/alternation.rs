@@ -4,13 +4,14 @@
 //! being measured are paused with SIGSTOP, so that their compactions do not slow down the measured server. Each round
 //! begins with a different server.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use crate::{
     BenchResult, fsync,
-    load::{self, Load, LoadPoint},
+    load::{LoadPoint, Work, Workload},
     measured_server::{Server, ServerKind},
     options::Options,
+    page_cache::{self, Eviction},
     paths, process,
     results::Measurement,
 };
@@ -32,20 +33,22 @@ const WARM_UP_WINDOWS_MAX: u32 = 40;
 /// Number of concurrent delete requests that remove the data created by a measurement.
 const CLEANERS: usize = 64;
 
-/// Starts the servers `kinds`, measures them in `rounds` rounds, and stops them.
-pub async fn take<L: Load>(
+/// Starts the servers `kinds`, measures them in `rounds` rounds, and stops them. A load with a fixed rate runs only in
+/// the last round.
+pub async fn take<L: Workload>(
     kinds: &[ServerKind],
+    cells: &[LoadPoint],
     rounds: usize,
     options: &Options,
 ) -> BenchResult<Vec<Measurement>> {
     if kinds.is_empty() {
-        return Err(format!("--servers names no server of the suite {}", L::SUITE).into());
+        return Err("--servers names no server of this suite".into());
     }
     let mut servers = Vec::new();
     for kind in kinds {
-        eprintln!("{}: starting {}, writing its data set, warming up", L::SUITE, kind.name());
+        eprintln!("starting {}, writing its data set, warming up", kind.name());
         let server = kind.start().await?;
-        prepare::<L>(&server, options).await?;
+        prepare::<L>(&server, cells, options).await?;
         server.pause()?;
         servers.push(server);
     }
@@ -62,10 +65,10 @@ pub async fn take<L: Load>(
         if round > 0 {
             servers.rotate_left(1);
         }
-        for &cell in L::CELLS {
+        for &cell in cells.iter().filter(|cell| cell.per_second.is_none() || round + 1 == rounds) {
             for server in &servers {
                 let run = turn::<L>(server, cell, round, options).await?;
-                eprintln!("{}", run.line(L::work_name(cell.work)));
+                eprintln!("{}", run.line());
                 runs.push(run);
             }
         }
@@ -80,34 +83,28 @@ pub async fn take<L: Load>(
 }
 
 /// Writes the data set, then warms up the server with each kind of operation, at the highest concurrency.
-async fn prepare<L: Load>(server: &Server, options: &Options) -> BenchResult<()> {
-    let max_in_flight = L::CELLS.iter().map(|cell| cell.in_flight).max().unwrap_or(1);
-    let client = Arc::new(L::connect(server, max_in_flight).await?);
-    load::fill(&client, max_in_flight).await?;
+async fn prepare<L: Workload>(server: &Server, cells: &[LoadPoint], options: &Options) -> BenchResult<()> {
+    let max_in_flight = cells.iter().map(|cell| cell.in_flight).max().unwrap_or(1);
+    L::open(server, max_in_flight).await?.prepare(max_in_flight).await?;
     let is_highest = |cell: &&LoadPoint| {
-        L::CELLS.iter().all(|other| other.work != cell.work || other.in_flight <= cell.in_flight)
+        cells.iter().all(|other| other.work != cell.work || other.in_flight <= cell.in_flight)
     };
-    for &cell in L::CELLS.iter().filter(is_highest) {
-        warm_up(&client, server, cell, options).await?;
-        client.clone().clean(max_in_flight).await?;
+    for &cell in cells.iter().filter(|cell| cell.per_second.is_none()).filter(is_highest) {
+        warm_up::<L>(server, cell, options).await?;
     }
-    drop(client);
     tokio::time::sleep(CLOSE).await;
     Ok(())
 }
 
 /// Applies the load until the server no longer gets faster. A JVM compiles and recompiles its code for minutes. Without
 /// the warm-up, its first measurements would be several times worse than those after a day of operation.
-async fn warm_up<L: Load>(
-    client: &Arc<L>,
-    server: &Server,
-    cell: LoadPoint,
-    options: &Options,
-) -> BenchResult<()> {
+async fn warm_up<L: Workload>(server: &Server, cell: LoadPoint, options: &Options) -> BenchResult<()> {
     let window = Duration::from_secs(options.first_warm_up_seconds);
     let (mut best, mut windows_without_gain) = (0.0, 0);
     for _ in 0..WARM_UP_WINDOWS_MAX {
-        let sample = load::run(client, server, cell, Duration::ZERO, window).await?;
+        let client = L::open(server, cell.in_flight).await?;
+        let sample = client.apply(server, cell, Duration::ZERO, window).await?;
+        client.finish(CLEANERS).await?;
         let rate = sample.operations as f64 / sample.seconds;
         windows_without_gain = if rate > best * WARM_UP_GAIN { 0 } else { windows_without_gain + 1 };
         best = rate.max(best);
@@ -115,24 +112,28 @@ async fn warm_up<L: Load>(
             break;
         }
     }
-    eprintln!("{}: {} is warm at {best:.0} operations/s", L::work_name(cell.work), server.kind.name());
+    eprintln!("{}: {} is warm at {best:.0} operations/s", cell.work.name(), server.kind.name());
     Ok(())
 }
 
-async fn turn<L: Load>(
+async fn turn<L: Workload>(
     server: &Server,
     cell: LoadPoint,
     round: usize,
     options: &Options,
 ) -> BenchResult<Measurement> {
+    // The previous server may have left gigabytes that the kernel has not written yet.
+    page_cache::write_back()?;
     let fdatasync_p50_us = fsync::p50_us(&paths::root().join("target/bench"))?;
     server.resume()?;
     tokio::time::sleep(SETTLE).await;
-    let client = Arc::new(L::connect(server, cell.in_flight).await?);
+    let client = L::open(server, cell.in_flight).await?;
+    let eviction = (cell.work == Work::ReadCold).then(|| Eviction::start(server.data()));
     let warm_up = Duration::from_secs(options.warm_up_seconds);
-    let sample = load::run(&client, server, cell, warm_up, Duration::from_secs(options.seconds)).await?;
+    let sample = client.apply(server, cell, warm_up, Duration::from_secs(options.seconds)).await?;
+    drop(eviction);
     let size = process::size(server.pid())?;
-    client.clean(CLEANERS).await?;
+    client.finish(CLEANERS).await?;
     tokio::time::sleep(CLOSE).await;
     server.pause()?;
     Ok(Measurement { server: server.kind, cell, round, sample, size, fdatasync_p50_us })

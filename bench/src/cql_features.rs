@@ -41,10 +41,10 @@ pub struct CqlFeatures {
 impl Load for CqlFeatures {
     const SUITE: &'static str = "cql-features";
     const CELLS: &'static [LoadPoint] = &[
-        LoadPoint { work: Work::Batch, in_flight: IN_FLIGHT },
-        LoadPoint { work: Work::Count, in_flight: IN_FLIGHT },
-        LoadPoint { work: Work::ReadByIndex, in_flight: IN_FLIGHT },
-        LoadPoint { work: Work::PutInMap, in_flight: IN_FLIGHT },
+        LoadPoint::new(Work::Batch, IN_FLIGHT),
+        LoadPoint::new(Work::Count, IN_FLIGHT),
+        LoadPoint::new(Work::ReadByIndex, IN_FLIGHT),
+        LoadPoint::new(Work::PutInMap, IN_FLIGHT),
     ];
     const ITEMS: u64 = 10_000;
 

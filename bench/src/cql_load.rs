@@ -25,23 +25,26 @@ pub const VALUE_BYTES: usize = 1024;
 const DEFINITIONS: [&str; 1] = ["CREATE TABLE IF NOT EXISTS bench.items (id bigint PRIMARY KEY, value blob)"];
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A connected driver session with its two prepared statements.
-pub struct Cql {
+/// A connected driver session with its two prepared statements, for a data set with `ROWS` rows.
+pub struct CqlRows<const ROWS: u64> {
     pub(crate) session: Session,
     insert: PreparedStatement,
     select: PreparedStatement,
     values: Values,
 }
 
-impl Load for Cql {
+/// The usual load, whose data set fits into memory.
+pub type Cql = CqlRows<100_000>;
+
+impl<const ROWS: u64> Load for CqlRows<ROWS> {
     const SUITE: &'static str = "cql";
     const CELLS: &'static [LoadPoint] = &[
-        LoadPoint { work: Work::Write, in_flight: 1 },
-        LoadPoint { work: Work::Write, in_flight: 128 },
-        LoadPoint { work: Work::Read, in_flight: 1 },
-        LoadPoint { work: Work::Read, in_flight: 128 },
+        LoadPoint::new(Work::Write, 1),
+        LoadPoint::new(Work::Write, 128),
+        LoadPoint::new(Work::Read, 1),
+        LoadPoint::new(Work::Read, 128),
     ];
-    const ITEMS: u64 = 100_000;
+    const ITEMS: u64 = ROWS;
 
     fn bars(_work: Work) -> Targets {
         Targets { cpu: 0.5, p50_at_one: None, p99_at: None }
@@ -54,11 +57,11 @@ impl Load for Cql {
         }
     }
 
-    async fn connect(server: &Server, _in_flight: usize) -> BenchResult<Cql> {
+    async fn connect(server: &Server, _in_flight: usize) -> BenchResult<Self> {
         let session = session(server, &DEFINITIONS).await?;
         let insert = session.prepare("INSERT INTO bench.items (id, value) VALUES (?, ?)").await?;
         let select = session.prepare("SELECT value FROM bench.items WHERE id = ?").await?;
-        Ok(Cql { session, insert, select, values: Values::new() })
+        Ok(CqlRows { session, insert, select, values: Values::new() })
     }
 
     async fn fill(&self, item: u64) -> Result<(), String> {
@@ -66,9 +69,9 @@ impl Load for Cql {
     }
 
     async fn operate(&self, _worker: usize, work: Work, random: u64) -> Result<(), String> {
-        let id = (random % Cql::ITEMS) as i64;
+        let id = (random % ROWS) as i64;
         match work {
-            Work::Read => self.read(id).await,
+            Work::Read | Work::ReadCold => self.read(id).await,
             _ => self.write(id, random).await,
         }
     }
@@ -103,7 +106,7 @@ pub(crate) async fn session(server: &Server, definitions: &[&str]) -> BenchResul
     Ok(session)
 }
 
-impl Cql {
+impl<const ROWS: u64> CqlRows<ROWS> {
     /// Uses this consistency level from now on.
     pub(crate) fn set_level(&mut self, level: Consistency) {
         self.insert.set_consistency(level);

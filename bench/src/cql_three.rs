@@ -28,11 +28,8 @@ pub struct CqlThree {
 
 impl Load for CqlThree {
     const SUITE: &'static str = "cql-three";
-    const CELLS: &'static [LoadPoint] = &[
-        LoadPoint { work: Work::Write, in_flight: 64 },
-        LoadPoint { work: Work::Read, in_flight: 64 },
-        LoadPoint { work: Work::WriteIf, in_flight: 16 },
-    ];
+    const CELLS: &'static [LoadPoint] =
+        &[LoadPoint::new(Work::Write, 64), LoadPoint::new(Work::Read, 64), LoadPoint::new(Work::WriteIf, 16)];
     const ITEMS: u64 = Cql::ITEMS;
 
     fn bars(work: Work) -> Targets {

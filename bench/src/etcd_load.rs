@@ -33,9 +33,9 @@ pub struct Etcd {
 impl Load for Etcd {
     const SUITE: &'static str = "etcd";
     const CELLS: &'static [LoadPoint] = &[
-        LoadPoint { work: Work::Write, in_flight: IN_FLIGHT },
-        LoadPoint { work: Work::Read, in_flight: IN_FLIGHT },
-        LoadPoint { work: Work::Transaction, in_flight: IN_FLIGHT },
+        LoadPoint::new(Work::Write, IN_FLIGHT),
+        LoadPoint::new(Work::Read, IN_FLIGHT),
+        LoadPoint::new(Work::Transaction, IN_FLIGHT),
     ];
     const ITEMS: u64 = 10_000;
 

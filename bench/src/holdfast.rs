@@ -92,6 +92,7 @@ fn parse_listen(bytes: &[u8]) -> Option<Addresses> {
         kafka: address("kafka"),
         postgresql: address("postgresql"),
         s3: address("s3"),
+        hdfs: address("hdfs"),
         http: address("http"),
     })
 }

@@ -2,16 +2,11 @@
 //!
 //! The producer is idempotent, uses `acks=all`, and waits up to 5 ms for batches of 64 KiB. Each load has a topic of its
 //! own, and runs twice. Only the second run is measured.
-//!
-//! Further loads use the client of [`kafka_batches`](crate::kafka_batches), and also fetch.
-
-use std::{iter, time::Instant};
 
 use serde_json::{Value, json};
 
 use crate::{
     BenchResult, holdfast,
-    kafka_batches::BatchClient,
     measured_server::{Server, ServerKind},
     paths,
     peers::kafka::run_tool,
@@ -39,24 +34,11 @@ const COMPARED: [ProducerLoad; 3] = [
 const MANY_PARTITIONS: [ProducerLoad; 2] =
     [ProducerLoad { partitions: 20, ..ONE_PARTITION }, ProducerLoad { partitions: 5000, ..ONE_PARTITION }];
 
-/// Loads with prepared batches: the number of partitions, and the records of 1 KB in a batch. A cluster gets only the first.
-const BATCH_LOADS: [(usize, usize); 2] = [(1, 64), (100, 16)];
-/// Size of a run with prepared batches, and the number of runs. Only the last one is measured.
-const RUN_BYTES: usize = 500_000_000;
-const RUNS: usize = 4;
-
 /// Measures each of `kinds`. A quick run sends a twentieth of the records.
 pub async fn run(kinds: &[ServerKind], is_quick: bool) -> BenchResult<Value> {
-    let (mut runs, mut batches, mut restart) = (Vec::new(), Vec::new(), Value::Null);
+    let (mut runs, mut restart) = (Vec::new(), Value::Null);
     for &kind in kinds {
         let mut server = kind.start().await?;
-        for load in BATCH_LOADS.into_iter().take(if server.others.is_empty() { 2 } else { 1 }) {
-            batches.extend(measure_batches(
-                &server,
-                load,
-                if is_quick { RUN_BYTES / 20 } else { RUN_BYTES },
-            )?);
-        }
         let further: &[ProducerLoad] = if kind == ServerKind::Holdfast { &MANY_PARTITIONS } else { &[] };
         for (number, load) in COMPARED.iter().chain(further).enumerate() {
             eprintln!("kafka: {}, {} B, {} partitions", kind.name(), load.record_bytes, load.partitions);
@@ -72,7 +54,7 @@ pub async fn run(kinds: &[ServerKind], is_quick: bool) -> BenchResult<Value> {
         }
         server.kill()?;
     }
-    Ok(json!({ "runs": runs, "batches": batches, "restart": restart }))
+    Ok(json!({ "runs": runs, "restart": restart }))
 }
 
 fn measure(server: &Server, topic: &str, load: ProducerLoad) -> BenchResult<Value> {
@@ -98,40 +80,6 @@ fn measure(server: &Server, topic: &str, load: ProducerLoad) -> BenchResult<Valu
         "records_per_second": rate,
         "server_cpu_us": steady_cpu_us(server)? - before_us,
         "resident_bytes": process::size(server.pid())?.resident_bytes, }))
-}
-
-/// Returns the results of producing and of fetching.
-fn measure_batches(
-    server: &Server,
-    (partitions, records): (usize, usize),
-    bytes: usize,
-) -> BenchResult<Vec<Value>> {
-    eprintln!("kafka: {}, prepared batches, {partitions} partitions", server.kind.name());
-    let addresses =
-        Vec::from_iter(iter::once(server).chain(&server.others).filter_map(|own| own.addresses.kafka));
-    let (topic, mut results) = (format!("batches{partitions}"), Vec::new());
-    run_tool("TopicCommand", addresses[0], &format!("--create --topic {topic} --partitions {partitions}"))?;
-    let mut client = BatchClient::connect(&addresses, &topic, partitions, records)?;
-    let rounds = bytes / client.round_bytes();
-    for operation in ["produce", "fetch"] {
-        let mut run = || match operation {
-            "produce" => client.produce(rounds).map(|()| rounds * client.round_bytes()),
-            _ => client.fetch(rounds),
-        };
-        (1..RUNS).try_for_each(|_| run().map(drop))?;
-        let (before_us, began) = (steady_cpu_us(server)?, Instant::now());
-        let bytes = run()? as f64;
-        results.push(json!({
-        "server": server.kind.name(),
-        "operation": operation,
-        "partitions": partitions,
-        "batch_kb": records,
-        "mb_per_second": bytes / 1e6 / began.elapsed().as_secs_f64(),
-        "cpu_seconds_per_gb": (steady_cpu_us(server)? - before_us) as f64 * 1e3 / bytes,
-        }));
-    }
-    run_tool("TopicCommand", addresses[0], &format!("--delete --topic {topic}"))?;
-    Ok(results)
 }
 
 /// Returns the processor time of a server, without that of the compilers of a JVM.
@@ -162,18 +110,6 @@ pub fn table(result: &Value) -> String {
             number(row, "records_per_second"),
             number(row, "server_cpu_us") * 1e3 / (number(row, "records") * number(row, "record_bytes")),
             number(row, "resident_bytes") / 1e6,
-        ));
-    }
-    text.push_str("\n| prepared batches | KB | partitions | server | MB/s | server CPU, s per GB |\n|---|--:|--:|---|--:|--:|\n");
-    for row in result["batches"].as_array().into_iter().flatten() {
-        text.push_str(&format!(
-            "| {} | {} | {} | {} | {:.0} | {:.2} |\n",
-            row["operation"].as_str().unwrap_or_default(),
-            row["batch_kb"],
-            row["partitions"],
-            row["server"].as_str().unwrap_or_default(),
-            number(row, "mb_per_second"),
-            number(row, "cpu_seconds_per_gb"),
         ));
     }
     let restart = &result["restart"];

@@ -1,4 +1,4 @@
-//! Benchmarks that compare Holdfast with Apache Cassandra, Apache ZooKeeper, etcd and Apache Kafka.
+//! Benchmarks that compare Holdfast with the originals of its protocols.
 //!
 //! Results are only comparable if the same client measures both servers on the same machine at about the same time. So
 //! one program downloads the other systems (the *peers*), starts all servers, and applies the same closed-loop load to
@@ -28,16 +28,20 @@ pub mod etcd_keys;
 pub mod etcd_load;
 pub mod failover;
 pub mod fsync;
+mod hdfs_load;
 pub mod holdfast;
-mod kafka_batches;
+pub mod kafka_batches;
 pub mod kafka_produce;
 mod latencies;
 pub mod load;
 pub mod many_rows;
 pub mod measured_server;
 pub mod options;
+pub mod overview;
+mod page_cache;
 pub mod paths;
 pub mod peers;
+mod pgbench;
 pub mod process;
 pub mod raft_groups;
 pub mod report;

@@ -1,14 +1,14 @@
-//! Generates a closed-loop load: each worker sends its next operation when the previous one is answered.
+//! Generates a load with a number of workers, each of which sends its next operation when the previous one is answered.
 //!
-//! A closed loop favours servers that stall, because no new requests arrive during a stall. This load therefore
-//! compares the cost of an operation and the latency at a given concurrency, not the behaviour under overload.
+//! Without a fixed rate, this is a closed loop. It favours servers that stall, because no new requests arrive during a
+//! stall. So it compares the cost of an operation, and a load with a fixed rate compares latencies.
 
 use std::{
     collections::BTreeMap,
     future::Future,
     sync::{
         Arc,
-        atomic::{AtomicU8, AtomicU64, Ordering},
+        atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -49,6 +49,8 @@ pub enum Work {
     ReadLarge,
     /// Lists the objects of a folder.
     List,
+    /// Reads a value of a data set that is not in the page cache.
+    ReadCold,
 }
 
 /// Kind of operation and concurrency of a run.
@@ -58,6 +60,15 @@ pub struct LoadPoint {
     pub work: Work,
     /// Number of concurrent operations.
     pub in_flight: usize,
+    /// Number of operations that are due in each second. `None` means as many as the server answers.
+    pub per_second: Option<u32>,
+}
+
+impl LoadPoint {
+    /// Returns a load without a fixed rate.
+    pub const fn new(work: Work, in_flight: usize) -> LoadPoint {
+        LoadPoint { work, in_flight, per_second: None }
+    }
 }
 
 impl Work {
@@ -76,6 +87,7 @@ impl Work {
             Work::WriteLarge => "write-large",
             Work::ReadLarge => "read-large",
             Work::List => "list",
+            Work::ReadCold => "read-cold",
         }
     }
 }
@@ -128,6 +140,58 @@ pub trait Load: Sized + Send + Sync + 'static {
     }
 }
 
+/// A client whose runs [`alternation`](crate::alternation) can measure: a [`Load`], or another program.
+pub trait Workload: Sized {
+    /// Connects for `in_flight` concurrent operations.
+    fn open(server: &Server, in_flight: usize) -> impl Future<Output = BenchResult<Arc<Self>>>;
+
+    /// Writes the data set, with `at_a_time` concurrent requests.
+    fn prepare(self: &Arc<Self>, at_a_time: usize) -> impl Future<Output = BenchResult<()>>;
+
+    /// Applies the load `cell` to `server`: first for `warm_up`, then for the measured time.
+    fn apply(
+        self: &Arc<Self>,
+        server: &Server,
+        cell: LoadPoint,
+        warm_up: Duration,
+        measured: Duration,
+    ) -> impl Future<Output = BenchResult<Sample>>;
+
+    /// Deletes what the runs have added to the data set.
+    fn finish(self: Arc<Self>, _at_a_time: usize) -> impl Future<Output = BenchResult<()>> {
+        async { Ok(()) }
+    }
+}
+
+impl<L: Load> Workload for L {
+    async fn open(server: &Server, in_flight: usize) -> BenchResult<Arc<L>> {
+        L::connect(server, in_flight).await.map(Arc::new)
+    }
+
+    async fn prepare(self: &Arc<L>, at_a_time: usize) -> BenchResult<()> {
+        fill(self, at_a_time).await
+    }
+
+    async fn apply(
+        self: &Arc<L>,
+        server: &Server,
+        cell: LoadPoint,
+        warm_up: Duration,
+        measured: Duration,
+    ) -> BenchResult<Sample> {
+        let client = Arc::clone(self);
+        let operate = move |worker, random| {
+            let client = Arc::clone(&client);
+            async move { client.operate(worker, cell.work, random).await }
+        };
+        run_with(operate, server, cell, warm_up, measured).await
+    }
+
+    async fn finish(self: Arc<L>, at_a_time: usize) -> BenchResult<()> {
+        self.clean(at_a_time).await
+    }
+}
+
 /// Result of one run.
 #[derive(Clone, Debug)]
 pub struct Sample {
@@ -164,6 +228,9 @@ impl Sample {
     }
 }
 
+/// Counts the workers of all runs.
+static WORKERS: AtomicU64 = AtomicU64::new(0);
+
 const WARM_UP: u8 = 0;
 const MEASURE: u8 = 1;
 const STOP: u8 = 2;
@@ -176,27 +243,11 @@ const AFTER_ERROR: Duration = Duration::from_millis(1);
 /// Range of recorded latencies, in nanoseconds. Latencies are recorded with a resolution of 64 ns or three digits.
 const LATENCY_BOUNDS_NS: (u64, u64) = (100, 60_000_000_000);
 
-/// Applies the load `cell` to `server` through `client`: first for `warm_up`, then for the measured time.
-pub async fn run<L: Load>(
-    client: &Arc<L>,
-    server: &Server,
-    cell: LoadPoint,
-    warm_up: Duration,
-    measured: Duration,
-) -> BenchResult<Sample> {
-    let client = Arc::clone(client);
-    let operate = move |worker, random| {
-        let client = Arc::clone(&client);
-        async move { client.operate(worker, cell.work, random).await }
-    };
-    run_with(operate, server, cell.in_flight, warm_up, measured).await
-}
-
-/// Works like [`run`], for any operation. `operate` receives the index of its worker and a random number.
+/// Works like [`Workload::apply`], for any operation. `operate` receives the index of its worker and a random number.
 pub(crate) async fn run_with<F>(
     operate: impl Fn(usize, u64) -> F + Clone + Send + 'static,
     server: &Server,
-    in_flight: usize,
+    cell: LoadPoint,
     warm_up: Duration,
     measured: Duration,
 ) -> BenchResult<Sample>
@@ -204,8 +255,9 @@ where
     F: Future<Output = Result<(), String>> + Send + 'static,
 {
     let phase = Arc::new(AtomicU8::new(WARM_UP));
-    let begin = |worker| tokio::spawn(work(operate.clone(), Arc::clone(&phase), worker));
-    let workers: Vec<_> = (0..in_flight).map(begin).collect();
+    let schedule = cell.per_second.map(|rate| Arc::new(Schedule::new(rate)));
+    let begin = |worker| tokio::spawn(work(operate.clone(), Arc::clone(&phase), schedule.clone(), worker));
+    let workers: Vec<_> = (0..cell.in_flight).map(begin).collect();
     tokio::time::sleep(warm_up).await;
     let before = server.used()?;
     let (client_before, started) = (process::cpu(std::process::id())?, Instant::now());
@@ -218,15 +270,53 @@ where
     Ok(tally.sample(seconds, (before, after), client_after.since(client_before).total_us()))
 }
 
+/// Gives the operations of all workers their times, at a fixed rate.
+struct Schedule {
+    began: Instant,
+    interval: Duration,
+    operations: AtomicU32,
+}
+
+impl Schedule {
+    fn new(per_second: u32) -> Schedule {
+        Schedule {
+            began: Instant::now(),
+            interval: Duration::from_secs(1) / per_second,
+            operations: AtomicU32::new(0),
+        }
+    }
+
+    /// Waits until the next operation is due, and returns the time from which its latency counts.
+    ///
+    /// The time for which the operation has waited for a free worker counts, but a late timer does not.
+    async fn next(&self) -> Instant {
+        let due = self.began + self.interval * self.operations.fetch_add(1, Ordering::Relaxed);
+        if due <= Instant::now() {
+            return due;
+        }
+        tokio::time::sleep_until(due.into()).await;
+        Instant::now()
+    }
+}
+
 /// Runs one worker until the end of the run.
-async fn work<F>(operate: impl Fn(usize, u64) -> F, phase: Arc<AtomicU8>, worker: usize) -> Tally
+async fn work<F>(
+    operate: impl Fn(usize, u64) -> F,
+    phase: Arc<AtomicU8>,
+    schedule: Option<Arc<Schedule>>,
+    worker: usize,
+) -> Tally
 where
     F: Future<Output = Result<(), String>>,
 {
     let mut tally = Tally::new();
-    let mut random = Random::new(worker as u64);
+    // Each run uses other keys, or a second run would find its values in the server's cache.
+    let mut random = Random::new(WORKERS.fetch_add(1, Ordering::Relaxed));
     while phase.load(Ordering::Relaxed) != STOP {
-        let started = Instant::now();
+        let started = match &schedule {
+            Some(schedule) => schedule.next().await,
+            None => Instant::now(),
+        };
         let answer = operate(worker, random.bits()).await;
         let failed = answer.is_err();
         // An operation counts if its response arrives during the measured time. The server's processor time is measured
@@ -300,21 +390,21 @@ where
 }
 
 /// Latencies and errors that a worker has counted.
-struct Tally {
+pub(crate) struct Tally {
     latencies_ns: Histogram<u32>,
     errors: u64,
     first_error: Option<String>,
 }
 
 impl Tally {
-    fn new() -> Tally {
+    pub(crate) fn new() -> Tally {
         let (low, high) = LATENCY_BOUNDS_NS;
         let latencies_ns =
             Histogram::new_with_bounds(low, high, 3).expect("the constant bounds and digits are valid");
         Tally { latencies_ns, errors: 0, first_error: None }
     }
 
-    fn count(&mut self, answer: Result<(), String>, latency: Duration) {
+    pub(crate) fn count(&mut self, answer: Result<(), String>, latency: Duration) {
         match answer {
             Ok(()) => self.latencies_ns.saturating_record(latency.as_nanos() as u64),
             Err(error) => self.fail(error),
@@ -332,7 +422,7 @@ impl Tally {
         self.first_error = self.first_error.take().or(other.first_error);
     }
 
-    fn sample(self, seconds: f64, (before, after): (Used, Used), client_cpu_us: u64) -> Sample {
+    pub(crate) fn sample(self, seconds: f64, (before, after): (Used, Used), client_cpu_us: u64) -> Sample {
         let within = |quantile| self.latencies_ns.value_at_quantile(quantile) as f64 / 1000.0;
         Sample {
             seconds,
@@ -441,7 +531,7 @@ mod tests {
 
     impl Load for Fake {
         const SUITE: &'static str = "fake";
-        const CELLS: &'static [LoadPoint] = &[LoadPoint { work: Work::Read, in_flight: 4 }];
+        const CELLS: &'static [LoadPoint] = &[LoadPoint::new(Work::Read, 4)];
         const ITEMS: u64 = 10;
 
         fn bars(_: Work) -> Targets {
@@ -476,8 +566,11 @@ mod tests {
         let server = launched.await.expect("sleep starts");
         let client = Arc::new(Fake::connect(&server, 4).await.expect("the fake client connects"));
         let (warm_up, measured) = (Duration::from_millis(20), Duration::from_millis(200));
+        let paced = LoadPoint { per_second: Some(100), ..Fake::CELLS[0] };
+        let sample = client.apply(&server, paced, Duration::ZERO, measured).await.expect("the run succeeds");
+        assert!((sample.operations + sample.errors) as f64 <= 100.0 * sample.seconds + 10.0, "{sample:?}");
         let sample =
-            run(&client, &server, Fake::CELLS[0], warm_up, measured).await.expect("the run succeeds");
+            client.apply(&server, Fake::CELLS[0], warm_up, measured).await.expect("the run succeeds");
         assert!((20..=600).contains(&sample.operations), "{sample:?}");
         assert!((5..=200).contains(&sample.errors), "{sample:?}");
         assert_eq!(sample.first_error.as_deref(), Some("rejected"));

@@ -42,10 +42,14 @@ pub enum ServerKind {
     KafkaThree,
     /// MinIO with one drive, which acknowledges objects after the fsync.
     Minio,
+    /// PostgreSQL with a cache as large as that of Holdfast. It acknowledges commits after the fsync.
+    Postgresql,
+    /// A NameNode and a DataNode in one process, which acknowledge blocks without an fsync.
+    Hdfs,
 }
 
 impl ServerKind {
-    pub const ALL: [ServerKind; 12] = [
+    pub const ALL: [ServerKind; 14] = [
         ServerKind::Holdfast,
         ServerKind::CassandraBatch,
         ServerKind::CassandraPeriodic,
@@ -58,6 +62,8 @@ impl ServerKind {
         ServerKind::KafkaSync,
         ServerKind::KafkaThree,
         ServerKind::Minio,
+        ServerKind::Postgresql,
+        ServerKind::Hdfs,
     ];
     /// Kinds that the suite `start` compares.
     pub const ALONE: &[ServerKind] = ServerKind::ALL.split_at(4).0;
@@ -77,6 +83,8 @@ impl ServerKind {
             ServerKind::KafkaSync => "kafka-sync",
             ServerKind::KafkaThree => "kafka-three",
             ServerKind::Minio => "minio",
+            ServerKind::Postgresql => "postgresql",
+            ServerKind::Hdfs => "hdfs",
         }
     }
 
@@ -87,7 +95,7 @@ impl ServerKind {
 
     /// Returns whether the server runs on a JVM, which compiles its code during the first minutes.
     pub fn has_jvm(self) -> bool {
-        !self.is_ours() && !matches!(self, ServerKind::Etcd | ServerKind::Minio)
+        !self.is_ours() && !matches!(self, ServerKind::Etcd | ServerKind::Minio | ServerKind::Postgresql)
     }
 
     /// Starts the server on an empty folder and waits until it is ready.
@@ -107,6 +115,8 @@ impl ServerKind {
                 peers::kafka::start(self).await.map(cluster::joined)
             }
             ServerKind::Minio => peers::minio::start().await,
+            ServerKind::Postgresql => peers::postgresql::start(&["shared_buffers=192MB"]).await,
+            ServerKind::Hdfs => peers::hdfs::start().await,
         }
     }
 }
@@ -121,6 +131,7 @@ pub struct Addresses {
     pub kafka: Option<SocketAddr>,
     pub postgresql: Option<SocketAddr>,
     pub s3: Option<SocketAddr>,
+    pub hdfs: Option<SocketAddr>,
     /// Address of the HTTP listener, which serves health checks and metrics.
     pub http: Option<SocketAddr>,
 }
@@ -143,8 +154,9 @@ pub struct Server {
     /// Time from the start of the process until the server was ready, in milliseconds.
     pub ready_after_ms: f64,
     child: Child,
-    /// Data folder, which is removed when the server is dropped.
-    data: Option<PathBuf>,
+    data: PathBuf,
+    /// `true` if the data folder stays when the server is dropped.
+    keeps_data: bool,
     /// If this is the first server of a cluster, the other servers of the cluster. Otherwise empty.
     pub others: Vec<Server>,
 }
@@ -171,8 +183,16 @@ impl Server {
         command.stdin(Stdio::null()).stderr(output.try_clone()?).stdout(output);
         let started = Instant::now();
         let child = command.spawn().map_err(|error| format!("cannot start {}: {error}", kind.name()))?;
-        let (addresses, data, others) = (Addresses::default(), Some(data), Vec::new());
-        let mut server = Server { kind, addresses, ready_after_ms: 0.0, child, data, others };
+        let addresses = Addresses::default();
+        let mut server = Server {
+            kind,
+            addresses,
+            ready_after_ms: 0.0,
+            child,
+            data,
+            keeps_data: false,
+            others: Vec::new(),
+        };
         loop {
             if let Some(addresses) = is_ready() {
                 server.addresses = addresses;
@@ -195,9 +215,14 @@ impl Server {
         self.child.id()
     }
 
+    /// Returns the folder with the server's files.
+    pub fn data(&self) -> &Path {
+        &self.data
+    }
+
     /// Returns the resources used so far, including those of the other servers of its cluster.
     pub fn used(&self) -> BenchResult<Used> {
-        let (cpu, threads_us) = (process::cpu(self.pid())?, process::threads_us(self.pid())?);
+        let (cpu, threads_us) = (process::cpu_with_children(self.pid())?, process::threads_us(self.pid())?);
         let mut used = Used { cpu, threads_us, fsyncs: self.fsyncs()? };
         for other in &self.others {
             used.add(other.used()?);
@@ -226,12 +251,20 @@ impl Server {
     /// Pauses the process, so that its background work does not affect the turn of another server. A server of a
     /// cluster is not paused, because the other servers would consider it failed.
     pub fn pause(&self) -> BenchResult<()> {
-        if self.others.is_empty() { process::signal(self.pid(), "STOP") } else { Ok(()) }
+        if self.others.is_empty() { self.signal_all("STOP") } else { Ok(()) }
     }
 
     /// Resumes the paused process.
     pub fn resume(&self) -> BenchResult<()> {
-        process::signal(self.pid(), "CONT")
+        self.signal_all("CONT")
+    }
+
+    fn signal_all(&self, signal: &str) -> BenchResult<()> {
+        let children = process::children(self.pid());
+        process::signal(self.pid(), signal)?;
+        // A child may have ended since it was listed.
+        children.into_iter().for_each(|child| _ = process::signal(child, signal));
+        Ok(())
     }
 
     /// Stops the server with SIGTERM and waits for its end.
@@ -259,7 +292,7 @@ impl Server {
 impl Server {
     /// Keeps the data folder when the server is dropped.
     pub fn keep_data(&mut self) {
-        self.data = None;
+        self.keeps_data = true;
     }
 
     /// Kills the process with SIGKILL, without a clean shutdown.
@@ -273,10 +306,12 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         // SIGKILL also ends a paused process. If the process has already ended, there is nothing to kill.
-        let _ = self.child.kill();
+        if matches!(self.child.try_wait(), Ok(None)) {
+            let _ = self.signal_all("KILL");
+        }
         let _ = self.child.wait();
-        if let Some(data) = &self.data
-            && let Err(error) = paths::remove(data)
+        if !self.keeps_data
+            && let Err(error) = paths::remove(&self.data)
         {
             eprintln!("{}: cannot remove its data: {error}", self.kind.name());
         }

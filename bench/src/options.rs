@@ -38,15 +38,19 @@ pub enum Suite {
     EtcdKeys,
     /// Records from Kafka's producer, compared with Kafka. Runs only if named.
     Kafka,
+    /// Prepared batches of Kafka, compared with Kafka. Runs only if named.
+    KafkaBatches,
     /// Objects, compared with MinIO. Runs only if named.
     S3,
     /// Many objects on a small cache, beside ZooKeeper. Runs only if named.
     S3Names,
+    /// The rows of the README's table. Runs only if named.
+    Overview,
 }
 
 impl Suite {
     /// All suites, in the order in which they run.
-    pub const ALL: [Suite; 19] = [
+    pub const ALL: [Suite; 21] = [
         Suite::Start,
         Suite::Wal,
         Suite::Cql,
@@ -64,8 +68,10 @@ impl Suite {
         Suite::Etcd,
         Suite::EtcdKeys,
         Suite::Kafka,
+        Suite::KafkaBatches,
         Suite::S3,
         Suite::S3Names,
+        Suite::Overview,
     ];
 
     /// Returns the name used on the command line and in file names.
@@ -90,6 +96,8 @@ impl Suite {
             Suite::Kafka => "kafka",
             Suite::S3 => "s3",
             Suite::S3Names => "s3-names",
+            Suite::KafkaBatches => "kafka-batches",
+            Suite::Overview => "overview",
         }
     }
 
@@ -136,6 +144,8 @@ impl Suite {
                 ServerKind::HoldfastThree,
                 ServerKind::KafkaThree,
             ],
+            Suite::KafkaBatches => &[ServerKind::Holdfast, ServerKind::Kafka, ServerKind::KafkaSync],
+            Suite::Overview => &[ServerKind::Holdfast],
             Suite::S3 => &[ServerKind::Holdfast, ServerKind::Minio],
         }
     }
@@ -148,6 +158,8 @@ pub struct Options {
     pub suites: Vec<Suite>,
     /// Servers to measure. Suites leave out all other servers.
     pub servers: Vec<ServerKind>,
+    /// Texts that select the rows of the suite `overview` by their labels. An empty list selects all rows.
+    pub only: Vec<String>,
     /// Number of rounds, whose medians are reported. `None` selects the default of each suite.
     pub rounds: Option<usize>,
     /// True if this is only a short check that the suites work.
@@ -179,13 +191,14 @@ pub struct Options {
 pub const USAGE: &str = "\
 usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none is named)
        cargo xtask bench rows | cql-features | cql-three | cql-outage | cql-moves | zookeeper-sessions |
-                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka | s3 |
-                         s3-names
+                         zookeeper-znodes | groups | zookeeper-three | failover | etcd | etcd-keys | kafka |
+                         kafka-batches | s3 | s3-names | overview
+  --only TEXT       measure only the rows of the suite overview whose labels contain a text; may be repeated
   --servers A,B     measure only these: holdfast, cassandra-batch, cassandra-periodic, zookeeper, etcd, holdfast-three,
                     zookeeper-three, cassandra-three, kafka, kafka-sync, kafka-three, minio
   --rounds N        rounds, in each of which all servers are measured (default: 3; failover 100 trials; rows,
                     cql-outage, zookeeper-sessions, zookeeper-znodes, groups, etcd-keys, kafka and s3-names 1)
-  --seconds N       measured time of each run (10), or length of the outage in the suite cql-outage (60)
+  --seconds N       measured time of each run (20), or length of the outage in the suite cql-outage (60)
   --warm-up N       warm-up before each run, in seconds (2)
   --first-warm-up N seconds of each load on each server before the first round (10); repeated for a JVM until it no
                     longer gets faster
@@ -204,10 +217,11 @@ impl Options {
         let mut options = Options {
             suites: Vec::new(),
             servers: ServerKind::ALL.to_vec(),
+            only: Vec::new(),
             rounds: None,
             quick: false,
             rows: 10_000_000,
-            seconds: 10,
+            seconds: 20,
             outage_seconds: 60,
             warm_up_seconds: 2,
             first_warm_up_seconds: 10,
@@ -221,6 +235,7 @@ impl Options {
             let mut value = || arguments.next().ok_or_else(|| format!("{argument} needs a value"));
             match argument.as_str() {
                 "--servers" => options.servers = value()?.split(',').map(kind).collect::<BenchResult<_>>()?,
+                "--only" => options.only.push(value()?),
                 "--rounds" => options.rounds = Some(value()?.parse::<usize>()?.max(1)),
                 "--rows" => options.rows = value()?.parse::<u64>()?.max(1),
                 "--seconds" => {
@@ -250,6 +265,11 @@ impl Options {
 
     pub fn rounds_of(&self, suite: Suite) -> usize {
         self.rounds.unwrap_or(suite.usual_rounds())
+    }
+
+    /// Returns whether the row of the suite `overview` with this label is measured.
+    pub fn selects(&self, label: &str) -> bool {
+        self.only.is_empty() || self.only.iter().any(|text| label.contains(text))
     }
 
     /// Returns the selected servers of `suite`.

@@ -39,6 +39,20 @@ pub fn cpu(pid: u32) -> BenchResult<Cpu> {
     parse_cpu(&stat).ok_or_else(|| format!("/proc/{pid}/stat has an unexpected format").into())
 }
 
+/// Works like [`cpu`], and adds the time of the running and the ended children. PostgreSQL has one for each session.
+pub fn cpu_with_children(pid: u32) -> BenchResult<Cpu> {
+    let ended = parse_times(&fs::read_to_string(format!("/proc/{pid}/stat"))?, 2).unwrap_or_default();
+    // A child may end after it was listed.
+    let running = children(pid).into_iter().filter_map(|child| cpu(child).ok());
+    Ok(running.fold(cpu(pid)?.and(ended), Cpu::and))
+}
+
+/// Returns the processes that the first thread of `pid` has started.
+pub fn children(pid: u32) -> Vec<u32> {
+    let list = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+    list.split_ascii_whitespace().filter_map(|child| child.parse().ok()).collect()
+}
+
 /// Returns the processor time of the running threads of `pid` by thread name, in microseconds. Threads of a pool, whose
 /// names differ only in a number at the end, are added up.
 pub fn threads_us(pid: u32) -> BenchResult<BTreeMap<String, u64>> {
@@ -64,8 +78,13 @@ fn parse_name(stat: &str) -> Option<&str> {
 /// Parses fields 14 and 15 of a `stat` line. The second field, the name, may contain spaces and parentheses, so the
 /// fields are counted from its last closing parenthesis.
 fn parse_cpu(stat: &str) -> Option<Cpu> {
+    parse_times(stat, 0)
+}
+
+/// Works like [`parse_cpu`], for the two fields that come `offset` fields later.
+fn parse_times(stat: &str, offset: usize) -> Option<Cpu> {
     let after_name = &stat[stat.rfind(')')? + 1..];
-    let mut fields = after_name.split_ascii_whitespace().skip(11);
+    let mut fields = after_name.split_ascii_whitespace().skip(11 + offset);
     let user: u64 = fields.next()?.parse().ok()?;
     let system: u64 = fields.next()?.parse().ok()?;
     let tick_us = 1_000_000 / TICKS_PER_SECOND;
@@ -125,6 +144,14 @@ pub fn pin(pid: u32, cores: &str) -> BenchResult<()> {
         return Ok(());
     }
     Err(format!("taskset could not pin process {pid}: {}", String::from_utf8_lossy(&output.stderr)).into())
+}
+
+/// Runs a program, and returns all its output. Fails with that output unless the program succeeds.
+pub(crate) fn output_of(command: &mut Command) -> BenchResult<String> {
+    let name = command.get_program().display().to_string();
+    let output = command.output().map_err(|error| format!("cannot run {name}: {error}"))?;
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    if output.status.success() { Ok(text) } else { Err(format!("{name} has failed: {text}").into()) }
 }
 
 /// Returns the first line that `program` prints to standard output, or to standard error if standard output is empty.

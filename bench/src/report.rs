@@ -241,22 +241,26 @@ pub fn keep(
     fs::write(folder.join(format!("{}.md", suite.name())), &text)?;
     if options.record.is_some() {
         let readme = paths::root().join("bench/results/README.md");
-        let page = replace_section(&fs::read_to_string(&readme)?, suite.name(), &text)?;
+        let page = replace_section(&fs::read_to_string(&readme)?, suite.name(), |_| Ok(text))?;
         fs::write(readme, page)?;
     }
     Ok(())
 }
 
-/// Returns `page` with `text` between the markers of `section`.
-fn replace_section(page: &str, section: &str, text: &str) -> BenchResult<String> {
+/// Returns `page` with a new text between the markers of `section`. `replace` receives the old text.
+pub(crate) fn replace_section(
+    page: &str,
+    section: &str,
+    replace: impl FnOnce(&str) -> BenchResult<String>,
+) -> BenchResult<String> {
     let (begin, end) = (format!("<!-- begin {section} -->\n"), format!("<!-- end {section} -->"));
     let parts = page.split_once(&begin).and_then(|(before, rest)| {
-        let (_, after) = rest.split_once(&end)?;
-        Some((before, after))
+        let (old, after) = rest.split_once(&end)?;
+        Some((before, old, after))
     });
-    let (before, after) =
+    let (before, old, after) =
         parts.ok_or_else(|| format!("the page has no markers for the section {section}"))?;
-    Ok(format!("{before}{begin}{text}{end}{after}"))
+    Ok(format!("{before}{begin}{}{end}{after}", replace(old)?))
 }
 
 #[cfg(test)]
@@ -302,8 +306,8 @@ mod tests {
     #[test]
     fn replacing_a_section_keeps_the_rest_of_the_page() {
         let page = "a\n<!-- begin cql -->\nold\n<!-- end cql -->\nb\n<!-- begin wal -->\n<!-- end wal -->\n";
-        let replaced = replace_section(page, "cql", "new\n").unwrap();
+        let replaced = replace_section(page, "cql", |old| Ok(old.replace("old", "new"))).unwrap();
         assert_eq!(replaced, page.replace("old", "new"));
-        assert!(replace_section(page, "api", "x").is_err());
+        assert!(replace_section(page, "api", |old| Ok(old.to_owned())).is_err());
     }
 }

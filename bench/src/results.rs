@@ -37,8 +37,9 @@ impl Measurement {
     }
 
     /// Returns a line that shows the progress of the benchmark.
-    pub fn line(&self, work: &str) -> String {
+    pub fn line(&self) -> String {
         let Measurement { sample, cell, .. } = self;
+        let work = cell.work.name();
         let error =
             sample.first_error.as_ref().map(|error| format!(", first error: {error}")).unwrap_or_default();
         format!(
@@ -62,6 +63,7 @@ impl Measurement {
             "server": self.server.name(),
             "work": self.cell.work.name(),
             "in_flight": self.cell.in_flight,
+            "per_second": self.cell.per_second,
             "round": self.round + 1,
             "seconds": sample.seconds,
             "operations": sample.operations,
@@ -184,8 +186,8 @@ pub(crate) mod tests {
 
     #[test]
     fn a_summary_has_the_medians_of_its_rounds() {
-        let cell = LoadPoint { work: Work::Write, in_flight: 1 };
-        let other = LoadPoint { work: Work::Read, in_flight: 1 };
+        let cell = LoadPoint::new(Work::Write, 1);
+        let other = LoadPoint::new(Work::Read, 1);
         let runs = [
             run(ServerKind::Holdfast, cell, 0, 100, 5),
             run(ServerKind::ZooKeeper, cell, 0, 1, 1),

@@ -31,11 +31,11 @@ pub struct S3 {
 impl Load for S3 {
     const SUITE: &'static str = "s3";
     const CELLS: &'static [LoadPoint] = &[
-        LoadPoint { work: Work::Write, in_flight: 32 },
-        LoadPoint { work: Work::Read, in_flight: 32 },
-        LoadPoint { work: Work::WriteLarge, in_flight: LARGE_ITEMS as usize },
-        LoadPoint { work: Work::ReadLarge, in_flight: LARGE_ITEMS as usize },
-        LoadPoint { work: Work::List, in_flight: 1 },
+        LoadPoint::new(Work::Write, 32),
+        LoadPoint::new(Work::Read, 32),
+        LoadPoint::new(Work::WriteLarge, LARGE_ITEMS as usize),
+        LoadPoint::new(Work::ReadLarge, LARGE_ITEMS as usize),
+        LoadPoint::new(Work::List, 1),
     ];
     const ITEMS: u64 = 5 * FOLDER_ITEMS;
 

@@ -125,7 +125,14 @@ pub async fn run(count: u64, measured: Duration) -> BenchResult<Value> {
             let names = names.clone();
             async move { names.operate(worker, work, random).await.map_err(|error| error.to_string()) }
         };
-        let sample = load::run_with(operate, &server, in_flight, WARM_UP, measured).await?;
+        let sample = load::run_with(
+            operate,
+            &server,
+            load::LoadPoint::new(load::Work::Read, in_flight),
+            WARM_UP,
+            measured,
+        )
+        .await?;
         loads.push(json!({
             "load": name,
             "in_flight": in_flight,

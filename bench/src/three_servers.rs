@@ -15,11 +15,8 @@ pub struct ThreeServers(Arc<ZooKeeper>);
 
 impl Load for ThreeServers {
     const SUITE: &'static str = "zookeeper-three";
-    const CELLS: &'static [LoadPoint] = &[
-        LoadPoint { work: Work::Write, in_flight: 64 },
-        LoadPoint { work: Work::Create, in_flight: 64 },
-        LoadPoint { work: Work::Read, in_flight: 64 },
-    ];
+    const CELLS: &'static [LoadPoint] =
+        &[LoadPoint::new(Work::Write, 64), LoadPoint::new(Work::Create, 64), LoadPoint::new(Work::Read, 64)];
     const ITEMS: u64 = ZooKeeper::ITEMS;
 
     fn bars(work: Work) -> Targets {

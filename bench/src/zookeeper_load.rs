@@ -39,15 +39,15 @@ pub struct ZooKeeper {
 impl Load for ZooKeeper {
     const SUITE: &'static str = "zookeeper";
     const CELLS: &'static [LoadPoint] = &[
-        LoadPoint { work: Work::Write, in_flight: 1 },
-        LoadPoint { work: Work::Write, in_flight: 64 },
-        LoadPoint { work: Work::Write, in_flight: 256 },
-        LoadPoint { work: Work::Create, in_flight: 1 },
-        LoadPoint { work: Work::Create, in_flight: 64 },
-        LoadPoint { work: Work::Create, in_flight: 256 },
-        LoadPoint { work: Work::Read, in_flight: 1 },
-        LoadPoint { work: Work::Read, in_flight: 64 },
-        LoadPoint { work: Work::Read, in_flight: 256 },
+        LoadPoint::new(Work::Write, 1),
+        LoadPoint::new(Work::Write, 64),
+        LoadPoint::new(Work::Write, 256),
+        LoadPoint::new(Work::Create, 1),
+        LoadPoint::new(Work::Create, 64),
+        LoadPoint::new(Work::Create, 256),
+        LoadPoint::new(Work::Read, 1),
+        LoadPoint::new(Work::Read, 64),
+        LoadPoint::new(Work::Read, 256),
     ];
     const ITEMS: u64 = 10_000;
 

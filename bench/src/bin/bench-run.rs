@@ -16,11 +16,13 @@ use bench::{
     cql_three::CqlThree,
     etcd_keys,
     etcd_load::Etcd,
-    failover, holdfast, kafka_produce,
+    failover, holdfast,
+    kafka_batches::KafkaBatches,
+    kafka_produce,
     load::Load,
     many_rows,
     options::{Options, Suite, USAGE},
-    paths, raft_groups, report,
+    overview, paths, raft_groups, report,
     s3_load::S3,
     s3_names, sessions, startup,
     three_servers::ThreeServers,
@@ -82,6 +84,8 @@ async fn suites(options: &Options) -> BenchResult<()> {
             Suite::Etcd => run_load::<Etcd>(suite, options).await?,
             Suite::EtcdKeys => run_etcd_keys(options).await?,
             Suite::Kafka => run_kafka(options).await?,
+            Suite::KafkaBatches => run_load::<KafkaBatches>(suite, options).await?,
+            Suite::Overview => run_overview(options).await?,
             Suite::S3 => run_load::<S3>(suite, options).await?,
             Suite::S3Names => run_s3_names(options).await?,
         }
@@ -186,15 +190,27 @@ async fn run_kafka(options: &Options) -> BenchResult<()> {
     report::keep(Suite::Kafka, options, &circumstances, result.clone(), &kafka_produce::table(&result))
 }
 
-async fn run_load<L: Load>(suite: Suite, options: &Options) -> BenchResult<()> {
+async fn run_overview(options: &Options) -> BenchResult<()> {
+    let (circumstances, _share) = take_share(Suite::Overview, options);
+    let (raw, table) = Box::pin(overview::run(options)).await?;
+    report::keep(Suite::Overview, options, &circumstances, raw, &table)
+}
+
+/// Limits the processor time if that is possible. Also returns the circumstances of the suite, which mention the limit.
+fn take_share(suite: Suite, options: &Options) -> (serde_json::Value, Option<Share>) {
     let mut circumstances = report::circumstances(suite, options);
     let share = (options.share < 100).then(|| Share::take(options.share)).transpose();
     match &share {
         Ok(share) => circumstances["share"] = share.as_ref().map(|_| options.share).into(),
         Err(error) => eprintln!("the processor time cannot be limited, so all processors are used: {error}"),
     }
+    (circumstances, share.ok().flatten())
+}
+
+async fn run_load<L: Load>(suite: Suite, options: &Options) -> BenchResult<()> {
+    let (circumstances, _share) = take_share(suite, options);
     let kinds = options.servers_of(suite);
-    let runs = alternation::take::<L>(&kinds, options.rounds_of(suite), options).await?;
+    let runs = alternation::take::<L>(&kinds, L::CELLS, options.rounds_of(suite), options).await?;
     let raw = runs.iter().map(bench::results::Measurement::json).collect();
     report::keep(suite, options, &circumstances, raw, &report::load_tables::<L>(&runs, &kinds))
 }

@@ -8,6 +8,7 @@ use crate::{
     cluster::NODES,
     measured_server::{Addresses, Server, ServerKind, free_port, loopback},
     paths,
+    process::output_of,
 };
 
 const ARTIFACTS: [Artifact; 3] = [
@@ -72,10 +73,4 @@ fn java(class: &str) -> BenchResult<Command> {
     ]);
     command.arg(super::class_path(None, &lib)).arg(class);
     Ok(command)
-}
-
-fn output_of(command: &mut Command) -> BenchResult<String> {
-    let output = command.output()?;
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    if output.status.success() { Ok(text) } else { Err(format!("a tool of Kafka has failed: {text}").into()) }
 }

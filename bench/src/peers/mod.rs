@@ -1,12 +1,14 @@
 //! Downloads and starts the peers: the servers that Holdfast is compared with.
 //!
-//! Maven downloads Cassandra, ZooKeeper and Kafka from Maven Central into `target/peers/`, and Go builds etcd there from
+//! Maven downloads Cassandra, ZooKeeper, Kafka and HDFS from Maven Central into `target/peers/`, and Go builds etcd there from
 //! its module. The peers run with their default settings as far as possible.
 
 pub mod cassandra;
 pub mod etcd;
+pub(crate) mod hdfs;
 pub(crate) mod kafka;
 pub(crate) mod minio;
+pub mod postgresql;
 pub mod zookeeper_server;
 
 use std::{

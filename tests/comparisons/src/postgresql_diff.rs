@@ -22,7 +22,6 @@ mod connection;
 mod expression;
 mod optimizer;
 mod parameters;
-mod peer;
 mod program;
 mod query;
 mod script;
@@ -30,11 +29,10 @@ mod variant;
 
 use std::{collections::BTreeMap, fmt::Write, fs, net::SocketAddr, path::PathBuf};
 
-use bench::{BenchResult, holdfast, load::Random, measured_server::Server, paths};
+use bench::{BenchResult, holdfast, load::Random, measured_server::Server, paths, peers};
 
 use self::{
     connection::{Answer, Connection},
-    peer::Peer,
     program::Mix,
     variant::Variant,
 };
@@ -53,6 +51,12 @@ pub(crate) struct PostgresqlDiffOptions {
     pub(crate) seeds: usize,
     /// The binary of the server.
     pub(crate) binary: PathBuf,
+}
+
+/// A running PostgreSQL.
+struct Peer {
+    address: SocketAddr,
+    _server: Server,
 }
 
 /// Counts of the compared statements.
@@ -141,7 +145,9 @@ async fn start(binary: PathBuf) -> BenchResult<(Peer, Server, SocketAddr)> {
     let data = paths::data(&format!("postgresql-diff-holdfast-{}", std::process::id()));
     paths::emptied(&data)?;
     // One after the other, because our server takes any free ports, also the one that was chosen for PostgreSQL.
-    let peer = Peer::start()?;
+    let server = peers::postgresql::start(&["timezone=UTC", "fsync=off", "jit=off"]).await?;
+    let peer =
+        Peer { address: server.addresses.postgresql.ok_or("PostgreSQL has no address")?, _server: server };
     let server = holdfast::start_binary_on(binary, data).await?;
     let address = server.addresses.postgresql.ok_or("the server has no listener for PostgreSQL")?;
     Ok((peer, server, address))

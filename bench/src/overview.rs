@@ -1,0 +1,164 @@
+//! The suite `overview`: measures the rows of the README's table, and writes that table and its plot.
+//!
+//! Each row has rounds as fast as the server answers, and one run at a fixed rate for the 99th percentile.
+
+mod plot;
+mod table;
+
+use std::fs;
+
+use serde_json::Value;
+
+use self::table::Figures;
+use crate::{
+    BenchResult, alternation,
+    cql_load::{Cql, CqlRows},
+    etcd_load::Etcd,
+    hdfs_load::Hdfs,
+    kafka_batches::KafkaBatches,
+    load::{LoadPoint, Work, Workload},
+    measured_server::ServerKind,
+    options::{Options, Suite},
+    paths,
+    pgbench::Pgbench,
+    report::replace_section,
+    results::Measurement,
+    s3_load::S3,
+    zookeeper_load::ZooKeeper,
+};
+
+/// Number of rows of 1 KB that have four times the default of `memory.budget_bytes`.
+const COLD_ROWS: u64 = 2_100_000;
+/// The scale of `pgbench` with that size.
+const COLD_SCALE: u32 = 150;
+
+/// The pages with the table. Each has its own heading for it, and its own names for the operations.
+const PAGES: [&str; 2] = ["README.md", "README.zh-CN.md"];
+
+/// A row of the table.
+#[derive(Clone, Copy)]
+struct Row {
+    label: &'static str,
+    original: ServerKind,
+    /// The load at the fixed rate. That rate is well below the maximum of both servers, on two slow cores.
+    paced: LoadPoint,
+}
+
+impl Row {
+    /// Describes a row. With a rate of 0, it has no percentile.
+    const fn new(label: &'static str, original: ServerKind, work: Work, in_flight: usize, rate: u32) -> Row {
+        Row {
+            label,
+            original,
+            paced: LoadPoint { work, in_flight, per_second: if rate > 0 { Some(rate) } else { None } },
+        }
+    }
+
+    fn unpaced(self) -> LoadPoint {
+        LoadPoint { per_second: None, ..self.paced }
+    }
+}
+
+/// Collects the results of the rows.
+struct Overview<'a> {
+    options: &'a Options,
+    figures: Vec<Figures>,
+    raw: Vec<Value>,
+}
+
+/// Measures the rows that the options select. Returns the raw results and the table.
+pub async fn run(options: &Options) -> BenchResult<(Value, String)> {
+    use ServerKind::{CassandraBatch, Kafka, KafkaSync, Minio, Postgresql};
+    use Work::{Create, Read, ReadCold, ReadLarge, Transaction, Write, WriteLarge};
+    let mut all = Overview { options, figures: Vec::new(), raw: Vec::new() };
+    all.measure::<Cql>(&[
+        Row::new("CQL: write 1 KB", CassandraBatch, Write, 128, 2_000),
+        Row::new("CQL: read 1 KB", CassandraBatch, Read, 128, 5_000),
+    ])
+    .await?;
+    all.measure::<CqlRows<COLD_ROWS>>(&[Row::new(
+        "CQL: read 1 KB, cold",
+        CassandraBatch,
+        ReadCold,
+        128,
+        1_000,
+    )])
+    .await?;
+    all.measure::<ZooKeeper>(&[Row::new("ZooKeeper: set 256 B", ServerKind::ZooKeeper, Write, 64, 5_000)])
+        .await?;
+    all.measure::<Etcd>(&[Row::new("etcd: put 256 B", ServerKind::Etcd, Write, 64, 2_000)]).await?;
+    all.measure::<KafkaBatches>(&[
+        Row::new("Kafka: produce 64 KB", Kafka, Write, 5, 300),
+        Row::new("Kafka: produce 64 KB, both sync", KafkaSync, Write, 5, 300),
+        Row::new("Kafka: fetch 1 MB", Kafka, Read, 1, 200),
+    ])
+    .await?;
+    all.measure::<Pgbench<10>>(&[Row::new("SQL: pgbench, scale 10", Postgresql, Transaction, 8, 500)])
+        .await?;
+    all.measure::<Pgbench<100>>(&[Row::new("SQL: pgbench, scale 100", Postgresql, Transaction, 8, 500)])
+        .await?;
+    all.measure::<Pgbench<COLD_SCALE>>(&[Row::new("SQL: read by key, cold", Postgresql, ReadCold, 8, 1_000)])
+        .await?;
+    all.measure::<S3>(&[
+        Row::new("S3: put 4 KiB", Minio, Write, 32, 200),
+        Row::new("S3: get 4 KiB", Minio, Read, 32, 500),
+        Row::new("S3: put 10 MiB", Minio, WriteLarge, 4, 0),
+        Row::new("S3: get 10 MiB", Minio, ReadLarge, 4, 20),
+    ])
+    .await?;
+    all.measure::<Hdfs>(&[
+        Row::new("HDFS: write 1 MiB", ServerKind::Hdfs, WriteLarge, 1, 0),
+        Row::new("HDFS: read 1 MiB", ServerKind::Hdfs, ReadLarge, 1, 0),
+        Row::new("HDFS: create or rename a file", ServerKind::Hdfs, Create, 16, 0),
+    ])
+    .await?;
+    if options.record.is_some() && options.only.is_empty() {
+        publish(&all.figures)?;
+    }
+    Ok((all.raw.into(), table::format(&all.figures)))
+}
+
+impl Overview<'_> {
+    /// Measures rows that share their servers and their data set.
+    async fn measure<L: Workload>(&mut self, rows: &[Row]) -> BenchResult<()> {
+        let rows = Vec::from_iter(rows.iter().copied().filter(|row| self.options.selects(row.label)));
+        let kinds = distinct([ServerKind::Holdfast].into_iter().chain(rows.iter().map(|row| row.original)));
+        let cells = distinct(rows.iter().flat_map(|row| [row.unpaced(), row.paced]));
+        let Some(first) = rows.first() else { return Ok(()) };
+        eprintln!("== {}", first.label);
+        let rounds = self.options.rounds_of(Suite::Overview);
+        let runs = Box::pin(alternation::take::<L>(&kinds, &cells, rounds, self.options)).await?;
+        if let Some(error) = runs.iter().find_map(|run| run.sample.first_error.as_ref()) {
+            return Err(format!("{}: a request has failed: {error}", first.label).into());
+        }
+        for row in rows {
+            let is_own = |run: &&Measurement| {
+                [row.unpaced(), row.paced].contains(&run.cell)
+                    && [ServerKind::Holdfast, row.original].contains(&run.server)
+            };
+            let own = Vec::from_iter(runs.iter().filter(is_own));
+            self.raw.push(serde_json::json!({ "row": row.label, "runs": Vec::from_iter(own.iter().map(|run| run.json())) }));
+            self.figures.push(Figures::of(row.label, &own));
+        }
+        Ok(())
+    }
+}
+
+fn distinct<T: PartialEq>(all: impl Iterator<Item = T>) -> Vec<T> {
+    let mut found = Vec::new();
+    for one in all {
+        if !found.contains(&one) {
+            found.push(one);
+        }
+    }
+    found
+}
+
+/// Writes the table into the READMEs, and the plot into their picture.
+fn publish(figures: &[Figures]) -> BenchResult<()> {
+    for path in PAGES.map(|page| paths::root().join(page)) {
+        let page = fs::read_to_string(&path)?;
+        fs::write(&path, replace_section(&page, "overview", |old| Ok(table::refill(old, figures)))?)?;
+    }
+    Ok(fs::write(paths::root().join("docs/images/cpu.svg"), plot::svg(figures))?)
+}

@@ -1,0 +1,113 @@
+//! Computes and formats the figures of the README's table.
+
+use crate::results::{Measurement, median};
+
+const HEADING: &str =
+    "| operation | per second | CPU µs | CPU ratio (rounds) | p99 ms (at a rate) |\n|---|--:|--:|--:|--:|\n";
+
+/// The figures of one row. Each pair has Holdfast's figure, and then that of the original.
+pub(super) struct Figures {
+    pub(super) label: &'static str,
+    per_second: [f64; 2],
+    cpu_us: [f64; 2],
+    /// Holdfast's CPU time for an operation divided by the original's, in each round.
+    ratios: Vec<f64>,
+    /// The fixed rate, and the 99th percentiles at it in milliseconds.
+    p99_ms: Option<(u32, [f64; 2])>,
+}
+
+impl Figures {
+    /// Summarizes the runs of Holdfast and of one original, which are in the order of their rounds.
+    pub(super) fn of(label: &'static str, runs: &[&Measurement]) -> Figures {
+        let select = |is_paced: bool, value: fn(&Measurement) -> f64| {
+            [true, false].map(|is_ours| {
+                let is_selected = |run: &&&Measurement| {
+                    run.server.is_ours() == is_ours && run.cell.per_second.is_some() == is_paced
+                };
+                Vec::from_iter(runs.iter().filter(is_selected).map(|run| value(run)))
+            })
+        };
+        let cpu_us = select(false, |run| run.each(run.sample.steady_server_cpu_us()));
+        let rate = runs.iter().find_map(|run| run.cell.per_second);
+        Figures {
+            label,
+            per_second: select(false, Measurement::rate).map(median),
+            ratios: cpu_us[0].iter().zip(&cpu_us[1]).map(|(ours, theirs)| ours / theirs).collect(),
+            cpu_us: cpu_us.map(median),
+            p99_ms: rate.map(|rate| (rate, select(true, |run| run.sample.p99_us / 1000.0).map(median))),
+        }
+    }
+
+    /// Returns the median ratio of the CPU times.
+    pub(super) fn ratio(&self) -> f64 {
+        median(self.ratios.clone())
+    }
+
+    /// Formats the cells after the label.
+    fn cells(&self) -> String {
+        let pair = |values: [f64; 2]| values.map(rounded).join(" / ");
+        let lowest = self.ratios.iter().copied().fold(f64::INFINITY, f64::min);
+        let highest = self.ratios.iter().copied().fold(0.0, f64::max);
+        let p99 = self
+            .p99_ms
+            .map_or("–".to_owned(), |(rate, ms)| format!("{} ({})", pair(ms), rounded(rate.into())));
+        let ratio = format!("**{:.2}** ({lowest:.2}–{highest:.2})", self.ratio());
+        format!("| {} | {} | {ratio} | {p99} |\n", pair(self.per_second), pair(self.cpu_us))
+    }
+}
+
+pub(super) fn format(all: &[Figures]) -> String {
+    all.iter().fold(HEADING.to_owned(), |text, row| format!("{text}| {} {}", row.label, row.cells()))
+}
+
+/// Replaces the figures of a table. If it has as many rows as there are figures, it keeps its heading and its labels.
+pub(super) fn refill(table: &str, all: &[Figures]) -> String {
+    let lines = Vec::from_iter(table.lines());
+    let Some((heading, rows)) = lines.split_at_checked(2).filter(|(_, rows)| rows.len() == all.len()) else {
+        return format(all);
+    };
+    let label = |row: &str| row.split('|').nth(1).unwrap_or_default().to_owned();
+    let refilled = rows.iter().zip(all).map(|(row, figures)| format!("|{}{}", label(row), figures.cells()));
+    heading.join("\n") + "\n" + &String::from_iter(refilled)
+}
+
+/// Formats a number with two significant digits, and with commas between its thousands.
+fn rounded(value: f64) -> String {
+    let digits = value.max(0.01).log10().floor() as i32;
+    let unit = 10_f64.powi(digits - 1);
+    let mut text = format!("{:.*}", (1 - digits).max(0) as usize, (value / unit).round() * unit);
+    let mut at = if digits >= 2 { text.len() } else { 0 };
+    while at > 3 {
+        at -= 3;
+        text.insert(at, ',');
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        load::{LoadPoint, Work},
+        measured_server::ServerKind::{Etcd, Holdfast},
+        results::tests::run,
+    };
+
+    #[test]
+    fn a_row_keeps_its_label_and_gets_the_medians_and_the_spread() {
+        let cell = LoadPoint::new(Work::Write, 1);
+        let paced = LoadPoint { per_second: Some(2_000), ..cell };
+        let runs = [
+            run(Holdfast, cell, 0, 1_234_000, 10),
+            run(Etcd, cell, 0, 996, 40),
+            run(Etcd, cell, 1, 996, 40),
+            run(Holdfast, cell, 1, 1_234_000, 14),
+            run(Holdfast, paced, 1, 2_000, 90),
+            run(Etcd, paced, 1, 2_000, 90),
+        ];
+        let figures = [Figures::of("put", &Vec::from_iter(&runs))];
+        let row = "| own name | 1,200,000 / 1,000 | 12 / 40 | **0.30** (0.25–0.35) | 2.0 / 2.0 (2,000) |\n";
+        assert_eq!(refill("a\nb\n| own name | 1 |\n", &figures), format!("a\nb\n{row}"));
+        assert!(refill("a\nb\n", &figures).starts_with(HEADING));
+    }
+}
