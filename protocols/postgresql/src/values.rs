@@ -72,7 +72,7 @@ impl RowEncoder<'_> {
             sql_types::check_room(datum.string_bytes())?;
             if datum.is_null() {
                 out.put_i32(-1);
-            } else if is_binary(index) && column.sql_type == SqlType::TID {
+            } else if is_binary(index) && column.sql_type.base == SqlType::TID.base {
                 let id = sql_types::numbered_tuple_id(datum, self.environment)?;
                 wire::put_value(out, |out| sql_types::write_binary(&id, column.sql_type, out));
             } else if is_binary(index) {

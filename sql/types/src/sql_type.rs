@@ -245,7 +245,7 @@ impl BaseType {
     /// Returns whether the text of a value may depend on the session, the time or the names in the schema.
     pub fn depends_on_session(self) -> bool {
         use BaseType::*;
-        matches!(self, Date | Time | TimeTz | Timestamp | TimestampTz)
+        matches!(self, Date | Time | TimeTz | Timestamp | TimestampTz | Tid)
             || matches!(
                 self,
                 DateRange | TsRange | TsTzRange | DateMultirange | TsMultirange | TsTzMultirange

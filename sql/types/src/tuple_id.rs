@@ -76,12 +76,13 @@ pub fn parse_binary_tuple_id(bytes: &[u8], environment: &dyn Environment) -> Sql
     }
 }
 
-/// Returns the id that a client gets in the binary format.
+/// Returns the id, or the array of ids, that a client gets in the binary format.
 pub fn numbered_tuple_id(id: &Datum, environment: &dyn Environment) -> SqlResult<Datum> {
     match id {
         Datum::Bytes(key) if page_and_offset(key).is_none() => {
             Ok(Datum::bytes(&environment.number_of_row(key)?.to_be_bytes()[2..]))
         }
+        Datum::Array(_) => id.clone().map_elements(|element| numbered_tuple_id(&element, environment)),
         _ => Ok(id.clone()),
     }
 }

@@ -172,7 +172,10 @@ pub(super) fn check_drop(schema: &DatabaseSchema, object: Object) -> SqlResult<(
     match object {
         Object::Table(oid) => {
             let table = schema.table(oid)?;
-            let own = table.indexes.iter().find(|index| index.storage.is_some() && !index.is_managed);
+            let own = table
+                .indexes
+                .iter()
+                .find(|index| index.storage.is_some() && !index.is_managed && !index.is_constraint());
             own.map_or(Ok(()), |index| {
                 in_use(format!("table \"{}\" still has the index \"{}\"", table.name, index.name))
             })
@@ -182,7 +185,9 @@ pub(super) fn check_drop(schema: &DatabaseSchema, object: Object) -> SqlResult<(
         {
             in_use("a foreign key needs the index".to_owned())
         }
-        Object::Constraint(oid, index) if schema.table(oid)?.index(index).is_some() => {
+        Object::Constraint(oid, index)
+            if schema.table(oid)?.primary_key().is_some_and(|key| key.oid == index) =>
+        {
             in_use("a table needs its primary key".to_owned())
         }
         Object::Column(oid, position) => check_drop_of_column(schema.table(oid)?, position),

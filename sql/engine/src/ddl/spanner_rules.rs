@@ -25,11 +25,13 @@ pub(super) fn check_change(change: &Change<'_, '_>) -> SqlResult<()> {
     if change.state.dialect == Dialect::Postgresql {
         return Ok(());
     }
-    let mut faults = Vec::from_iter(faults_of(new));
-    if !faults.is_empty() {
-        let old_faults = faults_of(old);
-        faults.retain(|fault| !old_faults.contains(fault));
+    let mut found = faults_of(new);
+    if !found.is_empty() {
+        found = &found - &faults_of(old);
     }
+    let name = |oid: u32| new.tables.get(&oid).map_or("", |table| &table.name);
+    let mut faults =
+        Vec::from_iter(found.into_iter().map(|(oid, fault)| format!("table \"{}\": {fault}", name(oid))));
     for table in new.tables.values().filter(|table| !table.is_view()) {
         count_steps(table.columns.len())?;
         let before = old.tables.get(&table.oid);
@@ -48,18 +50,18 @@ fn is_generated(column: &Column) -> bool {
     matches!(column.default, ColumnDefault::Generated(_))
 }
 
-/// Describes each place in which a schema breaks a rule.
-fn faults_of(schema: &DatabaseSchema) -> BTreeSet<String> {
+/// Describes each place in which a schema breaks a rule. Each description comes with the OID of its table.
+fn faults_of(schema: &DatabaseSchema) -> BTreeSet<(u32, String)> {
     let (mut faults, mut names) = (BTreeSet::new(), BTreeSet::new());
     for table in schema.tables.values() {
         let indexes = table.indexes.iter().filter(|index| index.storage.is_some() && !index.is_constraint());
         let own = indexes.map(|index| &*index.name).chain(constraints(table).map(|(name, _)| name));
         let repeated =
             own.chain([&*table.name]).filter(|name| !names.insert((table.namespace, name.to_lowercase())));
-        faults.extend(repeated.map(|name| format!("the schema already has the name \"{name}\"")));
-        let mut add = |fault: String| faults.insert(format!("table \"{}\": {fault}", table.name));
-        let of_parts = [keys_faults(schema, table), source_faults(table), type_faults(schema, table)];
-        of_parts.into_iter().flatten().for_each(|fault| _ = add(fault));
+        let of_names =
+            Vec::from_iter(repeated.map(|name| format!("the schema already has the name \"{name}\"")));
+        let all = [of_names, keys_faults(schema, table), source_faults(table), type_faults(schema, table)];
+        faults.extend(all.into_iter().flatten().map(|fault| (table.oid, fault)));
     }
     faults
 }
@@ -197,6 +199,16 @@ fn reads_plain_column(table: &Table, mut positions: Vec<usize>) -> bool {
     false
 }
 
+fn is_deterministic(dialect: Dialect, value: &Scalar) -> bool {
+    // PostgreSQL calls no function immutable that depends on the time zone, but Spanner has a fixed one.
+    let mut reads_state = |part: &Scalar| match part {
+        Scalar::Call(call) => call.arguments.is_empty() && !call.function.is_immutable,
+        other => matches!(other, Scalar::System(..)),
+    };
+    value.is_immutable()
+        || (dialect == Dialect::SpannerPostgresql && !value.is_volatile() && !value.any(&mut reads_state))
+}
+
 /// Adds the faults of a table's checks and defaults that are new or have changed since `before`.
 fn add_faults_of_expressions(
     state: &SessionState,
@@ -206,7 +218,7 @@ fn add_faults_of_expressions(
 ) -> SqlResult<()> {
     let is_new = |oid: u32| before.is_none_or(|before| before.checks.iter().all(|old| old.oid != oid));
     for check in table.checks.iter().filter(|check| is_new(check.oid)) {
-        if !bind_stored(state, table, &check.expression, None)?.0.is_immutable() {
+        if !is_deterministic(state.dialect, &bind_stored(state, table, &check.expression, None)?.0) {
             faults.push(format!("constraint \"{}\" must be deterministic", check.name));
         }
     }

@@ -141,10 +141,14 @@ fn sequence_options(sequence: &Sequence) -> String {
     if sequence.is_bit_reversed {
         return format!("BIT_REVERSED_POSITIVE{skipped} START COUNTER WITH {start}");
     }
-    format!(
-        "INCREMENT BY {increment} MINVALUE {min} MAXVALUE {max} START WITH {start}{}{skipped}",
-        if *cycles { " CYCLE" } else { "" }
-    )
+    // Spanner refuses these three options, so only a sequence that a client of PostgreSQL has made shows them.
+    let is_usual = (*increment, *min, *max) == (1, 1, i64::MAX);
+    let limits = if is_usual {
+        String::new()
+    } else {
+        format!("INCREMENT BY {increment} MINVALUE {min} MAXVALUE {max} ")
+    };
+    format!("{limits}START WITH {start}{}{skipped}", if *cycles { " CYCLE" } else { "" })
 }
 
 fn named_constraint(state: &SessionState, constraint: Constraint<'_>) -> String {

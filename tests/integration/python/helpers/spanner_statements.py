@@ -34,6 +34,7 @@ class Database:
 
     def __init__(self, address, dialect="GOOGLE_STANDARD_SQL"):
         self.address, self.channel, name = address, grpc.insecure_channel(address), f"g{uuid.uuid4().hex[:20]}"
+        self.dialect = dialect
         self.instance = f"projects/test/instances/{name}"
         self.name = f"{self.instance}/databases/googlesql"
         settings = {"config": "projects/test/instanceConfigs/emulator-config", "display_name": name, "node_count": 1}
@@ -89,7 +90,7 @@ class Database:
         """Returns the definitions, and a remark if a new database does not accept or repeat them."""
         statements, remark = self.definitions(), ""
         if statements:
-            with Database(self.address) as copy:
+            with Database(self.address, self.dialect) as copy:
                 try:
                     copy.define(*statements)
                 except Failure as failure:

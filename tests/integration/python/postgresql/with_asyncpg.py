@@ -128,6 +128,7 @@ async def check_a_binary_ctid_names_its_row_until_the_transaction_ends(db):
     async with db.transaction():
         ids = dict(await db.fetch("SELECT n, ctid FROM numbered"))
         expect(dict(await db.fetch("SELECT n, ctid FROM numbered")), ids)
+        expect(await db.fetchval("SELECT array_agg(ctid ORDER BY n) FROM numbered"), [ids[n] for n in range(1, 5)])
         expect(await db.fetchval("DELETE FROM numbered WHERE ctid = $1 RETURNING n", ids[1]), 1)
         expect(await db.fetchval(f"UPDATE numbered SET n = -n WHERE ctid IN ('{ids[2]}') RETURNING n"), -2)
     await fails(db.execute("DELETE FROM numbered WHERE ctid = $1", ids[3]), asyncpg.FeatureNotSupportedError)
