@@ -208,7 +208,11 @@ impl ChunkFolder {
     /// Removes the unfinished files that earlier processes have left.
     pub fn remove_unfinished(&self) -> Result<(), Error> {
         let own = format!(".{:x}{UNFINISHED}", self.0.process);
-        for name in self.files()?.iter().filter(|name| name.ends_with(UNFINISHED) && !name.ends_with(&own)) {
+        // The disk has an unfinished file of its own here while it re-encrypts a chunk.
+        let is_of_chunk = |name: &str| name.split('.').next().and_then(ChunkId::of_file).is_some();
+        let is_left =
+            |name: &&String| is_of_chunk(name) && name.ends_with(UNFINISHED) && !name.ends_with(&own);
+        for name in self.files()?.iter().filter(is_left) {
             unless_missing(self.0.disk.remove(&format!("{FOLDER}/{name}")))?;
         }
         Ok(())

@@ -90,6 +90,9 @@ fn only_the_unfinished_files_of_earlier_processes_are_removed() {
     assert_eq!((disk.list(FOLDER).unwrap().len(), folder.list().unwrap()), (1, vec![]));
     drop(own);
     assert!(disk.list(FOLDER).unwrap().is_empty());
+    disk.create(&format!("{FOLDER}/reencrypted.new"), 0).unwrap();
+    folder.remove_unfinished().unwrap();
+    assert_eq!(disk.list(FOLDER).unwrap(), ["reencrypted.new"]);
 }
 
 #[test]

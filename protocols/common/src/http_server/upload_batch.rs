@@ -50,7 +50,7 @@ pub struct UploadBatch {
 }
 
 impl UploadBatch {
-    /// Creates the batch of an upload that has reserved its [`transfer_memory`](crate::transfer_memory).
+    /// Creates the batch of an upload that has reserved its [`transfer_memory`].
     pub fn new(memory: MemoryReservation, uploads: &Uploads) -> UploadBatch {
         UploadBatch {
             working_bytes: memory.bytes(),

@@ -62,7 +62,8 @@ def read(topic, protocol):
 def read_with_python():
     member = kafka.KafkaConsumer("python", bootstrap_servers=BROKER, group_id="python", enable_auto_commit=False)
     while True:
-        if member.poll(100):
+        # kafka-python 3.0 drops its assignment if a join ends after the poll that began it has timed out.
+        if member.poll(120_000):
             yield member.commit()
 
 
