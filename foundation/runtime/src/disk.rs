@@ -26,6 +26,8 @@ mod simulated;
 
 use std::{path::PathBuf, sync::Arc};
 
+use core_types::ReadTier;
+
 pub use encryption::{DiskKeys, KEY_FILES};
 pub use error::DiskError;
 pub use fault::{DiskFault, DiskOperation, FaultEffect, FaultOccurrence, FaultParseError, OperationFilter};
@@ -254,6 +256,24 @@ impl Disk {
         Ok(File { name: name.into(), kind })
     }
 
+    /// Returns the `len` bytes at `offset` of the file `name`, if neither opening nor reading it must wait for a device.
+    ///
+    /// Returns `None` otherwise, after any error, and always for an encrypted disk. Use [`Disk::open`] in that case.
+    pub fn read_nowait(&self, name: &str, len: usize, offset: u64) -> Option<Vec<u8>> {
+        check_name(name).ok()?;
+        match &self.0 {
+            Kind::Real(root) => {
+                let bytes = root.open_cached(name)?.read_some(len, offset, ReadTier::Memory);
+                (bytes.len() == len).then_some(bytes)
+            }
+            Kind::Ram(_) => {
+                let mut bytes = vec![0; len];
+                self.open(name).ok()?.read_nowait(&mut bytes, offset).ok()?.then_some(bytes)
+            }
+            Kind::Encrypted(_) => None,
+        }
+    }
+
     /// Renames a file, and replaces `to` if it exists. After a power cut before the folder is synced, the file may have
     /// either name.
     pub fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
@@ -424,7 +444,7 @@ impl File {
     /// Returns the `len` bytes at `offset`. Fails if the file ends earlier.
     pub fn read_to_vec(&self, len: usize, offset: u64) -> Result<Vec<u8>, DiskError> {
         let mut bytes = match &self.kind {
-            FileKind::Real(file) => file.read_some(len, offset),
+            FileKind::Real(file) => file.read_some(len, offset, ReadTier::Disk),
             FileKind::Ram(_) | FileKind::Encrypted(_) => Vec::new(),
         };
         let done = bytes.len();

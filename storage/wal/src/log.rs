@@ -120,7 +120,7 @@ impl ActiveSegment {
         debug_assert!(end <= self.bytes, "the caller has checked the space");
         if end > self.prewritten && end - self.end < LARGE_BATCH_BYTES {
             let to = (end + prewrite_bytes).min(self.bytes);
-            self.file.write_zeros(end, to - end)?;
+            PageWriter::write_zeros(&self.file, end, to - end)?;
             self.prewritten = to;
         }
         self.writer.append(&self.file, &[header, body], self.end)?;

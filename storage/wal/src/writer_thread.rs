@@ -6,9 +6,8 @@
 //! appends, during which `m` other appends have arrived, the thread therefore waits until `n + m` appends are in the
 //! queue. It waits at most half as long as a sync takes.
 //!
-//! Tasks of this process send their next request within microseconds. The thread yields during this time, because
-//! sleeping and waking up would take longer. If the thread expects many appends, it then sleeps until all of them have
-//! arrived or the time is over. Yielding all the time would use a fifth of a processor.
+//! If the thread expects many appends, it sleeps until all of them have arrived or the time is over. For a few, it yields,
+//! because tasks of this process send their next request sooner than the thread could sleep and wake up.
 //!
 //! Clients behind a socket, and other nodes, take longer than a sync to send their next request. Waiting for a few such
 //! clients would only waste processor time. The thread therefore records how often a wait for few appends succeeded
@@ -76,8 +75,6 @@ const GATHER_YIELDS_MAX: u32 = 10_000;
 /// Minimum number of expected appends for which the thread sleeps. The cost of the wake-up is then shared by many
 /// appends. For fewer appends, the thread only yields, and only while such waits succeed.
 const MANY: usize = 8;
-/// Time for which the thread yields before it sleeps.
-const YIELD: Duration = Duration::from_micros(15);
 
 /// Maximum wait if only one append is expected, however long a sync takes. The thread yields all this time, only to
 /// save one wake-up.
@@ -141,25 +138,27 @@ impl WriterThread {
 
     /// Waits until there are `expected` appends, for a limited time.
     fn wait_for_group(&mut self, expected: usize) {
-        let few = expected < MANY;
-        if self.waiting() >= expected || few && !self.few.try_now() {
+        if self.waiting() >= expected {
             return;
         }
         let max_wait = if expected == 1 { self.max_wait.min(MAX_SINGLE_WAIT) } else { self.max_wait };
         let limit = max_wait.min(self.sync / 2);
-        let yielding = if few { limit } else { limit.min(YIELD) };
+        if expected >= MANY {
+            self.sleep_for(expected, limit);
+        } else if self.few.try_now() {
+            self.yield_for(expected, limit);
+            self.few.record(self.waiting() >= expected);
+        }
+    }
+
+    /// Yields until there are `expected` appends, for at most `limit`.
+    fn yield_for(&self, expected: usize, limit: Duration) {
         let begun = self.clock.time_since_boot();
         for _ in 0..GATHER_YIELDS_MAX {
-            if self.waiting() >= expected || self.clock.time_since_boot().saturating_sub(begun) >= yielding {
+            if self.waiting() >= expected || self.clock.time_since_boot().saturating_sub(begun) >= limit {
                 break;
             }
             std::thread::yield_now();
-        }
-        if few {
-            self.few.record(self.waiting() >= expected);
-        }
-        if limit > yielding {
-            self.sleep_for(expected, limit - yielding);
         }
     }
 
@@ -175,7 +174,7 @@ impl WriterThread {
     fn sleep_for(&self, expected: usize, limit: Duration) {
         let shared = &self.log_worker.shared;
         let mut queue = shared.lock();
-        if queue.appends.len() >= expected || queue.closing {
+        if queue.appends.len() >= expected || queue.closing || limit.is_zero() {
             return;
         }
         queue.asleep = Some(expected);

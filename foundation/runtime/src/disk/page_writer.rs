@@ -1,13 +1,11 @@
-//! Appends to a preallocated file in whole pages, so that each append is one request to the device.
+//! Appends to a preallocated file past the page cache, so that each append is one request to the device.
 //!
-//! A write past the page cache must cover whole pages. So the writer repeats the bytes that the first page already has, and
+//! Such a write must cover whole pages. So the writer repeats the bytes that the first page already has, and
 //! fills the last page with zeros. The page cache would send the same pages to the device.
 
-use super::{DiskError, File, FileKind};
+use super::{DiskError, File, FileKind, real::ZEROS};
 use crate::buffer_pool::ALIGNMENT;
 
-/// Size from which on an append bypasses the page cache. Below it, the page cache costs no more CPU time.
-const UNCACHED_BYTES: usize = 8 << 10;
 /// Capacity to which the buffer shrinks after a larger append.
 const KEPT_BYTES: usize = 4 << 20;
 
@@ -44,7 +42,7 @@ impl PageWriter {
                 let start = offset - self.last_page.len() as u64;
                 let first = self.fill_pages(parts, bytes);
                 let pages = &self.buffer[first..];
-                if bytes < UNCACHED_BYTES || !real.write_direct(pages, start)? {
+                if !real.write_direct(pages, start)? {
                     real.write_at(pages, start)?;
                 }
                 let used = &pages[..(end - start) as usize];
@@ -60,6 +58,23 @@ impl PageWriter {
         self.buffer.clear();
         self.buffer.shrink_to(KEPT_BYTES);
         written
+    }
+
+    /// Works like [`File::write_zeros`] past the page cache, and leaves out the partial pages at both ends.
+    ///
+    /// # Errors
+    /// Those of [`File::write_at`].
+    pub fn write_zeros(file: &File, offset: u64, len: u64) -> Result<(), DiskError> {
+        let FileKind::Real(real) = &file.kind else { return file.write_zeros(offset, len) };
+        let page = ALIGNMENT as u64;
+        let end = (offset + len) / page * page;
+        for start in (offset.next_multiple_of(page)..end).step_by(ZEROS.0.len()) {
+            let zeros = &ZEROS.0[..ZEROS.0.len().min((end - start) as usize)];
+            if !real.write_direct(zeros, start)? {
+                return file.write_zeros(start, end - start);
+            }
+        }
+        Ok(())
     }
 
     /// Reads the bytes of the page before `offset`, unless the last append has ended there.
@@ -103,13 +118,17 @@ mod tests {
                 (PageWriter::new(FILE_BYTES as u64), vec![0; FILE_BYTES], 0);
             while end < FILE_BYTES {
                 let random = entropy.u64() as usize;
-                let sizes = [1 + random % 99, ALIGNMENT - end % ALIGNMENT, 1 + random % (3 * UNCACHED_BYTES)];
+                let sizes = [1 + random % 99, ALIGNMENT - end % ALIGNMENT, 1 + random % (6 * ALIGNMENT)];
                 let bytes = sizes[entropy.u64() as usize % sizes.len()].min(FILE_BYTES - end);
                 // A restarted process has a new writer.
                 if random.is_multiple_of(5) {
                     writer = PageWriter::new(FILE_BYTES as u64);
                 }
                 expected[end..end + bytes].fill_with(|| entropy.u64() as u8);
+                if random.is_multiple_of(3) {
+                    let zeros = (entropy.u64() as usize % (3 * ALIGNMENT)).min(FILE_BYTES - end);
+                    PageWriter::write_zeros(&file, end as u64, zeros as u64).unwrap();
+                }
                 let (head, body) = expected[end..end + bytes].split_at(bytes / 3);
                 writer.append(&file, &[head, body], end as u64).unwrap();
                 end += bytes;

@@ -1,17 +1,27 @@
 //! Implements [`super::Disk`] with files of the operating system.
 
 use std::{
+    ffi::CString,
     fs::{self, OpenOptions, TryLockError},
     io::{self, Read, Write},
     os::{
-        fd::AsRawFd,
+        fd::{AsRawFd, FromRawFd},
+        unix::ffi::OsStringExt,
         unix::fs::{FileExt, MetadataExt, OpenOptionsExt},
     },
     path::{Path, PathBuf},
 };
 
+use core_types::ReadTier;
+
 use super::{DiskError, DiskSpace, FileId, LOCK_FILE};
 use crate::buffer_pool::ALIGNMENT;
+
+/// Zeros at an address from which the kernel can write past the page cache.
+#[repr(align(4096))]
+pub(super) struct AlignedZeros(pub(super) [u8; 256 << 10]);
+
+pub(super) static ZEROS: AlignedZeros = AlignedZeros([0; _]);
 
 /// The directory to which all names are relative.
 #[derive(Debug)]
@@ -128,6 +138,27 @@ impl RootDirectory {
         Ok(RealFile { file, shown })
     }
 
+    /// Opens a file for reading, if the kernel has its whole path in memory.
+    #[allow(unsafe_code, reason = "std has no openat2")]
+    pub(super) fn open_cached(&self, name: &str) -> Option<RealFile> {
+        let (path, shown) = self.at(name);
+        let path = CString::new(path.into_os_string().into_vec()).ok()?;
+        // The fields of `open_how`: flags, mode, and rules for the path.
+        let how: [u64; 3] = [(libc::O_RDONLY | libc::O_CLOEXEC) as u64, 0, libc::RESOLVE_CACHED];
+        // SAFETY: `path` ends with a zero byte, and `how` has the given size. A new descriptor has no other owner.
+        let file = unsafe {
+            let opened = libc::syscall(
+                libc::SYS_openat2,
+                libc::AT_FDCWD,
+                path.as_ptr(),
+                how.as_ptr(),
+                size_of_val(&how),
+            );
+            (opened >= 0).then(|| fs::File::from_raw_fd(opened as libc::c_int))?
+        };
+        Some(RealFile { file, shown })
+    }
+
     pub(super) fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
         let ((from, shown), (to, _)) = (self.at(from), self.at(to));
         fs::rename(from, to).map_err(|error| DiskError::from_io("rename", &shown, &error))
@@ -242,13 +273,15 @@ impl RealFile {
 
     /// Reads up to `len` bytes with one system call, into memory that is not zeroed first. Returns no bytes after an error.
     #[allow(unsafe_code, reason = "std reads only into initialized memory")]
-    pub(super) fn read_some(&self, len: usize, offset: u64) -> Vec<u8> {
+    pub(super) fn read_some(&self, len: usize, offset: u64, tier: ReadTier) -> Vec<u8> {
         let mut bytes = Vec::<u8>::with_capacity(len);
         let Ok(at) = libc::off_t::try_from(offset) else { return bytes };
+        let part = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: len };
+        let flags = if tier == ReadTier::Memory { libc::RWF_NOWAIT } else { 0 };
         // SAFETY: the descriptor is open while `self` is borrowed. `bytes` has room for `len` bytes, and the system call
         // initializes as many of them as it returns.
         unsafe {
-            let count = libc::pread(self.file.as_raw_fd(), bytes.as_mut_ptr().cast(), len, at);
+            let count = libc::preadv2(self.file.as_raw_fd(), &part, 1, at, flags);
             bytes.set_len(count.try_into().unwrap_or(0));
         }
         bytes
@@ -372,10 +405,9 @@ fn allocate(file: &fs::File, len: u64) -> io::Result<()> {
 }
 
 fn write_zeros(file: &fs::File, offset: u64, len: u64) -> io::Result<()> {
-    static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
     let mut done = 0;
     while done < len {
-        let part = &ZEROS[..(ZEROS.len() as u64).min(len - done) as usize];
+        let part = &ZEROS.0[..(ZEROS.0.len() as u64).min(len - done) as usize];
         file.write_all_at(part, offset + done)?;
         done += part.len() as u64;
     }

@@ -350,6 +350,10 @@ fn a_read_without_waiting_returns_correct_bytes_or_none() {
         }
         assert!(!file.read_nowait(&mut bytes, 9_998).unwrap(), "the file ends earlier");
         assert!(!file.read_nowait(&mut bytes, u64::MAX).unwrap());
+        assert!(disk.read_nowait("file", 3, 5_000).is_none_or(|bytes| bytes == b"abc"));
+        for (name, offset) in [("file", 9_998), ("file", u64::MAX), ("missing", 0), ("../file", 0)] {
+            assert_eq!(disk.read_nowait(name, 3, offset), None, "{name} at {offset}");
+        }
     });
 }
 
