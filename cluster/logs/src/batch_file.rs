@@ -11,7 +11,7 @@
 //! Integers are varints unless stated otherwise. The newest file that names a partition has its state. If runs overlap,
 //! that in the newest file counts.
 
-use core_types::{DecodeError, Decoder, Encoder, Error, Lsn};
+use core_types::{DecodeError, Decoder, Encoder, Error, Lsn, ReadTier};
 use crc_fast::CrcAlgorithm;
 use multi_raft::replica::Checkpoint;
 use runtime::{Disk, DiskError};
@@ -147,13 +147,18 @@ fn decode_run(reader: &mut Decoder<'_>, number: u64, runs_bytes: u64) -> Result<
 }
 
 /// Returns the bytes of a run, without checking them.
-pub(crate) fn read_unchecked(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError> {
-    match &run.place {
-        Place::Memory(batch) => Ok(batch.clone()),
-        Place::File { number, position, .. } => {
-            Ok(disk.open(&path(*number))?.read_to_vec(run.bytes, *position)?.into())
-        }
-    }
+pub(crate) fn read_unchecked(disk: &Disk, run: &Run, tier: ReadTier) -> Result<bytes::Bytes, DiskError> {
+    let (path, position) = match &run.place {
+        Place::Memory(batch) => return Ok(batch.clone()),
+        Place::File { number, position, .. } => (path(*number), *position),
+    };
+    let bytes = match tier {
+        ReadTier::Disk => disk.open(&path)?.read_to_vec(run.bytes, position)?,
+        ReadTier::Memory => disk.read_nowait(&path, run.bytes, position).ok_or_else(|| {
+            DiskError::Failed { op: "read", path, why: "the run is not in memory".to_owned() }
+        })?,
+    };
+    Ok(bytes.into())
 }
 
 /// Returns the bytes of a run.
@@ -161,13 +166,16 @@ pub(crate) fn read_unchecked(disk: &Disk, run: &Run) -> Result<bytes::Bytes, Dis
 /// # Errors
 /// [`DiskError::Corrupt`] if the checksum is wrong.
 pub(crate) fn read_run(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError> {
-    read_adjacent(disk, std::slice::from_ref(run))
+    read_adjacent(disk, std::slice::from_ref(run), ReadTier::Disk)
 }
 
 /// Works like [`read_run`] for one or more runs that follow each other in a file, with a single read.
-pub(crate) fn read_adjacent(disk: &Disk, runs: &[Run]) -> Result<bytes::Bytes, DiskError> {
-    let bytes =
-        read_unchecked(disk, &Run { bytes: runs.iter().map(|run| run.bytes).sum(), ..runs[0].clone() })?;
+pub(crate) fn read_adjacent(disk: &Disk, runs: &[Run], tier: ReadTier) -> Result<bytes::Bytes, DiskError> {
+    let bytes = read_unchecked(
+        disk,
+        &Run { bytes: runs.iter().map(|run| run.bytes).sum(), ..runs[0].clone() },
+        tier,
+    )?;
     let mut start = 0;
     for run in runs {
         if let Place::File { number, position, checksum } = run.place

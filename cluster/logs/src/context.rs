@@ -11,7 +11,7 @@ use std::{
 use api::{CompactionPolicy, Completion, PartitionLeader};
 use bytes::Bytes;
 use catalog::{CommandProposer, PublishedCatalog};
-use core_types::{Error, ErrorKind, GroupId, Lsn, NodeId};
+use core_types::{Error, ErrorKind, GroupId, Lsn, NodeId, ReadTier};
 use multi_raft::{
     read_pool::ReadPool,
     replica::{DurableEffect, EntryId, ReplicaShared, ReplicaStatus, message::GroupMessage},
@@ -270,6 +270,7 @@ impl LogsContext {
         run: &Run,
         offset: i64,
         max_bytes: usize,
+        tier: ReadTier,
     ) -> Result<Bytes, DiskError> {
         if run.file().is_some() {
             self.has_file_reads.store(true, Ordering::Relaxed);
@@ -277,11 +278,11 @@ impl LogsContext {
         let sections = self.sections.read().select(run, offset, max_bytes);
         // After an error, reading the whole run reports the damage.
         if let Some(Ok(bytes)) =
-            sections.map(|sections| crate::batch_file::read_adjacent(&self.env.disk, &sections))
+            sections.map(|sections| crate::batch_file::read_adjacent(&self.env.disk, &sections, tier))
         {
             return Ok(bytes);
         }
-        let bytes = self.read_run(group, run)?;
+        let bytes = self.read_run(group, run, tier)?;
         if run.file().is_some() && (offset > run.first_offset || max_bytes < run.bytes) {
             let sections = run_sections::divide(run, &bytes);
             self.sections.write().insert(sections);
@@ -290,13 +291,15 @@ impl LogsContext {
     }
 
     /// Returns the bytes of a run. If they are damaged, also asks for the run's repair.
-    pub(crate) fn read_run(&self, group: GroupId, run: &Run) -> Result<Bytes, DiskError> {
-        crate::batch_file::read_run(&self.env.disk, run).inspect_err(|error| {
-            if let (DiskError::Corrupt { .. }, Some(file)) = (error, run.file()) {
-                self.host.report_damage(file);
-                self.post(Event::Damaged(group, run.clone()));
-            }
-        })
+    pub(crate) fn read_run(&self, group: GroupId, run: &Run, tier: ReadTier) -> Result<Bytes, DiskError> {
+        crate::batch_file::read_adjacent(&self.env.disk, std::slice::from_ref(run), tier).inspect_err(
+            |error| {
+                if let (DiskError::Corrupt { .. }, Some(file)) = (error, run.file()) {
+                    self.host.report_damage(file);
+                    self.post(Event::Damaged(group, run.clone()));
+                }
+            },
+        )
     }
 }
 

@@ -1,5 +1,6 @@
 //! Writes a [batch file](crate::batch_file).
 
+use core_types::ReadTier;
 use crc_fast::Digest;
 use runtime::{BufferPool, Disk, DiskError, File, PooledBuffer};
 
@@ -103,7 +104,7 @@ impl FileWriter<'_> {
         let mut run = Run { bytes: 0, ..parts[0].clone() };
         let mut digest = Digest::new(CHECKSUM);
         for part in parts {
-            let bytes = batch_file::read_unchecked(self.disk, part)?;
+            let bytes = batch_file::read_unchecked(self.disk, part, ReadTier::Disk)?;
             digest.update(&bytes);
             self.append(&bytes)?;
             run.bytes += part.bytes;

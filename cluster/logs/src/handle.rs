@@ -9,9 +9,9 @@ use api::{
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, replica_placement};
-use core_types::{DecodeError, Error, GroupId, is_injected};
+use core_types::{DecodeError, Error, GroupId, ReadTier, is_injected};
 use multi_raft::settings::InjectedBug;
-use runtime::DiskError;
+use runtime::{DiskError, request_memory::unmeasured};
 use tokio::sync::Notify;
 
 use crate::{
@@ -19,7 +19,11 @@ use crate::{
     entry,
     partition_log::SharedLog,
     reader::ReadPlan,
+    run::MAX_RUN_BYTES,
 };
+
+/// Maximum size of the runs that the calling thread reads from the page cache. A usual fetch of 1 MiB touches two runs.
+const MAX_SHORT_READ_BYTES: usize = 2 * MAX_RUN_BYTES;
 
 /// Takes the requests of protocols for topics and partitions.
 pub struct LogsHandle {
@@ -52,12 +56,15 @@ impl LogsHandle {
         completion: Completion<FoundBatches>,
     ) {
         let plan = ReadPlan::new(&log, selection);
-        if !plan.needs_disk() {
-            return completion.complete(plan.execute(&self.context, partition).map_err(Error::from));
+        // The receiver counts the batches, wherever they were read.
+        if plan.file_bytes() <= MAX_SHORT_READ_BYTES
+            && let Ok(found) = unmeasured(|| plan.execute(&self.context, partition, ReadTier::Memory))
+        {
+            return completion.complete(Ok(found));
         }
         let context = self.context.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            let read = || ReadPlan::new(&log, selection).execute(&context, partition);
+            let read = || ReadPlan::new(&log, selection).execute(&context, partition, ReadTier::Disk);
             completion.complete(ready.and_then(|()| match read() {
                 // A run has just moved to another file.
                 Err(DiskError::NotFound { .. }) => Ok(read()?),

@@ -318,7 +318,11 @@ impl Partitions {
         let log = &self.replicas.get(&group).ok_or_else(|| Error::not_found("this node has no replica"))?.log;
         let offset = log.lock().state.offsets.start;
         let selection = api::BatchSelection::From { offset, max_bytes: usize::MAX, is_stable: false };
-        Ok(crate::reader::ReadPlan::new(log, selection).execute(&self.context, group)?)
+        Ok(crate::reader::ReadPlan::new(log, selection).execute(
+            &self.context,
+            group,
+            core_types::ReadTier::Disk,
+        )?)
     }
 
     fn local(&self) -> NodeId {

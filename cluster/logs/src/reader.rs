@@ -2,7 +2,7 @@
 
 use api::{BatchSelection, FoundBatches};
 use bytes::Bytes;
-use core_types::GroupId;
+use core_types::{GroupId, ReadTier};
 use record_batch::RecordBatchHeader;
 use runtime::DiskError;
 
@@ -36,21 +36,27 @@ impl ReadPlan {
         ReadPlan { selection, found, runs }
     }
 
-    pub(crate) fn needs_disk(&self) -> bool {
-        self.runs.iter().any(|run| run.file().is_some())
+    /// Returns the size of the runs that are in files.
+    pub(crate) fn file_bytes(&self) -> usize {
+        self.runs.iter().filter(|run| run.file().is_some()).map(|run| run.bytes).sum()
     }
 
     /// Reads the runs. Fails with [`DiskError::NotFound`] if a file was deleted since the plan was made.
-    pub(crate) fn execute(self, context: &LogsContext, group: GroupId) -> Result<FoundBatches, DiskError> {
+    pub(crate) fn execute(
+        self,
+        context: &LogsContext,
+        group: GroupId,
+        tier: ReadTier,
+    ) -> Result<FoundBatches, DiskError> {
         let mut found = self.found;
         let is_stable = matches!(self.selection, BatchSelection::From { is_stable: true, .. });
         let end = if is_stable { found.stable_end } else { found.offsets.end };
         for (index, run) in self.runs.iter().enumerate() {
             let mut bytes = match self.selection {
                 BatchSelection::From { offset, max_bytes, .. } if index == 0 => {
-                    context.read_part(group, run, offset, max_bytes)?
+                    context.read_part(group, run, offset, max_bytes, tier)?
                 }
-                _ => context.read_run(group, run)?,
+                _ => context.read_run(group, run, tier)?,
             };
             if run.end_offset > end {
                 let batches = RecordBatchHeader::split(bytes.clone())

@@ -113,7 +113,11 @@ mod tests {
         let (run, batches) = write_run(&disk, 1);
         known.insert(divide(&run, &batches));
         let read = |offset, max_bytes| {
-            batch_file::read_adjacent(&disk, &known.select(&run, offset, max_bytes).unwrap())
+            batch_file::read_adjacent(
+                &disk,
+                &known.select(&run, offset, max_bytes).unwrap(),
+                core_types::ReadTier::Disk,
+            )
         };
         for (offset, max_bytes) in
             (0..300).flat_map(|offset| [0, 20_000, 100_000].map(|bytes| (offset, bytes)))

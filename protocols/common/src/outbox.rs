@@ -11,7 +11,8 @@
 //! and has nothing to do but send them, the thread sends the responses itself ([`DirectWriter`]). A client that sends
 //! one request at a time then gets its response earlier, because no other thread has to wake up first. If the responses
 //! are for several connections, the thread wakes the tasks instead. Writing to many sockets would delay the thread's
-//! next batch, which is often the next batch of the write-ahead log.
+//! next batch, which is often the next batch of the write-ahead log. [`Outbox::push_parts`] also sends a large response
+//! itself, to save its copy.
 //!
 //! The responses are in one byte buffer and not in a bounded queue of messages. Such a queue would need an allocation
 //! for each message, and would limit the number of messages instead of their memory.
@@ -20,6 +21,7 @@
 //! before the responses are sent. The outbox leaves space for the header, so that the responses need not be moved.
 
 use std::{
+    io::{self, IoSlice},
     mem,
     sync::{Arc, Weak},
     task::{Context, Poll, Waker},
@@ -42,6 +44,8 @@ pub(crate) const KEEP: usize = 1 << 10;
 /// Maximum number of bytes that are sealed while the outbox is locked. Sealing may include compression, and other
 /// threads must not wait long for the outbox.
 const SEAL_LOCKED_MAX: usize = 32 << 10;
+/// Size from which on copying a response costs more than a system call of its own, in bytes.
+const UNCOPIED_BYTES: usize = 64 << 10;
 
 /// Collects the responses for one client until they are sent.
 pub struct Outbox {
@@ -177,10 +181,36 @@ impl Outbox {
         self.write(|out| out.extend_from_slice(bytes));
     }
 
+    /// Appends a response that consists of `parts`. If it is large and no other response waits, this thread
+    /// sends it, and copies only what the socket does not accept.
+    pub fn push_parts(self: &Arc<Self>, mut parts: &mut [IoSlice<'_>]) {
+        let size = |parts: &[IoSlice<'_>]| parts.iter().map(|part| part.len()).sum::<usize>();
+        let state = self.lock();
+        if size(parts) >= UNCOPIED_BYTES
+            && state.waiting.is_empty()
+            && state.sealer.is_none()
+            && self.may_write_directly(&state)
+            && let Some(sent) = self.write_directly(|socket| socket.try_write_vectored(parts))
+        {
+            IoSlice::advance_slices(&mut parts, sent);
+        }
+        self.append(state, |out| {
+            out.reserve(size(parts));
+            parts.iter().for_each(|part| out.extend_from_slice(part));
+        });
+    }
+
     /// Lets `encode` append a response directly to the outbox's buffer. Compared with [`Outbox::push`], this saves a
     /// copy if the response is built piece by piece. `encode` must only append, and runs while the outbox is locked.
     pub fn write<R>(self: &Arc<Self>, encode: impl FnOnce(&mut Vec<u8>) -> R) -> R {
-        let mut state = self.lock();
+        self.append(self.lock(), encode)
+    }
+
+    fn append<R>(
+        self: &Arc<Self>,
+        mut state: ConnectionMutexGuard<'_, State>,
+        encode: impl FnOnce(&mut Vec<u8>) -> R,
+    ) -> R {
         let (before, capacity) = (state.waiting.len(), state.waiting.capacity());
         if let Some(sealer) = state.sealer
             && state.sealed == before
@@ -358,23 +388,11 @@ impl Outbox {
     /// Returns false if the task must be woken, because it has to send some of the responses or to close the
     /// connection.
     fn send(&self, state: &mut State) -> bool {
-        // The task may have been woken by its socket in the meantime. If the task has taken responses that are still
-        // unsent, it must send them before the waiting ones.
-        let is_asleep =
-            state.wake_condition == WakeCondition::Sending && state.sleeper.is_some() && state.taken == 0;
-        let Some(writer) =
-            self.direct_writer.as_ref().filter(|_| is_asleep && state.close_state == CloseState::Open)
-        else {
-            return false;
-        };
-        let Some(socket) = writer.socket.upgrade() else { return false };
-        if !self.seal_waiting(state) {
+        if !self.may_write_directly(state) || !self.seal_waiting(state) {
             return false;
         }
         // If the write fails, wake the task. The task will get the same error and end the connection.
-        let Ok(sent) = socket.try_write(&state.waiting) else { return false };
-        writer.metrics.sent.increment(sent as u64);
-        writer.metrics.writes.increment(1);
+        let Some(sent) = self.write_directly(|socket| socket.try_write(&state.waiting)) else { return false };
         state.waiting.drain(..sent);
         self.count_unsent(state);
         state.sealed = state.sealed.saturating_sub(sent);
@@ -385,6 +403,24 @@ impl Outbox {
             state.waiting = Vec::new();
         }
         true
+    }
+
+    /// Returns true if the connection is plaintext, and its task sleeps and has nothing to do but send new responses.
+    fn may_write_directly(&self, state: &State) -> bool {
+        // The task may have been woken by its socket in the meantime. If the task has taken responses that are still
+        // unsent, it must send them before the waiting ones.
+        let is_asleep =
+            state.wake_condition == WakeCondition::Sending && state.sleeper.is_some() && state.taken == 0;
+        is_asleep && state.close_state == CloseState::Open && self.direct_writer.is_some()
+    }
+
+    /// Calls `write` with the socket. Returns the number of written bytes, or `None` after an error.
+    fn write_directly(&self, write: impl FnOnce(&WriteHalf) -> io::Result<usize>) -> Option<usize> {
+        let writer = self.direct_writer.as_ref()?;
+        let sent = write(&*writer.socket.upgrade()?).ok()?;
+        writer.metrics.sent.increment(sent as u64);
+        writer.metrics.writes.increment(1);
+        Some(sent)
     }
 
     /// Seals the waiting responses. Returns false if there are too many, so that the connection's task must seal them.

@@ -29,8 +29,9 @@ use crate::{
     client::Client,
     cut_off::MIN_CONNECTION_AGE,
     ops::{self, Counters, Execution, Response},
-    request_work::SHORT_RESPONSE_BYTES,
+    request_work::{MAX_HEADER_BYTES, SHORT_RESPONSE_BYTES},
     service::Service,
+    wire::UncopiedPieces,
 };
 
 /// Limits for the requests of a connection that have no response yet. Beyond them, the server reads no further ones.
@@ -151,14 +152,14 @@ impl Connection {
             return 0;
         };
         if body.max_field_bytes() <= SHORT_RESPONSE_BYTES {
-            return self.outbox.write(|out| {
-                let start = out.len();
-                format.write(&*body, out);
-                out.len() - start
-            });
+            let mut encoded = Vec::with_capacity(MAX_HEADER_BYTES + body.max_field_bytes());
+            let mut uncopied = UncopiedPieces::default();
+            format.write(&*body, &mut encoded, Some(&mut uncopied));
+            self.outbox.push_parts(&mut uncopied.merge(&encoded));
+            return encoded.len() + uncopied.bytes();
         }
         let Some((encoded, _memory)) =
-            Box::pin(work.encode(body, move |body, out| format.write(body, out))).await
+            Box::pin(work.encode(body, move |body, out| format.write(body, out, None))).await
         else {
             self.client.dismiss();
             return 0;

@@ -45,7 +45,7 @@ use crate::{
     errors::ErrorCode,
     messages::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse, Feature},
     request_work::RequestWork,
-    wire::{Encode, Reader, Writer},
+    wire::{Encode, Reader, UncopiedPieces, Writer},
 };
 
 const PRODUCE: i16 = 0;
@@ -190,17 +190,18 @@ pub(crate) struct ResponseFormat {
 
 impl ResponseFormat {
     /// Appends a response with its length and its header, and ends the timer of its request.
-    pub(crate) fn write(self, body: &dyn Encode, out: &mut Vec<u8>) {
+    pub(crate) fn write(self, body: &dyn Encode, out: &mut Vec<u8>, uncopied: Option<&mut UncopiedPieces>) {
         let start = out.len();
         out.put_u32(0);
         self.correlation_id.into_iter().for_each(|id| out.put_i32(id));
         if self.has_flexible_header {
             out.push(0);
         }
-        let mut writer = Writer::new(out, self.version, self.is_flexible);
+        let mut writer = Writer { uncopied, ..Writer::new(out, self.version, self.is_flexible) };
         body.encode(&mut writer);
         self.finish_timer(writer.failure);
-        let length = (out.len() - start - 4) as u32;
+        let uncopied_bytes = writer.uncopied.map_or(0, |pieces| pieces.bytes());
+        let length = (out.len() + uncopied_bytes - start - 4) as u32;
         out[start..][..4].copy_from_slice(&length.to_be_bytes());
     }
 

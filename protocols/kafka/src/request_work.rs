@@ -18,7 +18,7 @@ use crate::{client::Client, wire::Encode};
 /// Size of a response above which a compute thread encodes it, and the request must have memory for the result.
 pub(crate) const SHORT_RESPONSE_BYTES: usize = 256 << 10;
 /// Maximum size of the length and the header before the body of a response.
-const MAX_HEADER_BYTES: usize = 9;
+pub(crate) const MAX_HEADER_BYTES: usize = 9;
 
 /// Counts the memory of one request in the share of its user. Clones count for the same request.
 #[derive(Clone)]

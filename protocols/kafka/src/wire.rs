@@ -3,6 +3,8 @@
 //! Numbers are big-endian. In *flexible* versions, lengths are varints that are one higher than the length, and each
 //! structure ends with tagged fields. In older versions, strings have a length of two bytes, and all else one of four.
 
+use std::io::IoSlice;
+
 use bytes::{Buf, BufMut, Bytes};
 use core_types::{DecodeError, put_varint};
 
@@ -85,11 +87,39 @@ pub(crate) struct Writer<'a> {
     pub(crate) is_flexible: bool,
     /// The most serious kind among the error codes that were written.
     pub(crate) failure: Option<protocol_common::FailureKind>,
+    /// If this is set, it gets the large parts of [`Pieces`] instead of `out`.
+    pub(crate) uncopied: Option<&'a mut UncopiedPieces>,
+}
+
+/// Size from which on a piece is sent from its own buffer, in bytes. A system call takes at most 1,024 buffers.
+const MIN_UNCOPIED_BYTES: usize = 16 << 10;
+
+/// The pieces that an encoded response leaves out, each with its position there.
+#[derive(Default)]
+pub(crate) struct UncopiedPieces(Vec<(usize, Bytes)>);
+
+impl UncopiedPieces {
+    pub(crate) fn bytes(&self) -> usize {
+        self.0.iter().map(|(_, piece)| piece.len()).sum()
+    }
+
+    /// Returns the whole response: the parts of `encoded`, with the pieces between them.
+    pub(crate) fn merge<'a>(&'a self, encoded: &'a [u8]) -> Vec<IoSlice<'a>> {
+        let mut parts = Vec::with_capacity(2 * self.0.len() + 1);
+        let mut start = 0;
+        for (position, piece) in &self.0 {
+            parts.extend((start < *position).then(|| IoSlice::new(&encoded[start..*position])));
+            parts.push(IoSlice::new(piece));
+            start = *position;
+        }
+        parts.push(IoSlice::new(&encoded[start..]));
+        parts
+    }
 }
 
 impl Writer<'_> {
     pub(crate) fn new(out: &mut Vec<u8>, version: i16, is_flexible: bool) -> Writer<'_> {
-        Writer { out, version, is_flexible, failure: None }
+        Writer { out, version, is_flexible, failure: None, uncopied: None }
     }
 
     /// Writes a length or count, which has `width` bytes in older versions. -1 stands for null.
@@ -112,7 +142,7 @@ impl Writer<'_> {
         self.varint(fields.len());
         for (tag, field) in fields.iter().enumerate() {
             let mut encoded = Vec::new();
-            field.encode(&mut Writer { out: &mut encoded, ..*self });
+            field.encode(&mut Writer::new(&mut encoded, self.version, true));
             self.varint(tag);
             self.varint(encoded.len());
             self.out.extend_from_slice(&encoded);
@@ -271,9 +301,18 @@ impl Encode for Pieces {
     fn encode(&self, writer: &mut Writer<'_>) {
         let bytes = self.bytes();
         writer.length(bytes as i64, 4);
+        let may_leave_out = writer.uncopied.is_some();
+        let is_copied = |piece: &Bytes| !may_leave_out || piece.len() < MIN_UNCOPIED_BYTES;
         // The extra space is for the fields that follow, which would otherwise double the buffer.
-        writer.out.reserve(bytes + 256);
-        self.0.iter().for_each(|piece| writer.out.extend_from_slice(piece));
+        writer
+            .out
+            .reserve(self.0.iter().filter(|piece| is_copied(piece)).map(Bytes::len).sum::<usize>() + 256);
+        for piece in &self.0 {
+            match &mut writer.uncopied {
+                Some(uncopied) if !is_copied(piece) => uncopied.0.push((writer.out.len(), piece.clone())),
+                _ => writer.out.extend_from_slice(piece),
+            }
+        }
     }
 
     fn max_field_bytes(&self) -> usize {
@@ -380,6 +419,18 @@ macro_rules! responses {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn uncopied_pieces_return_to_their_places() {
+        let sizes = [MIN_UNCOPIED_BYTES, MIN_UNCOPIED_BYTES + 1, 3, MIN_UNCOPIED_BYTES];
+        let pieces = Pieces((0..).zip(sizes).map(|(byte, size)| vec![byte; size].into()).collect());
+        let fields = vec![pieces, Pieces::default()];
+        let (mut copied, mut encoded, mut uncopied) = Default::default();
+        fields.encode(&mut Writer::new(&mut copied, 0, false));
+        fields.encode(&mut Writer { uncopied: Some(&mut uncopied), ..Writer::new(&mut encoded, 0, false) });
+        assert_eq!((encoded.len(), uncopied.bytes()), (15, copied.len() - 15));
+        assert!(uncopied.merge(&encoded).iter().flat_map(|part| &**part).eq(&copied));
+    }
 
     #[test]
     fn a_reader_stops_before_an_array_or_a_string_that_costs_too_much() {

@@ -13,7 +13,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use core_types::{Error, GroupId, NodeId, is_injected};
+use core_types::{Error, GroupId, NodeId, ReadTier, is_injected};
 use multi_raft::settings::InjectedBug;
 
 use super::Partitions;
@@ -153,7 +153,7 @@ fn read_runs(context: &LogsContext, group: GroupId, fetched: &mut FetchedRuns) -
     for run in &mut fetched.runs {
         let first_offset = run.first_offset.max(fetched.first_offset);
         let is_first = |header: &record_batch::RecordBatchHeader| header.base_offset >= first_offset;
-        let (batches, _) = reader::cut(context.read_run(group, run)?, is_first, usize::MAX);
+        let (batches, _) = reader::cut(context.read_run(group, run, ReadTier::Disk)?, is_first, usize::MAX);
         *run = message::run_of(first_offset, run.appended_ms, batches)?;
     }
     Ok(())

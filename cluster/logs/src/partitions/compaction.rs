@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use api::{CompactionPolicy, Completion};
 use bytes::Bytes;
-use core_types::{Error, GroupId, NodeId, is_injected};
+use core_types::{Error, GroupId, NodeId, ReadTier, is_injected};
 use multi_raft::settings::InjectedBug;
 
 use super::{Partition, Partitions, rewrite::Rewrite};
@@ -144,7 +144,8 @@ impl Partitions {
         let limits =
             PassLimits { memory_bytes: settings.file_bytes, batch_bytes: settings.max_batch_bytes() };
         self.context.read_pool.submit_background(Box::new(move |ready| {
-            let result = ready.and_then(|()| Ok(pass.step(limits, |run| context.read_run(group, run))?));
+            let result = ready
+                .and_then(|()| Ok(pass.step(limits, |run| context.read_run(group, run, ReadTier::Disk))?));
             context.post(Event::PassStepped(pass, result));
         }));
     }

@@ -258,6 +258,13 @@ impl WriteHalf {
             WriteHalf::Simulated(half) => half.try_write(bytes),
         }
     }
+
+    pub fn try_write_vectored(&self, parts: &[io::IoSlice<'_>]) -> io::Result<usize> {
+        match self {
+            WriteHalf::Real(half) => half.try_write_vectored(parts),
+            WriteHalf::Simulated(half) => half.try_write(parts.first().map_or(&[], |part| part)),
+        }
+    }
 }
 
 impl AsyncRead for Stream {

@@ -133,6 +133,23 @@ fn the_task_sends_what_the_socket_did_not_accept() {
     });
 }
 
+#[test]
+fn a_large_response_is_sent_from_its_parts_unless_earlier_bytes_wait() {
+    run(async {
+        let (outbox, _writer, mut client) = outbox_with_direct_writer().await;
+        poll_pending(&outbox, WakeCondition::Sending);
+        let large = Vec::from_iter((0..16 << 20).map(|index: u32| (index % 251) as u8));
+        let parts = [&b"head"[..], &large, b"tail"];
+        outbox.push_parts(&mut parts.map(IoSlice::new));
+        let mut received = vec![0; parts.concat().len() - outbox.unsent()];
+        assert!(!received.is_empty() && outbox.unsent() > 0, "the socket takes a part");
+        client.read_exact(&mut received).await.unwrap();
+        outbox.push_parts(&mut parts.map(IoSlice::new));
+        received.extend(outbox.drain());
+        assert!(received == parts.concat().repeat(2));
+    });
+}
+
 /// Puts the responses between their length and a full stop.
 const LENGTH: Sealer = Sealer {
     header_bytes: 1,

@@ -172,7 +172,7 @@ fn responses(mut bytes: &[u8]) -> (Vec<Vec<u8>>, bool) {
                 };
                 if let Some(body) = body {
                     let mut out = Vec::new();
-                    execution.format.write(&*body, &mut out);
+                    execution.format.write(&*body, &mut out, None);
                     responses.push(out);
                 }
                 is_valid &= !client.is_dismissed();
