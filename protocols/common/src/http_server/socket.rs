@@ -55,6 +55,8 @@ pub(super) struct HttpSocket {
     pub(super) output: BytesMut,
     /// Number of reads since the connection's task was woken.
     reads: u32,
+    /// True if the output has already waited for the responses of other requests.
+    has_yielded: bool,
     /// Number of bytes written to the socket.
     written: usize,
     /// Value of [`HttpSocket::written`] at the last drain.
@@ -86,6 +88,7 @@ impl HttpSocket {
             input: first,
             output: BytesMut::new(),
             reads: 0,
+            has_yielded: false,
             written: 0,
             drained: 0,
             failure: None,
@@ -161,6 +164,14 @@ impl HttpSocket {
 
     fn has_login(&self) -> bool {
         self.memory.pending_login.is_admitted()
+    }
+
+    /// Returns whether the task must let others run before it writes. The tasks of further requests may be ready, and their
+    /// responses then share the system call.
+    fn yields_before_sending(&mut self) -> bool {
+        let may_grow = (1..KEEP).contains(&self.output.len()) && self.memory.has_requests();
+        self.has_yielded = may_grow && !self.has_yielded;
+        self.has_yielded
     }
 
     /// Writes the output. Returns `Pending` if the socket does not accept all of it.
@@ -268,6 +279,10 @@ impl SharedSocket {
                 *ended = Some(result);
             }
             let mut socket = self.lock();
+            if socket.yields_before_sending() {
+                context.waker().wake_by_ref();
+                return Poll::Pending;
+            }
             let was_full = socket.is_full();
             let sent = socket.poll_send(context)?;
             if let Some(failure) = socket.failure.take() {
