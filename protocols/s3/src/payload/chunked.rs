@@ -55,17 +55,18 @@ impl ChunkedDecoder {
         }
     }
 
-    /// Passes the data in the next bytes of the body to `emit`.
-    pub(crate) fn feed(&mut self, mut bytes: Bytes, emit: &mut impl FnMut(Bytes)) -> Outcome<()> {
+    /// Passes the data in the next bytes of the body to `emit`. If the chunks are signed, `emit` must add the data to the given hash.
+    pub(crate) fn feed(
+        &mut self,
+        mut bytes: Bytes,
+        emit: &mut impl FnMut(Bytes, Option<&mut digest::Context>),
+    ) -> Outcome<()> {
         while !bytes.is_empty() {
             if let State::Data(left) = self.state {
                 let data = bytes.split_to(left.min(bytes.len() as u64) as usize);
                 let left = left - data.len() as u64;
                 self.state = if left == 0 { State::DataEnd } else { State::Data(left) };
-                if self.signer.is_some() {
-                    self.chunk.1.update(&data);
-                }
-                emit(data);
+                emit(data, self.signer.is_some().then_some(&mut self.chunk.1));
                 continue;
             }
             let end = bytes.iter().position(|byte| *byte == b'\n');
@@ -175,9 +176,11 @@ mod tests {
     /// Returns the number of bytes of data, and of trailers.
     fn decode(body: &[u8], step: usize) -> Result<(usize, usize), Code> {
         let (mut decoder, mut bytes) = (ChunkedDecoder::new(Some(example().1), true), 0);
-        let fed = body
-            .chunks(step)
-            .try_for_each(|part| decoder.feed(part.to_vec().into(), &mut |data| bytes += data.len()));
+        let mut emit = |data: Bytes, hash: Option<&mut digest::Context>| {
+            hash.unwrap().update(&data);
+            bytes += data.len();
+        };
+        let fed = body.chunks(step).try_for_each(|part| decoder.feed(part.to_vec().into(), &mut emit));
         fed.and_then(|()| decoder.finish())
             .map(|trailers| (bytes, trailers.len()))
             .map_err(|failure| failure.code)

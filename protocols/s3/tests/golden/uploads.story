@@ -8,6 +8,22 @@
   hello
 < status=200 content-length=0 etag="5d41402abc4b2a76b9719d911017c592" x-amz-checksum-crc32=NhCmhg==
 < x-amz-checksum-type=FULL_OBJECT
+# The hash of the signature is also the checksum.
+> PUT /shop/a
+  x-amz-content-sha256: 80f5495226473b1b53657205e8fa14ab41bd12161cb002140ce2f4b7ad8cd80f
+  x-amz-checksum-sha256: LXEWQrcmsEQBYnyp+6wy9chTD7GQPMTbAiWHF5IaSIE=
+  $(100 ab)
+< status=400 content-type=application/xml
+< Error: Code=BadDigest BucketName=shop
+<   Message="The SHA256 you specified did not match the calculated checksum."
+> PUT /shop/signed
+  x-amz-content-sha256: 80f5495226473b1b53657205e8fa14ab41bd12161cb002140ce2f4b7ad8cd80f
+  x-amz-checksum-sha256: gPVJUiZHOxtTZXIF6PoUq0G9EhYcsAIUDOL0t62M2A8=
+  $(100 ab)
+< status=200 content-length=0 etag="50a69e1b1fcea9d895ad2d9e3a7b203c"
+< x-amz-checksum-sha256=gPVJUiZHOxtTZXIF6PoUq0G9EhYcsAIUDOL0t62M2A8= x-amz-checksum-type=FULL_OBJECT
+> DELETE /shop/signed
+< status=204
 > PUT /shop/chunked
   content-encoding: aws-chunked
   x-amz-content-sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER
