@@ -24,6 +24,7 @@ use crate::{
     context::NodeContext,
     entry_skipping::EntrySkipper,
     event_loop::{EventLoop, Ranges, ReplicaStart, ReplicaStarter},
+    health::service::HealthService,
     identity::{incarnations, load_or_create_identity},
     logs_host::NodeLogsHost,
     raft_transport::RaftTransport,
@@ -151,6 +152,7 @@ pub(crate) fn assemble<L>(
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
     context.rpc.register(ServiceId::Census, Arc::new(reporter.clone()));
+    context.rpc.register(ServiceId::Health, Arc::new(HealthService(reporter.clone())));
     context.rpc.register(ServiceId::SkipEntry, Arc::new(EntrySkipper(context.clone())));
     let requested_check = Arc::<RequestedCheck>::default();
     let scrub_service = ScrubService { list: context.damage.clone(), requested: requested_check.clone() };

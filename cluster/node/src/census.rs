@@ -22,7 +22,7 @@ use self::report::{BARRIER_LIMIT, NodeReport, ReplicaReport, Reporter};
 use crate::{collector::collect, record_calls::decode_answer};
 
 /// Time limit for the report of a node.
-const REPORT_LIMIT: Duration = BARRIER_LIMIT.saturating_add(Duration::from_secs(1));
+pub(crate) const REPORT_LIMIT: Duration = BARRIER_LIMIT.saturating_add(Duration::from_secs(1));
 
 /// The catalog, and the reports of the nodes.
 #[derive(Clone, Debug, Default)]

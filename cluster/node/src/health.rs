@@ -11,6 +11,7 @@ mod halted;
 mod nodes;
 mod replica_sets;
 mod rows;
+pub(crate) mod service;
 mod survival;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -25,7 +26,11 @@ use serde::{Deserialize, Serialize};
 use self::survival::Survival;
 use crate::{
     Node,
-    census::{self, Census, moves::describe_bytes, report::DiskReport},
+    census::{
+        self, Census,
+        moves::describe_bytes,
+        report::{DiskReport, Reporter},
+    },
 };
 
 /// Time for which the health waits for the index of objects.
@@ -58,37 +63,50 @@ pub struct NodeUsage {
 }
 
 impl Node {
-    /// Asks all nodes, and returns the health of the cluster. Takes up to seven seconds if nodes or replicas are late.
+    /// Asks all nodes, and returns the health of the cluster. Takes up to seven seconds if nodes or replicas are late, and
+    /// four more if the catalog of this node is.
     ///
     /// # Errors
     /// If the node has stopped.
     pub async fn health(&self) -> Result<Health, Error> {
-        let mut census = api::future_of(|done| census::take(&self.node_core.catalog.reporter, done)).await?;
-        let has_read_index = self.add_missed_chunks(&mut census).await;
-        let mut health = judge(&census);
-        if health.problems.is_empty() && !has_read_index {
-            health.problems.push("the index of objects has not answered in time".to_owned());
+        let reporter = &self.node_core.catalog.reporter;
+        let census = api::future_of(|done| census::take(reporter, done)).await?;
+        let missed_chunks = self.nodes_with_missed_chunks(&census).await;
+        if let Some(node) = service::node_with_newer_catalog(&census)
+            && let Ok(health) =
+                api::future_of(|done| service::ask(reporter, node, missed_chunks.clone(), done)).await
+        {
+            return Ok(health);
         }
-        let survival = health.problems.is_empty().then(|| survival::judge(&census));
-        Ok(Health { survival, nodes: usage(&census, &*self.store().logs), ..health })
+        Ok(conclude(census, missed_chunks, reporter))
     }
 
-    /// Marks the nodes that must still fetch chunks according to the index of objects. Returns `false` if it cannot be read.
-    async fn add_missed_chunks(&self, census: &mut Census) -> bool {
-        let cluster = &census.cluster;
-        let Some(objects) = self.node_core.objects.as_ref().filter(|_| !cluster.volumes.is_empty()) else {
-            return true;
+    /// Returns the nodes that must still fetch chunks according to the index of objects, or `None` if it cannot be read.
+    async fn nodes_with_missed_chunks(&self, census: &Census) -> Option<Vec<NodeId>> {
+        let Some(objects) = self.node_core.objects.as_ref().filter(|_| !census.cluster.volumes.is_empty())
+        else {
+            return Some(Vec::new());
         };
         // The read would only use up its time limit.
         if !census.has_leader(api::OBJECTS_GROUP) {
-            return false;
+            return None;
         }
-        let read = runtime::time::timeout(INDEX_LIMIT, objects.nodes_with_missed_chunks()).await;
-        let Some(Ok(nodes)) = read else { return false };
-        let reports = census.reports.iter_mut().filter(|(id, _)| nodes.contains(id));
-        reports.for_each(|(_, report)| report.chunks.is_behind = true);
-        true
+        runtime::time::timeout(INDEX_LIMIT, objects.nodes_with_missed_chunks()).await?.ok()
     }
+}
+
+/// Returns the whole health. `missed_chunks` is the result of [`Node::nodes_with_missed_chunks`].
+fn conclude(mut census: Census, missed_chunks: Option<Vec<NodeId>>, local: &Reporter) -> Health {
+    for (node, report) in &mut census.reports {
+        report.chunks.is_behind |= missed_chunks.iter().flatten().any(|missed| missed == node);
+    }
+    let mut health = judge(&census);
+    if health.problems.is_empty() && missed_chunks.is_none() {
+        health.problems.push("the index of objects has not answered in time".to_owned());
+    }
+    let survival = health.problems.is_empty().then(|| survival::judge(&census));
+    let nodes = local.logs().map(|logs| usage(&census, &*logs)).unwrap_or_default();
+    Health { survival, nodes, ..health }
 }
 
 fn usage(census: &Census, logs: &dyn api::Logs) -> Vec<NodeUsage> {

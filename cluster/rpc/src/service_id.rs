@@ -27,6 +27,8 @@ pub enum ServiceId {
     LeaderCalls = 11,
     /// Requests of an operator to check and repair the files of a node.
     Scrubber = 12,
+    /// Questions about the health of the cluster, from a node with an outdated catalog.
+    Health = 13,
 }
 
 impl ServiceId {
@@ -49,6 +51,7 @@ impl ServiceId {
             ServiceId::Chunks,
             ServiceId::LeaderCalls,
             ServiceId::Scrubber,
+            ServiceId::Health,
         ];
         all.into_iter().find(|service| *service as u8 == code)
     }

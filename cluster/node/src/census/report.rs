@@ -141,6 +141,11 @@ impl Service for Reporter {
 }
 
 impl Reporter {
+    /// Returns the partitions, unless the node starts or stops.
+    pub(crate) fn logs(&self) -> Option<Arc<dyn Logs>> {
+        self.logs.get()?.upgrade()
+    }
+
     /// Waits for the replicas of the selected groups, and passes the groups whose replicas are current to `next`.
     pub(super) fn await_replicas(
         &self,
@@ -198,7 +203,7 @@ impl Reporter {
                 Some((id, _)) => sizes.replicas.extend(range_of(id).map(|(group, _)| (group, bytes))),
             }
         }
-        if let Some(logs) = self.logs.get().and_then(Weak::upgrade) {
+        if let Some(logs) = self.logs() {
             let size_of =
                 |partition: &ReplicaSet| Some((partition.group, logs.replica_bytes(partition.group)?));
             sizes
