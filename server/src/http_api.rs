@@ -249,6 +249,11 @@ impl HttpContext {
             // This listener accepts connections only after all acknowledged data has become readable, so the node is
             // ready.
             "/ready" => text(StatusCode::OK, "ready\n"),
+            // Rendering all metrics takes so long that background work would distort these counts.
+            #[cfg(debug_assertions)]
+            "/metrics" if uri.query() == Some("allocations") => {
+                json_of(&runtime::allocation_counts::totals())
+            }
             "/metrics" => {
                 // Many partitions and offsets take long, and this thread also serves the other nodes.
                 let render = self.render_protocol_metrics.clone();

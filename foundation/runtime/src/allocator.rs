@@ -9,6 +9,8 @@ use std::{
 
 use mimalloc::MiMalloc;
 
+#[cfg(debug_assertions)]
+use crate::allocation_counts;
 use crate::request_memory::count;
 
 /// The global allocator of the server.
@@ -21,11 +23,15 @@ pub struct Allocator;
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count(layout.size().cast_signed());
+        #[cfg(debug_assertions)]
+        allocation_counts::add(layout.size());
         unsafe { MiMalloc.alloc(layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count(layout.size().cast_signed());
+        #[cfg(debug_assertions)]
+        allocation_counts::add(layout.size());
         unsafe { MiMalloc.alloc_zeroed(layout) }
     }
 
@@ -36,6 +42,8 @@ unsafe impl GlobalAlloc for Allocator {
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         count(new_size.cast_signed() - layout.size().cast_signed());
+        #[cfg(debug_assertions)]
+        allocation_counts::add(new_size.saturating_sub(layout.size()));
         unsafe { MiMalloc.realloc(pointer, layout, new_size) }
     }
 }

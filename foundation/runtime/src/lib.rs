@@ -9,6 +9,8 @@
 
 #![warn(missing_docs)]
 
+#[cfg(debug_assertions)]
+pub mod allocation_counts;
 mod allocator;
 mod boxed;
 mod buffer_pool;

@@ -154,11 +154,10 @@ pub fn spawn_thread<T: Send + 'static>(
 
 /// Creates an async runtime with `workers` threads, for the node itself or for a command.
 pub fn runtime(workers: usize) -> io::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(workers)
-        .thread_name("holdfast-worker")
-        .enable_all()
-        .build()
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    #[cfg(debug_assertions)]
+    builder.on_thread_start(crate::allocation_counts::exclude_thread);
+    builder.worker_threads(workers).thread_name("holdfast-worker").enable_all().build()
 }
 
 /// Returns the number of this thread. Threads are numbered from 0 on, in the order in which they first call this

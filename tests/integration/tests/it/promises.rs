@@ -21,7 +21,7 @@ use serde_json::json;
 use crate::{
     encryption::{self, files_with_marker, settings_of},
     harness::{
-        Server, ServerOptions, TestDir,
+        Program, Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit},
         cluster::{Cluster, LIMIT, await_health, await_problem, await_status, launch},
         http,
@@ -67,6 +67,21 @@ fn every_protocol_has_a_probe() {
             assert!(root().join(&path).exists(), "{path} is missing: see docs/adding-a-protocol.md");
         }
     }
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn a_write_needs_no_more_allocations_copies_system_calls_and_threads_than_recorded() {
+    need_python!();
+    let mut server = ServerOptions::new("promise-costs").large_files().start();
+    // Only a debug build counts its allocations.
+    server.stop("TERM");
+    server.use_debug_build();
+    server.restart();
+    let arguments =
+        [vec![server.pid().to_string(), json!(server.listeners()).to_string()], client_protocols()].concat();
+    let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
+    println!("{}", Program::run(&server, "several_protocols/request_costs.py", &arguments).join("\n"));
 }
 
 #[test]
