@@ -10,7 +10,7 @@ use crate::{
     BenchResult, fsync,
     load::{LoadPoint, Work, Workload},
     measured_server::{Server, ServerKind},
-    options::Options,
+    options::{Options, Suite},
     page_cache::{self, Eviction},
     paths, process,
     results::Measurement,
@@ -33,22 +33,23 @@ const WARM_UP_WINDOWS_MAX: u32 = 40;
 /// Number of concurrent delete requests that remove the data created by a measurement.
 const CLEANERS: usize = 64;
 
-/// Starts the servers `kinds`, measures them in `rounds` rounds, and stops them. A load with a fixed rate runs only in
-/// the last round.
+/// Starts the servers of `loads`, measures each under its own loads, and stops them.
+///
+/// In each round, a server has [`Suite::turns`] turns with each load. A load with a fixed rate has one turn at the end.
 pub async fn take<L: Workload>(
-    kinds: &[ServerKind],
-    cells: &[LoadPoint],
-    rounds: usize,
+    suite: Suite,
+    loads: &[(ServerKind, LoadPoint)],
     options: &Options,
 ) -> BenchResult<Vec<Measurement>> {
-    if kinds.is_empty() {
+    if loads.is_empty() {
         return Err("--servers names no server of this suite".into());
     }
     let mut servers = Vec::new();
-    for kind in kinds {
+    for kind in distinct(loads.iter().map(|load| load.0)) {
         eprintln!("starting {}, writing its data set, warming up", kind.name());
         let server = kind.start().await?;
-        prepare::<L>(&server, cells, options).await?;
+        let own = loads.iter().filter(|load| load.0 == kind).map(|load| load.1);
+        prepare::<L>(&server, &distinct(own), options).await?;
         server.pause()?;
         servers.push(server);
     }
@@ -61,13 +62,20 @@ pub async fn take<L: Workload>(
         process::pin(std::process::id(), "1")?;
     }
     let mut runs = Vec::new();
+    let rounds = options.rounds_of(suite);
+    let turns = if options.quick { 1 } else { suite.turns() };
+    let warm_up = Duration::from_secs(options.warm_up_seconds.div_ceil(turns));
     for round in 0..rounds {
         if round > 0 {
             servers.rotate_left(1);
         }
-        for &cell in cells.iter().filter(|cell| cell.per_second.is_none() || round + 1 == rounds) {
-            for server in &servers {
-                let run = turn::<L>(server, cell, round, options).await?;
+        for cell in distinct(loads.iter().map(|load| load.1)) {
+            let (count, seconds) = match cell.per_second {
+                None => (turns, options.seconds.div_ceil(turns)),
+                Some(_) => (u64::from(round + 1 == rounds), options.seconds.div_ceil(2)),
+            };
+            for server in (0..count).flat_map(|_| &servers).filter(|it| loads.contains(&(it.kind, cell))) {
+                let run = turn::<L>(server, cell, round, (warm_up, Duration::from_secs(seconds))).await?;
                 eprintln!("{}", run.line());
                 runs.push(run);
             }
@@ -80,6 +88,16 @@ pub async fn take<L: Workload>(
         server.stop().await?;
     }
     Ok(runs)
+}
+
+fn distinct<T: PartialEq>(all: impl Iterator<Item = T>) -> Vec<T> {
+    let mut found = Vec::new();
+    for one in all {
+        if !found.contains(&one) {
+            found.push(one);
+        }
+    }
+    found
 }
 
 /// Writes the data set, then warms up the server with each kind of operation, at the highest concurrency.
@@ -120,7 +138,7 @@ async fn turn<L: Workload>(
     server: &Server,
     cell: LoadPoint,
     round: usize,
-    options: &Options,
+    (warm_up, measured): (Duration, Duration),
 ) -> BenchResult<Measurement> {
     // The previous server may have left gigabytes that the kernel has not written yet.
     page_cache::write_back()?;
@@ -129,8 +147,7 @@ async fn turn<L: Workload>(
     tokio::time::sleep(SETTLE).await;
     let client = L::open(server, cell.in_flight).await?;
     let eviction = (cell.work == Work::ReadCold).then(|| Eviction::start(server.data()));
-    let warm_up = Duration::from_secs(options.warm_up_seconds);
-    let sample = client.apply(server, cell, warm_up, Duration::from_secs(options.seconds)).await?;
+    let sample = client.apply(server, cell, warm_up, measured).await?;
     drop(eviction);
     let size = process::size(server.pid())?;
     client.finish(CLEANERS).await?;

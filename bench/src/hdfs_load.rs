@@ -14,7 +14,7 @@ use crate::{
 
 /// Size of the large file, in MiB. Each MiB counts as an operation.
 const FILE_MIB: u32 = 2_048;
-const SMALL_FILES: u32 = 5_000;
+const SMALL_FILES: u32 = 1_000;
 
 pub(crate) struct Hdfs(SocketAddr);
 
@@ -46,12 +46,9 @@ impl Workload for Hdfs {
         self: &Arc<Hdfs>,
         server: &Server,
         cell: LoadPoint,
-        warm_up: Duration,
+        _warm_up: Duration,
         measured: Duration,
     ) -> BenchResult<Sample> {
-        if !warm_up.is_zero() {
-            self.run(cell.work)?;
-        }
         let (before, began) = (server.used()?, std::time::Instant::now());
         let (mut operations, mut seconds) = (0, 0.0);
         while began.elapsed() < measured {

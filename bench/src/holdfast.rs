@@ -35,7 +35,8 @@ fn cargo(what: &[&str]) -> BenchResult<()> {
 pub(crate) async fn start() -> BenchResult<Server> {
     let data = paths::data(ServerKind::Holdfast.name());
     paths::emptied(&data)?;
-    start_on(data, &[]).await
+    // The replaced objects of ten minutes would fill the disk.
+    start_on(data, &["objects.release_delay_ms=5000".to_owned()]).await
 }
 
 /// Starts the server with all listeners on the existing folder `data`. Each of `settings` has the form `NAME=VALUE`.

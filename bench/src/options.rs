@@ -117,6 +117,13 @@ impl Suite {
         }
     }
 
+    /// Returns the number of turns into which a server's time in a round is divided.
+    ///
+    /// The speed of a virtual machine can halve for some seconds. With short turns, this affects all servers alike.
+    pub fn turns(self) -> u64 {
+        if self == Suite::Overview { 4 } else { 1 }
+    }
+
     /// Returns whether the option `--seconds` is the measured time of the suite's runs.
     pub fn is_timed(self) -> bool {
         use Suite::{CqlMoves, CqlOutage, EtcdKeys, Failover, Kafka, Sessions, Wal, Znodes};

@@ -22,7 +22,6 @@ use crate::{
     paths,
     pgbench::Pgbench,
     report::replace_section,
-    results::Measurement,
     s3_load::S3,
     zookeeper_load::ZooKeeper,
 };
@@ -54,8 +53,10 @@ impl Row {
         }
     }
 
-    fn unpaced(self) -> LoadPoint {
-        LoadPoint { per_second: None, ..self.paced }
+    /// Returns both servers, each with the load at full speed and with that at the fixed rate.
+    fn loads(self) -> Vec<(ServerKind, LoadPoint)> {
+        let cells = [LoadPoint { per_second: None, ..self.paced }, self.paced];
+        cells.into_iter().flat_map(|cell| [(ServerKind::Holdfast, cell), (self.original, cell)]).collect()
     }
 }
 
@@ -64,18 +65,20 @@ struct Overview<'a> {
     options: &'a Options,
     figures: Vec<Figures>,
     raw: Vec<Value>,
+    /// The first label of each group of rows that has failed.
+    failed: Vec<&'static str>,
 }
 
-/// Measures the rows that the options select. Returns the raw results and the table.
-pub async fn run(options: &Options) -> BenchResult<(Value, String)> {
+/// Measures the rows that the options select. Returns the raw results, the table, and the labels of failures.
+pub async fn run(options: &Options) -> BenchResult<(Value, String, Vec<&'static str>)> {
     use ServerKind::{CassandraBatch, Kafka, KafkaSync, Minio, Postgresql};
     use Work::{Create, Read, ReadCold, ReadLarge, Transaction, Write, WriteLarge};
-    let mut all = Overview { options, figures: Vec::new(), raw: Vec::new() };
+    let mut all = Overview { options, figures: Vec::new(), raw: Vec::new(), failed: Vec::new() };
     all.measure::<Cql>(&[
         Row::new("CQL: write 1 KB", CassandraBatch, Write, 128, 2_000),
         Row::new("CQL: read 1 KB", CassandraBatch, Read, 128, 5_000),
     ])
-    .await?;
+    .await;
     all.measure::<CqlRows<COLD_ROWS>>(&[Row::new(
         "CQL: read 1 KB, cold",
         CassandraBatch,
@@ -83,75 +86,69 @@ pub async fn run(options: &Options) -> BenchResult<(Value, String)> {
         128,
         1_000,
     )])
-    .await?;
+    .await;
     all.measure::<ZooKeeper>(&[Row::new("ZooKeeper: set 256 B", ServerKind::ZooKeeper, Write, 64, 5_000)])
-        .await?;
-    all.measure::<Etcd>(&[Row::new("etcd: put 256 B", ServerKind::Etcd, Write, 64, 2_000)]).await?;
+        .await;
+    all.measure::<Etcd>(&[Row::new("etcd: put 256 B", ServerKind::Etcd, Write, 64, 2_000)]).await;
     all.measure::<KafkaBatches>(&[
         Row::new("Kafka: produce 64 KB", Kafka, Write, 5, 300),
         Row::new("Kafka: produce 64 KB, both sync", KafkaSync, Write, 5, 300),
         Row::new("Kafka: fetch 1 MB", Kafka, Read, 1, 200),
     ])
-    .await?;
-    all.measure::<Pgbench<10>>(&[Row::new("SQL: pgbench, scale 10", Postgresql, Transaction, 8, 500)])
-        .await?;
+    .await;
+    all.measure::<Pgbench<10>>(&[Row::new("SQL: pgbench, scale 10", Postgresql, Transaction, 8, 500)]).await;
     all.measure::<Pgbench<100>>(&[Row::new("SQL: pgbench, scale 100", Postgresql, Transaction, 8, 500)])
-        .await?;
+        .await;
     all.measure::<Pgbench<COLD_SCALE>>(&[Row::new("SQL: read by key, cold", Postgresql, ReadCold, 8, 1_000)])
-        .await?;
+        .await;
     all.measure::<S3>(&[
         Row::new("S3: put 4 KiB", Minio, Write, 32, 200),
         Row::new("S3: get 4 KiB", Minio, Read, 32, 500),
         Row::new("S3: put 10 MiB", Minio, WriteLarge, 4, 0),
         Row::new("S3: get 10 MiB", Minio, ReadLarge, 4, 20),
     ])
-    .await?;
+    .await;
     all.measure::<Hdfs>(&[
         Row::new("HDFS: write 1 MiB", ServerKind::Hdfs, WriteLarge, 1, 0),
         Row::new("HDFS: read 1 MiB", ServerKind::Hdfs, ReadLarge, 1, 0),
         Row::new("HDFS: create or rename a file", ServerKind::Hdfs, Create, 16, 0),
     ])
-    .await?;
-    if options.record.is_some() && options.only.is_empty() {
+    .await;
+    if options.record.is_some() && options.only.is_empty() && all.failed.is_empty() {
         publish(&all.figures)?;
     }
-    Ok((all.raw.into(), table::format(&all.figures)))
+    Ok((all.raw.into(), table::format(&all.figures), all.failed))
 }
 
 impl Overview<'_> {
-    /// Measures rows that share their servers and their data set.
-    async fn measure<L: Workload>(&mut self, rows: &[Row]) -> BenchResult<()> {
+    /// Measures rows that share their servers and their data set. After a failure, the suite goes on with the next rows.
+    async fn measure<L: Workload>(&mut self, rows: &[Row]) {
+        let earlier = self.figures.len();
+        match self.try_measure::<L>(rows).await {
+            Ok(()) => self.figures[earlier..].iter().for_each(|figures| eprint!("{}", figures.row())),
+            Err(error) => {
+                eprintln!("{}: {error}", rows[0].label);
+                self.failed.push(rows[0].label);
+            }
+        }
+    }
+
+    async fn try_measure<L: Workload>(&mut self, rows: &[Row]) -> BenchResult<()> {
         let rows = Vec::from_iter(rows.iter().copied().filter(|row| self.options.selects(row.label)));
-        let kinds = distinct([ServerKind::Holdfast].into_iter().chain(rows.iter().map(|row| row.original)));
-        let cells = distinct(rows.iter().flat_map(|row| [row.unpaced(), row.paced]));
         let Some(first) = rows.first() else { return Ok(()) };
         eprintln!("== {}", first.label);
-        let rounds = self.options.rounds_of(Suite::Overview);
-        let runs = Box::pin(alternation::take::<L>(&kinds, &cells, rounds, self.options)).await?;
+        let loads = Vec::from_iter(rows.iter().flat_map(|row| row.loads()));
+        let runs = Box::pin(alternation::take::<L>(Suite::Overview, &loads, self.options)).await?;
         if let Some(error) = runs.iter().find_map(|run| run.sample.first_error.as_ref()) {
-            return Err(format!("{}: a request has failed: {error}", first.label).into());
+            return Err(format!("a request has failed: {error}").into());
         }
         for row in rows {
-            let is_own = |run: &&Measurement| {
-                [row.unpaced(), row.paced].contains(&run.cell)
-                    && [ServerKind::Holdfast, row.original].contains(&run.server)
-            };
-            let own = Vec::from_iter(runs.iter().filter(is_own));
+            let own = Vec::from_iter(runs.iter().filter(|run| row.loads().contains(&(run.server, run.cell))));
             self.raw.push(serde_json::json!({ "row": row.label, "runs": Vec::from_iter(own.iter().map(|run| run.json())) }));
             self.figures.push(Figures::of(row.label, &own));
         }
         Ok(())
     }
-}
-
-fn distinct<T: PartialEq>(all: impl Iterator<Item = T>) -> Vec<T> {
-    let mut found = Vec::new();
-    for one in all {
-        if !found.contains(&one) {
-            found.push(one);
-        }
-    }
-    found
 }
 
 /// Writes the table into the READMEs, and the plot into their picture.

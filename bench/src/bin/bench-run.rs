@@ -192,8 +192,9 @@ async fn run_kafka(options: &Options) -> BenchResult<()> {
 
 async fn run_overview(options: &Options) -> BenchResult<()> {
     let (circumstances, _share) = take_share(Suite::Overview, options);
-    let (raw, table) = Box::pin(overview::run(options)).await?;
-    report::keep(Suite::Overview, options, &circumstances, raw, &table)
+    let (raw, table, failed) = Box::pin(overview::run(options)).await?;
+    report::keep(Suite::Overview, options, &circumstances, raw, &table)?;
+    if failed.is_empty() { Ok(()) } else { Err(format!("these rows have failed: {failed:?}").into()) }
 }
 
 /// Limits the processor time if that is possible. Also returns the circumstances of the suite, which mention the limit.
@@ -210,7 +211,8 @@ fn take_share(suite: Suite, options: &Options) -> (serde_json::Value, Option<Sha
 async fn run_load<L: Load>(suite: Suite, options: &Options) -> BenchResult<()> {
     let (circumstances, _share) = take_share(suite, options);
     let kinds = options.servers_of(suite);
-    let runs = alternation::take::<L>(&kinds, L::CELLS, options.rounds_of(suite), options).await?;
+    let loads = Vec::from_iter(kinds.iter().flat_map(|kind| L::CELLS.iter().map(|cell| (*kind, *cell))));
+    let runs = alternation::take::<L>(suite, &loads, options).await?;
     let raw = runs.iter().map(bench::results::Measurement::json).collect();
     report::keep(suite, options, &circumstances, raw, &report::load_tables::<L>(&runs, &kinds))
 }

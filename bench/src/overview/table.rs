@@ -19,28 +19,37 @@ pub(super) struct Figures {
 impl Figures {
     /// Summarizes the runs of Holdfast and of one original, which are in the order of their rounds.
     pub(super) fn of(label: &'static str, runs: &[&Measurement]) -> Figures {
-        let select = |is_paced: bool, value: fn(&Measurement) -> f64| {
+        let select = |is_paced: bool| {
             [true, false].map(|is_ours| {
-                let is_selected = |run: &&&Measurement| {
+                let is_selected = |run: &&Measurement| {
                     run.server.is_ours() == is_ours && run.cell.per_second.is_some() == is_paced
                 };
-                Vec::from_iter(runs.iter().filter(is_selected).map(|run| value(run)))
+                Vec::from_iter(runs.iter().copied().filter(is_selected))
             })
         };
-        let cpu_us = select(false, |run| run.each(run.sample.steady_server_cpu_us()));
+        let medians = |is_paced: bool, value: fn(&Measurement) -> f64| {
+            select(is_paced).map(|runs| median(runs.into_iter().map(value).collect()))
+        };
+        let cpu_us = select(false)
+            .map(|runs| Vec::from_iter(runs.chunk_by(|a, b| a.round == b.round).map(cpu_us_of_round)));
         let rate = runs.iter().find_map(|run| run.cell.per_second);
         Figures {
             label,
-            per_second: select(false, Measurement::rate).map(median),
+            per_second: medians(false, Measurement::rate),
             ratios: cpu_us[0].iter().zip(&cpu_us[1]).map(|(ours, theirs)| ours / theirs).collect(),
             cpu_us: cpu_us.map(median),
-            p99_ms: rate.map(|rate| (rate, select(true, |run| run.sample.p99_us / 1000.0).map(median))),
+            p99_ms: rate.map(|rate| (rate, medians(true, |run| run.sample.p99_us / 1000.0))),
         }
     }
 
     /// Returns the median ratio of the CPU times.
     pub(super) fn ratio(&self) -> f64 {
         median(self.ratios.clone())
+    }
+
+    /// Formats the line of the table.
+    pub(super) fn row(&self) -> String {
+        format!("| {} {}", self.label, self.cells())
     }
 
     /// Formats the cells after the label.
@@ -56,8 +65,15 @@ impl Figures {
     }
 }
 
+/// Returns a server's CPU time for an operation, over all its turns in a round.
+fn cpu_us_of_round(turns: &[&Measurement]) -> f64 {
+    let cpu_us: u64 = turns.iter().map(|run| run.sample.steady_server_cpu_us()).sum();
+    let operations: u64 = turns.iter().map(|run| run.sample.operations).sum();
+    cpu_us as f64 / operations.max(1) as f64
+}
+
 pub(super) fn format(all: &[Figures]) -> String {
-    all.iter().fold(HEADING.to_owned(), |text, row| format!("{text}| {} {}", row.label, row.cells()))
+    HEADING.to_owned() + &String::from_iter(all.iter().map(Figures::row))
 }
 
 /// Replaces the figures of a table. If it has as many rows as there are figures, it keeps its heading and its labels.
@@ -101,7 +117,8 @@ mod tests {
             run(Holdfast, cell, 0, 1_234_000, 10),
             run(Etcd, cell, 0, 996, 40),
             run(Etcd, cell, 1, 996, 40),
-            run(Holdfast, cell, 1, 1_234_000, 14),
+            run(Holdfast, cell, 1, 1_234_000, 12),
+            run(Holdfast, cell, 1, 1_234_000, 16),
             run(Holdfast, paced, 1, 2_000, 90),
             run(Etcd, paced, 1, 2_000, 90),
         ];
