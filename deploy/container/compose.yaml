@@ -2,7 +2,7 @@
 name: holdfast
 
 x-node: &node
-  image: holdfast:0.1.0
+  image: holdfast:0.2.0
   pull_policy: never
   entrypoint:
     - holdfast

@@ -23,13 +23,13 @@ c< -4: error -115 zxid=0
 c< connection closed
 server> wait 1500
 s> types stat
-s< "Zookeeper version: 3.9.5-holdfast-0.1.0, built on an unknown day\nClients:\n /127.0.0.1:1[1](queued=0,recved=4,sent=4)\n /127.0.0.1:1[1](queued=0,recved=4,sent=4)\n /127.0.0.1:1[1](queued=0,recved=2,sent=2)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n\nLatency min/avg/max: 0/0.0/0\nReceived: 10\nSent: 10\nConnections: 4\nOutstanding: 0\nZxid: 0x5\nMode: standalone\nNode count: 7\n"
+s< "Zookeeper version: 3.9.5-holdfast-0.2.0, built on an unknown day\nClients:\n /127.0.0.1:1[1](queued=0,recved=4,sent=4)\n /127.0.0.1:1[1](queued=0,recved=4,sent=4)\n /127.0.0.1:1[1](queued=0,recved=2,sent=2)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n\nLatency min/avg/max: 0/0.0/0\nReceived: 10\nSent: 10\nConnections: 4\nOutstanding: 0\nZxid: 0x5\nMode: standalone\nNode count: 7\n"
 s< connection closed
 s> types cons
 s< " /127.0.0.1:1[1](queued=0,recved=4,sent=4,sid=0x18bcfe568000000,lop=EXIS,est=1700000000000,to=10000,lcxid=0x3,lzxid=0x4,lresp=0,llat=0,minlat=0,avglat=0,maxlat=0)\n /127.0.0.1:1[1](queued=0,recved=4,sent=4,sid=0x18bcfe568000001,lop=ADDW,est=1700000000000,to=20000,lcxid=0x3,lzxid=0x4,lresp=0,llat=0,minlat=0,avglat=0,maxlat=0)\n /127.0.0.1:1[1](queued=0,recved=2,sent=2,sid=0x18bcfe568000002,lop=SESS,est=1700000000000,to=10000,lcxid=0x0,lzxid=0x5,lresp=0,llat=0,minlat=0,avglat=0,maxlat=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n\n"
 s< connection closed
 s> types mntr
-s< "zk_version\t3.9.5-holdfast-0.1.0, built on an unknown day\nzk_server_state\tstandalone\nzk_avg_latency\t0.0\nzk_ephemerals_count\t2\nzk_num_alive_connections\t5\nzk_outstanding_requests\t0\nzk_znode_count\t7\nzk_global_sessions\t3\nzk_local_sessions\t0\nzk_packets_sent\t10\nzk_packets_received\t10\nzk_watch_count\t4\nzk_auth_failed_count\t1\nzk_min_latency\t0\nzk_max_latency\t0\nzk_approximate_data_size\t51\nzk_uptime\t1500\nzk_open_file_descriptor_count\tN\nzk_max_file_descriptor_count\tN\n"
+s< "zk_version\t3.9.5-holdfast-0.2.0, built on an unknown day\nzk_server_state\tstandalone\nzk_avg_latency\t0.0\nzk_ephemerals_count\t2\nzk_num_alive_connections\t5\nzk_outstanding_requests\t0\nzk_znode_count\t7\nzk_global_sessions\t3\nzk_local_sessions\t0\nzk_packets_sent\t10\nzk_packets_received\t10\nzk_watch_count\t4\nzk_auth_failed_count\t1\nzk_min_latency\t0\nzk_max_latency\t0\nzk_approximate_data_size\t51\nzk_uptime\t1500\nzk_open_file_descriptor_count\tN\nzk_max_file_descriptor_count\tN\n"
 s< connection closed
 s> types conf
 s< "tickTime=2000\nmaxClientCnxns=0\nminSessionTimeout=4000\nmaxSessionTimeout=40000\nserverId=0\n"
@@ -61,5 +61,5 @@ s> types crst
 s< "Connection stats reset.\n"
 s< connection closed
 s> types stat
-s< "Zookeeper version: 3.9.5-holdfast-0.1.0, built on an unknown day\nClients:\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n\nLatency min/avg/max: 0/0.0/0\nReceived: 0\nSent: 0\nConnections: 5\nOutstanding: 0\nZxid: 0x5\nMode: standalone\nNode count: 7\n"
+s< "Zookeeper version: 3.9.5-holdfast-0.2.0, built on an unknown day\nClients:\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n /127.0.0.1:1[1](queued=0,recved=0,sent=0)\n\nLatency min/avg/max: 0/0.0/0\nReceived: 0\nSent: 0\nConnections: 5\nOutstanding: 0\nZxid: 0x5\nMode: standalone\nNode count: 7\n"
 s< connection closed
