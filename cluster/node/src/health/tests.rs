@@ -166,3 +166,15 @@ fn copies_that_no_move_will_bring_are_problems() {
     });
     assert!(forgotten.ends_with("add a node that serves Kafka"), "{forgotten}");
 }
+
+#[test]
+fn only_a_node_with_an_outdated_catalog_lets_one_with_a_current_catalog_judge() {
+    let mut census = healthy(3);
+    assert_eq!(service::node_with_newer_catalog(&census), None);
+    census.is_catalog_current = false;
+    assert_eq!(service::node_with_newer_catalog(&census), Some(NodeId(1)));
+    stop(&mut census, 1);
+    assert_eq!(service::node_with_newer_catalog(&census), Some(NodeId(2)));
+    report(&mut census).replicas.get_mut(&CATALOG_GROUP).unwrap().is_current = false;
+    assert_eq!(service::node_with_newer_catalog(&census), None);
+}
