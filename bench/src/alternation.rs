@@ -75,7 +75,8 @@ pub async fn take<L: Workload>(
                 Some(_) => (u64::from(round + 1 == rounds), options.seconds.div_ceil(2)),
             };
             for server in (0..count).flat_map(|_| &servers).filter(|it| loads.contains(&(it.kind, cell))) {
-                let run = turn::<L>(server, cell, round, (warm_up, Duration::from_secs(seconds))).await?;
+                let run = turn::<L>(server, cell, round, (warm_up, Duration::from_secs(seconds))).await;
+                let run = run.map_err(|error| format!("{error}\n{}", server.last_output()))?;
                 eprintln!("{}", run.line());
                 runs.push(run);
             }

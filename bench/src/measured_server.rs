@@ -175,7 +175,7 @@ impl Server {
         data: PathBuf,
         is_ready: impl Fn() -> Option<Addresses>,
     ) -> BenchResult<Server> {
-        let log = paths::log(&data.file_name().unwrap_or_default().to_string_lossy());
+        let log = log_of(&data);
         if let Some(folder) = log.parent() {
             fs::create_dir_all(folder)?;
         }
@@ -209,6 +209,11 @@ impl Server {
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
+    }
+
+    /// Returns the end of the server's output, for an error. The next start of such a server replaces its log file.
+    pub(crate) fn last_output(&self) -> String {
+        format!("the last output of {}:\n{}", self.kind.name(), tail(&log_of(&self.data)))
     }
 
     pub fn pid(&self) -> u32 {
@@ -334,6 +339,11 @@ fn tail(log: &Path) -> String {
     let text = String::from_utf8_lossy(&text);
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(20)..].join("\n")
+}
+
+/// Returns the log file of the server whose data is in `data`.
+fn log_of(data: &Path) -> PathBuf {
+    paths::log(&data.file_name().unwrap_or_default().to_string_lossy())
 }
 
 /// Returns a loopback port that is currently free. If another process takes the port before the server does, the server

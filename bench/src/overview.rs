@@ -31,7 +31,7 @@ const COLD_ROWS: u64 = 2_100_000;
 /// The scale of `pgbench` with that size.
 const COLD_SCALE: u32 = 150;
 
-/// The pages with the table. Each has its own heading for it, and its own names for the operations.
+/// The pages with the table. They have the same rows, and the first one has the labels of this file.
 const PAGES: [&str; 2] = ["README.md", "README.zh-CN.md"];
 
 /// A row of the table.
@@ -76,7 +76,7 @@ pub async fn run(options: &Options) -> BenchResult<(Value, String, Vec<&'static 
     let mut all = Overview { options, figures: Vec::new(), raw: Vec::new(), failed: Vec::new() };
     all.measure::<Cql>(&[
         Row::new("CQL: write 1 KB", CassandraBatch, Write, 128, 2_000),
-        Row::new("CQL: read 1 KB", CassandraBatch, Read, 128, 5_000),
+        Row::new("CQL: read 1 KB, cached", CassandraBatch, Read, 128, 5_000),
     ])
     .await;
     all.measure::<CqlRows<COLD_ROWS>>(&[Row::new(
@@ -114,7 +114,7 @@ pub async fn run(options: &Options) -> BenchResult<(Value, String, Vec<&'static 
         Row::new("HDFS: create or rename a file", ServerKind::Hdfs, Create, 16, 0),
     ])
     .await;
-    if options.record.is_some() && options.only.is_empty() && all.failed.is_empty() {
+    if options.record.is_some() {
         publish(&all.figures)?;
     }
     Ok((all.raw.into(), table::format(&all.figures), all.failed))
@@ -151,11 +151,17 @@ impl Overview<'_> {
     }
 }
 
-/// Writes the table into the READMEs, and the plot into their picture.
+/// Writes the measured rows into the READMEs, and draws their picture again. The other rows stay.
 fn publish(figures: &[Figures]) -> BenchResult<()> {
+    let mut english = None;
     for path in PAGES.map(|page| paths::root().join(page)) {
-        let page = fs::read_to_string(&path)?;
-        fs::write(&path, replace_section(&page, "overview", |old| Ok(table::refill(old, figures)))?)?;
+        let page = replace_section(&fs::read_to_string(&path)?, "overview", |old| {
+            let new = table::refill(old, english.as_deref().unwrap_or(old), figures)?;
+            english.get_or_insert_with(|| new.clone());
+            Ok(new)
+        })?;
+        fs::write(&path, page)?;
     }
-    Ok(fs::write(paths::root().join("docs/images/cpu.svg"), plot::svg(figures))?)
+    let picture = plot::svg(&table::ratios(&english.unwrap_or_default()));
+    Ok(fs::write(paths::root().join("docs/images/cpu.svg"), picture)?)
 }

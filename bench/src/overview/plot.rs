@@ -1,25 +1,23 @@
 //! Draws the ratios of the CPU times as bars.
 
-use super::table::Figures;
-
 /// The width of the labels and that of the longest bar, in pixels.
 const LABELS: f64 = 230.0;
 const BARS: f64 = 440.0;
 
-pub(super) fn svg(all: &[Figures]) -> String {
-    let unit = BARS / all.iter().map(Figures::ratio).fold(1.0, f64::max);
+/// Draws a bar for each label and ratio.
+pub(super) fn svg(all: &[(&str, f64)]) -> String {
+    let unit = BARS / all.iter().map(|row| row.1).fold(1.0, f64::max);
     let bottom = 44 + 24 * all.len();
     let one = LABELS + unit;
-    let bar = |(top, row): (usize, &Figures)| {
-        let (ratio, baseline) = (row.ratio(), top + 13);
+    let bar = |(top, &(label, ratio)): (usize, &(&str, f64))| {
+        let baseline = top + 13;
         let colour = if ratio <= 1.0 { "#2563a8" } else { "#c2691d" };
         format!(
-            r##"<text x="{}" y="{baseline}" text-anchor="end">{}</text>
+            r##"<text x="{}" y="{baseline}" text-anchor="end">{label}</text>
 <rect x="{LABELS}" y="{top}" width="{:.0}" height="17" fill="{colour}"/>
 <text x="{:.0}" y="{baseline}" stroke="#fff" stroke-width="5" paint-order="stroke">{ratio:.2}</text>
 "##,
             LABELS - 10.0,
-            row.label,
             ratio * unit,
             LABELS + ratio * unit + 6.0,
         )

@@ -1,13 +1,16 @@
 //! Computes and formats the figures of the README's table.
 
-use crate::results::{Measurement, median};
+use crate::{
+    BenchResult,
+    results::{Measurement, median},
+};
 
 const HEADING: &str =
     "| operation | per second | CPU µs | CPU ratio (rounds) | p99 ms (at a rate) |\n|---|--:|--:|--:|--:|\n";
 
 /// The figures of one row. Each pair has Holdfast's figure, and then that of the original.
 pub(super) struct Figures {
-    pub(super) label: &'static str,
+    label: &'static str,
     per_second: [f64; 2],
     cpu_us: [f64; 2],
     /// Holdfast's CPU time for an operation divided by the original's, in each round.
@@ -42,11 +45,6 @@ impl Figures {
         }
     }
 
-    /// Returns the median ratio of the CPU times.
-    pub(super) fn ratio(&self) -> f64 {
-        median(self.ratios.clone())
-    }
-
     /// Formats the line of the table.
     pub(super) fn row(&self) -> String {
         format!("| {} {}", self.label, self.cells())
@@ -60,7 +58,7 @@ impl Figures {
         let p99 = self
             .p99_ms
             .map_or("–".to_owned(), |(rate, ms)| format!("{} ({})", pair(ms), rounded(rate.into())));
-        let ratio = format!("**{:.2}** ({lowest:.2}–{highest:.2})", self.ratio());
+        let ratio = format!("**{:.2}** ({lowest:.2}–{highest:.2})", median(self.ratios.clone()));
         format!("| {} | {} | {ratio} | {p99} |\n", pair(self.per_second), pair(self.cpu_us))
     }
 }
@@ -76,15 +74,26 @@ pub(super) fn format(all: &[Figures]) -> String {
     HEADING.to_owned() + &String::from_iter(all.iter().map(Figures::row))
 }
 
-/// Replaces the figures of a table. If it has as many rows as there are figures, it keeps its heading and its labels.
-pub(super) fn refill(table: &str, all: &[Figures]) -> String {
-    let lines = Vec::from_iter(table.lines());
-    let Some((heading, rows)) = lines.split_at_checked(2).filter(|(_, rows)| rows.len() == all.len()) else {
-        return format(all);
-    };
-    let label = |row: &str| row.split('|').nth(1).unwrap_or_default().to_owned();
-    let refilled = rows.iter().zip(all).map(|(row, figures)| format!("|{}{}", label(row), figures.cells()));
-    heading.join("\n") + "\n" + &String::from_iter(refilled)
+/// Replaces the figures in the measured rows of `table`. `english` has the same rows, with the labels of `all`.
+pub(super) fn refill(table: &str, english: &str, all: &[Figures]) -> BenchResult<String> {
+    let mut lines = Vec::from_iter(table.lines().map(|line| format!("{line}\n")));
+    for figures in all {
+        let position = english.lines().position(|row| cell(row, 0) == figures.label);
+        let line = position.and_then(|at| lines.get_mut(at));
+        let line = line.ok_or_else(|| format!("a README lacks the row {}", figures.label))?;
+        *line = format!("| {} {}", cell(line, 0), figures.cells());
+    }
+    Ok(lines.concat())
+}
+
+/// Returns the label and the ratio of each row that has figures.
+pub(super) fn ratios(table: &str) -> Vec<(&str, f64)> {
+    let ratio = |row| cell(row, 3).split("**").nth(1)?.parse().ok();
+    table.lines().filter_map(|row| Some((cell(row, 0), ratio(row)?))).collect()
+}
+
+fn cell(row: &str, column: usize) -> &str {
+    row.split('|').nth(column + 1).unwrap_or_default().trim()
 }
 
 /// Formats a number with two significant digits, and with commas between its thousands.
@@ -124,7 +133,9 @@ mod tests {
         ];
         let figures = [Figures::of("put", &Vec::from_iter(&runs))];
         let row = "| own name | 1,200,000 / 1,000 | 12 / 40 | **0.30** (0.25–0.35) | 2.0 / 2.0 (2,000) |\n";
-        assert_eq!(refill("a\nb\n| own name | 1 |\n", &figures), format!("a\nb\n{row}"));
-        assert!(refill("a\nb\n", &figures).starts_with(HEADING));
+        let refilled = refill("| other |\n| own name | 1 |\n", "| get |\n| put |\n", &figures).unwrap();
+        assert_eq!(refilled, format!("| other |\n{row}"));
+        assert_eq!(ratios(&refilled), [("own name", 0.3)]);
+        assert!(refill("| other |\n", "| get |\n", &figures).is_err());
     }
 }
