@@ -111,6 +111,8 @@ fn rounded(value: f64) -> String {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+
     use super::*;
     use crate::{
         load::{LoadPoint, Work},
