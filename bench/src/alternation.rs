@@ -35,7 +35,8 @@ const CLEANERS: usize = 64;
 
 /// Starts the servers of `loads`, measures each under its own loads, and stops them.
 ///
-/// In each round, a server has [`Suite::turns`] turns with each load. A load with a fixed rate has one turn at the end.
+/// A *turn* is one measurement of one server. Each round has [`Suite::turns`] turns for each load at full speed.
+/// A load with a fixed rate runs only once, in the last round.
 pub async fn take<L: Workload>(
     suite: Suite,
     loads: &[(ServerKind, LoadPoint)],

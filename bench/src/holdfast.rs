@@ -35,7 +35,7 @@ fn cargo(what: &[&str]) -> BenchResult<()> {
 pub(crate) async fn start() -> BenchResult<Server> {
     let data = paths::data(ServerKind::Holdfast.name());
     paths::emptied(&data)?;
-    // The replaced objects of ten minutes would fill the disk.
+    // By default, replaced objects stay for ten minutes, which would fill the disk.
     start_on(data, &["objects.release_delay_ms=5000".to_owned()]).await
 }
 

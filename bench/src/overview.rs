@@ -151,7 +151,7 @@ impl Overview<'_> {
     }
 }
 
-/// Writes the measured rows into the READMEs, and draws their picture again. The other rows stay.
+/// Writes the measured rows into the READMEs, and draws the plot again. The other rows keep their figures.
 fn publish(figures: &[Figures]) -> BenchResult<()> {
     let mut english = None;
     for path in PAGES.map(|page| paths::root().join(page)) {

@@ -27,7 +27,7 @@ pub(crate) async fn start() -> BenchResult<Server> {
     let mut command = Command::new(program);
     command.arg("server").arg(&data).arg("--address").arg(address.to_string());
     command.envs([("MINIO_ROOT_USER", KEY), ("MINIO_ROOT_PASSWORD", KEY), ("MINIO_BROWSER", "off")]);
-    // The replaced objects of five minutes would fill the disk.
+    // By default, replaced objects stay for five minutes, which would fill the disk.
     command.env("MINIO_API_DELETE_CLEANUP_INTERVAL", "5s");
     let is_ready = || {
         let response = ask(address, b"GET /minio/health/cluster HTTP/1.0\r\nHost: localhost\r\n\r\n").ok()?;

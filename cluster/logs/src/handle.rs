@@ -56,7 +56,7 @@ impl LogsHandle {
         completion: Completion<FoundBatches>,
     ) {
         let plan = ReadPlan::new(&log, selection);
-        // The receiver counts the batches, wherever they were read.
+        // The protocol counts the memory of the batches when it receives them, so this read must not count it too.
         if plan.file_bytes() <= MAX_SHORT_READ_BYTES
             && let Ok(found) = unmeasured(|| plan.execute(&self.context, partition, ReadTier::Memory))
         {

@@ -64,7 +64,7 @@ pub struct NodeUsage {
 
 impl Node {
     /// Asks all nodes, and returns the health of the cluster. Takes up to seven seconds if nodes or replicas are late, and
-    /// four more if the catalog of this node is.
+    /// four more if the catalog of this node is outdated.
     ///
     /// # Errors
     /// If the node has stopped.

@@ -141,7 +141,7 @@ impl Service for Reporter {
 }
 
 impl Reporter {
-    /// Returns the partitions, unless the node starts or stops.
+    /// Returns the handle for the partitions of topics, or `None` while the node starts or stops.
     pub(crate) fn logs(&self) -> Option<Arc<dyn Logs>> {
         self.logs.get()?.upgrade()
     }

@@ -15,7 +15,7 @@ use crate::{
     record_calls::{decode_answer, encode_answer},
 };
 
-/// Time limit for the other node. Its catalog is current, so it waits only for the reports.
+/// Limits the wait for another node's judgement. That node's catalog is current, so it waits only for the reports of the nodes.
 const LIMIT: Duration = census::REPORT_LIMIT.saturating_add(Duration::from_secs(1));
 
 #[derive(Serialize, Deserialize)]
@@ -40,7 +40,7 @@ impl Service for HealthService {
     }
 }
 
-/// Returns a node whose catalog is current, unless that of `census` is.
+/// Returns another node with a current catalog. Returns `None` if there is none, or if the local catalog is current.
 pub(super) fn node_with_newer_catalog(census: &Census) -> Option<NodeId> {
     let mut others = census.reports.iter().filter(|(id, _)| **id != census.cluster.local);
     let found =
