@@ -165,8 +165,8 @@ pub(crate) fn read_unchecked(disk: &Disk, run: &Run, tier: ReadTier) -> Result<b
 ///
 /// # Errors
 /// [`DiskError::Corrupt`] if the checksum is wrong.
-pub(crate) fn read_run(disk: &Disk, run: &Run) -> Result<bytes::Bytes, DiskError> {
-    read_adjacent(disk, std::slice::from_ref(run), ReadTier::Disk)
+pub(crate) fn read_run(disk: &Disk, run: &Run, tier: ReadTier) -> Result<bytes::Bytes, DiskError> {
+    read_adjacent(disk, std::slice::from_ref(run), tier)
 }
 
 /// Works like [`read_run`] for one or more runs that follow each other in a file, with a single read.

@@ -292,14 +292,12 @@ impl LogsContext {
 
     /// Returns the bytes of a run. If they are damaged, also asks for the run's repair.
     pub(crate) fn read_run(&self, group: GroupId, run: &Run, tier: ReadTier) -> Result<Bytes, DiskError> {
-        crate::batch_file::read_adjacent(&self.env.disk, std::slice::from_ref(run), tier).inspect_err(
-            |error| {
-                if let (DiskError::Corrupt { .. }, Some(file)) = (error, run.file()) {
-                    self.host.report_damage(file);
-                    self.post(Event::Damaged(group, run.clone()));
-                }
-            },
-        )
+        crate::batch_file::read_run(&self.env.disk, run, tier).inspect_err(|error| {
+            if let (DiskError::Corrupt { .. }, Some(file)) = (error, run.file()) {
+                self.host.report_damage(file);
+                self.post(Event::Damaged(group, run.clone()));
+            }
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! The run keeps its offsets and gets a gap, as after a compaction. So a pass in progress can still replace it.
 
+use core_types::ReadTier;
 use record_batch::{
     RecordBatchHeader,
     records::{self, Filtered},
@@ -14,7 +15,7 @@ use crate::{batch_file, message, run::Run};
 ///
 /// The batch with `start` stays whole if its records are not valid, or if the rest would exceed `max_batch_bytes`.
 pub(crate) fn cut(disk: &Disk, run: &Run, start: i64, max_batch_bytes: usize) -> Option<Run> {
-    let batches = RecordBatchHeader::split(batch_file::read_run(disk, run).ok()?);
+    let batches = RecordBatchHeader::split(batch_file::read_run(disk, run, ReadTier::Disk).ok()?);
     let mut kept: Vec<u8> = Vec::new();
     for (header, batch) in batches.filter(|(header, _)| header.end_offset() > start) {
         let filtered = match header.base_offset < start {

@@ -1,6 +1,6 @@
 //! Checks batch files, and begins the repair of damaged ones.
 
-use core_types::GroupId;
+use core_types::{GroupId, ReadTier};
 use runtime::Disk;
 
 use crate::{
@@ -55,7 +55,9 @@ fn verify_file(disk: &Disk, number: u64, report: &mut dyn FnMut(BatchFileFault))
         partitions.iter().flat_map(|stored| stored.runs.iter().map(|run| (stored.id.group, run)))
     {
         bytes += run.bytes as u64;
-        if let (Err(error), Place::File { position, .. }) = (batch_file::read_run(disk, run), &run.place) {
+        if let (Err(error), Place::File { position, .. }) =
+            (batch_file::read_run(disk, run, ReadTier::Disk), &run.place)
+        {
             report(fault(*position, Some(group), error.to_string()));
         }
     }
@@ -80,7 +82,9 @@ impl LogsContext {
         for (group, log) in self.replicas() {
             let runs: Vec<Run> =
                 log.lock().runs().filter(|run| run.file() == Some(number)).cloned().collect();
-            if let Some(run) = runs.into_iter().find(|run| batch_file::read_run(&self.env.disk, run).is_err())
+            if let Some(run) = runs
+                .into_iter()
+                .find(|run| batch_file::read_run(&self.env.disk, run, ReadTier::Disk).is_err())
             {
                 self.post(Event::Damaged(group, run));
                 damaged.push(group);

@@ -92,7 +92,7 @@ const MAX_HEADER_BYTES: u32 = 32 << 10;
 /// Smallest and largest flow-control window of an HTTP/2 connection, in bytes. A new connection gets its
 /// share of the memory budget. An upload sends one window per round trip, so distant clients need large
 /// windows.
-const CONNECTION_WINDOW: (usize, usize) = (1 << 20, 16 << 20);
+const CONNECTION_WINDOW: (usize, usize) = (1 << 20, 32 << 20);
 /// Ratio of the connection's window to the window of one stream.
 /// With 3, two requests whose bodies the service does not read cannot block the other requests.
 const STREAM_WINDOWS: u32 = 3;

@@ -29,12 +29,14 @@ pub(crate) struct HealthService(pub(crate) Reporter);
 
 impl Service for HealthService {
     fn handle(&self, _from: NodeId, request: IncomingMessage, responder: Responder) {
-        let request = record::decode::<HealthRequest>(&request, "request for the health");
-        let reporter = self.0.clone();
         let answer = encode_answer(responder);
+        let missed_chunks = match record::decode::<HealthRequest>(&request, "request for the health") {
+            Ok(request) => request.missed_chunks,
+            Err(error) => return answer.complete(Err(error.into())),
+        };
+        let reporter = self.0.clone();
         let on_census = on_completion(move |census: Result<Census, Error>| {
-            answer
-                .complete(census.and_then(|census| Ok(conclude(census, request?.missed_chunks, &reporter))));
+            answer.complete(census.map(|census| conclude(census, missed_chunks, &reporter)));
         });
         census::take(&self.0, on_census);
     }

@@ -124,9 +124,11 @@ fn full_disks_show_at_every_node_and_lose_nothing() {
     if !can_mount() {
         return skip("a test cannot mount a disk: user namespaces are disabled");
     }
-    let cluster = three_nodes("promise-full", |options| options.disk_of((200 + 5 * megabytes()) << 20));
+    let cluster = three_nodes("promise-full", |options| options.disk_of((400 + 5 * megabytes()) << 20));
     let mut probes = Probes::fill(&cluster.nodes[1..]);
-    probes.start_writing(50_000);
+    // At their usual rate, the probes of a fast machine would fill the other disks before the test does.
+    probes.run(json!(["start", 50_000, 0.3]));
+    probes.advance(LIMIT);
     let first = cluster.nodes[0].fill_disk();
     await_problem(&cluster.nodes, "the disk of node 1 is full");
     probes.advance(LIMIT);
