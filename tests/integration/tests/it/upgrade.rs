@@ -38,6 +38,8 @@ use crate::{
 const IN_BACKUP: [usize; 4] = [17_000, SMALL, SMALL, SMALL];
 /// Sizes of the later items, which are only in the WAL.
 const IN_LOG: [usize; 3] = [SMALL; 3];
+/// Size of the items that the clients write during an upgrade.
+const LOAD_BYTES: usize = 2_000;
 /// Time for which the clients use each mix of builds.
 const MIXED: Duration = Duration::from_secs(5);
 
@@ -55,8 +57,8 @@ fn a_cluster_under_load_gets_a_new_build_node_by_node() {
     );
     let mut probes = Probes::start(&names, &cluster.nodes, None);
     probes.write_megabytes(1);
-    probes.start_writing(2_000);
     for node in &mut cluster.nodes {
+        probes.start_writing(LOAD_BYTES);
         assert!(node.stop("TERM").success());
         probes.advance(LIMIT);
         node.use_build(&binary());
@@ -65,12 +67,15 @@ fn a_cluster_under_load_gets_a_new_build_node_by_node() {
         await_health(node);
         thread::sleep(MIXED);
         probes.advance(LIMIT);
+        // Writes during a check would make each further check longer, by minutes on a busy machine.
+        probes.stop_writing();
         probes.check();
     }
+    probes.start_writing(LOAD_BYTES);
     await_status(&cluster.nodes[0], "ranges of objects");
     probes.advance(LIMIT);
-    probes.check();
     probes.stop_writing();
+    probes.check();
     if let Ok(file) = env::var("HOLDFAST_UPGRADE_SUMMARY") {
         probes.run(json!(["summarize", file]));
     }
