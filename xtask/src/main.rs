@@ -33,7 +33,7 @@ const USAGE: &str = "usage: cargo xtask test [--more | --long [PART [FILTERS]] |
        cargo xtask check [COMMIT]
        cargo xtask promises [PROTOCOLS]
        cargo xtask fuzz [FILTER] [--seconds N]
-       cargo xtask dist [--check [archive] [wheel] [debian] [image] [compose] [helm]]
+       cargo xtask dist [--check [archive] [wheel] [debian] [image] [compose] [docker] [helm]]
        cargo xtask upgrade COMMIT|FILE
        cargo xtask tidy
        cargo xtask console

@@ -9,10 +9,9 @@ import shutil
 import sys
 import time
 
-from packages import binaries, containers, debian, docker, kubernetes
-
 from helpers.checks import say
 from helpers.terminals import scratch_folder
+from packages import binaries, containers, debian, docker, kubernetes
 
 CHECKS = {
     "archive": (binaries.check_archive, []),

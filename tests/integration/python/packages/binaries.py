@@ -4,11 +4,10 @@ import re
 import subprocess
 import sys
 
-from packages.containers import add_devices
-from packages.network import enter_network, use_all_protocols
-
 from helpers.checks import expect, expect_in, output_of, say
 from helpers.terminals import NETWORK, ROOT, code_blocks
+from packages.containers import add_devices
+from packages.network import enter_network, use_all_protocols
 
 
 def check_archive(dist, folder):

@@ -5,11 +5,10 @@ import os
 import shutil
 import subprocess
 
-from packages.network import enter_network, name_hosts, use_all_protocols
-
 from helpers.checks import expect, output_of
 from helpers.machines import Machine
 from helpers.terminals import NETWORK, ROOT
+from packages.network import enter_network, name_hosts, use_all_protocols
 
 
 def add_devices(root):

@@ -6,12 +6,11 @@ import pathlib
 import shutil
 import subprocess
 
-from packages.network import enter_network
-from production_page import HOME, follow_page
-
 from helpers.checks import expect, expect_in, output_of, soon
 from helpers.machines import PATIENCE_S
 from helpers.terminals import NETWORK, Terminal
+from packages.network import enter_network
+from pages.production import HOME, follow_page
 
 CGROUPS = [pathlib.Path("/sys/fs/cgroup", name) for name in [".", "unified", "systemd"]]
 

@@ -5,10 +5,9 @@ import os
 import shutil
 import subprocess
 
-from packages.network import enter_network
-
 from helpers.checks import expect, output_of, soon
 from helpers.terminals import NETWORK, ROOT
+from packages.network import enter_network
 from probes import PROBES, new_probe, patiently
 
 PORTS = {

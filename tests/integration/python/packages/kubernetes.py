@@ -10,12 +10,12 @@ import urllib.request
 
 import psycopg
 from confluent_kafka.admin import AdminClient
-from packages.containers import Container, Image
-from packages.network import enter_network, name_hosts
 
 from helpers.checks import expect, output_of, soon
 from helpers.machines import Machine
 from helpers.terminals import NETWORK, ROOT, code_blocks
+from packages.containers import Container, Image
+from packages.network import enter_network, name_hosts
 
 
 def start_api_server(folder):
