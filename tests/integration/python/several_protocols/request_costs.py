@@ -14,7 +14,7 @@ import sys
 import urllib.request
 from collections import namedtuple
 
-from helpers.checks import expect, say
+from helpers.checks import expect, output_of, say
 from probes import new_probe, patiently
 
 PROCESS, NODE, PROTOCOLS = pathlib.Path("/proc", sys.argv[1]), json.loads(sys.argv[2]), sys.argv[3:]
@@ -40,6 +40,10 @@ RECORDED = {
 }
 # A count may exceed its record by a tenth, and by this number.
 SLACK = Counts(allocations=10, system_calls=1, sleeps=2, copies=0.5)
+# A thread also sleeps while it waits for a device, so the sleeps are compared only if the data is in memory.
+ARGUMENTS = (PROCESS / "cmdline").read_text().split("\0")
+if output_of("stat", "--file-system", "--format=%T", ARGUMENTS[ARGUMENTS.index("--data-dir") + 1]) != "tmpfs\n":
+    SLACK = SLACK._replace(sleeps=float("inf"))
 
 
 def get(path):
