@@ -15,7 +15,7 @@ use crate::{
     record_calls::{decode_answer, encode_answer},
 };
 
-/// Limits the wait for another node's judgement. That node's catalog is current, so it waits only for the reports of the nodes.
+/// Time limit of a health request to another node. That node has a current catalog, so it waits only for the nodes' reports.
 const LIMIT: Duration = census::REPORT_LIMIT.saturating_add(Duration::from_secs(1));
 
 #[derive(Serialize, Deserialize)]

@@ -38,7 +38,7 @@ use crate::{
 const IN_BACKUP: [usize; 4] = [17_000, SMALL, SMALL, SMALL];
 /// Sizes of the later items, which are only in the WAL.
 const IN_LOG: [usize; 3] = [SMALL; 3];
-/// Size of the items that the clients write during an upgrade.
+/// Size of the items that the clients write during an upgrade, in bytes.
 const LOAD_BYTES: usize = 2_000;
 /// Time for which the clients use each mix of builds.
 const MIXED: Duration = Duration::from_secs(5);
