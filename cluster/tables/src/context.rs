@@ -241,6 +241,13 @@ impl TablesContext {
         self.timestamps.next(log, self.check_schema().is_ok())
     }
 
+    /// Returns the time for a ballot: see [`Timestamps::next_ballot_time`]. Fails as busy without the current schema,
+    /// because the node may then have compared its clock with no other.
+    pub(crate) fn next_ballot_time(&self, log: &LogWriter, floor: Hlc) -> Result<Option<Hlc>, Error> {
+        self.check_schema()?;
+        self.timestamps.next_ballot_time(log, floor)
+    }
+
     /// Fails as busy until this node has all schema changes that were acknowledged before its start.
     pub fn check_schema(&self) -> Result<(), Error> {
         if self.can_have_peers && !self.has_current_schema.load(Ordering::Acquire) {

@@ -161,3 +161,20 @@ fn a_fast_clock_that_is_in_doubt_does_not_advance_the_hybrid_clock() {
     cluster.run_ticks(4 * ANSWER_TICKS);
     assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::All), Ok(()));
 }
+
+#[test]
+fn a_serial_read_takes_no_ballot_from_the_fast_clock_of_a_node_that_has_started_alone() {
+    let (mut cluster, table) = voters_with_table();
+    (1..=3).for_each(|id| cluster.crash(id));
+    shift_clock(&mut cluster, 3, YEAR_S);
+    cluster.start(3);
+    let read = power_cut::whole_partition(table, row(table, 1).key, Consistency::Serial);
+    let store = cluster.node(3).store();
+    let permit = permit(store, Action::Read, Resource::Table(table));
+    let answer = future_of(|done| store.tables.read(permit, read, done));
+    cluster.run_ticks(ANSWER_TICKS);
+    assert_eq!(answer.result_now().unwrap_err().kind, ErrorKind::Busy);
+    [1, 2].into_iter().for_each(|id| cluster.start(id));
+    cluster.run_ticks(4 * ANSWER_TICKS);
+    assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::All), Ok(()));
+}
