@@ -167,9 +167,10 @@ fn a_backup_lacks_no_file_or_folder_of_any_protocol() {
     need_python!();
     let node = encryption::start_encrypted("backup-folders");
     run_steps(&node, &["create", "fill", "write=first"]);
+    // The number of these files depends on timing: a batch file takes all that arrived while the previous one was written.
+    let large_kinds = BTreeSet::from(["tree/.tree", "batches/.batches"].map(String::from));
     eventually("the node has SSTs and batch files", LIMIT, || {
-        let has_files = |folder: &str| names_in(&node.data().join(folder)).len() > 2;
-        (has_files("tree") && has_files("batches")).then_some(())
+        large_kinds.is_subset(&kinds_of_files(node.data())).then_some(())
     });
     operate(&node, &["snapshot", "save", "first"]);
 
@@ -179,7 +180,9 @@ fn a_backup_lacks_no_file_or_folder_of_any_protocol() {
     let data = node.scratch().join("restored");
     check_exit(&target.restore(&data, &["--config", &settings_of(&node)]), 0, "");
     // Temporary files are gone by now.
-    let mut lacking = &(&before & &kinds_of_files(node.data())) - &kinds_of_files(&data);
+    let lasting = &before & &kinds_of_files(node.data());
+    assert!(large_kinds.is_subset(&lasting), "{lasting:?}");
+    let mut lacking = &lasting - &kinds_of_files(&data);
     lacking.retain(|path| {
         let top = path.split('/').next().unwrap().trim_end_matches("first");
         !LEFT_OUT.contains(&top) && !LEFT_OUT.contains(&path.as_str())
