@@ -1,7 +1,7 @@
 """Counts what a debug build of the server does for one write of each probe, and fails if a count has risen.
 
-The arguments are the id of the server's process, its listeners as JSON, and the protocols. Background work only adds to
-a count, so the lowest count of many writes is nearly the same on a busy machine.
+The arguments are the id of the server's process, its data directory, its listeners as JSON, and the protocols.
+Background work only adds to a count, so the lowest count of many writes is nearly the same on a busy machine.
 
 After a change that lowers a count, or that must raise it, copy the printed line into `RECORDED`. Take it on
 a quiet machine, where threads sleep more often."""
@@ -17,7 +17,8 @@ from collections import namedtuple
 from helpers.checks import expect, output_of, say
 from probes import new_probe, patiently
 
-PROCESS, NODE, PROTOCOLS = pathlib.Path("/proc", sys.argv[1]), json.loads(sys.argv[2]), sys.argv[3:]
+PROCESS, DATA = pathlib.Path("/proc", sys.argv[1]), sys.argv[2]
+NODE, PROTOCOLS = json.loads(sys.argv[3]), sys.argv[4:]
 # The kernel shortens the names of threads.
 SHARED_THREADS = ["holdfast-wal", "holdfast-read", "holdfast-comput"]
 SMALL, LARGE = "s" * 100, "l" * 100_000
@@ -41,8 +42,7 @@ RECORDED = {
 # A count may exceed its record by a tenth, and by this number.
 SLACK = Counts(allocations=10, system_calls=1, sleeps=2, copies=0.5)
 # A thread also sleeps while it waits for a device, so the sleeps are compared only if the data is in memory.
-ARGUMENTS = (PROCESS / "cmdline").read_text().split("\0")
-if output_of("stat", "--file-system", "--format=%T", ARGUMENTS[ARGUMENTS.index("--data-dir") + 1]) != "tmpfs\n":
+if output_of("stat", "--file-system", "--format=%T", DATA) != "tmpfs\n":
     SLACK = SLACK._replace(sleeps=float("inf"))
 
 

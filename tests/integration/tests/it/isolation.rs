@@ -15,7 +15,7 @@ use crate::{
         Program, Server, ServerOptions,
         cluster::{Cluster, LIMIT, await_health, tool},
         eventually, http,
-        probes::{Probes, client_protocols, selected_protocols},
+        probes::{Probes, SMALL, client_protocols, selected_protocols},
         time_limit,
         users::{ADMIN, PASSWORD, add_keys, operate},
     },
@@ -60,7 +60,7 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     // Other clients hold the locks, because the lock of SQL needs a transaction that stays open.
     let mut lock_holders = Probes::start(&client_protocols(), &cluster.nodes, Some(ADMIN));
     lock_holders.run(json!(["lock", 0]));
-    probes.start_writing_slowly();
+    probes.start_writing_slowly(SMALL);
     let terms_before = terms(node);
 
     for protocol in selected_protocols().into_iter().chain(["http".to_owned()]) {

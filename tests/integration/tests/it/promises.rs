@@ -78,8 +78,12 @@ fn a_write_needs_no_more_allocations_copies_system_calls_and_threads_than_record
     server.stop("TERM");
     server.use_debug_build();
     server.restart();
-    let arguments =
-        [vec![server.pid().to_string(), json!(server.listeners()).to_string()], client_protocols()].concat();
+    let node = [
+        server.pid().to_string(),
+        server.data().display().to_string(),
+        json!(server.listeners()).to_string(),
+    ];
+    let arguments = [node.to_vec(), client_protocols()].concat();
     let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
     println!("{}", Program::run(&server, "several_protocols/request_costs.py", &arguments).join("\n"));
 }
@@ -108,7 +112,7 @@ fn three_nodes_lose_nothing_by_a_kill_or_a_restore() {
     need_python!();
     let mut cluster = three_nodes("promise-short", ServerOptions::large_files);
     let mut probes = Probes::fill(&cluster.nodes);
-    probes.start_writing_slowly();
+    probes.start_writing_slowly(SMALL);
     cluster.nodes.iter_mut().for_each(Server::kill);
     cluster.nodes.iter_mut().for_each(Server::restart);
     probes.advance(LIMIT);
@@ -127,8 +131,7 @@ fn full_disks_show_at_every_node_and_lose_nothing() {
     let cluster = three_nodes("promise-full", |options| options.disk_of((400 + 5 * megabytes()) << 20));
     let mut probes = Probes::fill(&cluster.nodes[1..]);
     // At their usual rate, the probes of a fast machine would fill the other disks before the test does.
-    probes.run(json!(["start", 50_000, 0.3]));
-    probes.advance(LIMIT);
+    probes.start_writing_slowly(50_000);
     let first = cluster.nodes[0].fill_disk();
     await_problem(&cluster.nodes, "the disk of node 1 is full");
     probes.advance(LIMIT);
@@ -164,7 +167,7 @@ fn a_planned_promotion_of_the_standby_loses_nothing() {
         let options = launch("promise-follower", cluster.certificates(), "other", None);
         target.follower(options.small_files().files_for(megabytes()), id).begin()
     });
-    probes.start_writing_slowly();
+    probes.start_writing_slowly(SMALL);
     await_health(&cluster.nodes[0]);
     // Without the target, the primary goes on. A node that restarts does not wait for it either.
     store.kill();
@@ -183,7 +186,7 @@ fn a_planned_promotion_of_the_standby_loses_nothing() {
     probes.stop_writing();
     probes.connect(&followers);
     probes.check();
-    probes.start_writing_slowly();
+    probes.start_writing_slowly(SMALL);
     probes.advance(LIMIT);
     await_health(&followers[0]);
 }
@@ -280,7 +283,7 @@ fn clients_go_on_through_the_majority_while_their_node_is_cut_off() {
     need_python!();
     let cluster = three_nodes("promise-cut", |options| options);
     let mut probes = Probes::fill(&cluster.nodes);
-    probes.start_writing_slowly();
+    probes.start_writing_slowly(SMALL);
     cluster.proxy_network.part(&[0], &[1, 2]);
     let began = Instant::now();
     while began.elapsed() < CUT {

@@ -90,9 +90,9 @@ impl Probes {
         self.advance(LIMIT);
     }
 
-    /// Writes three small items each second. At their usual rate, the probes take the CPU time that long tests need.
-    pub(crate) fn start_writing_slowly(&mut self) {
-        self.run(json!(["start", SMALL, 0.3]));
+    /// Writes three items each second. At their usual rate, the probes take the CPU time that long tests need.
+    pub(crate) fn start_writing_slowly(&mut self, item_bytes: usize) {
+        self.run(json!(["start", item_bytes, 0.3]));
         self.advance(LIMIT);
     }
 

@@ -19,7 +19,7 @@ use crate::{
         SeededRng, Server, ServerOptions,
         cluster::{LIMIT, await_health, await_problem, tool},
         eventually,
-        probes::{Probes, megabytes, selected_protocols, with_features},
+        probes::{Probes, SMALL, megabytes, selected_protocols, with_features},
         raw_cql::{ALL, ONE, QUORUM, RawCqlConnection},
         server::binary,
     },
@@ -52,7 +52,7 @@ impl Operator {
         let first = ServerOptions::new("operator").flags(&["--locality", "zone=a"]).start();
         let mut probes = Probes::start(&with_features(protocols), std::slice::from_ref(&first), None);
         probes.write_megabytes(megabytes());
-        probes.start_writing_slowly();
+        probes.start_writing_slowly(SMALL);
         let mut operator = Operator { nodes: BTreeMap::new(), last_id: 0, addresses: Arc::default(), probes };
         operator.register(first);
         operator

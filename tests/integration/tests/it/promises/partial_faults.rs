@@ -55,7 +55,7 @@ fn no_client_notices_that_one_of_three_clocks_jumps() {
     let mut cluster =
         three_nodes("promise-clocks", |options| options.with_shifted_clock().flags(&FREQUENT_EXPIRY));
     let mut probes = Probes::fill(&cluster.nodes);
-    probes.start_writing_slowly();
+    probes.start_writing_slowly(SMALL);
     probes.run(json!(["forget_delays"]));
     for (at, seconds) in
         (0..3).flat_map(|at| [-30, 3_650 * DAY_S, -3_650 * DAY_S].map(|seconds| (at, seconds)))

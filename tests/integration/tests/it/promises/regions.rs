@@ -9,7 +9,7 @@ use crate::{
         Program, Server,
         cluster::{Cluster, LIMIT, await_health, groups, tool},
         eventually,
-        probes::Probes,
+        probes::{Probes, SMALL},
         time_limit,
         users::operate,
     },
@@ -59,7 +59,7 @@ fn all_protocols_go_on_after_the_loss_of_each_region() {
         assert!(found.contains("survives the loss of any region"), "{found}");
         // Each node adds a reading of all items, and many protocols need round trips for each item.
         probes.connect(cluster.nodes[lost.end..].iter().chain(&cluster.nodes[..lost.start]).take(2));
-        probes.start_writing_slowly();
+        probes.start_writing_slowly(SMALL);
         cluster.nodes[lost.clone()].iter_mut().for_each(Server::kill);
         probes.advance(time_limit(RECOVERY_LIMIT));
         probes.stop_writing();

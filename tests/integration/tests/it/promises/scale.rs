@@ -17,7 +17,7 @@ use crate::{
         backups::{BackupTarget, check_exit, names_in},
         cluster::{LIMIT, await_health, await_problem, await_status, certificates, groups, launch, tool},
         eventually, http,
-        probes::{Probes, client_protocols, with_features},
+        probes::{Probes, SMALL, client_protocols, with_features},
         root,
         server::can_mount,
         skip,
@@ -210,7 +210,7 @@ fn a_nearly_full_node_gives_replicas_away_and_a_decommission_needs_room() {
         }
     });
     let mut probes = Probes::fill(&nodes.all[..3]);
-    probes.start_writing_slowly();
+    probes.start_writing_slowly(SMALL);
     await_health(&nodes.all[0]);
     assert_eq!(nodes.count_on(4, "volumes"), 48);
 
@@ -281,7 +281,7 @@ fn three_nodes_become_nine_and_three_again_under_load() {
         probes.write_megabytes(megabytes);
         probes
     });
-    all_probes.iter_mut().for_each(Probes::start_writing_slowly);
+    all_probes.iter_mut().for_each(|probes| probes.start_writing_slowly(SMALL));
     let total_received = |nodes: &[Server]| -> f64 {
         nodes.iter().map(|node| http::metric(node.http(), "holdfast_transport_received_bytes_total")).sum()
     };
