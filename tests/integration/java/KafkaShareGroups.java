@@ -63,12 +63,14 @@ public class KafkaShareGroups {
         return member;
     }
 
+    /** Polls once. Afterwards, the member may go on fetching in the background until it has acquired further records. */
+    static List<ConsumerRecord<String, String>> poll(ShareConsumer<String, String> member) {
+        return StreamSupport.stream(member.poll(Duration.ofMillis(100)).spliterator(), false).toList();
+    }
+
     static List<ConsumerRecord<String, String>> next(ShareConsumer<String, String> member) throws Exception {
         var records = new ArrayList<ConsumerRecord<String, String>>();
-        soon("records arrive", () -> {
-            member.poll(Duration.ofMillis(100)).forEach(records::add);
-            return !records.isEmpty();
-        });
+        soon("records arrive", () -> records.addAll(poll(member)));
         return records;
     }
 
@@ -93,12 +95,21 @@ public class KafkaShareGroups {
         produce("split", 200);
         var seen = new ArrayList<Long>();
         try (var one = member("split"); var other = member("split")) {
-            for (int round = 0; round < 10; round++) {
+            for (int round = 0; round < 8; round++) {
                 List<ConsumerRecord<String, String>> first = next(one), second = next(other);
                 Stream.concat(first.stream(), second.stream()).forEach(record -> seen.add(Long.parseLong(record.value())));
                 expect(List.of(finish(other, second, AcknowledgeType.ACCEPT), finish(one, first, AcknowledgeType.ACCEPT)),
                     List.of(List.of(), List.of()), "errors");
             }
+            // A member may have fetched ahead, so the last records need not come in turn.
+            soon("all records arrive", () -> {
+                for (var member : List.of(one, other)) {
+                    var records = poll(member);
+                    records.forEach(record -> seen.add(Long.parseLong(record.value())));
+                    expect(finish(member, records, AcknowledgeType.ACCEPT), List.of(), "errors");
+                }
+                return seen.size() >= 200;
+            });
             expect(seen.stream().sorted().toList(), LongStream.range(0, 200).boxed().toList(), "each record comes once");
             var described = admin.describeShareGroups(List.of("split")).all().get().get("split");
             expect(List.of(described.groupState(), described.members().size()), List.of(GroupState.STABLE, 2), "description");
@@ -115,19 +126,30 @@ public class KafkaShareGroups {
         fails(admin.describeShareGroups(List.of("split")).all(), GroupIdNotFoundException.class);
     }
 
-    static void unfinishedRecordsComeAgain() throws Exception {
-        create("again", "record.lock.duration.ms=2000", "delivery.count.limit=3");
+    static void recordsComeAgainAfterTheirLock() throws Exception {
+        create("again", "record.lock.duration.ms=2000");
         produce("again", 3);
         try (var slow = member("again"); var other = member("again")) {
             var kept = next(slow);
             var expired = next(other);
-            expect(show(expired), "0:2 1:2 2:2", "records whose lock has ended");
             expect(finish(slow, kept, AcknowledgeType.ACCEPT), List.of(InvalidRecordStateException.class), "a late acknowledgement");
-            finish(other, expired, AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.REJECT);
-            var released = next(other);
-            expect(show(released), "1:3", "the released record");
-            finish(other, released, AcknowledgeType.RELEASE);
-            soon("the limit of deliveries finishes the record", () -> progress("again").equals("3 lag 0"));
+            // The slow member may have got the second delivery too, in the background.
+            var second = "0:2 1:2 2:2";
+            expect(show(expired), show(poll(slow)).equals(second) ? "0:3 1:3 2:3" : second, "records whose lock has ended");
+        }
+    }
+
+    static void releasedRecordsComeAgain() throws Exception {
+        create("released", "delivery.count.limit=3");
+        produce("released", 3);
+        try (var member = member("released")) {
+            finish(member, next(member), AcknowledgeType.ACCEPT, AcknowledgeType.RELEASE, AcknowledgeType.REJECT);
+            for (var delivery : List.of("1:2", "1:3")) {
+                var released = next(member);
+                expect(show(released), delivery, "the released record");
+                finish(member, released, AcknowledgeType.RELEASE);
+            }
+            soon("the limit of deliveries finishes the record", () -> progress("released").equals("3 lag 0"));
         }
     }
 
@@ -155,6 +177,8 @@ public class KafkaShareGroups {
             var topic = admin.describeTopics(List.of("jobs")).allTopicNames().get().get("jobs");
             System.out.println("leader " + topic.partitions().get(0).leader().id());
             System.in.read();
+            // Otherwise, this member could acquire the records again at the new leader, in the background.
+            first.close(Duration.ZERO);
             var again = next(second);
             expect(again.stream().map(ConsumerRecord::offset).toList(), List.of(0L, 2L), "records after the kill");
             expect(finish(second, again, AcknowledgeType.ACCEPT), List.of(), "errors");
@@ -166,7 +190,8 @@ public class KafkaShareGroups {
         address = arguments[0];
         try (var opened = admin = Admin.create(Map.of("bootstrap.servers", address))) {
             membersSplitOnePartition();
-            unfinishedRecordsComeAgain();
+            recordsComeAgainAfterTheirLock();
+            releasedRecordsComeAgain();
             abortedRecordsAreSkipped();
             unacknowledgedRecordsSurviveTheirNode();
         }
