@@ -68,6 +68,10 @@ pub(crate) struct ConsumerRecord {
     pub(crate) known_epoch: i32,
     /// `true` if a static member has stopped. Its successor gets its partitions.
     pub(crate) is_away: bool,
+    /// `true` if a JoinGroup has changed the partitions of a classic member but not its epoch, and no SyncGroup has followed.
+    /// That JoinGroup may have been a late one, whose answer the member never got.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) must_sync: bool,
     /// The partitions that the member should have, those that it may use, and those that it must still give up.
     pub(crate) target: Partitions,
     pub(crate) assigned: Partitions,

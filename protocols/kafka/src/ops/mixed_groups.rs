@@ -82,7 +82,7 @@ pub(super) async fn sync(
     let name = MemberName { id: &request.member_id, instance_id: request.group_instance_id.as_deref() };
     let (assigned, stored) = leadership.with_group(&request.group_id, |group, now| {
         let group = group.with_consumers().ok_or(CONVERTED)?;
-        Ok((group.hear_classic(name, request.generation_id, now)?.assigned.clone(), group.stored()))
+        Ok((group.classic_sync(name, request.generation_id, now)?, group.stored()))
     })?;
     stored.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
     Ok(SyncGroupResponse {

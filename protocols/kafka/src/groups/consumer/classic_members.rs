@@ -3,12 +3,15 @@
 //! The JoinGroup of such a member counts as a heartbeat of the consumer protocol, and its epoch is its generation. SyncGroup
 //! returns its partitions. Its Heartbeat tells it to join again whenever it could come nearer to its target.
 
+use std::mem;
+
 use api::Topics;
 
-use super::{ConsumerGroup, Heartbeat, JOINING, MAX_PARTITIONS};
+use super::{ConsumerGroup, Heartbeat, JOINING, MAX_PARTITIONS, Member, Progress};
 use crate::{
     errors::ErrorCode,
     groups::{
+        assignors::Partitions,
         classic::{CONSUMER, MemberName, Now},
         consumer_format::{ClassicSubscription, read_assignment},
         consumer_record::{ConsumerRecord, Profile, Subscription},
@@ -53,6 +56,7 @@ impl ConsumerGroup {
                 oldest_epoch: epoch,
                 known_epoch: epoch,
                 is_away: false,
+                must_sync: false,
                 target: assigned.clone(),
                 assigned,
                 revoking,
@@ -151,27 +155,42 @@ impl ConsumerGroup {
             known => known?.epoch,
         };
         let (id, profile) = (beat.member_id.clone(), beat.profile.clone());
-        let epoch = self.heartbeat(beat, count, now)?.epoch;
+        let known_epoch = beat.epoch;
+        let Progress { epoch, has_changed, .. } = self.heartbeat(beat, count, now)?;
         if let Some(member) = self.members.get_mut(&id) {
             self.must_store |= member.record.profile != profile;
             member.record.profile = profile;
+            member.record.must_sync |= has_changed && epoch == known_epoch;
         }
         Ok(epoch)
     }
 
     /// Returns a member of the classic protocol if it has this generation, and renews its session.
-    pub(crate) fn hear_classic(
+    fn hear_classic(
         &mut self,
         name: MemberName<'_>,
         generation: i32,
         now: Now,
-    ) -> Result<&ConsumerRecord, ErrorCode> {
+    ) -> Result<&mut Member, ErrorCode> {
         if self.classic_member(name)?.epoch != generation {
             return Err(ErrorCode::IllegalGeneration);
         }
         let member = self.members.get_mut(name.id).ok_or(ErrorCode::UnknownMemberId)?;
         member.heard_at = now;
-        Ok(&member.record)
+        Ok(member)
+    }
+
+    /// Takes a SyncGroup, and returns the member's partitions. The caller must wait for [`ConsumerGroup::stored`] before it answers.
+    pub(crate) fn classic_sync(
+        &mut self,
+        name: MemberName<'_>,
+        generation: i32,
+        now: Now,
+    ) -> Result<Partitions, ErrorCode> {
+        let record = &mut self.hear_classic(name, generation, now)?.record;
+        let assigned = record.assigned.clone();
+        self.must_store |= mem::take(&mut record.must_sync);
+        Ok(assigned)
     }
 
     /// Takes a Heartbeat of the classic protocol. `is_outdated` says whether a subscription lacks topics that exist now.
@@ -182,12 +201,11 @@ impl ConsumerGroup {
         is_outdated: impl Fn(&Subscription) -> bool,
         now: Now,
     ) -> Result<(), ErrorCode> {
-        self.hear_classic(name, generation, now)?;
-        let Some(member) = self.members.get_mut(name.id) else { return Ok(()) };
         // From here on, the member has its rebalance timeout to give up partitions.
-        self.must_store |= member.begin_revoking(now);
+        self.must_store |= self.hear_classic(name, generation, now)?.begin_revoking(now);
         let record = &self.members[name.id].record;
         let must_join = record.epoch != self.epoch
+            || record.must_sync
             || !record.revoking.is_empty()
             || is_outdated(&record.subscription)
             || record.target.difference(&record.assigned).any(|key| self.is_free(key));

@@ -131,13 +131,13 @@ fn a_classic_member_joins_again_to_give_up_a_partition_and_its_successor_fences_
     let (mut group, none) = (ConsumerGroup::new(0, [].into(), 0), Partitions::new());
     let name = MemberName { id: "old", instance_id: Some("one") };
     assert_eq!(classic_join(&mut group, "old", true, &none), Ok(1));
-    let both = group.hear_classic(name, 1, 0).unwrap().assigned.clone();
+    let both = group.classic_sync(name, 1, 0).unwrap();
     assert_eq!((both.len(), group.classic_heartbeat(name, 1, |_| false, 0)), (2, Ok(())));
     assert!(send(&mut group, beat("b", JOINING, &none), 0).unwrap().is_waiting);
     assert_eq!(group.classic_heartbeat(name, 1, |_| false, 0), Err(ErrorCode::RebalanceInProgress));
     assert_eq!(classic_join(&mut group, "old", false, &both), Ok(1));
     assert!(send(&mut group, beat("b", 2, &none), 0).unwrap().is_waiting);
-    let kept = group.hear_classic(name, 1, 0).unwrap().assigned.clone();
+    let kept = group.classic_sync(name, 1, 0).unwrap();
     assert_eq!(classic_join(&mut group, "old", false, &kept), Ok(2));
     assert_eq!(send(&mut group, beat("b", 2, &none), 0).unwrap().assigned, &both - &kept);
     assert_eq!(group.check_commit("old", 1), Err(ErrorCode::IllegalGeneration));
@@ -145,5 +145,24 @@ fn a_classic_member_joins_again_to_give_up_a_partition_and_its_successor_fences_
     assert_eq!(classic_join(&mut group, "new", true, &none), Ok(2));
     assert_eq!(group.classic_heartbeat(name, 2, |_| false, 0), Err(ErrorCode::FencedInstanceId));
     assert_eq!(classic_join(&mut group, "old", false, &none), Err(ErrorCode::FencedInstanceId));
-    assert_eq!(group.hear_classic(MemberName { id: "new", ..name }, 2, 0).unwrap().assigned, kept);
+    assert_eq!(group.classic_sync(MemberName { id: "new", ..name }, 2, 0).unwrap(), kept);
+}
+
+#[test]
+fn a_classic_member_joins_again_if_a_late_join_has_given_it_a_partition() {
+    let (mut group, none) = (ConsumerGroup::new(0, [].into(), 0), Partitions::new());
+    let name = MemberName { id: "a", instance_id: Some("one") };
+    let both = send(&mut group, beat("b", JOINING, &none), 0).unwrap().assigned;
+    assert_eq!(classic_join(&mut group, "a", true, &none), Ok(2));
+    assert_eq!(group.classic_sync(name, 2, 0), Ok(none.clone()));
+    let kept = send(&mut group, beat("b", 1, &both), 0).unwrap().assigned;
+    send(&mut group, beat("b", 1, &kept), 0).unwrap();
+    // The member no longer waits for the answer to this request, and the coordinator changes.
+    assert_eq!(classic_join(&mut group, "a", false, &none), Ok(2));
+    let stored = group.take_generation(0).unwrap();
+    let mut group = ConsumerGroup::new(stored.number, stored.consumers.unwrap(), 0);
+    assert_eq!(group.classic_heartbeat(name, 2, |_| false, 0), Err(ErrorCode::RebalanceInProgress));
+    assert_eq!(classic_join(&mut group, "a", false, &none), Ok(2));
+    assert_eq!(group.classic_sync(name, 2, 0), Ok(&both - &kept));
+    assert_eq!(group.classic_heartbeat(name, 2, |_| false, 0), Ok(()));
 }
