@@ -5,7 +5,7 @@ mod objects;
 pub(crate) mod scale;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash, Hasher},
     sync::{
         Arc,
@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use core_types::GroupId;
+use core_types::{GroupId, NodeId};
 use runtime::{
     Clock, Entropy,
     simulation::{Network, OperatorFiles},
@@ -350,14 +350,18 @@ impl ServerSimulation {
     }
 
     async fn has_all_members(&self) -> bool {
+        let running = self.hosts.iter().filter_map(|host| Some(host.fabric()?.identity().node)).collect();
         for host in &self.hosts {
             let Some(node) = host.fabric() else { return false };
             let Ok(status) = node.status().await else { return false };
             let ranges = node.store().catalog.cluster().ranges.clone();
             let is_settled = |range: &api::ReplicaSet| range.replicas.len() == 3 && !range.is_moving();
-            let has_voters =
-                |it: &node::ReplicaStatus| it.members.voters.len() == 3 && it.outgoing_voters.is_empty();
-            if !(self.lists_all_members(&status)
+            let has_voters = |it: &node::ReplicaStatus| {
+                it.members.voters.len() == 3
+                    && it.members.voters.is_subset(&running)
+                    && it.outgoing_voters.is_empty()
+            };
+            if !(Self::lists_all_members(&status, &running)
                 && ranges.iter().all(is_settled)
                 && status.ranges.iter().all(has_voters))
             {
@@ -367,13 +371,12 @@ impl ServerSimulation {
         true
     }
 
-    fn lists_all_members(&self, node_status: &node::NodeStatus) -> bool {
-        let running = self.hosts.iter().filter_map(|host| Some(host.fabric()?.identity().node)).collect();
+    fn lists_all_members(node_status: &node::NodeStatus, running: &BTreeSet<NodeId>) -> bool {
         let is_complete = |id| {
             let group = node_status.groups.iter().find(|group| group.group == GroupId(id));
             group.is_some_and(|group| {
                 let (voters, learners) = (&group.members.voters, &group.members.learners);
-                voters | learners == running
+                voters | learners == *running
                     && voters.len() >= 3
                     && voters.len() % 2 == 1
                     && group.outgoing_voters.is_empty()
