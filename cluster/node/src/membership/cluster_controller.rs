@@ -83,8 +83,7 @@ impl Node {
         self.node_core.create_groups();
         for group in status.groups.iter().filter(|group| group.is_leader && group.outgoing_voters.is_empty())
         {
-            let wanted = cluster.groups.iter().find(|known| known.id == group.group);
-            match wanted.and_then(|wanted| next_step(wanted, group, &status, cluster.local)) {
+            match self.confirmed_step(group, &status).await {
                 Some(MembershipStep::Members { voters, learners }) => {
                     let changed = self.change_members(group.group, Members { voters, learners });
                     log_error(
@@ -103,6 +102,19 @@ impl Node {
             }
         }
         Ok(status)
+    }
+
+    /// Returns the next step for a group that this node leads. Only the current catalog may reduce the number of voters:
+    /// after a restart, this node's copy can be from a time when the cluster was smaller.
+    async fn confirmed_step(&self, group: &ReplicaStatus, status: &NodeStatus) -> Option<MembershipStep> {
+        let step = || next_step(&self.store().catalog.cluster(), group, status);
+        match step()? {
+            MembershipStep::Members { voters, .. } if voters.len() < group.members.voters.len() => {
+                runtime::time::timeout(STEP_LIMIT, self.store().catalog_barrier()).await?.ok()?;
+                step()
+            }
+            step => Some(step),
+        }
     }
 
     /// Returns the addresses of the other nodes, according to this node's copy of the catalog. `saved` has addresses for
@@ -267,12 +279,8 @@ pub(crate) fn next_command(
     reconcile::next_command(cluster, schema)
 }
 
-fn next_step(
-    wanted: &GroupDescriptor,
-    group: &ReplicaStatus,
-    node_status: &NodeStatus,
-    local: NodeId,
-) -> Option<MembershipStep> {
+fn next_step(cluster: &Cluster, group: &ReplicaStatus, node_status: &NodeStatus) -> Option<MembershipStep> {
+    let (wanted, local) = (cluster.groups.iter().find(|known| known.id == group.group)?, cluster.local);
     let alive = node_status.peers.iter().filter(|peer| peer.alive).map(|peer| peer.node);
     let live: BTreeSet<NodeId> = alive.chain([local]).collect();
     reconcile::next_step(&wanted.placement, &reconcile::ObservedGroup::new(group, local), &live)
