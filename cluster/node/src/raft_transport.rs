@@ -336,8 +336,7 @@ impl RaftTransport {
                 let clock = context.tables.timestamps.clock();
                 let wall_clock_ahead_us = wall_micros.wrapping_sub(context.clock.wall_micros()).cast_signed();
                 self.peers.on_clock_difference(from, clock.difference_to(time), wall_clock_ahead_us);
-                // If the time is too far ahead, `check_clocks` reports it.
-                let _ = clock.advance(time);
+                context.tables.rpc.follow_time(time);
                 // Clients may send requests before the next tick.
                 has_news |= was_unconfirmed && self.check_clocks(context);
                 let announced = LiveNode { serves_clients, schema_version };

@@ -16,6 +16,8 @@ const CALL_COST: usize = 256;
 /// A call that waits for its answer.
 pub(crate) struct PendingCall {
     pub(crate) request_bytes: usize,
+    /// `true` if the answer may contain timestamps of rows.
+    pub(crate) has_rows: bool,
     pub(crate) deadline: Duration,
     pub(crate) completion: Completion<Bytes>,
 }
@@ -83,7 +85,7 @@ mod tests {
 
     fn call(request_bytes: usize) -> PendingCall {
         let completion = api::completion().0;
-        PendingCall { request_bytes, deadline: Duration::ZERO, completion }
+        PendingCall { request_bytes, has_rows: false, deadline: Duration::ZERO, completion }
     }
 
     #[test]

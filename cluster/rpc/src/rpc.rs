@@ -12,7 +12,7 @@ use std::{
 
 use api::Completion;
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, NodeId};
+use core_types::{Error, ErrorKind, Hlc, NodeId};
 use runtime::{Clock, HybridClock, deferred_wakeups, sync::RwLock};
 use transport::{IncomingMessage, SendError, Transport};
 
@@ -108,7 +108,8 @@ impl Rpc {
         };
         let calls = self.calls_with(to);
         let deadline = self.clock.time_since_boot().saturating_add(timeout);
-        let call = PendingCall { request_bytes: request.len(), deadline, completion };
+        let call =
+            PendingCall { request_bytes: request.len(), has_rows: service.has_rows(), deadline, completion };
         let number = match calls.outgoing.begin(call) {
             Ok(number) => number,
             Err(call) => return call.completion.complete(Err(not_sent(to, SendError::QueueFull))),
@@ -138,10 +139,15 @@ impl Rpc {
         };
         let is_for_this_incarnation = receiver == self.sender.incarnation.1;
         let is_current = is_for_this_incarnation && self.peer_table.accepts(from, sender);
-        let is_far_ahead = is_current && !self.sender.hybrid_clock.advance(time);
+        let clock = &self.sender.hybrid_clock;
+        if is_current {
+            self.follow_time(time);
+        }
         match content {
             Content::Request { service, timeout_ms }
-                if is_far_ahead && ServiceId::of(service).is_some_and(ServiceId::has_rows) =>
+                if is_current
+                    && ServiceId::of(service).is_some_and(ServiceId::has_rows)
+                    && !clock.advance(time) =>
             {
                 self.reject_for_its_clock(from, sender, call, timeout_ms);
             }
@@ -166,9 +172,9 @@ impl Rpc {
             }
             Content::Answer if is_current => {
                 message.advance(body_at);
-                self.on_answer(from, call, Ok(message.bytes().clone()));
+                self.on_answer(from, call, time, Ok(message.bytes().clone()));
             }
-            Content::Failure(error) if is_current => self.on_answer(from, call, Err(error)),
+            Content::Failure(error) if is_current => self.on_answer(from, call, time, Err(error)),
             // The other node may have a new incarnation that is not known here yet. A wrong rejection does no harm: it
             // only makes the outcome uncertain.
             Content::Rejection if is_for_this_incarnation => {
@@ -177,6 +183,15 @@ impl Rpc {
             }
             // The message is late: one of the nodes has restarted since it was sent.
             Content::Answer | Content::Failure(_) | Content::Rejection => {}
+        }
+    }
+
+    /// Advances the hybrid clock to the time in a message, if the node time is confirmed. Before that, only messages with
+    /// rows advance it: both wall clocks may be far ahead, and the hybrid clock would stay there after their correction.
+    pub fn follow_time(&self, time: Hlc) {
+        if self.clock.confirmed_micros().is_some() {
+            // The heartbeats show if the other clock is too far ahead.
+            let _ = self.sender.hybrid_clock.advance(time);
         }
     }
 
@@ -207,9 +222,12 @@ impl Rpc {
         }
     }
 
-    fn on_answer(&self, from: NodeId, number: u64, answer: Result<Bytes, Error>) {
+    fn on_answer(&self, from: NodeId, number: u64, time: Hlc, answer: Result<Bytes, Error>) {
         // The outcome of a call that has already ended was reported as uncertain.
         if let Some(call) = self.calls_with(from).outgoing.end(number) {
+            if call.has_rows {
+                let _ = self.sender.hybrid_clock.advance(time);
+            }
             call.completion.complete(answer);
         }
     }

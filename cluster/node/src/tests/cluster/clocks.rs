@@ -178,3 +178,19 @@ fn a_serial_read_takes_no_ballot_from_the_fast_clock_of_a_node_that_has_started_
     cluster.run_ticks(4 * ANSWER_TICKS);
     assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::All), Ok(()));
 }
+
+#[test]
+fn two_fast_clocks_that_are_in_doubt_do_not_advance_the_hybrid_clocks_of_each_other() {
+    let (mut cluster, table) = voters_with_table();
+    let errors = [(2, YEAR_S), (3, 2 * YEAR_S)];
+    (1..=3).for_each(|id| cluster.crash(id));
+    for (id, seconds) in errors {
+        shift_clock(&mut cluster, id, seconds);
+        cluster.start(id);
+    }
+    cluster.run_ticks(4 * ANSWER_TICKS);
+    errors.into_iter().for_each(|(id, seconds)| shift_clock(&mut cluster, id, -seconds));
+    cluster.start(1);
+    cluster.run_ticks(4 * ANSWER_TICKS);
+    assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::All), Ok(()));
+}
