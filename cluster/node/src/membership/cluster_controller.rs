@@ -280,7 +280,8 @@ pub(crate) fn next_command(
 }
 
 fn next_step(cluster: &Cluster, group: &ReplicaStatus, node_status: &NodeStatus) -> Option<MembershipStep> {
-    let (wanted, local) = (cluster.groups.iter().find(|known| known.id == group.group)?, cluster.local);
+    let wanted = cluster.groups.iter().find(|known| known.id == group.group)?;
+    let local = cluster.local;
     let alive = node_status.peers.iter().filter(|peer| peer.alive).map(|peer| peer.node);
     let live: BTreeSet<NodeId> = alive.chain([local]).collect();
     reconcile::next_step(&wanted.placement, &reconcile::ObservedGroup::new(group, local), &live)
