@@ -186,8 +186,10 @@ impl Rpc {
         }
     }
 
-    /// Advances the hybrid clock to the time in a message, if the node time is confirmed. Before that, only messages with
-    /// rows advance it: both wall clocks may be far ahead, and the hybrid clock would stay there after their correction.
+    /// Advances the hybrid clock to the time in a message, once peers have confirmed this node's wall clock (ADR 79).
+    ///
+    /// Until then, the wall clocks of sender and receiver may both be far ahead. The hybrid clock never goes back, so it
+    /// would keep that error. Calls with rows advance it in any case, because later writes need later timestamps.
     pub fn follow_time(&self, time: Hlc) {
         if self.clock.confirmed_micros().is_some() {
             // The heartbeats show if the other clock is too far ahead.

@@ -241,8 +241,8 @@ impl TablesContext {
         self.timestamps.next(log, self.check_schema().is_ok())
     }
 
-    /// Returns the time for a ballot: see [`Timestamps::next_ballot_time`]. Fails as busy without the current schema,
-    /// because the node may then have compared its clock with no other.
+    /// Returns the time for a ballot: see [`Timestamps::next_ballot_time`]. Fails as busy until this node has the current
+    /// schema. Until then, it may not have heard from any peer, so it cannot know whether its clock is wrong.
     pub(crate) fn next_ballot_time(&self, log: &LogWriter, floor: Hlc) -> Result<Option<Hlc>, Error> {
         self.check_schema()?;
         self.timestamps.next_ballot_time(log, floor)

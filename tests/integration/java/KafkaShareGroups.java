@@ -177,7 +177,7 @@ public class KafkaShareGroups {
             var topic = admin.describeTopics(List.of("jobs")).allTopicNames().get().get("jobs");
             System.out.println("leader " + topic.partitions().get(0).leader().id());
             System.in.read();
-            // Otherwise, this member could acquire the records again at the new leader, in the background.
+            // Closing keeps the background fetch of this member from acquiring the records again at the new leader.
             first.close(Duration.ZERO);
             var again = next(second);
             expect(again.stream().map(ConsumerRecord::offset).toList(), List.of(0L, 2L), "records after the kill");

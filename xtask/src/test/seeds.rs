@@ -50,7 +50,7 @@ pub(crate) fn jobs(folder: &Path) -> Vec<Job> {
     for flags in ["--bugs", "--objects --bugs"] {
         jobs.push(job(folder, Size::Long(BUGS), format!("simulated-servers {flags}")));
     }
-    // In this seed, a leader with an outdated catalog once reduced the voters of its groups to two.
+    // In the single seed, a leader once reduced the voters of its groups to two, and the loss of one node stopped them.
     for flags in ["--scale 6 16", "--objects --seed 1799164455"] {
         jobs.push(job(folder, Size::Long(MODELS), format!("simulated-servers {flags}")));
     }

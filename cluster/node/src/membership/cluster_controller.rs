@@ -104,8 +104,8 @@ impl Node {
         Ok(status)
     }
 
-    /// Returns the next step for a group that this node leads. Only the current catalog may reduce the number of voters:
-    /// after a restart, this node's copy can be from a time when the cluster was smaller.
+    /// Returns the next membership change for a Raft group that this node leads. Before it reduces the number of voters, it
+    /// waits for the current catalog. After a restart, this node's copy of the catalog can describe a smaller cluster.
     async fn confirmed_step(&self, group: &ReplicaStatus, status: &NodeStatus) -> Option<MembershipStep> {
         let step = || next_step(&self.store().catalog.cluster(), group, status);
         match step()? {

@@ -69,7 +69,7 @@ pub(crate) struct ConsumerRecord {
     /// `true` if a static member has stopped. Its successor gets its partitions.
     pub(crate) is_away: bool,
     /// `true` if a JoinGroup has changed the partitions of a classic member but not its epoch, and no SyncGroup has followed.
-    /// That JoinGroup may have been a late one, whose answer the member never got.
+    /// The member may have missed the response, so its heartbeats tell it to join again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) must_sync: bool,
     /// The partitions that the member should have, those that it may use, and those that it must still give up.

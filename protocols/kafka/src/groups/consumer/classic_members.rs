@@ -180,7 +180,8 @@ impl ConsumerGroup {
         Ok(member)
     }
 
-    /// Takes a SyncGroup, and returns the member's partitions. The caller must wait for [`ConsumerGroup::stored`] before it answers.
+    /// Handles a SyncGroup request, and returns the member's partitions.
+    /// The caller must wait for [`ConsumerGroup::stored`] before it answers.
     pub(crate) fn classic_sync(
         &mut self,
         name: MemberName<'_>,
