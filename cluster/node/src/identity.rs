@@ -28,7 +28,7 @@ use core_types::{Error, NodeId};
 use runtime::{Disk, DiskError, Entropy};
 
 /// Version of all file formats in a data directory. Holdfast 0.1 writes format 21. A build with a newer format must
-/// read or convert the older ones, as `upgrade.rs` tests. See ADR 68.
+/// read or convert the older ones, as `archives.rs` tests. See ADR 68.
 pub const DISK_FORMAT: u32 = 21;
 
 pub(crate) const FILE: &str = "IDENTITY";
