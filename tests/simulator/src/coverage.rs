@@ -44,6 +44,7 @@ probes! {
     DiskFull = "an operation was rejected because a disk was full",
     FsyncStalled = "a WAL waited for a stalled fsync",
     Paused = "a node was paused",
+    ClockStopped = "a node was paused together with its clock",
     Rival = "a node did not hear the leader that others supported",
     MembersChanged = "a group reached the requested members",
     JointMembers = "a group was in a joint configuration of two sets of voters",

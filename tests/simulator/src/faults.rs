@@ -23,6 +23,8 @@ pub(crate) enum FaultEnd {
     /// All processes are killed, except the process of host `but`. This host is isolated first, so that it does not
     /// notice the restarts.
     Lives { but: usize },
+    /// The leader whose messages are delayed pauses.
+    Pause { host: usize },
 }
 
 impl<N: SimulatedNode> Simulation<N> {
@@ -55,8 +57,13 @@ impl<N: SimulatedNode> Simulation<N> {
             }
             FaultKind::KillAfterVote => self.hosts[host].kill_after_votes = 1 + self.entropy.below(2),
             FaultKind::PowerCutAtChange | FaultKind::FsyncFail => self.inject_disk_fault(kind, host),
-            FaultKind::Pause => self.pause(host, 100_000, 2_000_000),
-            FaultKind::Suspend => self.pause(host, 3_000_000, 8_000_000),
+            FaultKind::Pause | FaultKind::Suspend => {
+                let host = self.leader_or(host);
+                let (low_us, high_us) =
+                    if kind == FaultKind::Pause { (100_000, 2_000_000) } else { (3_000_000, 8_000_000) };
+                self.pause(host, self.between(low_us, high_us));
+            }
+            FaultKind::Lag => self.delay_link(host),
             FaultKind::FsyncStall => self.stall_fsync(host),
             FaultKind::DiskFull => self.fill_disk(host),
             FaultKind::Partition
@@ -129,13 +136,37 @@ impl<N: SimulatedNode> Simulation<N> {
         self.trace.note(self.now_us, "arm", &[id, nth], || format!("the disk of node {id} will {fault}"));
     }
 
-    /// Pauses `host`, or more often the leader: many bugs come from outdated information that a leader still uses after
-    /// a pause.
-    fn pause(&mut self, host: usize, low_us: u64, high_us: u64) {
-        let host = self.leader().filter(|_| self.entropy.below(4) > 0).unwrap_or(host);
-        let for_us = self.between(low_us, high_us);
+    /// Returns `host`, or more often the leader: many bugs come from outdated information that a leader still uses.
+    fn leader_or(&mut self, host: usize) -> usize {
+        self.leader().filter(|_| self.entropy.below(4) > 0).unwrap_or(host)
+    }
+
+    /// Delays the messages of a node to one other node. Sometimes the sender pauses soon afterwards, so that it finds
+    /// late answers and repeated requests when it resumes.
+    fn delay_link(&mut self, host: usize) {
+        let host = self.leader_or(host);
+        let (from, to) = (self.hosts[host].id, self.hosts[self.host_other_than(host)].id);
+        let for_us = self.between(200_000, 600_000);
+        self.network_conditions.hold(from, to, self.now_us + for_us);
+        self.trace.note(self.now_us, "lag", &[from, to, for_us], || {
+            format!("messages from node {from} to node {to} wait for {} ms", for_us / 1_000)
+        });
+
+        if self.entropy.below(2) == 0 {
+            self.within(200_000, Event::End(FaultEnd::Pause { host }));
+        }
+    }
+
+    fn host_other_than(&self, host: usize) -> usize {
+        (host + 1 + self.entropy.below(self.hosts.len() as u64 - 1) as usize) % self.hosts.len()
+    }
+
+    fn pause(&mut self, host: usize, for_us: u64) {
         if self.hosts[host].node.is_none() {
             return;
+        }
+        if self.plan.may_stop_clocks() && self.entropy.below(2) == 0 {
+            self.stop_clock(host, for_us);
         }
         self.hosts[host].paused_until_us = self.now_us + for_us;
         self.hosts[host].deaf_until_us = self.now_us + for_us + self.entropy.below(3_000);
@@ -182,7 +213,7 @@ impl<N: SimulatedNode> Simulation<N> {
             }
         }
         if kind == FaultKind::Bridge {
-            let other = ids[(host + 1 + self.entropy.below(ids.len() as u64 - 1) as usize) % ids.len()];
+            let other = ids[self.host_other_than(host)];
             directions = BTreeSet::from([(isolated, other), (other, isolated)]);
         }
         if kind == FaultKind::OneWay {
@@ -219,8 +250,7 @@ impl<N: SimulatedNode> Simulation<N> {
     /// still support the leader. Sometimes all processes except the leader's are restarted soon afterwards.
     fn start_competing_election(&mut self) {
         let Some(leader) = self.leader() else { return };
-        let candidate =
-            (leader + 1 + self.entropy.below(self.hosts.len() as u64 - 1) as usize) % self.hosts.len();
+        let candidate = self.host_other_than(leader);
         let (one, other) = (self.hosts[leader].id, self.hosts[candidate].id);
         let partition = self.next_partition;
         self.next_partition += 1;
@@ -246,6 +276,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 self.schedule_event_loop(host);
             }
             _ if self.phase != Phase::Storm => {}
+            FaultEnd::Pause { host } => self.pause(host, self.between(1_000_000, 2_000_000)),
             FaultEnd::Lives { but } => {
                 self.partition(FaultKind::Isolate, but);
                 for host in (0..self.hosts.len()).filter(|host| *host != but) {

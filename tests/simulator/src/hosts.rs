@@ -40,7 +40,7 @@ pub(crate) struct Host<N> {
     pub(crate) disk: Disk,
     pub(crate) sim: SimDisk,
     pub(crate) clock: Clock,
-    /// Simulated time when the clock was last updated.
+    /// Simulated time when the clock was last updated, or until which it stands still.
     clock_at_us: u64,
     /// Deviation of the clock's speed, in millionths.
     drift_ppm: i64,
@@ -160,10 +160,17 @@ impl<N: SimulatedNode> Simulation<N> {
     /// Updates a host's clock to the current time.
     pub(crate) fn touch(&mut self, host: usize) {
         let host = &mut self.hosts[host];
-        let passed = self.now_us - host.clock_at_us;
+        let Some(passed) = self.now_us.checked_sub(host.clock_at_us) else { return };
         let elapsed = passed as i64 + passed as i64 * host.drift_ppm / 1_000_000;
         host.clock.advance(Duration::from_micros(elapsed as u64));
         host.clock_at_us = self.now_us;
+    }
+
+    /// Stops a host's clocks for some time, as some hypervisors do while they pause a machine.
+    pub(crate) fn stop_clock(&mut self, host: usize, for_us: u64) {
+        self.touch(host);
+        self.hosts[host].clock_at_us = self.now_us + for_us;
+        self.probes.sometimes(CoveragePoint::ClockStopped, true);
     }
 
     // Starts and crashes.

@@ -38,6 +38,7 @@ bugs! {
     AckBeforeFsync = "entries are acknowledged before they are durable",
     LeaderCountsItselfEarly = "a leader counts its own copy of an entry before its fsync",
     ReadBeforeOwnTerm = "a leader answers reads before an entry of its own term is committed",
+    LateAnswerConfirms = "a late answer to a heartbeat confirms a newer read",
     DuplicateApply = "a proposal that was sent twice is applied twice",
     IndexApart = "the stored applied index does not match the stored state",
     SnapshotNotAtomic = "a snapshot is read from a state that keeps changing",
@@ -197,7 +198,7 @@ impl Bug {
     /// a different seed finds the bug.
     pub fn scenario(self, seed: u64) -> Scenario {
         use FaultKind::{
-            AllAtOnce, ClockJump, DiskLost, DiskSetBack, Isolate, Kill, KillAfterVote, Loss, Members,
+            AllAtOnce, ClockJump, DiskLost, DiskSetBack, Isolate, Kill, KillAfterVote, Lag, Loss, Members,
             Partition, Pause, PowerCut, PowerCutAtChange, PowerCutInStart, Reorder, Rival, Slow, Suspend,
             Transfer,
         };
@@ -206,6 +207,7 @@ impl Bug {
             Bug::AckBeforeFsync => (3, &[PowerCut, PowerCutAtChange, AllAtOnce]),
             Bug::LeaderCountsItselfEarly => (1, &[PowerCut, PowerCutAtChange, PowerCutInStart]),
             Bug::ReadBeforeOwnTerm => (3, &[Kill, Isolate]),
+            Bug::LateAnswerConfirms => (3, &[Lag]),
             Bug::DuplicateApply => (3, &[Loss, Slow]),
             Bug::IndexApart => (3, &[Kill, PowerCut, AllAtOnce]),
             Bug::SnapshotNotAtomic | Bug::StaleSnapshot => (3, &[Isolate, Slow, Reorder, Transfer]),
@@ -250,7 +252,22 @@ impl Bug {
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
         };
-        let random = Scenario { erases: false, jumps_far: true, ..Scenario::of(seed, nodes) };
+        let has_leases = (Bug::LeaseOverPause..=Bug::VoteWhileSupporting).contains(&self);
+        let random = Scenario { erases: false, jumps_far: true, has_leases, ..Scenario::of(seed, nodes) };
+        let random = match self {
+            // An election and a write must fit into the leader's pause, and a client must wait for its end.
+            Bug::LateAnswerConfirms => Scenario {
+                registers: 1,
+                think_us: 50_000,
+                patience_us: 2_000_000,
+                calm_us: 1_000_000,
+                delay_us: 1_000,
+                fsync_us: 200,
+                support_ms: 400,
+                ..random
+            },
+            _ => random,
+        };
         if self.is_about_restores() {
             return Scenario {
                 faults: faults.iter().copied().collect(),
@@ -406,6 +423,7 @@ impl Bug {
             Bug::AckBeforeFsync => InjectedBug::AckBeforeFsync,
             Bug::LeaderCountsItselfEarly => InjectedBug::LeaderCountsEarly,
             Bug::ReadBeforeOwnTerm => InjectedBug::ReadBeforeOwnTerm,
+            Bug::LateAnswerConfirms => return None,
             Bug::DuplicateApply => InjectedBug::ApplyTwice,
             Bug::IndexApart => InjectedBug::IndexLags,
             Bug::SnapshotNotAtomic => InjectedBug::SnapshotNotAtomic,

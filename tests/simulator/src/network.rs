@@ -95,6 +95,8 @@ pub(crate) struct NetworkConditions {
     reorder: u64,
     /// Directions in which no messages pass, by the number of the partition.
     cuts: BTreeMap<u64, BTreeSet<(u64, u64)>>,
+    /// Time before which no new message arrives, by sender and receiver.
+    held_until_us: BTreeMap<(u64, u64), u64>,
     /// Arrival time of the last message, by sender, receiver and class.
     last: BTreeMap<(u64, u64, MessageClass), u64>,
 }
@@ -108,6 +110,7 @@ impl NetworkConditions {
             duplicate: percent(FaultKind::Duplicate, 10),
             reorder: percent(FaultKind::Reorder, 20),
             cuts: BTreeMap::new(),
+            held_until_us: BTreeMap::new(),
             last: BTreeMap::new(),
         }
     }
@@ -120,6 +123,7 @@ impl NetworkConditions {
             duplicate: 0,
             reorder: 0,
             cuts: BTreeMap::new(),
+            held_until_us: BTreeMap::new(),
             last: std::mem::take(&mut self.last),
         };
     }
@@ -133,6 +137,11 @@ impl NetworkConditions {
         self.cuts.remove(&partition);
     }
 
+    /// Delays the next messages in one direction until `until_us`, as TCP does while it repeats a lost packet.
+    pub(crate) fn hold(&mut self, from: u64, to: u64, until_us: u64) {
+        self.held_until_us.insert((from, to), until_us);
+    }
+
     /// Returns true if messages pass in this direction.
     pub(crate) fn passes(&self, from: u64, to: u64) -> bool {
         !self.cuts.values().any(|cut| cut.contains(&(from, to)))
@@ -143,7 +152,8 @@ impl NetworkConditions {
         if !self.passes(packet.from, packet.to) || entropy.below(100) < self.loss {
             return Vec::new();
         }
-        let mut at = now_us + 50 + entropy.below(self.delay_us);
+        let held_until_us = self.held_until_us.get(&(packet.from, packet.to)).copied().unwrap_or(0);
+        let mut at = now_us.max(held_until_us) + 50 + entropy.below(self.delay_us);
         let last = self.last.entry((packet.from, packet.to, packet.class)).or_default();
         if entropy.below(100) >= self.reorder {
             at = at.max(*last + 1);

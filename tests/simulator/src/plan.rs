@@ -76,13 +76,14 @@ faults! {
     BitRot = "flipped bits on a disk",
     ClockJump = "wall clock that jumps",
     ClockDrift = "clocks that drift",
+    Lag = "link that delays its messages for some heartbeats",
 }
 
 impl FaultKind {
     /// Returns true if the fault requires more than one node.
     fn is_between_nodes(self) -> bool {
         use FaultKind::{
-            BitRot, Bridge, DiskLost, DiskSetBack, Duplicate, Flapping, Isolate, KillAfterVote, Loss,
+            BitRot, Bridge, DiskLost, DiskSetBack, Duplicate, Flapping, Isolate, KillAfterVote, Lag, Loss,
             Members, OneWay, Partition, Reorder, Rival, Slow, Transfer,
         };
         matches!(
@@ -95,6 +96,7 @@ impl FaultKind {
                 | Flapping
                 | Isolate
                 | KillAfterVote
+                | Lag
                 | Loss
                 | Members
                 | OneWay
@@ -235,6 +237,8 @@ pub struct Scenario {
     pub fsync_us: u64,
     /// Time for which a follower votes for nobody but the leader after each heartbeat, in milliseconds.
     pub support_ms: u64,
+    /// True if leaders use leases. Otherwise, a machine may be paused together with its clock.
+    pub has_leases: bool,
     /// Time for which the history of transactions is kept, in milliseconds.
     pub history_ms: u64,
     /// Number of changes in the conflict window of transactions.
@@ -312,6 +316,7 @@ impl Scenario {
             delay_us: pick(&[1_000, 5_000, 30_000]),
             fsync_us: pick(&[200, 2_000, 20_000]),
             support_ms: pick(&[400, 1_500, 4_000]),
+            has_leases: entropy.below(3) == 0,
             history_ms: pick(&[200, 2_000, 20_000]),
             window_changes: pick(&[2, 20, 1_000]) as usize,
             part_keys: usize::MAX,
@@ -437,6 +442,11 @@ impl Scenario {
         self.jumps_far && self.has(FaultKind::ClockJump)
     }
 
+    /// Returns true if a paused machine may stop its clock. Only registers have no use for the time.
+    pub(crate) fn may_stop_clocks(&self) -> bool {
+        !self.has_leases && self.workload == Workload::Registers && !self.has_far_jumps()
+    }
+
     /// Returns true if the catalog lists all nodes, and all data has at least three copies.
     pub(crate) fn replicates_all_data(&self) -> bool {
         // Runs in which disks are damaged have three replicas of each partition.
@@ -488,6 +498,7 @@ impl Scenario {
         let mut settings = Settings { erasure_interval: ERASURE_INTERVAL, ..Settings::default() };
         settings.repair.ring_step_pause = self.moves_rows().then_some(RING_STEP_PAUSE);
         settings.groups.support_ms = self.support_ms;
+        settings.groups.leases_enabled = self.has_leases;
         if self.workload.has_rows() {
             settings.repair.interval = REPAIR_INTERVAL;
         }
@@ -572,6 +583,9 @@ impl fmt::Display for Scenario {
         }
         if self.workload.has_brokers() {
             write!(f, "Kafka's transactions and groups, ")?;
+        }
+        if self.has_leases {
+            write!(f, "leases, ")?;
         }
         if self.purges {
             write!(f, "deletions purged within seconds, ")?;
