@@ -74,7 +74,8 @@ impl TestServer {
         authorizer: Authorizer,
         catalog: Arc<dyn Catalog>,
     ) -> TestServer {
-        let clock = Clock::simulated(1_700_000_000_000_000);
+        let clock = Clock::simulated(1_700_000_000_000_000).for_node();
+        clock.set_source(runtime::TimeSource::System);
         let (machine, server) = crate::serve::create(settings, clock.clone(), Entropy::seeded(1));
         let machine = TestGroup::new(machine, state);
         log.iter().for_each(|entry| machine.replay(entry.clone()));

@@ -38,7 +38,7 @@ pub(crate) async fn run_expiry(service: Arc<Service>) {
 /// after which the search continues, or `None` at the end.
 pub(crate) fn expire_some(service: &Arc<Service>, previous: &str) -> Option<String> {
     let server = &service.server;
-    let time_ms = server.wall_ms();
+    let time_ms = server.expiry_ms();
     let (expired, store) = {
         let mut state = server.lock();
         (state.replica.tree.find_expired(time_ms, previous, STEP), state.replica.tree.store().clone())

@@ -77,6 +77,10 @@ impl Transcript {
                     assert_eq!(expire_some(&self.server.service, ""), None, "one call examines all znodes");
                 }
             }
+            ["jump", ms] => {
+                let clock = &self.server.clock;
+                clock.set_wall_time(clock.system_micros() + 1_000 * ms.parse::<u64>().unwrap());
+            }
             ["wait", ms] => {
                 self.server.clock.advance(Duration::from_millis(ms.parse().unwrap()));
                 expire(&self.server.service);
