@@ -5,6 +5,7 @@
 //! some clients compare them.
 
 mod messages;
+mod read_ahead;
 mod response_stream;
 mod status;
 #[cfg(test)]
@@ -102,17 +103,16 @@ async fn execute(
     request: HttpRequest,
     max_message_bytes: usize,
 ) -> Result<ResponseBody, Status> {
-    let (head, body) = request.into_parts();
+    let (head, mut body) = request.into_parts();
     let path = head.uri.path();
     let (method, kind) = service.find_method(path).ok_or_else(|| unknown_method(path))?;
     check_encoding(&head.headers)?;
     let timeout = read_timeout(&head.headers)?;
     let call = Call { metadata: head.headers, timeout, client };
-    let mut requests = Requests::receive(body, max_message_bytes);
     match kind {
         MethodKind::Unary => {
             let respond = async {
-                let request = requests.next().await?;
+                let request = messages::receive_one(&mut body, max_message_bytes).await?;
                 let request = request.ok_or(Status::new(Code::Internal, "the call has no request"))?;
                 service.unary(method, call, request).await
             };
@@ -120,7 +120,8 @@ async fn execute(
             Ok(ResponseBody::message(response, trailers(Ok(()))))
         }
         MethodKind::Streaming => Ok(ResponseBody::messages(|responses| {
-            let running = service.streaming(method, call, requests, responses);
+            let running =
+                service.streaming(method, call, Requests::receive(body, max_message_bytes), responses);
             Box::pin(async move { trailers(with_deadline(timeout, running).await) })
         })),
     }

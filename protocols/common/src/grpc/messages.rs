@@ -5,7 +5,7 @@
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::sync::mpsc;
 
-use super::{Code, Status};
+use super::{Code, Status, read_ahead::ReadAhead};
 use crate::RequestBody;
 
 /// Length of the prefix of a message.
@@ -80,14 +80,13 @@ pub struct Requests {
 type Translation = Box<dyn Fn(Bytes) -> Result<Bytes, Status> + Send>;
 
 enum Source {
-    Client(MessageReader),
+    Client(ReadAhead),
     Channel(mpsc::Receiver<Bytes>),
 }
 
 impl Requests {
     pub(super) fn receive(body: RequestBody, max_message_bytes: usize) -> Requests {
-        let source = Source::Client(MessageReader { body, buffer: BytesMut::new(), max_message_bytes });
-        Requests { source, translate: None }
+        Requests { source: Source::Client(ReadAhead::start(body, max_message_bytes)), translate: None }
     }
 
     /// Creates a stream of these requests, which then ends.
@@ -126,29 +125,21 @@ impl Requests {
     }
 }
 
-/// Splits the body of a request into messages.
-struct MessageReader {
-    body: RequestBody,
-    /// Received bytes that belong to no complete message yet.
-    buffer: BytesMut,
-    max_message_bytes: usize,
+/// Receives the only request of a unary call. `body` counts its memory until it is dropped.
+pub(super) async fn receive_one(body: &mut RequestBody, max_bytes: usize) -> Result<Option<Bytes>, Status> {
+    let mut received = BytesMut::new();
+    loop {
+        if let Some(message) = take_message(&mut received, max_bytes)? {
+            return Ok(Some(message));
+        }
+        // Copied, because `part` keeps a much larger buffer of hyper in memory. The service may store parts of the
+        // message for long.
+        let Some(part) = body.next().await else { return end_after(&received) };
+        received.extend_from_slice(&part?);
+    }
 }
 
-impl MessageReader {
-    async fn next(&mut self) -> Result<Option<Bytes>, Status> {
-        // The last message counts towards the memory budget until this call.
-        self.body.release_all_but(self.buffer.len());
-        loop {
-            if let Some(message) = take_message(&mut self.buffer, self.max_message_bytes)? {
-                return Ok(Some(message));
-            }
-            match self.body.next().await {
-                // Copied, because `part` keeps a much larger buffer of hyper in memory. The service may store parts of
-                // the message for long.
-                Some(part) => self.buffer.extend_from_slice(&part?),
-                None if self.buffer.is_empty() => return Ok(None),
-                None => return Err(Status::new(Code::Internal, "unexpected EOF")),
-            }
-        }
-    }
+/// Returns the end of a stream of messages, or an error if `rest` has the beginning of another message.
+pub(super) fn end_after(rest: &[u8]) -> Result<Option<Bytes>, Status> {
+    if rest.is_empty() { Ok(None) } else { Err(Status::new(Code::Internal, "unexpected EOF")) }
 }

@@ -12,6 +12,7 @@ use std::{
 
 use h2::{RecvStream, SendStream, client::SendRequest};
 use http::{Request, response::Parts};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::{
@@ -189,6 +190,51 @@ fn a_stream_returns_each_response_at_once_and_then_the_status() {
             let (content, trailers) = read_rest(body).await;
             assert!(content.is_empty());
             assert_eq!(trailers["grpc-status"], if end.is_empty() { "0" } else { "5" });
+        }
+    });
+}
+
+/// Checks that a connection still takes calls.
+async fn check_open(client: &SendRequest<Bytes>) {
+    let (mut sender, response) = call(client, "Unary", ("te", "trailers")).await;
+    sender.send_data(frame(b"open"), true).unwrap();
+    assert_eq!(read_rest(response.await.1).await.0, frame(b"open"));
+}
+
+#[test]
+fn calls_that_are_cancelled_together_leave_their_connection_open() {
+    run(async {
+        let (server, _) = start(TestService::default()).await;
+        // The client of `h2` would not send a call that is cancelled so early.
+        let frame = |kind: u8, flags: u8, stream: u32, payload: &[u8]| {
+            [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), payload]
+                .concat()
+        };
+        // These bytes are `POST http://test/` in HPACK.
+        let cancelled =
+            |stream| [frame(1, 4, stream, b"\x83\x86\x84\x01\x04test"), frame(3, 0, stream, &[0, 0, 0, 8])];
+        let mut bytes = [b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec(), frame(4, 0, 0, &[])].concat();
+        bytes.extend((1..2_000).step_by(2).flat_map(cancelled).flatten().chain(frame(6, 0, 0, b"still up")));
+        let mut socket = server.connect().await;
+        socket.write_all(&bytes).await.unwrap();
+
+        let mut received = Vec::new();
+        while !received.ends_with(b"still up") {
+            assert_ne!(socket.read_buf(&mut received).await.unwrap(), 0, "{}", received.escape_ascii());
+        }
+    });
+}
+
+#[test]
+fn small_messages_that_wait_for_a_busy_service_leave_their_connection_open() {
+    run(async {
+        let (_server, client) = start(TestService::default()).await;
+        let (mut sender, _response) = call(&client, "Echo", ("te", "trailers")).await;
+        sender.send_data(frame(b"wait"), false).unwrap();
+        // As frames of `h2`, these would exceed the limit of the largest window.
+        for _ in 0..70 {
+            (0..1_000).for_each(|_| sender.send_data(frame(b"a"), false).unwrap());
+            check_open(&client).await;
         }
     });
 }

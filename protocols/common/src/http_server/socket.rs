@@ -37,7 +37,7 @@ const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const READ_BYTES: usize = 16 << 10;
 /// Number of reads after which a connection lets others run. Each read may contain hundreds of requests, so clients that
 /// send requests without a pause would otherwise delay all others.
-const READS_AT_ONCE: u32 = 8;
+const READS_AT_ONCE: usize = 8;
 /// Maximum size of a read before the client has logged in, in bytes. The connection then lets others run after each read.
 const READ_BYTES_BEFORE_LOGIN: usize = 2 << 10;
 /// Number of bytes that are collected before hyper has to wait until they are written.
@@ -54,7 +54,9 @@ pub(super) struct HttpSocket {
     /// Bytes from hyper that are not written or encrypted yet.
     pub(super) output: BytesMut,
     /// Number of reads since the connection's task was woken.
-    reads: u32,
+    reads: usize,
+    /// Number of reads after which the connection lets others run, once the client has logged in.
+    max_reads: usize,
     /// True if the output has already waited for the responses of other requests.
     has_yielded: bool,
     /// Number of bytes written to the socket.
@@ -88,6 +90,7 @@ impl HttpSocket {
             input: first,
             output: BytesMut::new(),
             reads: 0,
+            max_reads: READS_AT_ONCE,
             has_yielded: false,
             written: 0,
             drained: 0,
@@ -99,6 +102,11 @@ impl HttpSocket {
             read_pause_bytes: listener.limits.read_pause_bytes,
             write_timeout_ms: listener.limits.write_timeout_ms,
         }
+    }
+
+    /// Lets the connection read only about this many bytes before others run.
+    pub(super) fn limit_reads(&mut self, bytes: usize) {
+        self.max_reads = (bytes / READ_BYTES).clamp(1, READS_AT_ONCE);
     }
 
     /// Returns whether the client speaks HTTP/2, as soon as its first bytes show it.
@@ -142,7 +150,7 @@ impl HttpSocket {
     /// Receives bytes until there is more input. Returns false if the client sends no more.
     pub(super) fn poll_input(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
         free_if_large(&mut self.input);
-        let max_reads = if self.has_login() { READS_AT_ONCE } else { 1 };
+        let max_reads = if self.has_login() { self.max_reads } else { 1 };
         if self.reads >= max_reads {
             context.waker().wake_by_ref();
             return Poll::Pending;

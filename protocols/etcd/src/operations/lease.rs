@@ -3,10 +3,11 @@
 #[cfg(test)]
 mod tests;
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use api::Permission;
 use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use protocol_common::{
     BoxFuture,
     grpc::{Requests, Responses},
@@ -25,6 +26,8 @@ use crate::{
     service::{Caller, EtcdService},
 };
 
+/// Maximum number of renewals of one stream that wait for the leader together.
+const RENEWALS_AT_ONCE: usize = 256;
 /// Time after which a request fails if no leader answers, as in etcd.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(7);
 /// Time between two attempts to get an answer from the leader.
@@ -64,18 +67,29 @@ pub(crate) fn lease_revoke(
 pub(crate) fn lease_keep_alive(
     service: Arc<EtcdService>,
     caller: Caller,
-    mut requests: Requests,
+    requests: Requests,
     responses: Responses,
 ) -> BoxFuture<Result<(), EtcdError>> {
     Box::pin(async move {
-        while let Some(request) = requests.next().await? {
+        let (service, caller) = (&service, &caller);
+        let renew = |request: Result<Bytes, EtcdError>| async move {
+            let request = request?;
             let LeaseKeepAliveRequest { id } = decode(request)?;
             // The revision is read first, so that the response shows one at which the lease still existed.
             let revision = service.keys.revisions().current;
-            service.check_lease_changes(&caller, &[id]).await?;
-            let ttl = query_lease(&service, LeaseQuery { lease: id, renews: true }).await?.granted_s;
+            service.check_lease_changes(caller, &[id]).await?;
+            let ttl = query_lease(service, LeaseQuery { lease: id, renews: true }).await?.granted_s;
             let response = LeaseKeepAliveResponse { header: None, id, ttl };
-            responses.send(service.answer(revision, &response)).await?;
+            Ok::<_, EtcdError>(service.answer(revision, &response))
+        };
+
+        // Renewals that wait together share a round to the majority. One at a time, they would take longer than their leases.
+        let requests = stream::try_unfold(requests, |mut requests| async move {
+            Ok(requests.next().await?.map(|request| (request, requests)))
+        });
+        let mut answers = pin!(requests.map(renew).buffered(RENEWALS_AT_ONCE));
+        while let Some(answer) = answers.try_next().await? {
+            responses.send(answer).await?;
         }
         Ok(())
     })
