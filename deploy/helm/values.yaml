@@ -43,6 +43,6 @@ nodeSelector: {}
 tolerations: []
 podAnnotations: {}
 
-# `RollingUpdate` waits until a new pod has been ready for a minute. With `OnDelete`, you delete one pod at a time, and can wait for
-# `holdfast status` in between.
-updateStrategy: RollingUpdate
+# With `OnDelete`, you replace one pod at a time, by the commands that Helm prints after an upgrade. `RollingUpdate` replaces pods by
+# itself, but it also stops one while another is down, unless Kubernetes has the feature gate `MaxUnavailableStatefulSet` on.
+updateStrategy: OnDelete

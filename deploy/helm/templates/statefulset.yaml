@@ -80,7 +80,7 @@ spec:
             {{- end }}
           ports:
             - {name: http, containerPort: 7070}
-          # There is no liveness probe, because a node does not answer while it waits for the others or reads its log.
+          # There is no liveness probe, because a node does not answer while it joins or reads its log.
           readinessProbe:
             httpGet: {path: /ready, port: 7070, scheme: {{ ternary "HTTP" "HTTPS" .Values.insecure }}}
             periodSeconds: 5
