@@ -2,9 +2,9 @@
 //!
 //! The goals are, in this order:
 //!
-//! 1. A partition has its number of replicas, on active nodes with the listener for topics. Volumes and ranges need no listener.
-//!    A node that has [failed](Cluster::failed_nodes) loses its replicas if other nodes can take them, unless a region gains
-//!    the majority by this.
+//! 1. A partition has its number of replicas, or three instead of two, on active nodes with the listener for topics.
+//!    Volumes and ranges need no listener. A node that has [failed](Cluster::failed_nodes) loses its replicas
+//!    if other nodes can take them, unless a region gains the majority by this.
 //! 2. No machine has two of its replicas, unless there are too few machines.
 //! 3. No replica goes to a node whose [disk](DiskLevel) is nearly full, if another one can take it. Such a node gives its
 //!    replicas away, one at a time, but only if their spread stays as good.
@@ -54,6 +54,7 @@ pub fn place(
     let mut planner = Planner::new(cluster, Movable::Partitions(topics));
     let brokers = planner.candidates.len();
     let wanted = replication_factor.unwrap_or(brokers.clamp(1, DEFAULT_REPLICAS));
+    let wanted = with_tolerance(wanted).min(brokers).max(wanted);
     if wanted > brokers.min(MAX_REPLICAS) {
         return Err(Error::invalid(format!(
             "the replication factor is {wanted}, but the number of brokers is {brokers}, and the limit is {MAX_REPLICAS}"
@@ -393,8 +394,8 @@ impl<'a> Planner<'a> {
         let wanted = partition.wanted();
         // A user may have given some partitions more replicas than the others.
         let assigned = if family.is_assigned { wanted.len() } else { 0 };
-        let count =
-            family.replication_factor.unwrap_or(DEFAULT_REPLICAS).max(assigned).min(self.candidates.len());
+        let asked = family.replication_factor.unwrap_or(DEFAULT_REPLICAS).max(assigned);
+        let count = with_tolerance(asked).min(self.candidates.len());
         let kept: Vec<NodeId> =
             wanted.iter().copied().filter(|node| self.candidate(*node).is_some()).collect();
         if kept.len() == wanted.len() && (partition.is_moving() || kept.len() >= count) {
@@ -503,6 +504,12 @@ impl<'a> Planner<'a> {
     }
 }
 
+/// Returns the number of replicas for a partition that asks for `count`. Two get a third, because they would not survive
+/// the loss of their voter.
+fn with_tolerance(count: usize) -> usize {
+    if count == 2 { DEFAULT_REPLICAS } else { count }
+}
+
 /// Returns the number of voters among `count` replicas: see [`ReplicaSet::placement_of`].
 fn voters_among(count: usize) -> usize {
     count - usize::from(count.is_multiple_of(2))
@@ -589,6 +596,17 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn two_replicas_get_a_third_as_soon_as_there_is_a_node_for_it() {
+        let mut state = CatalogState::default();
+        (0..2).for_each(|_| add_node(&mut state, 0));
+        create(&mut state, 6, Some(2));
+        assert_eq!((settle(&mut state), &load(&state)[0]), (0, &vec![6; 2]));
+        add_node(&mut state, 0);
+        settle(&mut state);
+        assert_eq!(load(&state)[0], [6; 3]);
+    }
+
+    #[test]
     fn a_failed_node_loses_its_replicas_only_to_a_live_node() {
         let mut state = CatalogState::default();
         (0..3).for_each(|_| add_node(&mut state, 0));
@@ -648,7 +666,7 @@ pub(crate) mod tests {
             for topic in state.topics.iter() {
                 for ReplicaSet { replicas, .. } in &topic.partitions {
                     let used: BTreeSet<u8> = replicas.iter().map(|node| zones[node.0 as usize - 1]).collect();
-                    prop_assert_eq!(replicas.len(), topic.replication_factor.unwrap_or(3));
+                    prop_assert_eq!(replicas.len(), if topic.replication_factor == Some(1) { 1 } else { 3 });
                     prop_assert_eq!(used.len(), all_zones.min(replicas.len()));
                     prop_assert!(!replicas.contains(&NodeId(1)));
                 }

@@ -168,6 +168,7 @@ impl Service {
         if !(1..=ReplicaSet::MAX_REPLICAS).contains(&brokers.len()) {
             return Err(invalid(format!("a partition needs 1 to {} brokers", ReplicaSet::MAX_REPLICAS)));
         }
+        self.check_not_two(brokers.len()).map_err(invalid)?;
         let cluster = self.store.catalog.cluster();
         let node_of = |(place, id): (usize, &i32)| {
             if brokers[..place].contains(id) {
@@ -178,6 +179,16 @@ impl Service {
             found.map(|node| node.id).ok_or_else(|| invalid(format!("there is no active broker {id}")))
         };
         brokers.iter().enumerate().map(node_of).collect()
+    }
+
+    /// Refuses two replicas if there are brokers for three. In Kafka, two survive the loss of either. Here they would not.
+    pub(crate) fn check_not_two(&self, replicas: usize) -> Result<(), String> {
+        let brokers =
+            self.store.catalog.cluster().nodes.iter().filter(|node| node.takes_partitions()).count();
+        if replicas != 2 || brokers <= 2 {
+            return Ok(());
+        }
+        Err("two replicas have no majority after the loss of one: use the replication factor 3, or -1 for the default".to_owned())
     }
 
     /// Chooses the nodes of new partitions. `existing` are the other partitions of their topic.

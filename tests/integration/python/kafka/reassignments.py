@@ -9,7 +9,7 @@ import threading
 from confluent_kafka import Producer, TopicPartition
 
 from helpers.checks import expect, say, soon, wait_for_line
-from helpers.kafka_checks import admin, consumer, create, produce, receive, settings
+from helpers.kafka_checks import admin, consumer, create, fails, produce, receive, settings
 from helpers.kafka_wire import Connection, errors, find
 
 wire = Connection()
@@ -67,22 +67,25 @@ def write():
     expect((producer.flush(60), failures), (0, []))
 
 
-for name, replicas in ("t", [1]), ("lonely", [3]), ("pair", [1, 3]):
+for name, replicas in ("t", [1]), ("lonely", [3]), ("trio", [1, 3, 2]), ("pair", [1, 3]):
     [created] = wire.call(
         "CreateTopics",
         7,
         Topics=[{"Name": name, "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": [{"BrokerIds": replicas}]}],
     )["Topics"]
-    expect((created["ErrorCode"], "two replicas" in (created["ErrorMessage"] or "")), (0, name == "pair"))
+    is_refused = "two replicas have no majority" in (created["ErrorMessage"] or "")
+    expect((created["ErrorCode"], is_refused), (39, True) if name == "pair" else (0, False))
+fails(lambda: create(admin(), "pair", 1, 2), "INVALID_REPLICATION_FACTOR")
 expect(
     [
         reassign([9]),
         reassign([2, 2]),
         reassign([]),
         reassign(None),
-        reassign([1, 2], AllowReplicationFactorChange=False),
+        reassign([1, 2]),
+        reassign([1, 2, 3], AllowReplicationFactorChange=False),
     ],
-    [{39}, {39}, {39}, {85}, {38}],
+    [{39}, {39}, {39}, {85}, {39}, {38}],
 )
 sent, failures, is_acknowledged, is_over = [], [], threading.Event(), threading.Event()
 writer = threading.Thread(target=write, daemon=True)
@@ -121,7 +124,7 @@ say("kill")
 wait_for_line("killed")
 soon("the partition of the dead node has no leader", lambda: partition("lonely")["LeaderId"] == -1)
 expect((partition("lonely")["IsrNodes"], elect("lonely"), elect("lonely", 1)), ([], {80}, {83}))
-produce("pair", [{"value": b"without the second replica"}])
+produce("trio", [{"value": b"without the second replica"}])
 expect(reassign([3]), set())
 expect(moves(), [[{"PartitionIndex": 0, "Replicas": [3, 1], "AddingReplicas": [3], "RemovingReplicas": [1]}]])
 count = len(sent)

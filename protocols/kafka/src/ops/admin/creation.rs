@@ -61,11 +61,7 @@ async fn create(
     // The settings of thousands of topics that do not exist would need too much memory.
     let configs = Some(configs.filter(|_| !validate_only).collect());
     let topic_id = if validate_only { 0 } else { service.create_topic(name, settings, layout).await? };
-    // Clients show no text without an error, so the log has the warning too.
-    let warning = (replicas == 2).then(|| format!("the topic {name} has two replicas, so it stops if the node of the first one fails; three replicas survive the loss of any node"));
-    warning.iter().filter(|_| !validate_only).for_each(|warning| tracing::warn!("{warning}"));
     Ok(CreatableTopicResult {
-        error_message: warning,
         topic_id,
         num_partitions,
         replication_factor: replicas as i16,
@@ -106,6 +102,8 @@ fn choose_nodes(
             return Err(KafkaError::new(ErrorCode::InvalidReplicationFactor, why));
         }
     };
+    let refuse = |why| KafkaError::new(ErrorCode::InvalidReplicationFactor, why);
+    factor.map(|factor| service.check_not_two(factor)).transpose().map_err(refuse)?;
     let count = if topic.num_partitions == -1 { service.settings.partitions } else { topic.num_partitions };
     Ok((factor, service.place(&[], check_count(count)?, factor)?))
 }
