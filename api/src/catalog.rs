@@ -472,12 +472,15 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// Versions that this build supports.
-    pub const BUILD: VersionRange = VersionRange { min: 3, max: 4 };
+    pub const BUILD: VersionRange = VersionRange { min: 3, max: 5 };
 
     /// First cluster version without nodes of release 0.1.0. These cannot read a list of more than 64 learners, and
     /// refuse the permission `Authorize` on objects, locks of intervals, and loads into several ranges. They know
     /// neither ranges of objects nor machines.
     pub const AFTER_FIRST_RELEASE: u32 = 4;
+
+    /// First cluster version without nodes of release 0.2.0. These cannot read a heartbeat with the time of a sync.
+    pub const AFTER_SECOND_RELEASE: u32 = 5;
 
     /// Returns whether a build with this range can join a cluster of this `version`.
     pub fn supports(self, version: u32) -> bool {
@@ -679,6 +682,8 @@ pub struct Cluster {
     pub failed_nodes: Vec<NodeId>,
     /// The nodes whose disks are not [roomy](DiskLevel::Roomy), as they have last reported. This is not part of the catalog.
     pub disk_levels: BTreeMap<NodeId, DiskLevel>,
+    /// The nodes whose disks are slow or hang, ascending. Each node finds this out for itself.
+    pub slow_disks: Vec<NodeId>,
     /// Nodes that keep replicas of the partitions of topics, ascending.
     pub partition_nodes: Vec<NodeId>,
     /// Volumes of objects, by their numbers. Empty until the first chunk is written.
@@ -707,6 +712,11 @@ impl Cluster {
     /// Returns how full the disk of a node is.
     pub fn disk_level(&self, node: NodeId) -> DiskLevel {
         self.disk_levels.get(&node).copied().unwrap_or_default()
+    }
+
+    /// Returns whether the disk of a node is so slow that others should not wait for it.
+    pub fn has_slow_disk(&self, node: NodeId) -> bool {
+        self.slow_disks.contains(&node)
     }
 
     /// Returns whether a node stores rows of tables, partitions of topics, volumes of objects or ranges.

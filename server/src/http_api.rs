@@ -18,7 +18,7 @@ pub(crate) mod scrape;
 mod session;
 mod standby_problems;
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use api::{Permission, Principal, ResourceName};
 use bytes::Bytes;
@@ -29,6 +29,7 @@ use protocol_common::{
     BoxFuture, ConnectionLimits, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
     ResponseHead, Shutdown, TlsPolicy, serve_http,
 };
+use tokio::sync::SetOnce;
 
 use self::{
     admin::{ADMIN_HEADER, AdminRequest, KEYSPACE_RESTORE_PATH, RESTORE_PATH},
@@ -47,6 +48,11 @@ use crate::{
 
 /// Paths that need no login. They reveal only whether the node can serve clients, and whether the cluster is healthy.
 const PUBLIC_PATHS: [&str; 4] = ["/health", "/ready", openapi::PATH, LOGIN_PATH];
+/// Paths that a node answers before the end of its start: what `holdfast status` and monitors read.
+const STATUS_PATHS: [&str; 8] =
+    ["/health", "/metrics", STATUS_PATH, "/nodes", "/groups", "/tables", "/topics", BACKUP_PATH];
+/// Time for which a request waits for the end of the node's start. Scripts send commands right after they have started it.
+const START_WAIT: Duration = Duration::from_secs(4);
 /// Path of the roles and their permissions.
 const ACCESS_PATH: &str = "/access";
 const PASSWORD_PATH: &str = "/access/password";
@@ -79,6 +85,8 @@ pub(crate) struct HttpContext {
     pub(crate) host_names: Vec<String>,
     /// Random text in `listen.json`, which identifies this run of the node.
     pub(crate) run: String,
+    /// The data of all protocols. Set at the end of the node's start.
+    pub(crate) data: SetOnce<DataApi>,
 }
 
 /// Returns the answer to `question` of the node whose `listen.json` contains `run`. It does not reveal `run`.
@@ -90,21 +98,19 @@ pub(crate) fn proof_of_run(run: &str, question: &str) -> String {
 pub(crate) async fn serve(
     listener: runtime::net::Listener,
     http_context: Arc<HttpContext>,
-    data: DataApi,
     limits: ConnectionLimits,
     tls: TlsPolicy,
     shutdown: Shutdown,
 ) {
     let authorizer = http_context.client_access.authenticator.authorizer().clone();
     let setup = ListenerSetup { protocol: "http", listener, limits, tls, authorizer, shutdown };
-    serve_http(setup, Arc::new(HttpApi { context: http_context, data: Arc::new(data) })).await;
+    serve_http(setup, Arc::new(HttpApi { context: http_context })).await;
 }
 
 /// Answers the requests of all connections.
 #[derive(Clone)]
 struct HttpApi {
     context: Arc<HttpContext>,
-    data: Arc<DataApi>,
 }
 
 impl HttpService for HttpApi {
@@ -140,19 +146,28 @@ impl HttpApi {
             let why = "this node serves no clients, because of a promotion of its standby";
             return Ok(failure(StatusCode::SERVICE_UNAVAILABLE, why));
         }
-        if let Some(ticket) = path.strip_prefix(DOWNLOADS_PATH) {
-            return self.data.download(client, ticket).await;
+
+        // A node that cannot finish its start only says how it is.
+        let wait = if ["/health", "/ready"].contains(&path) { Duration::ZERO } else { START_WAIT };
+        let context = self.context.clone();
+        let data = runtime::time::timeout(wait, context.data.wait()).await;
+        if data.is_none() && !(method == Method::GET && STATUS_PATHS.contains(&path)) {
+            let why = "this node is still starting; `holdfast status` says what it waits for";
+            return Ok(failure(StatusCode::SERVICE_UNAVAILABLE, why));
+        }
+        if let Some((data, ticket)) = data.zip(path.strip_prefix(DOWNLOADS_PATH)) {
+            return data.download(client, ticket).await;
         }
         let principal = match PUBLIC_PATHS.contains(&path) {
             true => Some(Principal::Anonymous),
             false => self.identify(client.clone(), headers.clone()).await?,
         };
         let Some(principal) = principal else { return Ok(session::demand_login(headers)) };
-        if path == SESSION_PATH {
-            return Ok(session::describe(self.context.cluster_status.store(), &self.data, &principal));
+        if let Some(data) = data.filter(|_| path == SESSION_PATH) {
+            return Ok(session::describe(self.context.cluster_status.store(), data, &principal));
         }
-        if path.starts_with(DATA_PATH) {
-            return self.data.answer(principal, client, request).await;
+        if let Some(data) = data.filter(|_| path.starts_with(DATA_PATH)) {
+            return data.answer(principal, client, request).await;
         }
         let (head, body) = request.into_parts();
         match body.read_all(body_bytes_max(&head.method, head.uri.path())).await {
@@ -246,8 +261,10 @@ impl HttpContext {
             "/ready" if status.is_disk_full() => {
                 text(StatusCode::SERVICE_UNAVAILABLE, "the disk is full, so writes are rejected\n")
             }
-            // This listener accepts connections only after all acknowledged data has become readable, so the node is
-            // ready.
+            "/ready" if status.is_slower_than_others() => text(
+                StatusCode::SERVICE_UNAVAILABLE,
+                "the disk is slow, so other nodes serve clients better\n",
+            ),
             "/ready" => text(StatusCode::OK, "ready\n"),
             // Rendering all metrics takes so long that background work would distort these counts.
             #[cfg(debug_assertions)]

@@ -83,8 +83,11 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
     read_section(all, "cluster", |section| {
         let is_name = |name: &String| (1..=255).contains(&name.len());
         section.read("name", &mut node.cluster_name, |name| !name.is_empty())?;
-        section.read("region", &mut node.locality.region, is_name)?;
-        section.read("zone", &mut node.locality.zone, is_name)?;
+        let region = section.get("region", is_name)?;
+        let zone = section.get("zone", is_name)?;
+        node.unnamed = node::UnnamedPlaces { region: region.is_none(), zone: zone.is_none() };
+        region.into_iter().for_each(|region| node.locality.region = region);
+        zone.into_iter().for_each(|zone| node.locality.zone = zone);
         node.locality.machine = section.get("machine", is_name)?;
         section.read("nearly_full_percent", &mut node.nearly_full_percent, within(30, 100))?;
         node.catch_up_bytes = section.get("catch_up_bytes", within(64 << 10, usize::MAX))?;

@@ -19,6 +19,7 @@ mod background_tasks;
 mod banner;
 mod certificates;
 mod file_descriptors;
+mod founding;
 mod handover;
 mod join;
 mod join_token_exchange;
@@ -67,6 +68,7 @@ fn with_next_step(mut error: ExitError) -> ExitError {
 
 /// Runs a node until a signal arrives. Returns after a clean stop.
 pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
+    runtime::process::ignore_hangups();
     let clock = Clock::real().for_node();
     let began = clock.time_since_boot();
     let settings = Settings::read(options.config.as_deref(), &options.settings())?;

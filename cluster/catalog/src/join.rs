@@ -11,14 +11,17 @@
 //! receiver can rule out that another process of the node is running, and only then changes
 //! the node's address in the catalog.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+};
 
 use api::{AdvertisedAddresses, Cluster, Locality, NodeDescriptor, NodeState, VersionRange};
 use core_types::{DecodeError, Error, ErrorKind, NodeId};
 use multi_raft::replica::message::Incarnation;
 use serde::{Deserialize, Serialize};
 
-use crate::{NodeIdentity, record, restoration::NO_ADDRESS};
+use crate::{NodeIdentity, record, replica_sets::list_names, restoration::NO_ADDRESS};
 
 /// Name of the listener to which other nodes connect.
 pub const NODE_LISTENER: &str = "node";
@@ -145,6 +148,7 @@ pub fn decide(
             SocketAddr::new(address.0, address.1)
         )));
     }
+    check_region(cluster, &join_request.locality)?;
     let replaces = match join_request.replaces {
         Some(id) => {
             let found = cluster.remaining_nodes().find(|node| node.id == id);
@@ -167,6 +171,20 @@ pub fn decide(
         check_room(cluster.remaining_nodes().count(), cluster.version)?;
     }
     Ok(JoinDecision::Assign { replaces: replaces.map(|node| node.id) })
+}
+
+/// Fails if a new node has the default region, and no member has. The operator has then forgotten its name, and data
+/// would be spread over a region that does not exist.
+fn check_region(cluster: &Cluster, locality: &Locality) -> Result<(), Error> {
+    let regions = BTreeSet::from_iter(cluster.remaining_nodes().map(|node| &node.locality.region));
+    if locality.region != Locality::default().region || regions.contains(&locality.region) {
+        return Ok(());
+    }
+    Err(Error::invalid(format!(
+        "the other nodes name their regions ({}), but the new node has the default {}: start it with --locality region=NAME,zone=NAME",
+        list_names(regions),
+        locality.region
+    )))
 }
 
 /// Fails if a cluster with this many nodes may get no further one. Each node is a member of several Raft groups.
@@ -317,7 +335,7 @@ mod tests {
     }
 
     fn request_from(host_uuid: u128, port: u16) -> JoinRequest {
-        let (locality, versions) = (Locality::default(), VersionRange::BUILD);
+        let (locality, versions) = (Locality::new("r", "a"), VersionRange::BUILD);
         JoinRequest {
             host_uuid,
             identity: None,
@@ -351,6 +369,22 @@ mod tests {
                 join(max, None).is_err_and(|error| error.message.contains(&format!("at most {max} nodes")))
             );
         }
+    }
+
+    #[test]
+    fn a_node_that_lacks_a_region_is_refused_if_all_others_have_one() {
+        let decide_among = |regions: [&str; 2]| {
+            let mut cluster = cluster();
+            cluster
+                .nodes
+                .iter_mut()
+                .zip(regions)
+                .for_each(|(node, region)| node.locality.region = region.to_owned());
+            let request = JoinRequest { locality: Locality::default(), ..request_from(9, 7009) };
+            decide(&cluster, &request, NOW_US, &|_| true)
+        };
+        assert!(decide_among(["eu", "us"]).is_err_and(|error| error.message.contains("regions (eu, us)")));
+        assert!(decide_among(["datacenter1", "us"]).is_ok());
     }
 
     #[test]

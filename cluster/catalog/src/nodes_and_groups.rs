@@ -432,6 +432,7 @@ impl CatalogState {
             live_nodes: BTreeMap::new(),
             failed_nodes: Vec::new(),
             disk_levels: BTreeMap::new(),
+            slow_disks: Vec::new(),
             partition_nodes: self.topics.nodes().collect(),
             volumes: self.volumes.clone(),
             ranges: self.ranges.clone(),

@@ -90,6 +90,7 @@ impl PublishedCatalog {
             live_nodes: before.live_nodes.clone(),
             failed_nodes: before.failed_nodes.clone(),
             disk_levels: before.disk_levels.clone(),
+            slow_disks: before.slow_disks.clone(),
             ..cluster
         });
     }
@@ -117,6 +118,13 @@ impl PublishedCatalog {
                 cluster.disk_levels.retain(|_, level| *level != DiskLevel::Roomy);
                 cluster
             });
+        }
+    }
+
+    /// Publishes which nodes have slow disks.
+    pub fn publish_slow_disks(&self, slow_disks: Vec<NodeId>) {
+        if self.cluster().slow_disks != slow_disks {
+            self.change_cluster(|before| Cluster { slow_disks, ..before.clone() });
         }
     }
 

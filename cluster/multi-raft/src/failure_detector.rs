@@ -35,7 +35,7 @@ pub const HEARTBEAT_TICKS: u64 = 10;
 /// Number of ticks after which a node that sends no frames counts as down: one and a half seconds.
 const DOWN_AFTER_TICKS: u64 = 30;
 /// Number of ticks after which a node whose disk hangs counts as down: one second.
-const STALLED_TICKS_MAX: u64 = 20;
+pub const STALLED_TICKS_MAX: u64 = 20;
 
 /// Tracks the incarnations of the other nodes, and whether they are alive.
 #[derive(Debug, Default)]
@@ -210,6 +210,11 @@ impl FailureDetector {
     /// Returns whether a node has sent a frame recently, and its disk responds.
     pub fn is_alive(&self, node: NodeId) -> bool {
         self.known.get(&node).is_some_and(|peer| peer.met && !peer.down)
+    }
+
+    /// Returns whether a node has sent a frame shortly before the tick `now`, whether or not its disk responds.
+    pub fn is_heard(&self, node: NodeId, now: u64) -> bool {
+        self.known.get(&node).is_some_and(|peer| peer.met && now - peer.heard_at < DOWN_AFTER_TICKS)
     }
 
     /// Returns whether a node counts as down because its disk hangs.

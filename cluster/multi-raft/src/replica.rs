@@ -17,7 +17,8 @@
 //! - [`apply`]: applies committed entries to the state machine.
 //! - [`message`]: encodes the messages between replicas; `message_batching` merges them.
 //! - `forwarded_proposals`: forwards proposals to the leader, and applies each forwarded proposal only once.
-//! - `read_index`: linearizable reads; `lease`: reads that the leader answers without asking other replicas.
+//! - `read_index`: linearizable reads; `read_confirmation`: the leader's side; `lease`: reads without other replicas.
+//! - `second_copy`: lets a group of two replicas wait for both.
 //! - `leadership`: elections, clock ticks, quiescing, and changes of the members or the leader.
 //! - [`membership`]: describes the members and their changes.
 //! - `leader_notifications`: sends notifications to the leader's state machine, without log entries.
@@ -32,7 +33,7 @@
 //! - `halting`: stops the replica before an entry that has ended the node, and skips this entry for the operator.
 //! - `entry_copies`: writes the entries of a halted replica to the WAL again.
 //!
-//! The only voter of a group commits entries and answers reads without waiting for other replicas.
+//! The only voter of a group answers reads without waiting for other replicas.
 //!
 //! **The state** is in the state machine's LSM tree (see [`crate::state_store`]). The WAL keeps an entry until SSTs
 //! contain its changes. Then the replica writes a *truncated state* record, which contains the index of the last such
@@ -58,8 +59,10 @@ mod message_batching;
 mod outgoing_records;
 mod owner_steps;
 mod proposals;
+mod read_confirmation;
 pub(crate) mod read_index;
 mod recovery;
+mod second_copy;
 mod shared_status;
 pub mod snapshot_transfer;
 mod state_repair;
@@ -103,7 +106,9 @@ use self::{
     message::GroupMessage,
     outgoing_records::{Content, OutgoingRecord},
     proposals::PendingProposal,
+    read_confirmation::ReadConfirmations,
     read_index::PendingReads,
+    second_copy::SecondCopy,
     snapshot_transfer::SnapshotTransfer,
     state_repair::StateRepair,
 };
@@ -183,6 +188,8 @@ pub struct RaftReplica {
     pending: VecDeque<PendingProposal>,
     forwarded_proposals: ForwardedProposals,
     reads: PendingReads,
+    read_confirmations: ReadConfirmations,
+    second_copy: SecondCopy,
     clock: Clock,
     leases: Leases,
     leader_notifications: LeaderNotifications,
@@ -330,6 +337,8 @@ impl RaftReplica {
             pending: VecDeque::new(),
             forwarded_proposals: ForwardedProposals::new(node, start),
             reads: PendingReads::default(),
+            read_confirmations: ReadConfirmations::default(),
+            second_copy: SecondCopy::default(),
             clock: replica.clock,
             leases: Leases::default(),
             leader_notifications: LeaderNotifications::default(),
@@ -515,10 +524,9 @@ impl RaftReplica {
         if message.msg_type == MessageType::MsgSnapshot && self.must_fetch_state_first(from, &message) {
             return self.on_snapshot_offer(from, message);
         }
-        if message.msg_type == MessageType::MsgReadIndex
-            && (self.leads_without_vote() || self.answer_read_index(&message))
-        {
-            return;
+        if message.msg_type == MessageType::MsgReadIndex {
+            let Some(request) = message.entries.pop() else { return };
+            return self.on_read_request(from, message.log_term, request.data);
         }
         if self.denies_vote(&message) {
             return;
@@ -534,11 +542,15 @@ impl RaftReplica {
         }
         if message.msg_type == MessageType::MsgHeartbeatResponse {
             self.on_heartbeat_answer(message.from, message.term, message.log_term);
+            if !message.context.is_empty() {
+                return self.on_probe_answer(&message);
+            }
         }
         let header = (message.msg_type, message.from, message.term, message.log_term);
         // An error means that the message was late, or that its sender is not a member. Such messages are ignored.
         let _ = self.core.step(message);
         self.on_heartbeat(header);
+        self.follow_learner(from);
         self.set_timeout();
         self.leave_joint_config();
     }

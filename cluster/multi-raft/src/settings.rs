@@ -29,8 +29,8 @@ pub struct RaftSettings {
     /// quarters of this time, the leader has a lease and can answer reads alone. Default 400, which is less than the
     /// shortest election timeout.
     pub support_ms: u64,
-    /// Enables leases, with which a leader on this node answers reads without asking other replicas. Default `true`.
-    /// Must be `false` where a machine's clock stops while the machine is paused.
+    /// Enables leases, with which a leader on this node answers reads without asking other replicas. Default `false`,
+    /// because the clock of a virtual machine may stop while the machine is paused.
     pub leases_enabled: bool,
     /// Factor by which the election timeout is longer while the group has a leader and a majority on live nodes. With
     /// more than 1, a busy node causes no election, and the failure detector finds a silent one. Default 1.
@@ -49,7 +49,7 @@ impl Default for RaftSettings {
             snapshot_chunk_bytes: 256 << 10,
             snapshot_tick_bytes: 1_600_000,
             support_ms: 400,
-            leases_enabled: true,
+            leases_enabled: false,
             live_timeout_factor: 1,
         }
     }
@@ -70,6 +70,8 @@ pub enum InjectedBug {
     LeaderCountsEarly,
     /// A leader answers reads before it has committed an entry of its own term.
     ReadBeforeOwnTerm,
+    /// A late answer to a heartbeat confirms a read that began after this heartbeat.
+    LateAnswerConfirms,
     /// Several members change in one step, without the majorities of a joint configuration.
     NoJointMajority,
     /// A forwarded proposal that arrives twice is applied twice.

@@ -53,14 +53,15 @@ pub(crate) fn assemble<L>(
     let failed_entries = FailedEntries::load(env.disk.clone(), settings.build_id)?;
     stored_time::resume(&env.disk, &env.clock);
     let nonce = env.entropy.u64();
-    let starts = incarnations::record_incarnation(&env.disk, nonce)?;
-    let start = starts.count;
+    let earlier_starts = incarnations::load_history(&env.disk)?;
     let tables = TableStore::open(env.disk.clone(), settings.tree_settings())?;
     let mut recovered = ReplayResult::new(&settings);
     let log =
         Log::open(env.disk.clone(), settings.log.clone(), &env.entropy, &mut |lsn, stream, payload| {
             recovered.visit(&tables, lsn, stream, payload)
         })?;
+    let starts = earlier_starts.record(&env.disk, nonce)?;
+    let start = starts.count;
     let other_nodes: Vec<NodeId> = match bootstrap_config.transport {
         Some(_) => recovered.incarnations.0.iter().map(|(node, _)| *node).collect(),
         None => Vec::new(),

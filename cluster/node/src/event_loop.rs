@@ -15,6 +15,7 @@ mod range_moves;
 mod ranges;
 mod replica_starter;
 mod replication_lag;
+pub(crate) mod resignation;
 pub(crate) mod runner;
 mod snapshot_tasks;
 
@@ -106,8 +107,8 @@ pub(crate) enum Event {
     Connected { node: NodeId },
     /// The connection to this node is lost, and messages may be lost too.
     Disconnected { node: NodeId },
-    /// The record with the known incarnations of other nodes is durable.
-    IncarnationsDurable { lsn: Lsn },
+    /// The record with the known incarnations of other nodes is durable, which `took` this long.
+    IncarnationsDurable { lsn: Lsn, took: Duration },
     /// The catalog has chosen this node to create a group. Has no effect if the group exists.
     CreateGroup { group: GroupId },
     /// A request to change the members of a group.
@@ -324,14 +325,17 @@ impl EventLoop {
         let Some(raft_transport) = &mut self.raft_transport else { return };
         self.context.is_disk_full.store(!self.log.stats().has_reserve, Ordering::Relaxed);
         let lost = raft_transport.tick(&self.context, &self.log, &self.groups);
+        let is_given_up = raft_transport.is_given_up();
         for node in lost {
             self.groups.values_mut().for_each(|group| group.on_node_lost(node));
         }
         self.set_time();
         let cluster = self.context.published.cluster();
+        // Clients must leave a node whose disk hangs, as they leave one that is cut off. A single node keeps them.
+        let is_given_up = is_given_up && !cluster.live_nodes.is_empty();
         for id in self.driver.begin_tick() {
             let Some(group) = self.groups.get_mut(&id) else { continue };
-            group.publish_cut_off(|node| cluster.is_live(node));
+            group.publish_cut_off(|node| cluster.is_live(node) && !is_given_up);
             self.driver.tick(group, |_| true);
         }
         catch_up_pool::tick(&mut self.groups, self.context.settings.catch_up_bytes(), &mut self.driver);
@@ -340,6 +344,7 @@ impl EventLoop {
         self.partitions.tick(NodeRole {
             leads_catalog: self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader),
             is_drained: self.context.is_drained.load(Ordering::Relaxed),
+            is_unfit: self.is_unfit_to_lead(&cluster),
         });
         self.advance_partitions();
         self.send();
@@ -455,8 +460,8 @@ impl EventLoop {
                 self.partitions.on_disconnected(node);
                 None
             }
-            Event::IncarnationsDurable { lsn } => {
-                self.raft_transport.as_mut()?.on_incarnations_durable(&self.log, lsn);
+            Event::IncarnationsDurable { lsn, took } => {
+                self.raft_transport.as_mut()?.on_incarnations_durable(&self.log, lsn, took);
                 None
             }
             Event::CreateGroup { group } => {

@@ -320,6 +320,7 @@ fn frames() -> Vec<Vec<u8>> {
         lives: vec![77, 76],
         confirmed_micros: Some(79 << 20),
         disk_level: api::DiskLevel::High,
+        sync_ms: 700,
     };
     [NodeFrame::GroupMessages(groups), alive].iter().map(|frame| incarnation.frame(frame).to_vec()).collect()
 }

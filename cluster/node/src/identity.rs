@@ -35,6 +35,8 @@ pub(crate) const FILE: &str = "IDENTITY";
 pub(crate) const SECRET_FILE: &str = "SECRET";
 pub(crate) const PEERS_FILE: &str = "PEERS";
 const JOINING: &str = "JOINING";
+/// Name that [`disown_directory`] gives to the file with the identity.
+const DISOWNED: &str = "IDENTITY.second-cluster";
 /// Size limit for reading `IDENTITY` and similar files, in bytes. Valid files are much smaller.
 pub(crate) const MAX_BYTES: u64 = 4096;
 
@@ -139,6 +141,10 @@ pub(crate) fn reject_unknown_directory(disk: &Disk) -> Result<(), Error> {
         listed => listed.map_err(unusable)?.into_iter().map(|name| format!("log/{name}")).collect(),
     };
     let files = disk.list("").map_err(unusable)?;
+    if files.iter().any(|name| name == DISOWNED) {
+        let why = "a second cluster was founded here, at the address of a member of another cluster";
+        return Err(Error::invalid(format!("{}: {why}. {}", disk.describe(), advice_after_disowning())));
+    }
     let Some(foreign) = files.into_iter().find(|name| !is_leftover(name)).or(logs.into_iter().next()) else {
         return Ok(());
     };
@@ -147,6 +153,23 @@ pub(crate) fn reject_unknown_directory(disk: &Disk) -> Result<(), Error> {
          use an empty directory",
         disk.describe()
     )))
+}
+
+/// Keeps all later starts from opening a directory in which a second cluster was founded by mistake. Returns what the
+/// operator can do.
+///
+/// # Errors
+/// If the disk fails.
+pub fn disown_directory(disk: &Disk) -> Result<String, Error> {
+    disk.rename(FILE, DISOWNED).and_then(|()| disk.sync_folder("")).map_err(unusable)?;
+    Ok(advice_after_disowning())
+}
+
+fn advice_after_disowning() -> String {
+    format!(
+        "Check that the disk of this node is mounted. If the disk is lost, {REPLACEMENT_ADVICE}. To keep the new cluster \
+         instead, rename the file {DISOWNED} to {FILE}"
+    )
 }
 
 /// Returns whether this file may be left over from an interrupted first start.

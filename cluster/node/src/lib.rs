@@ -40,6 +40,7 @@
 //! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
 //! - `scrubber` checks all files, and repairs those in `damage_list`.
 //! - `cluster_time` corrects a wrong system clock. `stored_time` lets a start notice that the clock has jumped.
+//! - `slow_disks` times the disks of all nodes.
 //! - `membership` adds and removes nodes.
 //! - `census` asks all nodes what they have, and `health` judges the answers.
 //! - `restore_points` captures the files of all nodes at one moment.
@@ -78,6 +79,7 @@ mod scrubber;
 mod second_process;
 mod settings;
 mod simulator_access;
+mod slow_disks;
 mod state_machines;
 mod state_shares;
 mod stored_time;
@@ -112,7 +114,8 @@ pub use health::{Health, NodeUsage};
 pub use identity::cluster_secret::{load_secret, save_secret};
 pub use identity::saved_peers::{load_peers, save_peers};
 pub use identity::{
-    DISK_FORMAT, REPLACEMENT_ADVICE, create_cluster, join_host_uuid, load_identity, save_identity,
+    DISK_FORMAT, REPLACEMENT_ADVICE, create_cluster, disown_directory, join_host_uuid, load_identity,
+    save_identity,
 };
 pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};
@@ -140,7 +143,7 @@ pub use restore_points::{
     is_point_file,
 };
 pub use scrubber::service::{FileCheck, FileChecks};
-pub use settings::Settings;
+pub use settings::{Settings, UnnamedPlaces};
 pub use wal::FOLDER as LOG_FOLDER;
 
 use repair::Repairer;
@@ -340,6 +343,7 @@ impl Node {
             ("holdfast_lsm_pending_compaction_bytes", debt.pending_compaction_bytes as f64),
             ("holdfast_wal_segments", self.node_core.log.stats().segments as f64),
             ("holdfast_disk_full", f64::from(u8::from(self.is_disk_full()))),
+            ("holdfast_disk_slow", f64::from(u8::from(self.is_disk_slow()))),
             ("holdfast_damaged_files", context.damage.files().len() as f64),
             ("holdfast_hinted_partitions", hinted_partitions as f64),
             ("holdfast_tables_to_repair", tables_to_repair as f64),
@@ -355,6 +359,12 @@ impl Node {
     /// rejects writes soon, or already does.
     pub fn is_disk_full(&self) -> bool {
         self.node_core.context.lacks_space(&self.node_core.log)
+    }
+
+    /// Returns whether the disk is so slow that this node leaves the leadership of its Raft groups to others.
+    pub fn is_disk_slow(&self) -> bool {
+        let cluster = self.store().catalog.cluster();
+        cluster.has_slow_disk(cluster.local)
     }
 
     /// Stops the event loop, then closes the log and records the clean shutdown in the log. Acknowledged changes are

@@ -8,13 +8,14 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
 use api::{LiveNode, ReplicaSet, VersionRange};
 use bytes::Bytes;
 use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
-    failure_detector::{FailureDetector, HEARTBEAT_TICKS, IncarnationCheck, PeerStatus},
+    failure_detector::{FailureDetector, HEARTBEAT_TICKS, IncarnationCheck, PeerStatus, STALLED_TICKS_MAX},
     replica::{
         RaftReplica,
         message::{self, GroupMessage, Incarnation, NodeFrame},
@@ -31,7 +32,7 @@ use wal::LogWriter;
 
 use crate::{
     NodeStart, cluster_time::ClusterTime, context::NodeContext, event_loop::Event, identity::outdated_disk,
-    outages::Outages,
+    outages::Outages, slow_disks::SyncTimes,
 };
 
 /// Size in bytes at which a frame is sent at once. Smaller frames are sent at the end of each pass of the event loop.
@@ -56,6 +57,7 @@ pub(crate) struct RaftTransport {
     wrong_clocks: BTreeSet<NodeId>,
     pub(crate) time: ClusterTime,
     outages: Outages,
+    sync_times: SyncTimes,
     ticks: u64,
     /// Number of appends that are not durable yet.
     unsynced: usize,
@@ -65,8 +67,8 @@ pub(crate) struct RaftTransport {
     synced_at: u64,
     /// `true` if the log does not contain the latest known incarnations of other nodes.
     starts_changed: bool,
-    /// Incarnations that are being written to the log.
-    starts_under_way: Option<Vec<(NodeId, IncarnationId)>>,
+    /// Incarnations that are being written to the log, and the time at which the log got them.
+    starts_under_way: Option<(Vec<(NodeId, IncarnationId)>, Duration)>,
     /// LSN of the record that contains the known incarnations of other nodes.
     starts_at: Lsn,
 }
@@ -108,6 +110,7 @@ impl RaftTransport {
             wrong_clocks: BTreeSet::new(),
             time,
             outages: Outages::default(),
+            sync_times: SyncTimes::default(),
             ticks: 0,
             unsynced: 0,
             partitions_progress: (Lsn(0), false),
@@ -189,7 +192,7 @@ impl RaftTransport {
         let cluster = context.published.cluster();
         let has_only_new_nodes = cluster.version >= VersionRange::AFTER_FIRST_RELEASE;
         let frame = self.incarnation.frame(&NodeFrame::Heartbeat {
-            stalled: self.unsynced > 0 && self.ticks - self.synced_at >= STALLED_AFTER_TICKS,
+            stalled: self.unsynced_ticks() >= STALLED_AFTER_TICKS,
             serves_clients: context.serves_clients.load(Ordering::Relaxed),
             schema_version: context.published.schema().version,
             time: context.tables.timestamps.clock().now(),
@@ -198,6 +201,7 @@ impl RaftTransport {
             lives: self.lives.clone(),
             confirmed_micros: context.clock.confirmed_micros().filter(|_| has_only_new_nodes),
             disk_level: cluster.disk_level(self.node),
+            sync_ms: self.sync_times.typical_ms(self.node),
         });
         self.put((to, MessageClass::Control), frame);
     }
@@ -227,6 +231,7 @@ impl RaftTransport {
                 let level = context.disk_gauge.poll(context.clock.time_since_boot(), &context.read_pool);
                 context.published.publish_disk_level(self.node, level);
             }
+            self.judge_disks(context, log);
             self.send_heartbeats(context, groups);
             let failed = self.outages.observe(&context.published.cluster(), context.clock.time_since_boot());
             context.published.publish_failed_nodes(failed);
@@ -243,6 +248,35 @@ impl RaftTransport {
             self.publish(context);
         }
         down
+    }
+
+    /// Times this node's disk, and publishes which disks are slow.
+    fn judge_disks(&mut self, context: &NodeContext, log: &LogWriter) {
+        let cluster = context.published.cluster();
+        if cluster.version < VersionRange::AFTER_SECOND_RELEASE || cluster.nodes.len() < 2 {
+            return;
+        }
+
+        // The record with the incarnations is small and may be written at any time, so it is the one that is timed.
+        let is_busy =
+            self.unsynced > 0 || log.queued_bytes() > 0 || log.stats().next_lsn.0 > self.starts_at.0 + 1;
+        self.starts_changed |= self.starts_under_way.is_none() && (is_busy || self.sync_times.is_in_doubt());
+        let now = context.clock.time_since_boot();
+        let waited = self.starts_under_way.as_ref().map_or(Duration::ZERO, |(_, since)| now - *since);
+        self.sync_times.sample(self.node, waited);
+
+        let is_heard = |node| node == self.node || self.peers.is_heard(node, self.ticks);
+        context.published.publish_slow_disks(self.sync_times.slow_nodes(is_heard));
+    }
+
+    /// Returns for how many ticks the log has had records without finishing a sync.
+    fn unsynced_ticks(&self) -> u64 {
+        if self.unsynced > 0 { self.ticks - self.synced_at } else { 0 }
+    }
+
+    /// Returns whether the other nodes count this one as down, because its disk hangs.
+    pub(crate) fn is_given_up(&self) -> bool {
+        self.unsynced_ticks() >= STALLED_AFTER_TICKS + STALLED_TICKS_MAX
     }
 
     /// Finds out with which nodes this one must not exchange rows, because the clocks differ too much. Returns whether
@@ -326,8 +360,10 @@ impl RaftTransport {
                 oldest_batch,
                 confirmed_micros,
                 disk_level,
+                sync_ms,
                 ..
             } => {
+                self.sync_times.on_heartbeat(from, sync_ms);
                 self.peers.on_heartbeat(from, stalled, self.ticks);
                 context.published.publish_disk_level(from, disk_level);
                 let was_unconfirmed = context.clock.confirmed_micros().is_none();
@@ -395,20 +431,22 @@ impl RaftTransport {
         let starts: Vec<_> = self.peers.incarnations().collect();
         let record = wal_records::encode_incarnations(&starts);
         let shared = context.clone();
+        let began = context.clock.time_since_boot();
         let callback = move |outcome: Result<Lsn, Error>| {
             if let Ok(lsn) = outcome {
-                shared.post(Event::IncarnationsDurable { lsn });
+                shared.post(Event::IncarnationsDurable { lsn, took: shared.clock.time_since_boot() - began });
             }
         };
         // If the log rejects the record, the next tick tries again.
         if log.append(wal_records::INCARNATIONS, &record, Box::new(callback)).is_ok() {
-            (self.starts_changed, self.starts_under_way) = (false, Some(starts));
+            (self.starts_changed, self.starts_under_way) = (false, Some((starts, began)));
         }
     }
 
     /// Called when the record with the incarnations is durable. The log can then drop earlier records of this kind.
-    pub(crate) fn on_incarnations_durable(&mut self, log: &LogWriter, lsn: Lsn) {
-        let known = self.starts_under_way.take().unwrap_or_default();
+    pub(crate) fn on_incarnations_durable(&mut self, log: &LogWriter, lsn: Lsn, took: Duration) {
+        self.sync_times.on_synced(took);
+        let (known, _) = self.starts_under_way.take().unwrap_or_default();
         known.into_iter().for_each(|(node, started)| self.peers.remember(node, started));
         self.starts_at = lsn;
         log.trim(wal_records::INCARNATIONS, Lsn(lsn.0 - 1));

@@ -35,6 +35,7 @@ pub struct Settings {
     pub cluster_name: String,
     /// Location of this node. The default is the datacenter and rack that Cassandra uses if nothing is configured.
     pub locality: Locality,
+    pub unnamed: UnnamedPlaces,
     /// Share of the disk from which on this node gives replicas away, in percent. Default 85.
     pub nearly_full_percent: u64,
     /// Number of the threads for reads that wait for the disk. Default 4; at least 2.
@@ -64,6 +65,13 @@ pub struct Settings {
     pub build_id: Option<u64>,
 }
 
+/// Says which parts of a node's location are only defaults, and so say nothing about where the node is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct UnnamedPlaces {
+    pub region: bool,
+    pub zone: bool,
+}
+
 impl Default for Settings {
     fn default() -> Settings {
         Settings {
@@ -76,6 +84,7 @@ impl Default for Settings {
             log: wal::LogSettings::default(),
             cluster_name: "holdfast".to_owned(),
             locality: Locality::default(),
+            unnamed: UnnamedPlaces::default(),
             nearly_full_percent: 85,
             read_threads: 4,
             version_range: VersionRange::BUILD,

@@ -60,6 +60,8 @@ struct RangeRequest<'r> {
     local: NodeId,
     /// Region of the node to which the client has sent the request.
     region: &'r str,
+    /// Nodes with slow disks.
+    slow: &'r [NodeId],
 }
 
 impl RangeRequest<'_> {
@@ -77,7 +79,7 @@ impl RangeRequest<'_> {
     ///
     /// A read asks the first owners in this order: the local node, the other nodes of its region, all others. Nodes of
     /// one region are in the order of their ids, starting after the local node, so that the coordinators ask different
-    /// owners.
+    /// owners. A node with a slow disk comes last: it often lacks new rows, and the read would wait for their repair.
     fn replicas(
         &self,
         is_usable: impl Fn(NodeId) -> bool,
@@ -87,9 +89,11 @@ impl RangeRequest<'_> {
         let start = owners.partition_point(|node| *node < self.local);
         let from_local = || owners[start..].iter().chain(&owners[..start]).copied();
         let is_included = |node: NodeId| self.counts(node) && is_usable(node);
-        let near = from_local().filter(|node| is_included(*node) && self.is_near(*node));
-        let far = from_local().filter(|node| is_included(*node) && !self.is_near(*node));
-        Replicas::new(near.chain(far).map(|node| (node, node == self.local || is_alive(node))))
+        let is_fast = |node: NodeId| is_included(node) && !self.slow.contains(&node);
+        let near = from_local().filter(|node| is_fast(*node) && self.is_near(*node));
+        let far = from_local().filter(|node| is_fast(*node) && !self.is_near(*node));
+        let slow = from_local().filter(|node| self.slow.contains(node) && is_included(*node));
+        Replicas::new(near.chain(far).chain(slow).map(|node| (node, node == self.local || is_alive(node))))
     }
 
     /// Returns how many of these replicas must answer.
@@ -175,7 +179,9 @@ impl TablesContext {
         region: &str,
     ) -> Result<(Replicas, Requirement), Error> {
         let kind = if info.needs_one(level) { RequestKind::SingleRead } else { RequestKind::QuorumRead };
+        let cluster = self.published.cluster();
         let request = self.range_request(kind, level, info, range, region);
+        let request = RangeRequest { slow: &cluster.slow_disks, ..request };
         Ok(request.plan(failed, |node| self.peers.exchanges_rows(node))?)
     }
 
@@ -226,7 +232,7 @@ impl TablesContext {
             }
             counted => counted,
         };
-        RangeRequest { level, info, range, counted, local: self.published.local, region }
+        RangeRequest { level, info, range, counted, local: self.published.local, region, slow: &[] }
     }
 }
 
@@ -275,7 +281,7 @@ mod tests {
         range: &'r RingRange,
     ) -> RangeRequest<'r> {
         let counted = CountedOwners::of(kind, info.ring.stage());
-        RangeRequest { level, info, range, counted, local: NodeId(2), region: "a" }
+        RangeRequest { level, info, range, counted, local: NodeId(2), region: "a", slow: &[] }
     }
 
     /// Returns the number of answers that a request of node 2 needs if the nodes `dead` are dead.
@@ -357,6 +363,14 @@ mod tests {
         assert_eq!(order(5, "b", &[]), [5, 4, 1, 2, 3]);
         assert_eq!(order(9, "b", &[]), [4, 5, 1, 2, 3], "node 9 is no owner");
         assert_eq!(order(5, "b", &[5, 2]), [4, 1, 3]);
+    }
+
+    #[test]
+    fn an_owner_with_a_slow_disk_comes_last() {
+        let (info, range) = (table(3, &[]), RingRange::new(MAX_TOKEN, ids(&[1, 2, 3])));
+        let request = request(QuorumRead, Consistency::Quorum, &info, &range);
+        let (replicas, _) = RangeRequest { slow: &[NodeId(3)], ..request }.plan(&[], |_| true).unwrap();
+        assert_eq!(Vec::from_iter(replicas.members(replicas.all())), ids(&[2, 1, 3]));
     }
 
     /// Nodes that answer. Also says in which of the stages copying, switching and leaving their answers suffice.

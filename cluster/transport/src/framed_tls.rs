@@ -149,6 +149,11 @@ impl<S: TlsSide> FramedTls<S> {
         self.writer.channel.peer_certificate().is_some()
     }
 
+    /// Returns whether the client claims that this node is a member of its cluster. Anyone can claim this.
+    pub(crate) fn is_called_as_member(&self) -> bool {
+        self.writer.channel.alpn_protocol() == Some(tls::MEMBER_PROTOCOL)
+    }
+
     /// Waits for the next frame. Use this function only before the connection is established, because it handles no
     /// keepalives and sends no messages while it waits.
     pub(crate) async fn next(&mut self, longest: usize) -> Result<(FrameKind, Bytes), DisconnectReason> {

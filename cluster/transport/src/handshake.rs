@@ -4,6 +4,8 @@
 //! A connection is established when both sides have accepted. The transport itself does not interpret a hello. The
 //! authorizer checks cluster, host and version, and the message handler receives the incarnation.
 
+use std::net::SocketAddr;
+
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, NodeId};
 
@@ -71,6 +73,10 @@ pub trait PeerAuthorizer: Send + Sync {
     /// # Errors
     /// Returns the reason for a rejection.
     fn authorize(&self, theirs: &Hello) -> Result<(), HandshakeRejection>;
+
+    /// Called when a caller at `address` has expected a member of its cluster here, and the handshake has failed. Nothing
+    /// proves that the caller is a node.
+    fn on_foreign_member(&self, _address: SocketAddr) {}
 
     /// Handles a one-shot request ([`crate::request()`]) from a client that has presented a valid certificate, but is
     /// not a node of the cluster yet. Must not block: the response may be sent later. If the responder is dropped, the

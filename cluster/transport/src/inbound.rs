@@ -79,7 +79,11 @@ impl InboundPeer {
         stream.set_nodelay(true)?;
         let channel = ServerChannel::new(self.context.certificates.server_config(), BytesMut::new())?;
         let mut framed_tls = FramedTls::new(stream.into_split(), channel);
-        match self.context.within_handshake_limit(shake_hands(&self.context, &mut framed_tls)).await? {
+        let purpose = self.context.within_handshake_limit(shake_hands(&self.context, &mut framed_tls)).await;
+        if purpose.is_err() && framed_tls.is_called_as_member() {
+            self.context.authorizer.on_foreign_member(self.address);
+        }
+        match purpose? {
             InboundPurpose::Relay { target } => relay::serve(&self.context, framed_tls, target).await,
             InboundPurpose::Node { connection_type, theirs } => {
                 self.receive_messages(&mut framed_tls, connection_type, theirs.node).await

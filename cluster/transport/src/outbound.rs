@@ -8,7 +8,7 @@
 //!
 //! If a node cannot be reached, each attempt also asks another peer to [`relay`] the connection.
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{io::ErrorKind, net::SocketAddr, sync::Arc, time::Duration};
 
 use core_types::{DecodeError, NodeId};
 use runtime::task;
@@ -28,6 +28,9 @@ use crate::{
 
 /// A connection that lasted this long counts as stable: the next one starts with the shortest reconnect delay.
 const STABLE: Duration = Duration::from_secs(1);
+
+/// Pause between two checks of an address that has refused the connection. A check costs one packet.
+const LISTENER_CHECK: Duration = Duration::from_millis(100);
 
 /// Pause before a check of the direct link while a connection is relayed: after a success, and after a failure.
 const PROBE_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(5));
@@ -68,6 +71,7 @@ impl Dialer {
         loop {
             let began = self.context.clock.time_since_boot();
             let Err(reason) = self.connect_and_send(&mut last_relay).await;
+            let is_refused = matches!(&reason, DisconnectReason::Socket(error) if error.kind() == ErrorKind::ConnectionRefused);
             let reason = reason.to_string();
             let (node, address, connection_type) = (self.node, self.address, self.connection_type.name());
             if reason == last_reason {
@@ -81,11 +85,28 @@ impl Dialer {
             }
             let min_ms = retry_ms / 2;
             let wait_ms = min_ms + self.context.entropy.below(retry_ms - min_ms + 1);
-            let arrival = runtime::time::timeout(Duration::from_millis(wait_ms), arrivals.changed()).await;
+            let arrival = async {
+                runtime::select! {
+                    _ = arrivals.changed() => {}
+                    () = self.await_listener(), if is_refused && self.connection_type == ConnectionType::Urgent => {}
+                }
+            };
+            let arrival = runtime::time::timeout(Duration::from_millis(wait_ms), arrival).await;
             retry_ms = match arrival {
                 Some(_) => settings.reconnect_min_ms,
                 None => (retry_ms * 2).min(settings.reconnect_max_ms),
             };
+        }
+    }
+
+    /// Returns when a process listens at the node's address again. A node that has lost its disk calls nobody, and must
+    /// soon learn that a cluster expects it.
+    async fn await_listener(&self) {
+        loop {
+            runtime::time::sleep(LISTENER_CHECK).await;
+            if runtime::net::connect(self.address).await.is_ok() {
+                return;
+            }
         }
     }
 
@@ -141,7 +162,8 @@ impl Dialer {
 
     /// Connects, directly or through the node at `relay`, and exchanges hellos. Each side decides whether to accept the other.
     async fn shake_hands(&self, relay: Option<SocketAddr>) -> Result<Connected, DisconnectReason> {
-        let config = client_config(&self.context.certificates)?;
+        let mut config = client_config(&self.context.certificates)?;
+        Arc::make_mut(&mut config).alpn_protocols = vec![tls::MEMBER_PROTOCOL.to_vec()];
         let mut connection = match relay {
             Some(relay) => {
                 begin_tls(relay::open(&self.context, relay, self.node).await?, self.address, config).await?

@@ -3,7 +3,7 @@
 use std::{
     ffi::OsStr,
     fs::OpenOptions,
-    io,
+    io::{self, IsTerminal},
     path::Path,
     process::{Child, Command, ExitStatus, Stdio},
     time::Duration,
@@ -171,6 +171,18 @@ pub fn restart_secret() -> Option<&'static str> {
         std::env::var_os(RESTARTED).map(|_| io::read_to_string(io::stdin()).unwrap_or_default())
     });
     SECRET.as_deref()
+}
+
+/// Lets the process outlast SIGHUP, unless it logs to a terminal, with which it then ends as other programs do.
+///
+/// Scripts send this signal to make a server read its settings or reopen its log. For systemd, an end by SIGHUP is a
+/// clean one, so the service would stay down.
+#[allow(unsafe_code, reason = "std has no signals")]
+pub fn ignore_hangups() {
+    if !io::stderr().is_terminal() {
+        // SAFETY: No memory is passed.
+        unsafe { libc::signal(libc::SIGHUP, libc::SIG_IGN) };
+    }
 }
 
 /// Lets SIGINT and SIGTERM end the process again. No [`StopSignals`] works afterwards.

@@ -44,6 +44,9 @@ const FILE_BYTES_MAX: u64 = 1 << 20;
 /// Age in microseconds at which a certificate of the cluster's own authority is replaced: one day, although the
 /// certificate is valid for thirty days.
 const RENEW_US: u64 = 24 * 3600 * 1_000_000;
+/// Protocol that a node names with ALPN when it calls another member of its cluster. The receiver learns this even if
+/// the handshake then fails.
+pub const MEMBER_PROTOCOL: &[u8] = b"holdfast-member";
 /// Protocols that a server of HTTP offers with ALPN, the preferred one first. Clients of gRPC insist on `h2`.
 const HTTP_VERSIONS: [&str; 2] = ["h2", "http/1.1"];
 
@@ -337,6 +340,9 @@ fn configure(server_credentials: ServerCredentials, clock: &Clock) -> Result<Tls
     // memory for each closed connection, and would still accept clients whose authority is no longer trusted.
     server.session_storage = Arc::new(NoServerSessionStorage {});
     server.send_tls13_tickets = 0;
+    if client.is_some() {
+        server.alpn_protocols = vec![MEMBER_PROTOCOL.to_vec()];
+    }
     let mut http_server = server.clone();
     http_server.alpn_protocols = HTTP_VERSIONS.map(|name| name.as_bytes().to_vec()).into();
     Ok(TlsConfigs { chain, server: Arc::new(server), http_server: Arc::new(http_server), client })

@@ -245,6 +245,11 @@ impl<S: TlsSide> Channel<S> {
         self.ended
     }
 
+    /// Returns the protocol on which both sides have agreed with ALPN. A server knows it after the client's first message.
+    pub fn alpn_protocol(&self) -> Option<&[u8]> {
+        self.tls.common().alpn_protocol()
+    }
+
     /// Returns the certificate that the other side has presented and proved to own, in DER.
     pub fn peer_certificate(&self) -> Option<Bytes> {
         let chain = self.tls.common().peer_certificates()?;

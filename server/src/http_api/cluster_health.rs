@@ -10,6 +10,9 @@ use tokio::sync::{Mutex, Semaphore};
 
 use super::{backup_problems, backups::BackupApi, standby_problems};
 
+/// Says why a node that is not registered serves no clients.
+pub(crate) const WAITS_FOR_MAJORITY: &str =
+    "this node serves no clients until a majority of the nodes has recorded its version and its addresses";
 /// Path that returns a [`Health`] as JSON.
 pub(crate) const STATUS_PATH: &str = "/status";
 /// Minimum time between the beginnings of two judgements. Each one asks all nodes, and `/ready?copies` needs no login.
@@ -63,6 +66,9 @@ impl ClusterHealth {
         let unknown =
             |cause| Health { problems: vec![format!("the health is unknown: {cause}")], ..Health::default() };
         let mut health = self.node.health().await.unwrap_or_else(unknown);
+        if !self.node.is_registered() {
+            health.problems.insert(0, WAITS_FOR_MAJORITY.to_owned());
+        }
         let (report, cluster) = (self.backups.report().await, self.node.store().catalog.cluster());
         let of_fence = standby_problems::fence(&report);
         if !of_fence.is_empty() {

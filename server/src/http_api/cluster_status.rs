@@ -141,6 +141,12 @@ impl ClusterStatus {
         self.node.is_disk_full()
     }
 
+    /// Returns whether the disk of this node is slow, and that of another live node is not.
+    pub(crate) fn is_slower_than_others(&self) -> bool {
+        let cluster = self.store().catalog.cluster();
+        self.node.is_disk_slow() && cluster.live_nodes.keys().any(|node| !cluster.has_slow_disk(*node))
+    }
+
     /// Compares the replicas of a table from the token `first` on, for a few seconds. Returns the result as JSON. The
     /// field `next` is the token with which the next request continues, or null at the end of the table.
     pub(crate) async fn check_table(

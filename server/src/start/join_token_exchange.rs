@@ -10,9 +10,12 @@
 //! never receives the token. The joining node derives its own certificate from the secret ([`CertificateAuthority`]).
 //! Then it sends a join request like every other node.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use bytes::Bytes;
@@ -20,7 +23,7 @@ use runtime::Clock;
 use tls::{CertificateAuthority, JoinToken};
 use transport::{HandshakeRejection, Hello, OneShotResponder, PeerAuthorizer};
 
-use super::moved_peers;
+use super::{founding::Founding, moved_peers};
 
 const ACCEPTED: u8 = 0;
 const REJECTED: u8 = 1;
@@ -36,6 +39,7 @@ pub(crate) struct JoinTokenAuthorizer {
     pub(crate) clock: Clock,
     /// True if this node is isolated from its peers for a test.
     pub(crate) is_isolated: Arc<AtomicBool>,
+    pub(crate) founding: Option<Arc<Founding>>,
 }
 
 impl PeerAuthorizer for JoinTokenAuthorizer {
@@ -48,6 +52,10 @@ impl PeerAuthorizer for JoinTokenAuthorizer {
             return Err(HandshakeRejection("this node is isolated for a test".into()));
         }
         self.inner.authorize(theirs)
+    }
+
+    fn on_foreign_member(&self, address: SocketAddr) {
+        self.founding.iter().for_each(|founding| founding.on_foreign_member(address));
     }
 
     fn on_request(&self, request: Bytes, responder: OneShotResponder) {
@@ -122,6 +130,7 @@ mod tests {
             location: Bytes::new(),
             clock: Clock::simulated(1_000_000_000),
             is_isolated: Arc::default(),
+            founding: None,
         };
         let own = authorizer(Some(authority.clone()));
         assert_eq!(own.secret_for(&authority.issue_join_token(1001), 1000), Ok([3; 32]));

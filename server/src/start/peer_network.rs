@@ -20,13 +20,15 @@ use transport::TcpTransport;
 
 use super::{
     args::StartArgs,
+    founding::Founding,
     join::{self, JoinAttempt},
     join_token_exchange::JoinTokenAuthorizer,
     moved_peers::{MovedPeers, PeerLocation},
 };
 use crate::{
     exit::{ExitError, ExitReason, invalid_setting},
-    http_api::cluster_status::ClusterStatus,
+    http_api::{cluster_health::WAITS_FOR_MAJORITY, cluster_status::ClusterStatus},
+    logging,
 };
 
 /// Interval between two updates by [`run_reconciliation`].
@@ -57,6 +59,8 @@ pub(crate) struct PeerNetwork {
     moved_peers: MovedPeers,
     /// True if a peer has said during the start that this node was removed.
     was_removed: bool,
+    /// Set if this node founds a cluster only because its directory is empty.
+    pub(super) founding: Option<Arc<Founding>>,
 }
 
 impl PeerNetwork {
@@ -102,6 +106,7 @@ impl PeerNetwork {
             known_peers: BTreeMap::new(),
             moved_peers: MovedPeers::default(),
             was_removed: false,
+            founding: None,
         }
     }
 
@@ -258,6 +263,7 @@ impl PeerNetwork {
             authority: self.authority.clone(),
             clock: self.clock.clone(),
             is_isolated: self.is_isolated.clone(),
+            founding: self.founding.clone(),
         });
         let end = async move { shutdown.wait().await };
         runtime::select! {
@@ -332,7 +338,15 @@ pub(crate) async fn wait_until_registered(
     }
     let registered = async {
         // The catalog of a removed node may be outdated, and still list the node.
-        while !node.is_registered() || peer_network.is_some_and(|network| network.was_removed) {
+        for run in 0.. {
+            if node.is_registered() && peer_network.is_none_or(|network| !network.was_removed) {
+                return;
+            }
+            if run == RUNS_UNTIL_CONTACT {
+                logging::notice(&format!(
+                    "{WAITS_FOR_MAJORITY}. `holdfast status` names the nodes that are missing"
+                ));
+            }
             runtime::time::sleep(RECONCILE_EVERY).await;
         }
     };

@@ -10,6 +10,7 @@ use runtime::{Clock, Disk, Entropy, Env};
 use super::{
     args::StartArgs,
     certificates::LoadedCertificates,
+    founding::Founding,
     join,
     listener_policy::ListenerPolicy,
     listeners::{self, OpenListener},
@@ -188,6 +189,9 @@ pub(crate) async fn prepare(
                         listener,
                     )
                     .await?;
+            }
+            if node::load_identity(&disk)?.is_none() {
+                peer_network.founding = node.map(|node| Arc::new(Founding::at(node.address)));
             }
             peer_network.bootstrap_config(&disk, &groups())?
         }

@@ -6,10 +6,11 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use node::Node;
 use postgresql::SqlChecker;
 use protocol_common::{NamedListener, ProtocolHost};
-use runtime::net::Listener;
+use runtime::Disk;
 
 use super::{
     background_tasks::BackgroundTasks,
+    founding::Founding,
     handover::hand_over,
     listeners::OpenListener,
     metrics_recorder,
@@ -33,8 +34,6 @@ use crate::{
     protocols::{Protocol, client_protocols, groups},
 };
 
-/// Interval between two checks whether the disk is full.
-const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Time in which the running requests may end after the node has stored a fence. A promotion waits meanwhile.
 const FENCE_LIMIT: Duration = Duration::from_secs(1);
 
@@ -61,17 +60,23 @@ pub(crate) async fn serve(
     let mut stop = pin!(stop);
     let mut tasks = BackgroundTasks::new();
     let http_context = start_services(&parts, &node, client_access, metrics, &mut tasks)?;
+    let served = Vec::from_iter(open.iter().map(|open| open.protocol).filter(|it| *it != Protocol::Node));
     let open = serve_peers(&parts, &node, open, &mut tasks);
-    tasks.spawn(until(tasks.shutdown(), leave_leadership_to_others(node.clone())));
+    let open = serve_http(&parts, &http_context, open, &mut tasks);
 
     let peer_network = parts.peer_network.as_deref();
     let mut removed = pin!(removed(&node, peer_network));
+    let founding = peer_network.and_then(|network| network.founding.as_deref());
+    let mut superseded = pin!(superseded(founding, &node, &parts.env.disk));
     let backups = &http_context.backups.service;
     let mut fence_changed = Box::pin(backups.watch_fence());
     let (mut removal, mut is_stopped) = (None, false);
     let may_serve = async {
         peer_network::wait_until_registered(&node, peer_network).await?;
         backups.wait_for_fence_check().await;
+        if let Some(founding) = founding {
+            founding.wait_for_callers().await;
+        }
         Ok::<_, ExitError>(())
     };
     runtime::select! {
@@ -80,14 +85,17 @@ pub(crate) async fn serve(
             registered => removal = registered.err(),
         },
         reason = &mut removed => removal = Some(reason),
+        reason = &mut superseded => return Err(reason),
         () = &mut fence_changed => return Ok(end_for_fence(&http_context.clients, tasks, stop).await),
         () = &mut stop => is_stopped = true,
     }
     // A removed node must not answer clients, because its data is outdated. A stopped one may have missed a fence.
-    let open = if removal.is_none() && !is_stopped { open } else { Vec::new() };
-    match backups.is_fenced() {
-        true => serve_status(&parts, &http_context, open, &mut tasks),
-        false => serve_clients(&parts, &node, &http_context, open, &mut tasks),
+    if removal.is_none() && !is_stopped {
+        let data = match backups.is_fenced() {
+            true => DataApi::new(Default::default(), Default::default(), parts.env.clone()),
+            false => serve_clients(&parts, &node, &http_context, (open, &served), &mut tasks),
+        };
+        assert!(http_context.data.set(data).is_ok(), "a node begins its service once");
     }
     if let Some(certificates) = parts.certificates {
         runtime::task::spawn(certificates.run_renewal(tasks.shutdown()));
@@ -110,6 +118,7 @@ pub(crate) async fn serve(
                 }
             }
             reason = &mut removed => removal = Some(reason),
+            reason = &mut superseded => return Err(reason),
             () = &mut fence_changed => return Ok(end_for_fence(clients, tasks, stop).await),
         }
     }
@@ -194,6 +203,7 @@ fn start_services(
         sql_checker: parts.servers.iter().find_map(|server| SqlChecker::of(&**server)),
         host_names: parts.host_names.clone(),
         run: parts.run.clone(),
+        data: Default::default(),
     }))
 }
 
@@ -230,14 +240,29 @@ fn serve_peers(
     others
 }
 
-/// Starts the background work of all client protocols, and accepts clients on the listeners `open`.
+/// Serves the HTTP API, which says from now on why the node serves no clients. Returns the other listeners.
+fn serve_http(
+    parts: &NodeParts,
+    http_context: &Arc<HttpContext>,
+    mut open: Vec<OpenListener>,
+    tasks: &mut BackgroundTasks,
+) -> Vec<OpenListener> {
+    for OpenListener { listener, .. } in open.extract_if(.., |open| open.protocol == Protocol::Http) {
+        let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
+        tasks.spawn(http_api::serve(listener, http_context.clone(), limits, tls, tasks.shutdown()));
+    }
+    open
+}
+
+/// Starts the background work of all client protocols, and accepts clients on the listeners `open`. Returns the data
+/// of the protocols in `served`, for the HTTP API.
 fn serve_clients(
     parts: &NodeParts,
     node: &Node,
     http_context: &Arc<HttpContext>,
-    open: Vec<OpenListener>,
+    (open, served): (Vec<OpenListener>, &[Protocol]),
     tasks: &mut BackgroundTasks,
-) {
+) -> DataApi {
     let rendering = http_context.clone();
     let mut host = ProtocolHost {
         store: node.store().clone(),
@@ -255,7 +280,6 @@ fn serve_clients(
         });
     }
     let clients = &http_context.clients;
-    let served = Vec::from_iter(open.iter().map(|open| open.protocol));
     for OpenListener { protocol, listener, .. } in open {
         match protocol {
             Protocol::Client(index) => {
@@ -274,38 +298,11 @@ fn serve_clients(
                 let serve = |shutdown| server.serve_named(listener, host, shutdown);
                 tasks.add(parts.in_protocol(index, || clients.serve(serve)));
             }
-            Protocol::Http => {
-                let data = data_api(parts, &host, &served, tasks);
-                serve_http(parts, http_context, listener, data, tasks);
-            }
-            // `serve_peers` has taken this listener.
-            Protocol::Node => {}
+            // `serve_peers` and `serve_http` have taken these listeners.
+            Protocol::Node | Protocol::Http => {}
         }
     }
-}
-
-/// Serves only the HTTP API, without the data of any protocol. Closes the other listeners of `open`.
-fn serve_status(
-    parts: &NodeParts,
-    http_context: &Arc<HttpContext>,
-    open: Vec<OpenListener>,
-    tasks: &mut BackgroundTasks,
-) {
-    if let Some(http) = open.into_iter().find(|open| open.protocol == Protocol::Http) {
-        let data = DataApi::new(Default::default(), Default::default(), parts.env.clone());
-        serve_http(parts, http_context, http.listener, data, tasks);
-    }
-}
-
-fn serve_http(
-    parts: &NodeParts,
-    http_context: &Arc<HttpContext>,
-    listener: Listener,
-    data: DataApi,
-    tasks: &mut BackgroundTasks,
-) {
-    let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
-    tasks.spawn(http_api::serve(listener, http_context.clone(), data, limits, tls, tasks.shutdown()));
+    data_api(parts, &host, served, tasks)
 }
 
 /// Collects the data models of the protocols that have listeners.
@@ -328,23 +325,18 @@ async fn until(mut shutdown: protocol_common::Shutdown, work: impl Future<Output
     }
 }
 
-/// Hands over the leadership of all Raft groups whenever the disk is full. A leader that cannot write
-/// would hold up the writes of all clients.
-async fn leave_leadership_to_others(node: Arc<Node>) {
-    loop {
-        runtime::time::sleep(DISK_CHECK_INTERVAL).await;
-        if node.is_disk_full()
-            && let Err(cause) = node.move_leaders().await
-        {
-            tracing::info!("{cause}");
-        }
-    }
-}
-
 /// Waits until this node was removed from its cluster, and returns the reason to stop.
 async fn removed(node: &Node, peer_network: Option<&PeerNetwork>) -> ExitError {
     match peer_network {
         Some(peer_network) => peer_network.wait_for_removal(node).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Waits until an older cluster expects a member at the address of this founder, and returns the reason to stop.
+async fn superseded(founding: Option<&Founding>, node: &Node, disk: &Disk) -> ExitError {
+    match founding {
+        Some(founding) => founding.wait_for_older_cluster(node, disk).await,
         None => std::future::pending().await,
     }
 }

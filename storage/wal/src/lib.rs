@@ -36,7 +36,7 @@ pub use error::LogError;
 pub use log::{FOLDER, Log, LogStats, segment_name};
 pub use pause::{LogPause, PauseCallback};
 pub use queue::AppendCallback;
-pub use recovery::RecordVisitor;
+pub use recovery::{RecordVisitor, exists};
 pub use segment_check::check_segment;
 pub use settings::LogSettings;
 pub use verify::{LogFinding, LogVerifyStats, verify};

@@ -126,6 +126,17 @@ pub(crate) fn segment_ids(disk: &Disk) -> Result<Vec<u64>, LogError> {
     Ok(ids)
 }
 
+/// Returns whether `disk` has a log. Once created, a log always has a segment.
+///
+/// # Errors
+/// If the folder cannot be listed.
+pub fn exists(disk: &Disk) -> Result<bool, LogError> {
+    match segment_ids(disk) {
+        Err(LogError::Disk(DiskError::NotFound { .. })) => Ok(false),
+        ids => Ok(!ids?.is_empty()),
+    }
+}
+
 /// Removes the reserve segment. A reserve never contains records, but may contain an incomplete header.
 fn remove_reserve(disk: &Disk) -> Result<(), LogError> {
     match disk.remove(RESERVE) {

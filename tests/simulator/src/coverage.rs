@@ -43,6 +43,7 @@ probes! {
     AllAtOnce = "all nodes lost power at once",
     DiskFull = "an operation was rejected because a disk was full",
     FsyncStalled = "a WAL waited for a stalled fsync",
+    SlowDiskFound = "a node found that a disk was slow",
     Paused = "a node was paused",
     ClockStopped = "a node was paused together with its clock",
     Rival = "a node did not hear the leader that others supported",

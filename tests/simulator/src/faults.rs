@@ -6,7 +6,7 @@ use runtime::{DiskFault, DiskOperation, FaultEffect as DiskOutcome, FaultOccurre
 
 use crate::{
     coverage::CoveragePoint,
-    hosts::{CrashKind, Host, cut_at_change},
+    hosts::{CrashKind, Host, SlowDisk, cut_at_change},
     plan::FaultKind,
     run::{Event, Phase, Simulation},
     simulated_node::SimulatedNode,
@@ -65,6 +65,7 @@ impl<N: SimulatedNode> Simulation<N> {
             }
             FaultKind::Lag => self.delay_link(host),
             FaultKind::FsyncStall => self.stall_fsync(host),
+            FaultKind::SlowDisk => self.slow_down_disk(host),
             FaultKind::DiskFull => self.fill_disk(host),
             FaultKind::Partition
             | FaultKind::OneWay
@@ -181,6 +182,16 @@ impl<N: SimulatedNode> Simulation<N> {
         self.hosts[host].fsync_until_us = self.now_us + for_us;
         self.trace.note(self.now_us, "stall", &[host as u64, for_us], || {
             format!("fsyncs on the disk of node {} stall for {} ms", self.hosts[host].id, for_us / 1_000)
+        });
+    }
+
+    /// Lets each fsync of a host take long, for so long that the nodes notice it and move their leaders.
+    fn slow_down_disk(&mut self, host: usize) {
+        let host = self.leader_or(host);
+        let (sync_us, for_us) = (self.between(100_000, 900_000), self.between(4_000_000, 8_000_000));
+        self.hosts[host].slow_disk = SlowDisk { sync_us, until_us: self.now_us + for_us };
+        self.trace.note(self.now_us, "slow", &[host as u64, sync_us, for_us], || {
+            format!("each fsync on the disk of node {} takes {} ms", self.hosts[host].id, sync_us / 1_000)
         });
     }
 

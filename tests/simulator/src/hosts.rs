@@ -63,6 +63,7 @@ pub(crate) struct Host<N> {
     pub(crate) deaf_until_us: u64,
     /// Simulated time before which no fsync finishes.
     pub(crate) fsync_until_us: u64,
+    pub(crate) slow_disk: SlowDisk,
     /// Number of faults that the disk had injected when this process started.
     injected: u64,
     /// True if a power cut is planned for one of the next changes of the disk.
@@ -82,6 +83,13 @@ pub(crate) struct Host<N> {
     pub(crate) older: Option<DiskBackup>,
     /// For each peer: its highest incarnation number that this node has recorded durably.
     pub(crate) remembers: BTreeMap<u64, u64>,
+}
+
+/// Until the simulated time `until_us`, each fsync takes `sync_us`.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct SlowDisk {
+    pub(crate) sync_us: u64,
+    pub(crate) until_us: u64,
 }
 
 /// The way in which a process ends.
@@ -118,6 +126,7 @@ impl<N> Host<N> {
             paused_until_us: 0,
             deaf_until_us: 0,
             fsync_until_us: 0,
+            slow_disk: SlowDisk::default(),
             injected: 0,
             cut_armed: false,
             is_full: false,
@@ -324,6 +333,7 @@ impl<N: SimulatedNode> Simulation<N> {
         host_state.paused_until_us = host_state.paused_until_us.min(self.now_us);
         host_state.deaf_until_us = host_state.deaf_until_us.min(self.now_us);
         host_state.fsync_until_us = host_state.fsync_until_us.min(self.now_us);
+        host_state.slow_disk = SlowDisk::default();
         if host_state.node.is_none() {
             self.boot_within(host, 1_000_000);
         }
@@ -387,7 +397,15 @@ impl<N: SimulatedNode> Simulation<N> {
         self.step(host, "turn", N::turn);
         let host_state = &mut self.hosts[host];
         if host_state.life == life && !std::mem::replace(&mut host_state.log_due, true) {
-            self.within(self.plan.fsync_us, Event::Log { host, life });
+            let SlowDisk { sync_us, until_us } = host_state.slow_disk;
+            if self.now_us < until_us {
+                let store = host_state.node.as_ref().and_then(N::row_store);
+                let is_found = store.is_some_and(|store| !store.catalog.cluster().slow_disks.is_empty());
+                self.probes.sometimes(CoveragePoint::SlowDiskFound, is_found);
+                self.after(sync_us, Event::Log { host, life });
+            } else {
+                self.within(self.plan.fsync_us, Event::Log { host, life });
+            }
         }
     }
 

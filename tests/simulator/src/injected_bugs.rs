@@ -423,7 +423,7 @@ impl Bug {
             Bug::AckBeforeFsync => InjectedBug::AckBeforeFsync,
             Bug::LeaderCountsItselfEarly => InjectedBug::LeaderCountsEarly,
             Bug::ReadBeforeOwnTerm => InjectedBug::ReadBeforeOwnTerm,
-            Bug::LateAnswerConfirms => return None,
+            Bug::LateAnswerConfirms => InjectedBug::LateAnswerConfirms,
             Bug::DuplicateApply => InjectedBug::ApplyTwice,
             Bug::IndexApart => InjectedBug::IndexLags,
             Bug::SnapshotNotAtomic => InjectedBug::SnapshotNotAtomic,

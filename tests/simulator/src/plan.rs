@@ -77,6 +77,7 @@ faults! {
     ClockJump = "wall clock that jumps",
     ClockDrift = "clocks that drift",
     Lag = "link that delays its messages for some heartbeats",
+    SlowDisk = "disk whose fsyncs all take long",
 }
 
 impl FaultKind {

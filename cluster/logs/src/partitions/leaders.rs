@@ -13,7 +13,10 @@ use catalog::reconcile::CAUGHT_UP_ENTRIES;
 use core_types::{Error, GroupId, NodeId};
 use multi_raft::{replica::RaftReplica, wal_records::BOOTSTRAP_TERM};
 
-use super::{Partition, Partitions, peers::ROUND_TICKS};
+use super::{
+    Partition, Partitions,
+    peers::{NodeRole, ROUND_TICKS},
+};
 use crate::{context::LedPartition, message::PartitionMessage, partition_log::SharedLog};
 
 /// Maximum number of partitions in each round that are announced again, and that ask for the leadership.
@@ -22,6 +25,8 @@ const PARTITIONS_PER_ROUND: usize = 200;
 const START_TICKS: u64 = 100;
 /// Number of ticks for which a node does not ask for the leadership after it has given it away: five minutes.
 const RESIGNED_TICKS: u64 = 6000;
+/// The same after its disk was full or slow, which often returns: one minute.
+const UNFIT_TICKS: u64 = 1200;
 /// Number of ticks for which the preferred replica of a new partition repeats its request for votes.
 const FIRST_ELECTION_TICKS: u64 = 10;
 
@@ -147,7 +152,7 @@ impl Partitions {
         self.leaders.first_elections.push_back((self.ticks, group));
     }
 
-    pub(super) fn tick_leaders(&mut self, is_drained: bool) {
+    pub(super) fn tick_leaders(&mut self, role: NodeRole) {
         // The other nodes may have created their replicas only after the last request.
         let mut elections = std::mem::take(&mut self.leaders.first_elections);
         elections.retain(|(created, group)| {
@@ -163,10 +168,14 @@ impl Partitions {
         self.leaders.last_announced = groups.get(PARTITIONS_PER_ROUND - 1).copied();
         self.announce(&groups, self.live_nodes.iter().copied().collect());
         let cluster = self.context.published.cluster();
-        if is_drained || !cluster.local_node().is_some_and(api::NodeDescriptor::takes_partitions) {
-            // The node is leaving, or clients cannot reach it. The next round tries again.
+        if role.is_unfit {
+            self.leaders.resigned_until = self.leaders.resigned_until.max(self.ticks + UNFIT_TICKS);
+        }
+        let is_reached = cluster.local_node().is_some_and(api::NodeDescriptor::takes_partitions);
+        if role.is_unfit || role.is_drained || !is_reached {
+            // The next round tries again.
             let _ = self.transfer_leaderships();
-        } else if self.ticks >= self.leaders.resigned_until.max(START_TICKS) && self.wal.stats().has_reserve {
+        } else if self.ticks >= self.leaders.resigned_until.max(START_TICKS) {
             self.request_preferred_leaderships();
         }
     }
@@ -200,6 +209,9 @@ impl Partitions {
         let mut is_transferring = false;
         let mut lacks_successor = false;
         let serves = |id: &NodeId| cluster.nodes.iter().any(|node| node.id == *id && node.takes_partitions());
+        // Nodes with slow disks would pass the leadership back and forth.
+        let serves =
+            |id: &NodeId| serves(id) && !(cluster.has_slow_disk(*id) && cluster.has_slow_disk(local));
         for (nth, group) in self.led_groups(Bound::Unbounded).enumerate().collect::<Vec<_>>() {
             let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();
             let Some(partition) = self.replicas.get_mut(&group) else { continue };

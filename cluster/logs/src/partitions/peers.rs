@@ -21,6 +21,8 @@ pub struct NodeRole {
     pub leads_catalog: bool,
     /// `true` if the node serves no clients any more, and so must lead no partitions.
     pub is_drained: bool,
+    /// `true` if the node's disk is full or slow, so that it must lead no partitions for a while.
+    pub is_unfit: bool,
 }
 
 impl Partitions {
@@ -114,9 +116,10 @@ impl Partitions {
     }
 
     /// Runs one tick, which stands for 50 ms. The caller must call [`Partitions::advance`] afterwards.
-    pub fn tick(&mut self, NodeRole { leads_catalog, is_drained }: NodeRole) {
+    pub fn tick(&mut self, role: NodeRole) {
         self.ticks += 1;
-        self.follow_live_nodes();
+        // A leader that no longer waits for a lost follower must not list it as in sync until the next round.
+        let have_nodes_changed = self.follow_live_nodes();
         let local = self.local();
         let is_round = self.ticks.is_multiple_of(ROUND_TICKS);
         self.awake_leaders = 0;
@@ -129,27 +132,29 @@ impl Partitions {
             let is_live = |node| node == local || self.live_nodes.contains(&node);
             let is_awake = self.driver.tick(&mut partition.replica, is_live);
             self.awake_leaders += usize::from(is_awake && partition.replica.is_leader());
-            if is_round || !is_awake {
+            if is_round || !is_awake || have_nodes_changed {
                 self.check_followers(group);
             }
         }
-        self.tick_leaders(is_drained);
+        self.tick_leaders(role);
         self.tick_run_repair();
         self.tick_forwarded();
         self.continue_moves();
-        if is_round && leads_catalog {
+        if is_round && role.leads_catalog {
             self.plan_moves();
         }
     }
 
-    fn follow_live_nodes(&mut self) {
+    /// Returns whether the live nodes have changed.
+    fn follow_live_nodes(&mut self) -> bool {
         let cluster = self.context.published.cluster();
         if cluster.live_nodes.keys().eq(&self.live_nodes) {
-            return;
+            return false;
         }
         let live: BTreeSet<NodeId> = cluster.live_nodes.keys().copied().collect();
         let before = mem::replace(&mut self.live_nodes, live.clone());
         before.difference(&live).for_each(|node| self.on_node_lost(*node));
         live.difference(&before).for_each(|node| self.on_connected(*node));
+        true
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn needs_earlier_entries(message: &Message) -> bool {
     match message.msg_type {
         MessageType::MsgRequestVote | MessageType::MsgRequestPreVote => true,
         // The sender means the deleted replica.
-        MessageType::MsgHeartbeat => message.commit > 0,
+        MessageType::MsgHeartbeat => message.commit > 0 || !message.context.is_empty(),
         _ => false,
     }
 }

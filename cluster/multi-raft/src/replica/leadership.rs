@@ -104,6 +104,7 @@ impl RaftReplica {
         self.reads.tick();
         self.leader_notifications.tick();
         self.tick_pending_changes();
+        self.tick_second_copy();
         // A tick can make the only voter leader at once, but the entries in its log must be durable first.
         let leads_too_early = self.is_sole_voter() && self.persisting > 0;
         if self.is_halted() {
@@ -234,12 +235,15 @@ impl RaftReplica {
         let applied = self.applied;
         // All live members have these entries, so they are no longer needed in memory.
         self.core.mut_store().forget(applied);
+        // The `raft` crate would keep the room of its largest batch for ever.
+        self.core.raft.raft_log.unstable.entries.shrink_to_fit();
     }
 
     /// Called when `node` has failed or restarted. If `node` was the leader, this replica forgets it and can elect
     /// another leader.
     pub fn on_node_lost(&mut self, node: NodeId) {
         self.machine.on_node_lost(node);
+        self.on_learner_lost(node);
         if self.core.raft.leader_id == node.0 && node != self.node {
             self.unquiesce();
             let term = self.core.raft.term;
@@ -290,12 +294,14 @@ impl RaftReplica {
             || membership::is_joint(&self.core.store().conf_state)
     }
 
-    /// Returns the members that have the entries up to `index`, as far as the leader knows.
+    /// Returns the members that have the entries up to `index`, as far as the leader knows. The second of two replicas
+    /// counts only while the leader waits for it.
     pub fn members_with(&self, index: u64) -> impl Iterator<Item = NodeId> {
         let members = self.core.raft.prs().iter();
         members
             .filter(move |(id, progress)| progress.matched >= index || **id == self.node.0)
             .map(|(id, _)| NodeId(*id))
+            .filter(|member| !self.goes_on_without(*member))
     }
 
     /// Changes the members of the group to `wanted`. Completes `completion` when this replica has applied the change.
@@ -355,6 +361,7 @@ impl RaftReplica {
             conf = self.change_core(&ConfChangeV2::default()).map_err(to_error)?;
         }
         self.core.mut_store().conf_state = conf;
+        self.forget_learner();
         self.save_members();
         self.notify_role_change();
         self.unquiesce();

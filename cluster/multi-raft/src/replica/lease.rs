@@ -1,4 +1,5 @@
-//! Leases, with which a leader answers reads without asking other replicas.
+//! Leases, with which a leader answers reads without asking other replicas. They are off by default, because a clock
+//! that stops with its machine makes them wrong. Followers always support their leader, which may have them on.
 //!
 //! **Support.** A follower that receives a heartbeat *supports* the leader: for
 //! [`support_ms`](crate::settings::RaftSettings::support_ms), measured by the follower's own clock, it votes for nobody
@@ -199,12 +200,10 @@ impl RaftReplica {
         of(voters).min(if voters_outgoing.is_empty() { Duration::MAX } else { of(voters_outgoing) })
     }
 
-    /// Returns the commit index of the group, if the lease guarantees that no other replica has committed more entries.
-    pub(super) fn committed_by_lease(&self) -> Option<u64> {
-        // The commit index must be read before the clock. If the lease is still valid when the clock is read, no other
-        // replica has committed more entries.
-        let committed = self.core.raft.raft_log.committed;
-        (self.lease_now() < self.leads_until()).then_some(committed)
+    /// Returns whether no other replica can have become the leader until now.
+    pub(super) fn has_lease(&self) -> bool {
+        let until = self.leads_until();
+        !until.is_zero() && self.lease_now() < until
     }
 
     /// Publishes the time until which other threads may read the state without going through the event loop. This time
@@ -212,33 +211,10 @@ impl RaftReplica {
     /// newly committed entries to other replicas.
     pub(super) fn publish_lease(&self) {
         let is_applied = self.core.raft.raft_log.committed == self.applied;
-        let is_sound = !is_injected!(
-            self.injected_bug,
-            InjectedBug::LeaseOverPause | InjectedBug::ClockWithoutSleep | InjectedBug::ReadBeforeOwnTerm
-        );
+        let is_sound =
+            !is_injected!(self.injected_bug, InjectedBug::LeaseOverPause | InjectedBug::ClockWithoutSleep);
         let until = if is_applied && is_sound { self.leads_until() } else { Duration::ZERO };
         let until_us = u64::try_from(until.as_micros()).unwrap_or(u64::MAX);
         self.shared.lease_until_us.store(until_us, Ordering::Release);
-    }
-
-    /// Answers a follower's request for the commit index, if the lease allows it. Returns whether the request was
-    /// answered.
-    pub(super) fn answer_read_index(&mut self, request: &Message) -> bool {
-        // If committed entries are not applied here yet, the lease is not used. The `raft` crate then answers the
-        // request after these entries are applied. A follower must not show an entry to clients before this replica
-        // does, because a leader that is the only voter reads its local state without checking the commit index.
-        let Some(index) = self.committed_by_lease().filter(|index| *index == self.applied) else {
-            return false;
-        };
-        let answer = Message {
-            msg_type: MessageType::MsgReadIndexResp,
-            to: request.from,
-            term: self.core.raft.term,
-            index,
-            entries: request.entries.clone(),
-            ..Message::default()
-        };
-        self.queue_message(answer);
-        true
     }
 }

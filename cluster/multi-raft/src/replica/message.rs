@@ -3,7 +3,8 @@
 //! ```text
 //! frame   = kind u8 | start number varint | nonce u64 | log found varint | log durable varint | content
 //! 0 group messages   (group varint | length varint | message)...
-//! 1 heartbeat        stalled u8 | serves clients u8 | schema version u128 | time u64 | wall clock u64
+//! 1 heartbeat        disk u8 | if its bit 7 is set: sync time u32 | serves clients u8
+//!                    | schema version u128 | time u64 | wall clock u64
 //!                    | 0 or (1 | time of the oldest batch u64) | count varint | nonce u64... | optionally: node time u64
 //! 2 rejection        start number varint | nonce u64
 //! message = tag u8 | ...
@@ -74,6 +75,8 @@ pub enum NodeFrame {
         confirmed_micros: Option<u64>,
         /// Level of the sender's disk. Nodes of release 0.1.0 can decode only the lowest one.
         disk_level: DiskLevel,
+        /// Typical time of a sync of the sender's disk, in milliseconds. Nodes of release 0.2.0 can decode only 0.
+        sync_ms: u32,
     },
     /// Tells the receiver that its frames are rejected, because it has been replaced by a later process or its disk was
     /// restored to an older state.
@@ -162,6 +165,9 @@ const GROUPS: u8 = 0;
 const ALIVE: u8 = 1;
 const REJECTED: u8 = 2;
 
+/// Bit in the first byte of a heartbeat that announces the time of a sync.
+const HAS_SYNC_TIME: u8 = 1 << 7;
+
 const PROPOSE: u8 = 64;
 const CHANGE: u8 = 65;
 const SLEEP: u8 = 66;
@@ -229,9 +235,14 @@ impl Incarnation {
                 lives,
                 confirmed_micros,
                 disk_level,
+                sync_ms,
             } => {
                 self.put(ALIVE, &mut out);
-                out.u8((*disk_level as u8) << 1 | u8::from(*stalled));
+                let has_sync_time = if *sync_ms > 0 { HAS_SYNC_TIME } else { 0 };
+                out.u8(has_sync_time | (*disk_level as u8) << 1 | u8::from(*stalled));
+                if *sync_ms > 0 {
+                    out.u32(*sync_ms);
+                }
                 out.u8(u8::from(*serves_clients));
                 out.u128(*schema_version);
                 out.u64(time.0);
@@ -271,7 +282,9 @@ pub fn decode(bytes: &[u8]) -> Result<(Incarnation, NodeFrame), DecodeError> {
         ALIVE => {
             let disk = reader.u8("disk")?;
             let stalled = disk & 1 == 1;
-            let disk_level = *DiskLevel::ALL.get(usize::from(disk >> 1)).ok_or(DecodeError("disk"))?;
+            let level = usize::from((disk & !HAS_SYNC_TIME) >> 1);
+            let disk_level = *DiskLevel::ALL.get(level).ok_or(DecodeError("disk"))?;
+            let sync_ms = if disk & HAS_SYNC_TIME == 0 { 0 } else { reader.u32("sync time")? };
             let serves_clients = flag(&mut reader, "serves clients")?;
             let schema_version = reader.u128("schema version")?;
             let time = Hlc(reader.u64("time")?);
@@ -290,6 +303,7 @@ pub fn decode(bytes: &[u8]) -> Result<(Incarnation, NodeFrame), DecodeError> {
                 lives,
                 confirmed_micros,
                 disk_level,
+                sync_ms,
             }
         }
         REJECTED => NodeFrame::Rejected {
@@ -557,6 +571,7 @@ pub(crate) mod tests {
                     lives: numbers.clone(),
                     confirmed_micros: stalled.then_some(numbers[3]),
                     disk_level: DiskLevel::ALL[numbers[2] as usize % 3],
+                    sync_ms: if stalled { numbers[1] as u32 } else { 0 },
                 },
                 NodeFrame::Rejected { start: numbers[4], life: numbers[5] },
             ] {

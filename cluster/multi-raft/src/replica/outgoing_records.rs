@@ -73,6 +73,7 @@ impl RaftReplica {
             self.restart_raft();
             self.take_readies();
         }
+        self.send_probe();
         let mut count = 0;
         let mut sum = 0;
         for outgoing in &self.outgoing {
@@ -136,6 +137,9 @@ impl RaftReplica {
         let moved = ready.ss().is_some();
         self.core.advance_append_async(ready);
         self.last_ready = number;
+        if count > 0 {
+            self.await_second_copy(number);
+        }
         self.send_or_hold(number, immediate, dependent);
         if moved {
             self.on_leader_change();
@@ -301,7 +305,7 @@ impl RaftReplica {
     /// Called when all `Ready`s up to this `number` are durable.
     fn durable(&mut self, number: u64) {
         debug_assert!(number <= self.last_ready, "only a `Ready` that was taken becomes durable");
-        self.core.on_persist_ready(number);
+        self.on_own_copy(number);
         self.on_install_durable(number);
         self.vote_in.take_if(|vote_in| *vote_in <= number);
         self.members_in.take_if(|members_in| *members_in <= number);

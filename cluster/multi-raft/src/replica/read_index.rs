@@ -2,19 +2,18 @@
 //! round, serves many reads.
 //!
 //! In each round, the replica requests the commit index from the leader. The leader answers when a majority has
-//! confirmed that it is still the leader. When this replica has applied all entries up to the commit index, the reads
+//! [confirmed](super::read_confirmation) that it is still the leader. When this replica has applied all entries up to the commit index, the reads
 //! of the round may use its local state. A round is valid only for reads that arrived before it began, so reads that
 //! arrive during a round wait for the next round. If a round gets no answer, because a message or the leader was lost,
-//! the replica repeats the request with the same number. A leader with a lease ([`super::lease`]) needs no rounds.
+//! the replica repeats the request with the same number.
 
 use api::Completion;
-use core_types::{Decoder, Encoder, Error, is_injected};
-use raft::StateRole;
+use core_types::{Decoder, Encoder, Error};
+use raft::eraftpb::{Entry, Message, MessageType};
 
 use super::{
     RaftReplica, forwarded_proposals::PATIENCE_TICKS, leader_notifications::UnconfirmedNotification,
 };
-use crate::settings::InjectedBug;
 
 /// Number of ticks after which an unanswered request is repeated.
 const REPEAT_AFTER_TICKS: u32 = 4;
@@ -149,43 +148,32 @@ impl RaftReplica {
         self.send_read_index();
     }
 
-    /// Requests the commit index from the leader, if a round needs it. The `raft` crate drops such requests while there
-    /// is no leader, and while the leader has not committed an entry of its own term. Dropped requests are repeated
-    /// later.
+    /// Requests the commit index from the leader, if a round needs it. While there is no leader, or this replica leads
+    /// and does not know the commit index yet, the round waits for a later call.
     pub(super) fn send_read_index(&mut self) {
-        if self.is_state_unusable() {
-            return;
-        }
-        let Some(number) = self.reads.to_ask() else { return };
+        let Some(number) = self.reads.to_ask().filter(|_| !self.is_state_unusable()) else { return };
         let raft = &self.core.raft;
-        let leads = raft.state == StateRole::Leader;
-        let early = leads && !raft.commit_to_current_term();
-        if early && is_injected!(self.injected_bug, InjectedBug::ReadBeforeOwnTerm) {
-            let committed = raft.raft_log.committed;
-            self.reads.answered(number, committed);
-            return self.complete_reads(self.applied);
-        }
-        if let Some(committed) = self.committed_by_lease() {
-            self.reads.answered(number, committed);
-            self.complete_reads(self.applied);
-            // Reads that arrived in the meantime may have started another round.
-            return self.send_read_index();
-        }
-        if early || raft.leader_id == raft::INVALID_ID || self.leads_without_vote() {
+        if raft.leader_id == raft::INVALID_ID || self.is_leader() && !self.knows_commit_index() {
             return;
         }
-        // The leader also receives the requests of other nodes, so the context must be unique among all nodes.
+
+        // An answer to an earlier process of this node must match no round of this one.
         let mut context = Encoder::with_capacity(24);
         [self.node.0, self.incarnation, number].into_iter().for_each(|part| context.u64(part));
-        self.core.read_index(context.into_vec());
+        let data = context.into_vec().into();
         self.reads.asked();
-    }
+        if self.is_leader() {
+            return self.on_read_request(self.node, raft.term, data);
+        }
 
-    /// Returns whether this replica is the leader but no longer a voter. Such a leader must not answer reads through
-    /// the `raft` crate: if there is a single voter, the crate would mistake this replica for the voter, and confirm
-    /// reads without asking the real voter.
-    pub(super) fn leads_without_vote(&self) -> bool {
-        self.core.raft.state == StateRole::Leader && !self.core.raft.promotable()
+        // The request need not wait for a sync. Its term only says that this voter has seen no later one.
+        self.queue_message(Message {
+            msg_type: MessageType::MsgReadIndex,
+            to: raft.leader_id,
+            log_term: if raft.promotable() { raft.term } else { 0 },
+            entries: vec![Entry { data, ..Entry::default() }].into(),
+            ..Message::default()
+        });
     }
 
     /// Called when the entries up to `index` are applied. Answers the callers that waited for these entries.

@@ -233,6 +233,7 @@ impl RaftReplica {
         self.core = rebuilt
             .map_err(|error| Error::corrupt(format!("Raft group {} cannot restart: {error}", self.id)))?;
         (self.last_ready, self.vote_in, self.messages_after_sync) = (0, None, VecDeque::new());
+        self.second_copy = Default::default();
         self.set_timeout();
         self.on_leader_change();
         Ok(())

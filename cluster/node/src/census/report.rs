@@ -68,6 +68,8 @@ pub(crate) struct NodeReport {
     pub(crate) damaged: Vec<DamagedFile>,
     #[serde(default)]
     pub(crate) sizes: DataSizes,
+    #[serde(default)]
+    pub(crate) unnamed: crate::UnnamedPlaces,
 }
 
 /// Estimates the size of the data that a node shares with only some others, in bytes.
@@ -286,6 +288,7 @@ impl Reporter {
             owners_behind: self.context.tables.hints.owners_behind(),
             chunks: self.context.objects.as_ref().map(|objects| objects.status(&cluster)).unwrap_or_default(),
             sizes: DataSizes::default(),
+            unnamed: self.context.settings.unnamed,
         }
     }
 }

@@ -50,6 +50,9 @@ impl EventLoop {
         }
         let cluster = self.context.published.cluster();
         let is_round = self.ranges.moves.ticks.is_multiple_of(ROUND_TICKS);
+        if is_round && self.is_unfit_to_lead(&cluster) {
+            self.resign(&cluster);
+        }
         let is_staying = cluster.local_node().is_some_and(|node| node.state == NodeState::Active)
             && !self.context.is_drained.load(Ordering::Relaxed);
         let may_lead = is_staying && is_willing(&self.context);

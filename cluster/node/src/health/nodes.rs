@@ -18,8 +18,14 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
                 problems.push(format!("node {id} was accepted and has not started yet"));
             }
             Some(report) => problems.extend(reported_problems(census, id, report)),
+            None if census.cluster.has_slow_disk(id) => {}
             None if census.is_heard(id) => problems.push(format!("node {id} has not reported its state")),
             None => problems.push(format!("node {id} does not respond")),
+        }
+        if census.cluster.has_slow_disk(id) {
+            problems.push(format!(
+                "the disk of node {id} is slow or hangs: check this disk, or replace the node"
+            ));
         }
         if node.state == NodeState::Decommissioning {
             problems.push(format!("node {id} is leaving"));
@@ -56,6 +62,7 @@ pub(super) fn advice(census: &Census) -> Vec<String> {
     let ids = census.cluster.remaining_nodes().map(|node| node.id);
     let silent = ids.filter(|id| !census.reports.contains_key(id) && !census.is_heard(*id));
     silent
+        .filter(|id| !census.cluster.has_slow_disk(*id))
         .map(|id| {
             format!("start node {id}, or check its network; if it never returns, run `holdfast forget {id}`")
         })

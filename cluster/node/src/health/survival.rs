@@ -71,7 +71,6 @@ pub(super) fn judge(census: &Census) -> Survival {
         survives = Some(domain);
     }
     let summary = match survives {
-        // The names show a node that was started without its region.
         Some(FailureDomain::Region) => {
             let regions =
                 BTreeSet::from_iter(census.cluster.remaining_nodes().map(|node| &node.locality.region));
@@ -95,6 +94,9 @@ fn obstacles(census: &Census, domain: FailureDomain) -> Vec<String> {
             "to survive the loss of a {noun}, it needs 3 {noun}s, but has {}",
             domains.len()
         )];
+    }
+    if let Some(obstacle) = unnamed_nodes(census, domain) {
+        return vec![obstacle];
     }
     let groups = census.voters();
     // For each kind of data and remedy: the names of the data, and those of the domains that it needs.
@@ -135,6 +137,29 @@ fn obstacles(census: &Census, domain: FailureDomain) -> Vec<String> {
         format!("{kind} {} needs {noun} {}: {remedy}", list_names(names), list_names(domain_names))
     };
     needs.into_iter().map(describe).collect()
+}
+
+/// Names the nodes that may be in any domain of this kind, because they were started without its name.
+fn unnamed_nodes(census: &Census, domain: FailureDomain) -> Option<String> {
+    let unnamed =
+        |node: &NodeDescriptor| census.reports.get(&node.id).map(|report| report.unnamed).unwrap_or_default();
+    let nodes = || census.cluster.remaining_nodes();
+    let names_zones =
+        |region: &str| nodes().any(|node| node.locality.region == region && !unnamed(node).zone);
+
+    // A region in which no node names a zone is one zone.
+    let is_unknown = |node: &&NodeDescriptor| match domain {
+        FailureDomain::Node | FailureDomain::Machine => false,
+        FailureDomain::Zone if !unnamed(node).zone => false,
+        FailureDomain::Zone if unnamed(node).region => true,
+        FailureDomain::Zone => names_zones(&node.locality.region),
+        FailureDomain::Region => unnamed(node).region,
+    };
+    let names = list_names(nodes().filter(is_unknown).map(|node| node.id));
+    let noun = domain.noun();
+    (!names.is_empty()).then(|| {
+        format!("node {names} was started without its {noun}, so it may share that of others: see --locality")
+    })
 }
 
 fn remedy_for(keyspace: &Keyspace, domain: FailureDomain) -> &'static str {
@@ -198,6 +223,33 @@ mod tests {
         check(&nodes_in(&["ax", "ay", "bx"]), Some(Zone), &["3 regions, but has 2"]);
         check(&nodes_in(&["ax", "bx", "cx"]), Some(Region), &[]);
         assert!(judge(&nodes_in(&["bx", "ax", "cx", "ay"])).summary.ends_with("any region: a, b, c"));
+    }
+
+    #[test]
+    fn the_default_of_a_forgotten_name_counts_as_no_region_and_no_zone() {
+        use FailureDomain::{Node, Region, Zone};
+        let forgetting = |places, region, zone| {
+            let mut census = nodes_in(places);
+            census.reports.get_mut(&NodeId(3)).expect("it has reported").unnamed =
+                crate::UnnamedPlaces { region, zone };
+            census
+        };
+        check(
+            &forgetting(&["ax", "bx", "cx"], true, false),
+            Some(Zone),
+            &["node 3 was started without its region"],
+        );
+        check(
+            &forgetting(&["ax", "bx", "cz"], true, true),
+            Some(Node),
+            &["node 3 was started without its zone"],
+        );
+        check(
+            &forgetting(&["ax", "ay", "az"], false, true),
+            Some(Node),
+            &["node 3 was started without its zone"],
+        );
+        check(&forgetting(&["ax", "bx", "cz"], false, true), Some(Region), &[]);
     }
 
     #[test]

@@ -5,6 +5,8 @@
 //! life <16 hex digits>\n ...       random number of each of the latest incarnations, newest first
 //! checksum <crc-32c of the lines above, 8 hex digits>\n
 //! ```
+//! The count is 0 until the log exists, so a higher one proves that an empty folder `log` has lost data.
+//!
 //! A start first stores the new count durably, so no two incarnations have the same number. Other nodes remember the
 //! latest incarnation of this node: its number and its random number. If the node's disk is restored to an older state,
 //! its next incarnation reuses a number, and other nodes reject it. After several more starts, the count exceeds the
@@ -17,6 +19,9 @@ use runtime::{Disk, DiskError};
 use crate::identity::{self, damaged, field, unusable, with_checksum};
 
 pub(crate) const FILE: &str = "STARTS";
+/// Describes a folder `log` without segments.
+pub(crate) const LOST_LOG: &str =
+    "the write-ahead log is missing. This folder holds data, and no output of the node";
 
 /// Number of incarnations whose random numbers are kept. A node that has seen none of these incarnations cannot detect
 /// that the disk was restored.
@@ -31,25 +36,43 @@ pub(crate) struct IncarnationHistory {
     pub(crate) lives: Vec<u64>,
 }
 
-/// Records a new incarnation, which has the random number `nonce`. The first incarnation has the number 1. The
-/// directory must already have an identity.
-pub(crate) fn record_incarnation(disk: &Disk, nonce: u64) -> Result<IncarnationHistory, Error> {
-    let mut history = match identity::read(disk, FILE, parse)? {
-        Some(before) => before,
+/// Returns the earlier incarnations, before the log is opened. The directory must already have an identity.
+///
+/// # Errors
+/// `Corrupt` if this file or the whole log is missing, although the node has run before.
+pub(crate) fn load_history(disk: &Disk) -> Result<IncarnationHistory, Error> {
+    let Some(history) = identity::read(disk, FILE, parse)? else {
         // The file is written before the log and the LSM trees are created. So if the log or a tree exists, the file
         // must exist too.
-        None if is_there(disk, "log")? || is_there(disk, "tree")? => {
+        if is_there(disk, "log")? || is_there(disk, "tree")? {
             let missing =
                 format!("{}/{FILE} is missing, although the directory contains data", disk.describe());
             return Err(Error::corrupt(missing));
         }
-        None => IncarnationHistory::default(),
+        let history = IncarnationHistory::default();
+        return disk.replace_atomically(FILE, print(&history).as_bytes()).map(|()| history).map_err(unusable);
     };
-    history.count = history.count.checked_add(1).ok_or_else(damaged)?;
-    history.lives.insert(0, nonce);
-    history.lives.truncate(INCARNATIONS_MAX);
-    disk.replace_atomically(FILE, print(&history).as_bytes()).map_err(unusable)?;
+    if history.lacks_log(disk)? {
+        return Err(Error::corrupt(format!("{}/{}: {LOST_LOG}", disk.describe(), wal::FOLDER)));
+    }
     Ok(history)
+}
+
+impl IncarnationHistory {
+    /// Records a new incarnation, which has the random number `nonce`, after the log was opened. The first incarnation has
+    /// the number 1.
+    pub(crate) fn record(mut self, disk: &Disk, nonce: u64) -> Result<IncarnationHistory, Error> {
+        self.count = self.count.checked_add(1).ok_or_else(damaged)?;
+        self.lives.insert(0, nonce);
+        self.lives.truncate(INCARNATIONS_MAX);
+        disk.replace_atomically(FILE, print(&self).as_bytes()).map_err(unusable)?;
+        Ok(self)
+    }
+
+    /// Returns whether the log has no segment, although a start has created one.
+    pub(crate) fn lacks_log(&self, disk: &Disk) -> Result<bool, Error> {
+        Ok(self.count > 0 && !wal::exists(disk)?)
+    }
 }
 
 /// Returns whether a folder exists and contains files.
@@ -83,6 +106,28 @@ mod tests {
 
     use super::*;
 
+    /// Takes the steps of a start, in their order.
+    fn record_incarnation(disk: &Disk, nonce: u64) -> Result<IncarnationHistory, Error> {
+        let history = load_history(disk)?;
+        let settings = wal::LogSettings {
+            segment_bytes: 8 << 10,
+            max_record_bytes: 1 << 10,
+            queue_bytes: 4 << 10,
+            ..Default::default()
+        };
+        wal::Log::open(disk.clone(), settings, &runtime::Entropy::seeded(1), &mut |_, _, _| Ok(()))?;
+        history.record(disk, nonce)
+    }
+
+    #[test]
+    fn an_emptied_log_is_no_new_log() {
+        let disk = Disk::in_memory();
+        assert!(record_incarnation(&disk, 7).is_ok());
+        disk.remove("log/00000001.seg").expect("the segment exists");
+        let refusal = record_incarnation(&disk, 8).expect_err("the log is lost");
+        assert!(refusal.kind == ErrorKind::Corrupt && refusal.message.contains(LOST_LOG), "{refusal}");
+    }
+
     #[test]
     fn every_start_has_a_different_number() {
         let disk = Disk::in_memory();
@@ -108,9 +153,7 @@ mod tests {
     #[test]
     fn damage_and_a_missing_file_are_detected() {
         let disk = Disk::in_memory();
-        disk.make_folder("log").expect("enough space");
         assert!(record_incarnation(&disk, 7).is_ok());
-        disk.create("log/00000001.seg", 10).expect("enough space");
         assert!(record_incarnation(&disk, 8).is_ok());
         disk.remove(FILE).expect("the file exists");
         assert_eq!(record_incarnation(&disk, 9).map_err(|cause| cause.kind), Err(ErrorKind::Corrupt));

@@ -13,9 +13,9 @@ use logs::LogsEvent;
 use multi_raft::TICK;
 
 use crate::{
-    Node, NodeStatus, ReplicaStatus,
+    Node, NodeStatus,
     entry_skipping::EntrySkipper,
-    event_loop::Event,
+    event_loop::{Event, resignation::choose_successor},
     membership::{
         node_removal::{confirmed_status, decommission, forget, is_alive},
         removal_check,
@@ -177,7 +177,7 @@ impl Node {
                 return Ok(());
             }
             for group in led() {
-                if let Some(successor) = choose_successor(group, &status) {
+                if let Some(successor) = choose_successor(group, |node| status.is_alive(node)) {
                     let transfer = self.transfer_leadership(group.group, successor);
                     // The next iteration of the loop checks whether the transfer has succeeded.
                     let _ = runtime::time::timeout(TRANSFER_LIMIT, transfer).await;
@@ -187,36 +187,5 @@ impl Node {
         Err(Error::busy(
             "this node still leads some Raft groups, because no other voter has taken over; try again later",
         ))
-    }
-}
-
-/// Chooses the next leader of a group: the live voter with the most entries.
-fn choose_successor(group: &ReplicaStatus, node_status: &NodeStatus) -> Option<NodeId> {
-    let is_live_voter = |node: NodeId| group.members.voters.contains(&node) && node_status.is_alive(node);
-    let voters = group.match_indexes.iter().filter(|(node, _)| is_live_voter(*node));
-    voters.max_by_key(|(_, matched)| *matched).map(|(node, _)| *node)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{Members, PeerStatus};
-
-    #[test]
-    fn the_live_voter_with_the_most_entries_is_the_successor() {
-        let group = ReplicaStatus {
-            members: Members::of((1..=3).map(NodeId)),
-            match_indexes: vec![(NodeId(1), 9), (NodeId(2), 7), (NodeId(3), 8)],
-            ..ReplicaStatus::default()
-        };
-        let successor = |alive: &[u64]| {
-            let peer = |id: &u64| PeerStatus { node: NodeId(*id), alive: true, ..PeerStatus::default() };
-            let peers = alive.iter().map(peer).collect();
-            choose_successor(&group, &NodeStatus { peers, ..NodeStatus::default() })
-        };
-        assert_eq!(
-            [successor(&[2, 3]), successor(&[2]), successor(&[])],
-            [Some(NodeId(3)), Some(NodeId(2)), None]
-        );
     }
 }

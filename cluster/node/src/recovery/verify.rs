@@ -95,6 +95,14 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     for (file, check) in TEXT_FILES.into_iter().filter(|(file, _)| *file != identity::FILE) {
         verify_small(disk, file, check, &mut verify_stats, report)?;
     }
+    // A damaged file with the starts was reported above.
+    if let Ok(Some(history)) = identity::read(disk, incarnations::FILE, incarnations::parse)
+        && history.lacks_log(disk)?
+    {
+        verify_stats.faults += 1;
+        let why = incarnations::LOST_LOG.to_owned();
+        report(Finding::Fault { file: wal::FOLDER.to_owned(), offset: 0, owner: None, why });
+    }
     let mut batch_files = logs::BatchFileVerifier::default();
     let mut visit = |stream, payload: &[u8]| {
         if stream == wal_records::PARTITIONS {

@@ -19,6 +19,7 @@ mod membership;
 mod notifications;
 mod outdated_catalog;
 mod peer_calls;
+mod reads;
 mod recovery;
 mod roles;
 mod scrubber;
@@ -43,6 +44,7 @@ mod tables_ring_reads;
 mod tables_ring_writes;
 mod tables_write;
 mod topics;
+mod two_replicas;
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -624,6 +626,44 @@ fn a_leader_whose_disk_hangs_is_replaced() {
 }
 
 #[test]
+fn a_leader_whose_disk_is_slow_hands_over_and_all_nodes_know_why() {
+    // A sync takes up to three ticks, or up to fourteen.
+    for sync_ticks in [3, 14] {
+        let mut cluster = Cluster::registered(9, 3, tiny());
+        let changed = cluster.node(1).change_members(TALLY_GROUP, Members::of((1..=3).map(NodeId)));
+        cluster.run_ticks(20);
+        changed.result_now().unwrap();
+        let slow = cluster.leader();
+        let slow_disks = |cluster: &mut Cluster| {
+            [1, 2, 3].map(|id| cluster.node(id).store().catalog.cluster().slow_disks.clone())
+        };
+        for tick in 0..160 {
+            drop(cluster.propose(slow % 3 + 1, tick));
+            cluster.run_ticks_with_disks(1, |id| id != slow || tick % sync_ticks == 0);
+        }
+        assert_ne!(cluster.leader(), slow);
+        assert_eq!(slow_disks(&mut cluster), [[NodeId(slow)]; 3]);
+
+        // No client writes, so only the node's own records can show that its disk has recovered.
+        cluster.run_ticks(120);
+        assert_eq!(slow_disks(&mut cluster), [[]; 3]);
+    }
+}
+
+#[test]
+fn a_node_whose_disk_hangs_sends_its_clients_away() {
+    let mut cluster = three_voters(8);
+    let leader = cluster.leader();
+    drop(cluster.propose(leader, 1));
+    cluster.run_ticks_with_disks(80, |id| id != leader);
+    let cut_off =
+        |cluster: &mut Cluster| [1, 2, 3].map(|id| cluster.node(id).store().is_cut_off_from(TALLY_GROUP));
+    assert_eq!(cut_off(&mut cluster), [1, 2, 3].map(|id| id == leader));
+    cluster.run_ticks(20);
+    assert_eq!(cut_off(&mut cluster), [false; 3]);
+}
+
+#[test]
 fn a_leader_outlasts_a_slow_sync_of_all_nodes() {
     let mut cluster = three_voters(8);
     let leader = cluster.leader();
@@ -690,8 +730,10 @@ fn a_quiesced_single_voter_wakes_up_when_its_learner_lags() {
     cluster.run_ticks(60);
     assert!(cluster.status(1).is_quiesced);
     cluster.cut(2, true);
-    assert_eq!(cluster.tally(1, 1), [1]);
+    let proposal = cluster.propose(1, 1);
+    cluster.run_ticks(1);
     cluster.cut(2, false);
     cluster.run_ticks(20);
+    proposal.result_now().unwrap();
     assert_eq!(cluster.status(2).applied_index, cluster.status(1).applied_index);
 }

@@ -91,8 +91,9 @@ impl ChunkWrites {
         let first = self.context.host.entropy.below(volumes.len().max(1) as u64);
         volumes.rotate_left(first as usize);
         volumes.retain(|(_, volume)| volume.has_majority(|node| cluster.is_live(node)));
+        let is_fast = |node| cluster.is_live(node) && !cluster.has_slow_disk(node);
         volumes.sort_by_cached_key(|(_, volume)| {
-            let down = volume.nodes().filter(|node| !cluster.is_live(*node)).count();
+            let down = volume.nodes().filter(|node| !is_fast(*node)).count();
             (down, volume.wanted().iter().map(|node| cluster.disk_level(*node)).max())
         });
 
@@ -104,7 +105,10 @@ impl ChunkWrites {
                 registration.next_chunk()
             };
             let id = ChunkId { volume, writer: registration.id, number };
-            let asked: Vec<NodeId> = placement.nodes().filter(|node| cluster.is_live(*node)).collect();
+            // A node with a slow disk fetches the chunk later, if the others have enough copies.
+            let can_spare = placement.has_majority(is_fast) && placement.replicas.len() > 2;
+            let is_asked = |node: &NodeId| if can_spare { is_fast(*node) } else { cluster.is_live(*node) };
+            let asked: Vec<NodeId> = placement.nodes().filter(is_asked).collect();
             let written = WrittenChunk { id, size: 0, holders: asked.clone() };
             let answers = Arc::new(Answers::of(placement.clone()));
             self.chunks.push(Chunk { written, answers, asked, next_block: Some(0) });

@@ -39,6 +39,7 @@ pub(crate) struct FollowArgs {
 }
 
 pub(super) fn follow(FollowArgs { url, node, mut start }: FollowArgs) -> Result<(), ExitError> {
+    runtime::process::ignore_hangups();
     let url = absolute_url(&url)?;
     // The environment may have a token for other commands.
     start.token = None;

@@ -1,7 +1,7 @@
 """Counts the round trips between regions that each kind of request needs, and checks the rules of stale reads.
 
-The arguments are the time of a round trip in seconds, and the listeners of two nodes as JSON. The first node is in the
-home region, and the second one is the only node of another region."""
+The arguments are the time of a round trip in seconds, whether leases are on, and the listeners of two nodes as JSON.
+The first node is in the home region, and the second one is the only node of another region."""
 
 import itertools
 import json
@@ -15,7 +15,7 @@ from helpers import s3_checks
 from helpers.checks import expect, say
 from probes import split
 
-ROUND_TRIP_S, HOME, AWAY = float(sys.argv[1]), *map(json.loads, sys.argv[2:])
+ROUND_TRIP_S, HAS_LEASES, HOME, AWAY = map(json.loads, sys.argv[1:])
 RANGES = 6
 # Time for which the processors and disks of a busy machine work on an object of 8 MiB, in round trips.
 LARGE_WORK = 0.4 / ROUND_TRIP_S

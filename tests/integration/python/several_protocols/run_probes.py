@@ -10,6 +10,7 @@ import json
 import os
 import pathlib
 import random
+import statistics
 import sys
 import threading
 import time
@@ -50,6 +51,7 @@ class ProbeRunner:
         self.protocol, self.listener = protocol, listeners_of(protocol)[0]
         self.probe, self.writer, self.stopping = None, None, threading.Event()
         self.numbers, self.sizes, self.acknowledged, self.errors = itertools.count(), {}, set(), []
+        self.latencies_s = []
         self.forget_delays()
 
     def connect(self, nodes, login):
@@ -133,7 +135,8 @@ class ProbeRunner:
                     self.write(size)
                 except Exception as error:
                     self.errors.append(repr(error))
-                self.slowest_s = max(self.slowest_s, time.monotonic() - began)
+                self.latencies_s.append(time.monotonic() - began)
+                self.slowest_s = max(self.slowest_s, self.latencies_s[-1])
 
         self.stopping.clear()
         self.size, self.writer = size, threading.Thread(target=write_on, daemon=True)
@@ -170,6 +173,22 @@ class ProbeRunner:
         elif self.slowest_s > limit_s / 4:
             # Requests of the attack may still run. Their delays must not count for the next attack.
             soon("writes are fast again", lambda: self.stays_fast(limit_s / 4, seconds=3), PATIENCE_S)
+
+    def latency_s(self):
+        """Returns the latency within which four fifths of the next writes end. None of them may fail."""
+        self.forget_delays()
+        first = len(self.latencies_s)
+        soon("further writes end", lambda: len(self.latencies_s) >= first + 15, PATIENCE_S)
+        expect(self.errors[self.earlier_errors :], [], "errors")
+        return statistics.quantiles(self.latencies_s[first:], n=5)[-1]
+
+    def note_usual_latency(self):
+        self.usual_s = self.latency_s()
+
+    def check_latency(self, factor):
+        """Compares the latency with the usual one. Below 10 ms, the scheduler decides more than the server."""
+        latency_s = self.latency_s()
+        assert latency_s < factor * max(self.usual_s, 0.01), f"{latency_s:.3f} s instead of {self.usual_s:.3f} s"
 
     def stays_fast(self, limit_s, seconds):
         """Observes the writes for some seconds, and returns whether all of them have succeeded within `limit_s`."""

@@ -5,7 +5,7 @@ use std::{net::TcpStream, path::Path, process::Command};
 use crate::harness::{
     Server, ServerOptions,
     cluster::{LIMIT, await_health, certificates, groups, launch, tool},
-    eventually,
+    eventually, http,
     ports::free_address,
     raw_cql::RawCqlConnection,
     server::binary,
@@ -223,12 +223,12 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
     let mut nodes = three("upgrade", certificates.path());
     for at in 0..3 {
         assert!(
-            nodes.iter().all(|node| version(node) == 4),
+            nodes.iter().all(|node| version(node) == 5),
             "the cluster uses a version that some nodes do not support"
         );
         nodes[at].stop("TERM");
         nodes[at].use_debug_build();
-        nodes[at].set_flag("--pretend-version", "5");
+        nodes[at].set_flag("--pretend-version", "6");
         nodes[at].restart();
         make(&nodes[(at + 1) % 3], &format!("with_{at}"));
         eventually("nodes of both versions replicate to each other", LIMIT, || {
@@ -236,7 +236,7 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
         });
     }
     for node in &nodes {
-        eventually("the cluster uses the new version", LIMIT, || (version(node) == 5).then_some(()));
+        eventually("the cluster uses the new version", LIMIT, || (version(node) == 6).then_some(()));
     }
 
     // A downgrade is impossible, because an older build cannot read what the cluster writes from now on.
@@ -244,8 +244,29 @@ fn builds_of_two_versions_work_together_during_an_upgrade() {
     nodes[2].drop_flag("--pretend-version");
     let newcomer = launch("upgrade-old", certificates.path(), "d", Some(nodes[0].node()));
     for (code, output) in [nodes[2].refused(), newcomer.refused()] {
-        assert!(code == 65 && output.contains("the cluster has version 5"), "{code}: {output}");
+        assert!(code == 65 && output.contains("the cluster has version 6"), "{code}: {output}");
     }
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn a_node_with_a_new_version_and_no_majority_says_what_it_waits_for() {
+    let certificates = certificates("waiting-certificates");
+    let mut nodes = three("waiting", certificates.path());
+    nodes.iter_mut().for_each(Server::kill);
+    nodes[0].use_debug_build();
+    nodes[0].set_flag("--pretend-version", "6");
+    nodes[0].begin_restart();
+
+    let waits = "serves no clients until a majority";
+    eventually("the node says why it waits", LIMIT, || nodes[0].said().contains(waits).then_some(()));
+    let status_of = |path| http::get(nodes[0].http(), path).unwrap().0;
+    assert_eq!([status_of("/health"), status_of("/ready")], [200, 503]);
+    let (is_healthy, said) = tool(&["status"], nodes[0].http());
+    assert!(!is_healthy && said.contains(waits) && said.contains("node 2 does not respond"), "{said}");
+
+    nodes[1].restart();
+    nodes[0].wait_until_ready();
 }
 
 #[test]

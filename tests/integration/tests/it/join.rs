@@ -71,6 +71,42 @@ fn a_node_joins_with_a_token_through_any_node_and_restarts_without_it() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
+fn the_first_node_founds_no_second_cluster_on_an_empty_disk() {
+    let address = format!("127.0.0.2:{}", free_address().port());
+    let mut first = ServerOptions::new("empty-first").listen("node", &address).start();
+    let token = token_of(first.data());
+    let mut others = ["empty-second", "empty-third"]
+        .map(|name| ServerOptions::new(name).flags(&["--join", &address, "--token", &token]).start());
+    wait_until_healthy(&first, 3);
+    let lose_disk = |first: &Server| fs::remove_dir_all(first.data()).unwrap();
+
+    first.kill();
+    lose_disk(&first);
+    let (code, said) = first.refused();
+    assert!(
+        code == 65 && said.contains("expects a member of its own cluster") && said.contains("mounted"),
+        "{said}"
+    );
+    let (code, said) = first.refused();
+    assert!(code == 65 && said.contains("a second cluster was founded here"), "{said}");
+
+    // Peers that boot later than the first node stop it too.
+    lose_disk(&first);
+    others.iter_mut().for_each(Server::kill);
+    first.restart();
+    others.iter_mut().for_each(|other| other.drop_flag("--token"));
+    others.iter_mut().for_each(Server::begin_restart);
+    assert_eq!(first.wait_until_ended().code(), Some(65));
+
+    lose_disk(&first);
+    others.iter_mut().for_each(Server::wait_until_ready);
+    first.add_flags(&["--join", &others[0].node().to_string(), "--token", &token]);
+    first.restart();
+    wait_until_healthy(&first, 3);
+}
+
+#[test]
 fn a_node_with_a_wrong_token_or_none_reports_the_reason() {
     let (server, other) = (Server::start("token-own"), Server::start("token-other"));
     let address = server.node().to_string();

@@ -8,7 +8,7 @@ use crate::harness::{
     Server, ServerOptions, http,
     raw_cql::{OPTIONS, RawCqlConnection, SUPPORTED, frame},
     raw_zookeeper::{RawZooKeeperConnection, opcode},
-    server::binary,
+    server::{binary, verify},
 };
 
 const USAGE: i32 = 2;
@@ -104,6 +104,13 @@ fn a_server_stops_cleanly_on_signals_and_starts_again() {
         assert!(!server.data().join("listen.json").exists());
         server.restart();
     }
+}
+
+#[test]
+fn a_server_outlasts_a_hangup() {
+    let mut server = Server::start("start-hangup");
+    assert!(Command::new("kill").args(["-HUP", &server.pid().to_string()]).status().unwrap().success());
+    assert!(server.stop("TERM").success(), "{}", server.said());
 }
 
 #[test]
@@ -283,6 +290,19 @@ fn a_flipped_bit_in_the_log_is_reported_with_its_position() {
     fs::write(&segment, &intact).unwrap();
     server.restart();
     RawCqlConnection::open(server.cql()).must("SELECT * FROM d.t WHERE id = 1");
+}
+
+#[test]
+fn an_emptied_log_is_damage_for_a_start_and_for_verify() {
+    let mut server = Server::start("start-emptied");
+    server.kill();
+    fs::remove_dir_all(server.data().join("log")).unwrap();
+    for (code, output) in [verify(server.data()), server.refused()] {
+        assert!(
+            code == DATA_UNUSABLE && output.contains("the write-ahead log is missing"),
+            "{code}: {output}"
+        );
+    }
 }
 
 /// Computes CRC-64/NVME bit by bit. The test writes a header, and must not depend on the code that it tests.

@@ -10,6 +10,7 @@ use multi_raft::settings::InjectedBug;
 fn three_voters_with_support(seed: u64, support_ms: u64) -> Cluster {
     let mut settings = tiny();
     settings.groups.support_ms = support_ms;
+    settings.groups.leases_enabled = true;
     let mut cluster = Cluster::with(seed, 3, Members::of((1..=3).map(NodeId)), settings);
     cluster.run_ticks(60);
     cluster

@@ -1,6 +1,9 @@
-//! Tests that all protocols go on through faults that stop no node: a replica that lags, a wrong clock, and a dead link.
+//! Tests that all protocols go on through faults that stop no node: a replica that lags, a wrong clock, a slow disk, and a dead link.
 
-use std::{slice, thread, time::Duration};
+use std::{
+    slice, thread,
+    time::{Duration, Instant},
+};
 
 use serde_json::json;
 
@@ -10,7 +13,7 @@ use crate::{
         Server, ServerOptions, TestDir,
         backups::BackupTarget,
         cluster::{LIMIT, await_health, await_problem},
-        http,
+        eventually, http,
         probes::{Probes, SMALL, selected_protocols},
         users::{operator, text},
     },
@@ -20,6 +23,10 @@ use crate::{
 const DAY_S: i64 = 86_400;
 /// Time after the failure of a link within which all protocols must work at all nodes.
 const LINK_LIMIT: Duration = Duration::from_secs(15);
+/// Time after which a slow disk must no longer delay the clients of other nodes.
+const SLOW_DISK_LIMIT: Duration = Duration::from_secs(15);
+/// Size of an item for which an object needs a chunk, in bytes.
+const LARGER_THAN_INLINE: usize = 20_000;
 /// Time that a write may take while a clock jumps, in seconds.
 const WRITE_LIMIT_S: f64 = 5.0;
 /// Makes the searches for expired data frequent.
@@ -82,6 +89,34 @@ fn no_client_notices_that_one_of_three_clocks_jumps() {
     probes.run(json!(["check_stale"]));
     probes.connect(&cluster.nodes);
     probes.check();
+}
+
+#[test]
+#[ignore = "cargo xtask test --long delays"]
+fn clients_of_the_other_nodes_do_not_wait_for_a_slow_disk() {
+    need_python!();
+    for delay in [100, 700, u32::MAX.into()].map(Duration::from_millis) {
+        // The first node leads all state machines of a new cluster.
+        let cluster = three_nodes("promise-slow-disk", |options| options.large_files().with_slow_syncs());
+        let mut probes = Probes::fill(&cluster.nodes[1..]);
+        probes.start_writing_slowly(LARGER_THAN_INLINE);
+        probes.run(json!(["note_usual_latency"]));
+
+        cluster.nodes[0].delay_syncs(delay);
+        let slow_since = Instant::now();
+        await_problem_at(&cluster.nodes[1], "the disk of node 1 is slow or hangs");
+        thread::sleep(SLOW_DISK_LIMIT.saturating_sub(slow_since.elapsed()));
+        probes.run(json!(["check_latency", 3]));
+
+        cluster.nodes[0].delay_syncs(Duration::ZERO);
+        await_health(&cluster.nodes[0]);
+        probes.stop_writing();
+        probes.check();
+    }
+}
+
+fn await_problem_at(node: &Server, problem: &str) {
+    eventually(problem, SLOW_DISK_LIMIT, || status(node).contains(problem).then_some(()));
 }
 
 fn status(node: &Server) -> String {

@@ -29,8 +29,13 @@ fn plan(name: &str, regions: &str) -> Cluster {
 }
 
 fn grow(cluster: &mut Cluster, regions: &str) {
+    grow_with(cluster, regions, &[]);
+}
+
+fn grow_with(cluster: &mut Cluster, regions: &str, flags: &[&str]) {
     for region in regions.chars() {
-        cluster.grow(|options| options.large_files().flags(&["--locality", &format!("region={region}")]));
+        let locality = ["--locality", &format!("region={region}")];
+        cluster.grow(|options| options.large_files().flags(&locality).flags(flags));
     }
     await_health(&cluster.nodes[0]);
 }
@@ -72,8 +77,13 @@ fn all_protocols_go_on_after_the_loss_of_each_region() {
 #[ignore = "cargo xtask test --long delays"]
 fn requests_need_few_round_trips_between_regions() {
     need_python!();
+    count_round_trips(false);
+    count_round_trips(true);
+}
+
+fn count_round_trips(has_leases: bool) {
     let mut cluster = plan("promise-home", "baac");
-    grow(&mut cluster, "baac");
+    grow_with(&mut cluster, "baac", &["--set", &format!("cluster.leases={has_leases}")]);
     let [away, home, ..] = &cluster.nodes[..] else { unreachable!() };
     let (is_set, answer) = tool(&["settings", "cluster.home_region=z2"], away.http());
     assert!(!is_set && answer.contains("the regions are: a, b, c"), "{answer}");
@@ -82,7 +92,8 @@ fn requests_need_few_round_trips_between_regions() {
         groups(away.http())?.iter().all(|group| matches!(group.leader, Some(2 | 3))).then_some(())
     });
     let addresses = [home, away].map(|node| json!(node.listeners()).to_string());
-    let arguments = [&*ROUND_TRIP.as_secs_f64().to_string(), &addresses[0], &addresses[1]].map(str::to_owned);
+    let [at_home, elsewhere] = addresses;
+    let arguments = [ROUND_TRIP.as_secs_f64().to_string(), has_leases.to_string(), at_home, elsewhere];
     let lines =
         Program::run(home, "several_protocols/round_trips.py", &arguments.each_ref().map(String::as_str));
     println!("{}", lines.join("\n"));

@@ -1,0 +1,110 @@
+//! Lets a group of two replicas acknowledge an entry only when both have it.
+//!
+//! Of two replicas, only one votes, because two voters would stop at the loss of either. Raft would then commit each
+//! entry with one copy. So the leader does not count its own copy until the learner has the entry too.
+//!
+//! If the learner fails, the leader goes on alone until the learner has caught up, as a leader of Kafka does without a
+//! follower that is out of sync. The learner cannot be elected, so this decision needs no agreement.
+
+use std::collections::VecDeque;
+
+use core_types::NodeId;
+
+use super::RaftReplica;
+
+/// Number of ticks for which the leader waits for a learner that acknowledges nothing: 2.5 s.
+const SILENT_TICKS_MAX: u32 = 50;
+/// Number of entries by which a learner may still lag when the leader begins to wait for it again.
+const LAG_MAX: u64 = 100;
+
+#[derive(Default)]
+pub(super) struct SecondCopy {
+    /// `true` while the leader does not wait for the learner.
+    is_given_up: bool,
+    /// Index of the learner's last entry at the last call of [`RaftReplica::follow_learner`].
+    matched: u64,
+    /// Number of ticks for which entries have waited since then.
+    silent_ticks: u32,
+    /// The `Ready`s whose entries the learner may lack, each with its number and the index of its last entry.
+    unconfirmed: VecDeque<(u64, u64)>,
+    /// Number of the last `Ready` that is durable here.
+    durable: u64,
+}
+
+impl RaftReplica {
+    /// Returns the learner and the index of its last entry, if this replica leads as the only voter of two members.
+    fn only_learner(&self) -> Option<(NodeId, u64)> {
+        let [learner] = self.core.store().conf_state.learners[..] else { return None };
+        let progress =
+            self.core.raft.prs().get(learner).filter(|_| self.is_leader() && self.is_sole_voter())?;
+        Some((NodeId(learner), progress.matched))
+    }
+
+    /// Returns whether `node` is the second of two replicas, and entries are acknowledged without it.
+    pub(super) fn goes_on_without(&self, node: NodeId) -> bool {
+        self.second_copy.is_given_up && self.only_learner().is_some_and(|(learner, _)| learner == node)
+    }
+
+    /// Notes that the `Ready` with this `number` has the last entries of the log.
+    pub(super) fn await_second_copy(&mut self, number: u64) {
+        if !self.second_copy.is_given_up && self.only_learner().is_some() {
+            self.second_copy.unconfirmed.push_back((number, self.core.store().last()));
+        }
+    }
+
+    /// Notes that all `Ready`s up to this `number` are durable here.
+    pub(super) fn on_own_copy(&mut self, number: u64) {
+        self.second_copy.durable = number;
+        self.report_copies();
+    }
+
+    /// Reports to the `raft` crate the `Ready`s that have all the copies for which this replica waits.
+    fn report_copies(&mut self) {
+        let awaited = self.only_learner().filter(|_| !self.second_copy.is_given_up);
+        let matched = awaited.map_or(u64::MAX, |(_, matched)| matched);
+        let SecondCopy { unconfirmed, durable, .. } = &mut self.second_copy;
+        while unconfirmed.pop_front_if(|(_, last)| *last <= matched).is_some() {}
+
+        let number = unconfirmed.front().map_or(*durable, |(first, _)| (first - 1).min(*durable));
+        debug_assert!(number <= self.last_ready, "only a `Ready` that was taken is reported");
+        self.core.on_persist_ready(number);
+    }
+
+    /// Called after each message from `from`. Takes the progress of the learner.
+    pub(super) fn follow_learner(&mut self, from: NodeId) {
+        let Some((_, matched)) = self.only_learner().filter(|(learner, _)| *learner == from) else { return };
+        let missing = self.core.store().last().saturating_sub(matched);
+        let has_advanced = matched > std::mem::replace(&mut self.second_copy.matched, matched);
+
+        // A learner whose disk hangs or is full still answers heartbeats. It must not stop the writes again and again.
+        if missing == 0 || has_advanced {
+            self.second_copy.silent_ticks = 0;
+            self.second_copy.is_given_up &= missing > LAG_MAX;
+        }
+        self.report_copies();
+    }
+
+    /// Gives a silent learner up. Also releases the entries that have waited for a replica that is no longer the learner.
+    pub(super) fn tick_second_copy(&mut self) {
+        if self.second_copy.unconfirmed.is_empty() {
+            return;
+        }
+        self.second_copy.silent_ticks += 1;
+        self.second_copy.is_given_up |= self.second_copy.silent_ticks >= SILENT_TICKS_MAX;
+        self.report_copies();
+    }
+
+    /// Called when the members have changed. A new learner must first catch up.
+    pub(super) fn forget_learner(&mut self) {
+        self.second_copy.is_given_up = true;
+        self.second_copy.matched = 0;
+    }
+
+    /// Called when `node` has failed or restarted.
+    pub(super) fn on_learner_lost(&mut self, node: NodeId) {
+        if self.core.store().conf_state.learners == [node.0] {
+            self.second_copy.is_given_up = true;
+            self.report_copies();
+        }
+    }
+}
