@@ -212,6 +212,22 @@ impl Disk {
         }
     }
 
+    /// Returns the permissions of the directory, in the bits of `chmod`. A disk in memory belongs to its owner alone.
+    pub fn mode(&self) -> Result<u32, DiskError> {
+        match &self.below().0 {
+            Kind::Real(root) => root.mode(),
+            Kind::Ram(_) | Kind::Encrypted(_) => Ok(0o700),
+        }
+    }
+
+    /// Sets the permissions of `folder` (`""` is the root), in the bits of `chmod`. Fails for a symbolic link.
+    pub fn set_folder_mode(&self, folder: &str, mode: u32) -> Result<(), DiskError> {
+        match &self.below().0 {
+            Kind::Real(root) => root.set_folder_mode(folder, mode),
+            Kind::Ram(_) | Kind::Encrypted(_) => Ok(()),
+        }
+    }
+
     /// Removes the folder `name` with all its content, if it exists. After a power cut, a part of it may return.
     pub fn remove_folder(&self, name: &str) -> Result<(), DiskError> {
         check_name(name)?;
@@ -254,6 +270,17 @@ impl Disk {
             Kind::Encrypted(disk) => return disk.open(name),
         };
         Ok(File { name: name.into(), kind })
+    }
+
+    /// Opens the file `name`, for which this process needs no permission to write.
+    pub fn open_to_read(&self, name: &str) -> Result<File, DiskError> {
+        check_name(name)?;
+        match &self.0 {
+            Kind::Real(root) => {
+                Ok(File { name: name.into(), kind: FileKind::Real(root.open_file(name, false)?) })
+            }
+            Kind::Ram(_) | Kind::Encrypted(_) => self.open(name),
+        }
     }
 
     /// Returns the `len` bytes at `offset` of the file `name`, if neither opening nor reading it must wait for a device.
@@ -369,13 +396,7 @@ impl Disk {
     /// # Errors
     /// [`DiskError::Failed`] if the file is longer than `limit_bytes`. No memory is allocated then.
     pub fn read(&self, name: &str, limit_bytes: u64) -> Result<Vec<u8>, DiskError> {
-        check_name(name)?;
-        let file = match &self.0 {
-            Kind::Real(root) => {
-                File { name: name.into(), kind: FileKind::Real(root.open_file(name, false)?) }
-            }
-            Kind::Ram(_) | Kind::Encrypted(_) => self.open(name)?,
-        };
+        let file = self.open_to_read(name)?;
         let len = file.len()?;
         if len > limit_bytes {
             return Err(DiskError::failed(
@@ -521,6 +542,14 @@ impl File {
     pub fn evict(&self) {
         if let FileKind::Real(file) = &self.kind {
             file.evict();
+        }
+    }
+
+    /// Sets the permissions, in the bits of `chmod`. The file must be opened on [`Disk::below`].
+    pub fn set_mode(&self, mode: u32) -> Result<(), DiskError> {
+        match &self.kind {
+            FileKind::Real(file) => file.set_mode(mode),
+            FileKind::Ram(_) | FileKind::Encrypted(_) => Ok(()),
         }
     }
 

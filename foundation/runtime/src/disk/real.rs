@@ -7,7 +7,7 @@ use std::{
     os::{
         fd::{AsRawFd, FromRawFd},
         unix::ffi::OsStringExt,
-        unix::fs::{FileExt, MetadataExt, OpenOptionsExt},
+        unix::fs::{FileExt, MetadataExt, OpenOptionsExt, PermissionsExt},
     },
     path::{Path, PathBuf},
 };
@@ -106,6 +106,25 @@ impl RootDirectory {
             Err(error) => return Err(DiskError::from_io("make folder", &shown, &error)),
         }
         self.sync_folder("")
+    }
+
+    pub(super) fn mode(&self) -> Result<u32, DiskError> {
+        let (path, shown) = self.at("");
+        let metadata = fs::metadata(path).map_err(|error| DiskError::from_io("inspect", &shown, &error))?;
+        Ok(metadata.mode() & 0o7777)
+    }
+
+    pub(super) fn set_folder_mode(&self, folder: &str, mode: u32) -> Result<(), DiskError> {
+        let (path, shown) = self.at(folder);
+
+        // Another user may have replaced the folder with a link to a private one. The system would follow this link
+        // in spite of the flag, if the path ended with a slash.
+        let mut options = OpenOptions::new();
+        options.read(true).custom_flags(libc::O_DIRECTORY | libc::O_NOFOLLOW);
+        let opened = options.open(path.components().as_path());
+        let file = opened.map_err(|error| DiskError::from_io("open", &shown, &error))?;
+
+        RealFile { file, shown }.set_mode(mode)
     }
 
     pub(super) fn remove_folder(&self, name: &str) -> Result<(), DiskError> {
@@ -367,6 +386,11 @@ impl RealFile {
     pub(super) fn evict(&self) {
         // SAFETY: the descriptor is open while `self` is borrowed. After an error, the pages only stay in the cache.
         unsafe { libc::posix_fadvise(self.file.as_raw_fd(), 0, 0, libc::POSIX_FADV_DONTNEED) };
+    }
+
+    pub(super) fn set_mode(&self, mode: u32) -> Result<(), DiskError> {
+        let changed = self.file.set_permissions(fs::Permissions::from_mode(mode));
+        changed.map_err(|error| self.failed("set permissions of", &error))
     }
 
     pub(super) fn sync_data(&self) -> Result<(), DiskError> {
