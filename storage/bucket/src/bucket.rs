@@ -16,6 +16,7 @@ use object_store::{
     list::{PaginatedListOptions, PaginatedListStore},
     path::Path,
 };
+use runtime::Clock;
 
 use crate::{
     authorities,
@@ -24,6 +25,8 @@ use crate::{
     environment::Environment,
     failure::{self, unavailable},
     location::{self, Location},
+    page::ExpectsPage,
+    waiting::Waiting,
 };
 
 /// Time without progress after which a request fails.
@@ -44,6 +47,7 @@ pub struct Bucket {
     store: AmazonS3,
     /// Works like `store`, but announces a checksum in each request, which is valid only for uploads.
     uploads: AmazonS3,
+    waiting: Option<Arc<Waiting>>,
 }
 
 impl Bucket {
@@ -75,11 +79,13 @@ impl Bucket {
         patience: Duration,
     ) -> Result<Bucket, Error> {
         let location = Location::parse(url, environment)?;
+        let token =
+            credentials::container_token(environment).map_err(|error| about(&location, "", &error))?;
         let builder = AmazonS3Builder::new()
             .with_bucket_name(&location.bucket)
             .with_region(&location.region)
             .with_endpoint(location.endpoint.as_str())
-            .with_http_connector(Client::new(environment.first(&authorities::VARIABLES), patience))
+            .with_http_connector(Client::new(environment.first(&authorities::VARIABLES), token, patience))
             .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
             // Some stores do not have the request that deletes many objects.
             .with_disable_bulk_delete(true);
@@ -88,7 +94,13 @@ impl Bucket {
         let build = |builder: AmazonS3Builder| builder.build().map_err(|error| Error::bug(error.to_string()));
         let store = build(builder.clone())?;
         let uploads = build(with_checksums(builder).with_credentials(store.credentials().clone()))?;
-        Ok(Bucket { location: Arc::new(location), store, uploads })
+        Ok(Bucket { location: Arc::new(location), store, uploads, waiting: None })
+    }
+
+    /// Makes each request wait for up to [`crate::WAIT_MAX`] while the store is overloaded or silent. Once the store has
+    /// served a request, an outage counts too. Calls `report` with the reason now and then.
+    pub fn with_waiting(self, report: impl Fn(&Error) + Send + Sync + 'static) -> Bucket {
+        Bucket { waiting: Some(Arc::new(Waiting::new(report, Clock::real()))), ..self }
     }
 
     /// Returns the host and port to which requests go.
@@ -102,7 +114,7 @@ impl Bucket {
     /// # Errors
     /// See [`Bucket`]. The object may have been stored in spite of an error.
     pub async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
-        self.put_with(name, bytes, PutMode::Overwrite).await
+        self.send(name, || self.put_once(name, bytes.clone(), PutMode::Overwrite)).await
     }
 
     /// Works like [`Bucket::put`], but keeps an existing object. Some stores ignore this condition.
@@ -110,13 +122,12 @@ impl Bucket {
     /// # Errors
     /// [`ErrorKind::AlreadyExists`] if the object exists. This call may have stored it, if a response was lost.
     pub async fn put_if_absent(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
-        self.put_with(name, bytes, PutMode::Create).await
+        self.send(name, || self.put_once(name, bytes.clone(), PutMode::Create)).await
     }
 
-    async fn put_with(&self, name: &str, bytes: Bytes, mode: PutMode) -> Result<(), Error> {
+    async fn put_once(&self, name: &str, bytes: Bytes, mode: PutMode) -> Result<(), Error> {
         let key = self.key(name)?;
         let store = self.uploads.clone();
-        self.check_credentials(name).await?;
         let mut put = Box::pin(async move { store.put_opts(&key, bytes.into(), mode.into()).await });
         // The first poll hashes the whole object. On a worker, it would delay other tasks by tens of milliseconds.
         let started = runtime::task::spawn_blocking(move || {
@@ -137,11 +148,13 @@ impl Bucket {
     /// is longer than `max_bytes`. See also [`Bucket`].
     pub async fn get(&self, name: &str, max_bytes: u64) -> Result<Bytes, Error> {
         let key = self.key(name)?;
-        self.check_credentials(name).await?;
-        let mut options = GetOptions::default();
-        options.extensions.insert(ResponseLimit(max_bytes));
-        let content = async { self.store.get_opts(&key, options).await?.bytes().await };
-        content.await.map_err(|error| self.explain(name, &error))
+        let get = || async {
+            let mut options = GetOptions::default();
+            options.extensions.insert(ResponseLimit(max_bytes));
+            let content = async { self.store.get_opts(&key, options).await?.bytes().await };
+            content.await.map_err(|error| self.explain(name, &error))
+        };
+        self.send(name, get).await
     }
 
     /// Returns the sorted names of the objects directly in `folder`, without the folder. `""` is the top folder.
@@ -161,20 +174,24 @@ impl Bucket {
             "" => self.location.prefix.clone(),
             _ => format!("{}/", self.key(folder)?),
         };
-        self.check_credentials(folder).await?;
         let mut names = Vec::new();
         let mut bytes = 0;
         let mut page_token = None;
         for _ in 0..PAGES_MAX {
             let offset = (page_token.is_none() && !after.is_empty()).then(|| format!("{prefix}{after}"));
-            let options = PaginatedListOptions {
+            let mut options = PaginatedListOptions {
                 delimiter: Some("/".into()),
                 offset,
                 page_token,
                 ..Default::default()
             };
-            let page = self.store.list_paginated(Some(&prefix), options).await;
-            let page = page.map_err(|error| self.explain(folder, &error))?;
+            options.extensions.insert(ExpectsPage);
+            let read_page = || async {
+                let page = self.store.list_paginated(Some(&prefix), options.clone()).await;
+                page.map_err(|error| self.explain(folder, &error))
+            };
+            let page = self.send(folder, read_page).await?;
+
             // Web consoles store a folder as an empty object, whose key lacks the last `/` of the prefix here.
             for name in page.result.objects.iter().filter_map(|it| it.location.as_ref().strip_prefix(&prefix))
             {
@@ -200,10 +217,26 @@ impl Bucket {
     /// See [`Bucket`].
     pub async fn delete(&self, name: &str) -> Result<(), Error> {
         let key = self.key(name)?;
-        self.check_credentials(name).await?;
-        match self.store.delete(&key).await.map_err(|error| self.explain(name, &error)) {
+        let delete = || async { self.store.delete(&key).await.map_err(|error| self.explain(name, &error)) };
+        match self.send(name, delete).await {
             Err(error) if error.kind == ErrorKind::NotFound => Ok(()),
             deleted => deleted,
+        }
+    }
+
+    /// Sends a request about `name`. Each repetition gets a new signature, because signatures and credentials expire.
+    async fn send<T, F: Future<Output = Result<T, Error>>>(
+        &self,
+        name: &str,
+        request: impl Fn() -> F,
+    ) -> Result<T, Error> {
+        let attempt = || async {
+            self.check_credentials(name).await?;
+            Box::pin(request()).await
+        };
+        match &self.waiting {
+            Some(waiting) => waiting.repeat(attempt).await,
+            None => attempt().await,
         }
     }
 
@@ -216,11 +249,15 @@ impl Bucket {
     /// Fetches the credentials of a role unless they are cached. Inside of a request, a failure of this step would look
     /// like a failure of the bucket.
     async fn check_credentials(&self, name: &str) -> Result<(), Error> {
+        let has_served = self.waiting.as_ref().is_some_and(|waiting| waiting.has_served());
         let checked = match self.store.credentials().get_credential().await {
             Ok(credential) => credentials::check(&credential),
-            Err(error) => Err(credentials::missing(
-                failure::cause(&error).map_or("its token or credentials are not readable", |it| &it.message),
-            )),
+            Err(error) => Err(match failure::cause(&error) {
+                // The role exists, and its credentials have expired during a long command.
+                Some(cause) if has_served => cause.clone(),
+                Some(cause) => credentials::missing(failure::without_mark(&cause.message)),
+                None => credentials::missing("its token or credentials are not readable"),
+            }),
         };
         checked.map_err(|error| about(&self.location, name, &error))
     }

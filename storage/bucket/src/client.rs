@@ -7,7 +7,10 @@ use std::{fmt, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use core_types::Error;
-use http::{HeaderValue, Uri, header::HOST};
+use http::{
+    HeaderValue, Uri,
+    header::{AUTHORIZATION, HOST},
+};
 use object_store::{
     ClientOptions,
     client::{HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService},
@@ -20,7 +23,13 @@ use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
 use url::{Position, Url};
 
-use crate::{authorities, connection::Connection, failure::Failure, location::host_and_port};
+use crate::{
+    authorities,
+    connection::Connection,
+    failure::Failure,
+    location::host_and_port,
+    page::{self, ExpectsPage},
+};
 
 /// Pauses before the second and later attempts at a request. A repeated request of this crate changes nothing more.
 const RETRY_PAUSES: [Duration; 3] =
@@ -47,6 +56,8 @@ pub(crate) struct Client {
     /// Time without progress after which a request fails.
     patience: Duration,
     authorities_file: Option<String>,
+    /// Replaces an empty header `Authorization`, which `object_store` sends to the agent of a container without a token file.
+    container_token: Option<HeaderValue>,
     tls: Arc<OnceCell<TlsConnector>>,
     idle: Arc<Mutex<Vec<IdleConnection>>>,
     clock: Clock,
@@ -61,9 +72,19 @@ struct IdleConnection {
 }
 
 impl Client {
-    pub(crate) fn new(authorities_file: Option<&str>, patience: Duration) -> Client {
-        let authorities_file = authorities_file.map(str::to_owned);
-        Client { patience, authorities_file, tls: Arc::default(), idle: Arc::default(), clock: Clock::real() }
+    pub(crate) fn new(
+        authorities_file: Option<&str>,
+        container_token: Option<HeaderValue>,
+        patience: Duration,
+    ) -> Client {
+        Client {
+            patience,
+            authorities_file: authorities_file.map(str::to_owned),
+            container_token,
+            tls: Arc::default(),
+            idle: Arc::default(),
+            clock: Clock::real(),
+        }
     }
 
     async fn send(&self, mut request: HttpRequest) -> Result<HttpResponse, Error> {
@@ -72,6 +93,11 @@ impl Client {
         let host = HeaderValue::from_str(&url[Position::BeforeHost..Position::AfterPort]);
         request.headers_mut().entry(HOST).or_insert(host.map_err(|_| invalid())?);
         *request.uri_mut() = request.uri().path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+        if request.headers().get(AUTHORIZATION).is_some_and(HeaderValue::is_empty) {
+            request.headers_mut().remove(AUTHORIZATION);
+            request.headers_mut().extend(self.container_token.clone().map(|token| (AUTHORIZATION, token)));
+        }
+
         let mut pauses = RETRY_PAUSES.into_iter();
         let mut idle = self.take_idle(&url);
         loop {
@@ -103,7 +129,12 @@ impl Client {
         let max_bytes = request.extensions().get().map_or(RESPONSE_BYTES_MAX, |ResponseLimit(bytes)| *bytes);
         let is_large = request.body().content_length() >= LARGE_UPLOAD_BYTES;
         let patience = if is_large { 2 * patience } else { patience };
+        let expects_page = request.extensions().get::<ExpectsPage>().is_some();
         let (head, body) = connection.exchange(request, max_bytes, patience).await?;
+        if expects_page {
+            page::check(origin(url), &body)?;
+        }
+
         let mut idle = self.idle();
         if connection.is_open() && idle.len() < IDLE_CONNECTIONS_MAX {
             let expiry = self.clock.time_since_boot() + IDLE_MAX;

@@ -31,7 +31,7 @@ use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_rustls::TlsConnector;
 
-use crate::failure::{Failure, unavailable};
+use crate::failure::Failure;
 
 /// Size of a read from the socket, in bytes.
 const READ_BYTES: usize = 64 << 10;
@@ -59,7 +59,7 @@ impl Connection {
         patience: Duration,
     ) -> Result<Connection, Failure> {
         let stream = time::timeout(patience, connect(host, port, tls, patience)).await;
-        let stream = stream.ok_or_else(|| silent(server, patience))?;
+        let stream = stream.ok_or_else(|| Failure::silent(server, patience))?;
         let stream =
             stream.map_err(|error| Failure::transient(format!("cannot connect to {server}: {error}")))?;
         let has_progress = Arc::new(AtomicBool::new(false));
@@ -102,7 +102,7 @@ impl Connection {
         runtime::select! {
             response = response => response,
             never = drive => never,
-            () = wait_for_stall(has_progress, patience) => Err(silent(server, patience)),
+            () = wait_for_stall(has_progress, patience) => Err(Failure::silent(server, patience)),
         }
     }
 }
@@ -165,10 +165,6 @@ async fn wait_for_stall(has_progress: &AtomicBool, patience: Duration) {
         time::sleep(patience / CHECKS).await;
         idle_checks = if has_progress.swap(false, Ordering::Relaxed) { 0 } else { idle_checks + 1 };
     }
-}
-
-fn silent(server: &str, patience: Duration) -> Failure {
-    Failure::lasting(unavailable(format!("{server} has not answered for {patience:?}")))
 }
 
 fn broken(server: &str, error: &hyper::Error) -> Failure {

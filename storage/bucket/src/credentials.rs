@@ -7,6 +7,7 @@
 use std::{io, path::PathBuf};
 
 use core_types::{Error, ErrorKind};
+use http::HeaderValue;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
 use runtime::operator_files;
 
@@ -41,6 +42,12 @@ pub(crate) async fn configure(
     };
     let builder = builder.with_access_key_id(key_id).with_secret_access_key(secret_key);
     Ok(token.into_iter().fold(builder, AmazonS3Builder::with_token))
+}
+
+/// Returns the token for the agent of a container, if the environment has the token instead of the name of its file.
+pub(crate) fn container_token(environment: &Environment) -> Result<Option<HeaderValue>, Error> {
+    let token = environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(HeaderValue::from_str);
+    token.transpose().map_err(|_| missing("AWS_CONTAINER_AUTHORIZATION_TOKEN is not usable"))
 }
 
 /// Returns the error for a process that has neither keys nor a role. `reason` explains why it has no role.
@@ -129,7 +136,6 @@ async fn configure_role(
     mut builder: AmazonS3Builder,
     environment: &Environment,
 ) -> Result<AmazonS3Builder, Error> {
-    let mut has_other_source = false;
     for (name, key) in ROLE_VARIABLES {
         let Some(value) = environment.get(name) else { continue };
         let is_valid = match key {
@@ -151,12 +157,28 @@ async fn configure_role(
         if !is_valid {
             return Err(missing(&format!("{name} is not usable")));
         }
-        has_other_source |= name.ends_with("_URI") || key == AmazonS3ConfigKey::WebIdentityTokenFile;
         builder = builder.with_config(key, value.trim_end_matches('/'));
     }
-    let is_disabled = environment.get("AWS_EC2_METADATA_DISABLED").is_some_and(|value| value == "true");
-    if is_disabled && !has_other_source {
-        return Err(missing("AWS_EC2_METADATA_DISABLED is set"));
+
+    // `object_store` asks the metadata service whenever it lacks a variable of another source. The node would then act
+    // with the role of its machine, which the operator has not chosen.
+    let has = |key| builder.get_config_value(&key).is_some();
+    if has(AmazonS3ConfigKey::WebIdentityTokenFile) && has(AmazonS3ConfigKey::RoleArn)
+        || has(AmazonS3ConfigKey::ContainerCredentialsRelativeUri)
+    {
+        return Ok(builder);
     }
-    Ok(builder)
+    if has(AmazonS3ConfigKey::ContainerCredentialsFullUri) {
+        // The agent may need no token. The client replaces the empty header that results from an empty file.
+        let file = environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").unwrap_or("/dev/null");
+        return Ok(builder.with_config(AmazonS3ConfigKey::ContainerAuthorizationTokenFile, file));
+    }
+    if has(AmazonS3ConfigKey::WebIdentityTokenFile) {
+        return Err(missing("AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN"));
+    }
+
+    match environment.get("AWS_EC2_METADATA_DISABLED") {
+        Some(value) if value.eq_ignore_ascii_case("true") => Err(missing("AWS_EC2_METADATA_DISABLED is set")),
+        _ => Ok(builder),
+    }
 }

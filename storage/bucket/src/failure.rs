@@ -3,6 +3,8 @@
 //! An error takes only the code and the region from a response. The rest of the response may repeat the request, with
 //! its session token.
 
+use std::time::Duration;
+
 use core_types::{Error, ErrorKind};
 use http::{StatusCode, response::Parts};
 
@@ -10,6 +12,8 @@ use crate::location::is_name;
 
 /// Maximum length of a code or a region that an error repeats, in bytes.
 const WORD_BYTES_MAX: usize = 64;
+/// Marks the message of a failure that usually ends by itself.
+const TEMPORARY: &str = " (usually temporary)";
 
 /// The reason why one attempt at a request has failed.
 pub(crate) struct Failure {
@@ -22,7 +26,28 @@ pub(crate) fn unavailable(message: String) -> Error {
     Error::new(ErrorKind::Unavailable { required: 1, alive: 0 }, message)
 }
 
+/// Returns whether `message` reports a store that is overloaded or silent, so that waiting may help. The mark is in the
+/// text, because a command gets only the text of a node's errors.
+pub fn is_temporary(message: &str) -> bool {
+    message.contains(TEMPORARY)
+}
+
+/// Returns a message for which [`is_temporary`] is false.
+pub(crate) fn without_mark(message: &str) -> &str {
+    message.trim_end_matches(TEMPORARY)
+}
+
 impl Failure {
+    /// Describes a store that has answered, but cannot serve the request now.
+    pub(crate) fn overloaded(message: &str) -> Failure {
+        Failure::transient(format!("{message}{TEMPORARY}"))
+    }
+
+    /// Describes a store that has not answered. A further attempt would double the time until the failure is reported.
+    pub(crate) fn silent(server: &str, patience: Duration) -> Failure {
+        Failure::lasting(unavailable(format!("{server} has not answered for {patience:?}{TEMPORARY}")))
+    }
+
     pub(crate) fn transient(message: String) -> Failure {
         Failure { error: unavailable(message), may_retry: true }
     }
@@ -59,9 +84,10 @@ impl Failure {
             (404, _) => Error::invalid(format!("the endpoint is wrong: {answer}")),
             (412, _) => Error::already_exists("the object exists already"),
             (408 | 429, _) | (_, "RequestTimeout" | "ConditionalRequestConflict") => {
-                return Failure::transient(answer);
+                return Failure::overloaded(&answer);
             }
-            _ if head.status >= StatusCode::INTERNAL_SERVER_ERROR => return Failure::transient(answer),
+            (501, _) => unavailable(answer),
+            _ if head.status >= StatusCode::INTERNAL_SERVER_ERROR => return Failure::overloaded(&answer),
             _ => unavailable(answer),
         })
     }

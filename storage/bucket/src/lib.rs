@@ -7,6 +7,8 @@
 //! - `location` and `credentials` read the URL, the environment variables of AWS, and its shared credentials file.
 //! - `client` and `connection` send the requests through `runtime`, with limits for memory and for time without
 //!   progress.
+//! - `page` refuses a page of a list that may lack names.
+//! - `waiting` lets a command outlast a store that is overloaded.
 //! - `failure` turns each failure into one line for an operator, without secrets.
 //!
 //! The libraries read the machine's clock for signatures and certificates, so a simulation cannot use this crate.
@@ -21,8 +23,12 @@ mod credentials;
 mod environment;
 mod failure;
 mod location;
+mod page;
+mod waiting;
 
 pub use bucket::Bucket;
+pub use failure::is_temporary;
+pub use waiting::WAIT_MAX;
 
 #[cfg(test)]
 mod tests;

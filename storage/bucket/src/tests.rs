@@ -15,6 +15,8 @@ use tokio_rustls::TlsAcceptor;
 use crate::{Bucket, environment::Environment};
 
 const KEYS: [(&str, &str); 2] = [("AWS_ACCESS_KEY_ID", "KEY"), ("AWS_SECRET_ACCESS_KEY", "secret")];
+const ROLE: &str =
+    r#"{"AccessKeyId":"ROLE","SecretAccessKey":"s","Token":"t","Expiration":"2099-01-01T00:00:00Z"}"#;
 const UNAVAILABLE: ErrorKind = ErrorKind::Unavailable { required: 1, alive: 0 };
 const PATIENCE: Duration = Duration::from_millis(800);
 /// In a response, makes the server pause for a quarter of [`PATIENCE`].
@@ -180,7 +182,8 @@ async fn each_rejection_has_its_kind_and_reason() {
     ] {
         assert_fails(bucket_with(&[response]).await.0.get("a", 9).await, kind, reason);
     }
-    let (bucket, _script) = bucket_with(&[rejection(404, "NoSuchKey"), response(200, "<secret")]).await;
+    let responses = [vec![rejection(404, "NoSuchKey")], vec![response(200, "<secret"); 4]].concat();
+    let (bucket, _script) = bucket_with(&responses).await;
     bucket.delete("a").await.unwrap();
     assert_fails(bucket.list("").await, UNAVAILABLE, "not valid for S3");
     for name in ["", "../a", "a/", "a//b"] {
@@ -197,21 +200,51 @@ async fn a_long_response_is_rejected_before_it_ends() {
     }
 }
 
+fn page(keys: &[&str], rest: &str) -> String {
+    let object = "<Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>";
+    let objects: Vec<String> = keys.iter().map(|key| format!("<Contents><Key>{key}</Key>{object}")).collect();
+    response(200, &format!("<ListBucketResult>{}{rest}</ListBucketResult>", objects.concat()))
+}
+
+const MORE_PAGES: &str = "<IsTruncated>true</IsTruncated><NextContinuationToken>next</NextContinuationToken>";
+const LAST_PAGE: &str = "<IsTruncated>false</IsTruncated>";
+
 #[tokio::test]
 async fn a_list_has_all_pages_and_no_folders() {
-    let page = |keys: &[&str], rest: &str| {
-        let object = "<Size>1</Size><LastModified>2026-01-01T00:00:00Z</LastModified></Contents>";
-        let objects: Vec<String> =
-            keys.iter().map(|key| format!("<Contents><Key>{key}</Key>{object}")).collect();
-        response(200, &format!("<ListBucketResult>{}{rest}</ListBucketResult>", objects.concat()))
-    };
     let (bucket, script) = bucket_with(&[
-        page(&["p/f/", "p/f/c"], "<NextContinuationToken>next</NextContinuationToken>"),
-        page(&["p/f/a"], "<CommonPrefixes><Prefix>p/f/b/</Prefix></CommonPrefixes>"),
+        page(&["p/f/", "p/f/c"], MORE_PAGES),
+        page(&["p/f/a"], &format!("{LAST_PAGE}<CommonPrefixes><Prefix>p/f/b/</Prefix></CommonPrefixes>")),
     ])
     .await;
     assert_eq!(bucket.list("f").await.unwrap(), ["a", "c"]);
     assert!(script.head(1).contains("continuation-token=next"));
+}
+
+#[tokio::test]
+async fn a_faulty_page_does_not_end_a_list() {
+    for faulty in [
+        rejection(200, "InternalError"),
+        response(200, ""),
+        response(200, "<html><body>Please log in</body></html>"),
+        response(200, &format!("<ListBucketResult>{LAST_PAGE}")),
+        page(&["p/f/b"], ""),
+        page(&["p/f/b"], "<IsTruncated>true</IsTruncated>"),
+        page(&["p/f/b"], "<IsTruncated>true</IsTruncated><NextContinuationToken/>"),
+    ] {
+        let responses = [page(&["p/f/a"], MORE_PAGES), faulty.clone(), page(&["p/f/b", "p/f/c"], LAST_PAGE)];
+        assert_eq!(bucket_with(&responses).await.0.list("f").await.unwrap(), ["a", "b", "c"], "{faulty}");
+    }
+}
+
+#[tokio::test]
+async fn a_bucket_that_waits_outlasts_an_overload_and_reports_it() {
+    let responses = [vec![rejection(503, "SlowDown"); 5], vec![response(200, "abc")]].concat();
+    let reports = Arc::new(Mutex::new(Vec::new()));
+    let reported = reports.clone();
+    let bucket =
+        bucket_with(&responses).await.0.with_waiting(move |error| reported.lock().push(error.clone()));
+    assert_eq!(bucket.get("a", 3).await.unwrap(), "abc");
+    assert_fails::<()>(Err(reports.lock().remove(0)), UNAVAILABLE, "503 SlowDown");
 }
 
 #[tokio::test]
@@ -274,6 +307,41 @@ async fn https_requires_a_trusted_certificate_for_the_host() {
 }
 
 #[tokio::test]
+async fn a_self_signed_certificate_must_be_in_the_bundle_and_valid_for_the_host() {
+    let folder = Folder::new("bucket-self-signed");
+    let self_signed = |host: &str, last_year: i32| {
+        let mut parameters = rcgen::CertificateParams::new([host.to_owned()]).unwrap();
+        parameters.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        parameters.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        let key = rcgen::KeyPair::generate().unwrap();
+        (parameters.self_signed(&key).unwrap(), key)
+    };
+    let get = async |(certificate, key): &(rcgen::Certificate, rcgen::KeyPair),
+                     trusted: &rcgen::Certificate| {
+        let config =
+            rustls::ServerConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
+        let config = config.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
+        let key = rustls::pki_types::PrivateKeyDer::Pkcs8(key.serialize_der().into());
+        let config = config.with_single_cert(vec![certificate.der().clone()], key).unwrap();
+        let script = Script::start(&[response(200, "x")], Some(Arc::new(config).into())).await;
+
+        let file = folder.path(&script.port.to_string());
+        std::fs::write(&file, trusted.pem()).unwrap();
+        let variables = [KEYS[0], KEYS[1], ("AWS_CA_BUNDLE", file.to_str().unwrap())];
+        Bucket::open_with(&script.url().replace("http:", "https:"), &variables).await?.get("a", 1).await
+    };
+
+    let [good, other, expired, misnamed] =
+        [("127.0.0.1", 2099), ("127.0.0.1", 2099), ("127.0.0.1", 2001), ("127.0.0.2", 2099)]
+            .map(|(host, last_year)| self_signed(host, last_year));
+    assert_eq!(get(&good, &good.0).await.unwrap(), "x");
+    let refused = tokio::join!(get(&other, &good.0), get(&expired, &expired.0), get(&misnamed, &misnamed.0));
+    assert_fails(refused.0, UNAVAILABLE, "UnknownIssuer");
+    assert_fails(refused.1, UNAVAILABLE, "expired");
+    assert_fails(refused.2, UNAVAILABLE, "not valid for name");
+}
+
+#[tokio::test]
 async fn keys_come_from_the_environment_or_else_from_the_current_file() {
     let script = Script::start(&vec![response(200, ""); 4], None).await;
     let folder = Folder::new("bucket-keys");
@@ -313,10 +381,8 @@ async fn keys_come_from_the_environment_or_else_from_the_current_file() {
 
 #[tokio::test]
 async fn without_keys_the_role_of_the_machine_or_container_is_used() {
-    let role =
-        r#"{"AccessKeyId":"ROLE","SecretAccessKey":"s","Token":"t","Expiration":"2099-01-01T00:00:00Z"}"#;
     let script =
-        Script::start(&["token", "name", role, "", "", role, ""].map(|it| response(200, it)), None).await;
+        Script::start(&["token", "name", ROLE, "", "", ROLE, ""].map(|it| response(200, it)), None).await;
     let endpoint = script.endpoint();
     let machine = [("AWS_EC2_METADATA_SERVICE_ENDPOINT", endpoint.as_str())];
     let bucket = script.open(&machine).await.unwrap();
@@ -343,6 +409,34 @@ async fn without_keys_the_role_of_the_machine_or_container_is_used() {
         ErrorKind::PermissionDenied,
         "no credentials: set AWS_ACCESS_KEY_ID",
     );
+}
+
+#[tokio::test]
+async fn the_metadata_service_is_not_asked_if_it_is_disabled_or_another_source_is_named() {
+    // Each bucket gets the address of this mock, so that even a faulty build reaches no real metadata service.
+    let metadata = Script::start(&vec![rejection(404, "NotFound"); 9], None).await;
+    let metadata_endpoint = metadata.endpoint();
+    let script = Script::start(&[ROLE, "", ROLE, ""].map(|it| response(200, it)), None).await;
+    let delete = async |variables: &[(&str, &str)]| {
+        let mock = [("AWS_EC2_METADATA_SERVICE_ENDPOINT", metadata_endpoint.as_str())];
+        let deleted = script.open(&[&mock, variables].concat()).await?.delete("a").await;
+        assert!(metadata.connections().is_empty(), "{variables:?}");
+        deleted
+    };
+
+    let endpoint = script.endpoint();
+    let agent = ("AWS_CONTAINER_CREDENTIALS_FULL_URI", endpoint.as_str());
+    delete(&[agent, ("AWS_EC2_METADATA_DISABLED", "true")]).await.unwrap();
+    assert!(!script.head(0).contains("authorization") && script.head(1).contains("Credential=ROLE/"));
+    delete(&[agent, ("AWS_CONTAINER_AUTHORIZATION_TOKEN", "open sesame")]).await.unwrap();
+    assert!(script.head(2).contains("authorization: open sesame\r\n") && !script.head(3).contains("sesame"));
+
+    for (variable, reason) in [
+        (("AWS_WEB_IDENTITY_TOKEN_FILE", "token"), "needs AWS_ROLE_ARN"),
+        (("AWS_EC2_METADATA_DISABLED", "True"), "AWS_EC2_METADATA_DISABLED is set"),
+    ] {
+        assert_fails(delete(&[variable]).await, ErrorKind::PermissionDenied, reason);
+    }
 }
 
 #[test]
