@@ -2,18 +2,25 @@
 //!
 //! The leader of the catalog removes parts. Each node searches for its own unused pieces while its uploads go on. It
 //! removes them only between two uploads, and spares those that newer parts name.
+//!
+//! A piece counts as unused because no part was *found* that names it. So the search lists the parts twice, and gives up
+//! if the index names a point that a listing lacks. It also notices the pieces that the target has lost.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use core_types::{Error, ErrorKind, NodeId};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::Mutex;
 
 use crate::{
-    listing::{ListedPoint, list_points},
+    file_list::FileList,
+    history::PointHistory,
+    listing::ListedPoint,
     part::Part,
     piece::{Piece, folder_of, pieces_of},
+    signature::Trust,
     target::Target,
+    time_text::format_time,
     uploader::Uploader,
 };
 
@@ -27,74 +34,133 @@ pub(crate) async fn remove_points(target: &Target, points: &[&ListedPoint]) -> R
 }
 
 /// Removes the pieces of `node` that none of its parts names. Objects whose names are not those of pieces stay.
+/// Returns the names of the pieces that a part names and the target lacks.
 ///
 /// Unless the node was removed, `uploader` must have uploaded a part for it. Each upload must hold this lock.
 ///
 /// # Errors
-/// Also if a part or a list is damaged, because it is unknown then which pieces it needs.
+/// `NotFound` or `Corrupt` if a part or a list is lost or damaged, because it is unknown then which pieces it needs.
+/// Otherwise an error of the target.
 pub(crate) async fn remove_unused_pieces(
     target: &Target,
     node: NodeId,
     uploader: Option<&Mutex<Uploader>>,
-) -> Result<(), Error> {
-    let path_of = |name: &String| format!("{}/{name}", folder_of(node));
+) -> Result<BTreeSet<String>, Error> {
+    let path_of = |name: &str| format!("{}/{name}", folder_of(node));
     let Some(uploader) = uploader else {
-        return delete_all(
-            target,
-            find_unused_pieces(target, node, false).await?.iter().map(path_of).collect(),
-        )
-        .await;
+        let search = PieceSearch::run(target, node, false).await?;
+        delete_all(target, search.unused().map(path_of).collect()).await?;
+        return Ok(search.missing);
     };
+
     uploader.lock().await.begin_cleanup();
     let remove = async {
-        let unused = Vec::from_iter(find_unused_pieces(target, node, true).await?);
-        for names in unused.chunks(REQUESTS_AT_ONCE) {
+        let search = PieceSearch::run(target, node, true).await?;
+        for names in Vec::from_iter(search.unused()).chunks(REQUESTS_AT_ONCE) {
             let uploader = uploader.lock().await;
-            let paths = names.iter().filter(|name| !uploader.needs(name)).map(path_of).collect();
+            let paths = names.iter().filter(|name| !uploader.needs(name)).map(|name| path_of(name)).collect();
             delete_all(target, paths).await?;
         }
-        Ok(())
+        Ok(search.missing)
     };
     let removed = remove.await;
     uploader.lock().await.end_cleanup();
     removed
 }
 
-async fn find_unused_pieces(
-    target: &Target,
+/// Compares the pieces that a node has in the target with those that its parts name.
+struct PieceSearch<'a> {
+    target: &'a Target,
     node: NodeId,
-    has_part: bool,
-) -> Result<BTreeSet<String>, Error> {
-    let mut unused: BTreeSet<String> = target.list(&folder_of(node)).await?.into_iter().collect();
-    unused.retain(|name| name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(name)));
-    if unused.is_empty() {
-        return Ok(unused);
+    /// The name of each stored piece, and whether a part names it.
+    stored: BTreeMap<String, bool>,
+    missing: BTreeSet<String>,
+    read_parts: BTreeSet<String>,
+    read_lists: BTreeSet<FileList>,
+}
+
+impl<'a> PieceSearch<'a> {
+    async fn run(target: &'a Target, node: NodeId, has_part: bool) -> Result<PieceSearch<'a>, Error> {
+        // The parts are listed before the pieces, so that the listing of the pieces has all that these parts need.
+        let trust = Trust::default();
+        let first = PointHistory::read(target, &trust).await?;
+        let mut names = target.list(&folder_of(node)).await?;
+        names.retain(|name| name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(name)));
+        let mut search = PieceSearch {
+            target,
+            node,
+            stored: names.into_iter().map(|name| (name, false)).collect(),
+            missing: BTreeSet::new(),
+            read_parts: BTreeSet::new(),
+            read_lists: BTreeSet::new(),
+        };
+        if search.stored.is_empty() && !has_part {
+            return Ok(search);
+        }
+
+        // A part that is gone may have expired meanwhile. The second listing then lacks it too.
+        search.read_new_parts(&first).await?;
+        let missing = std::mem::take(&mut search.missing);
+        let second = PointHistory::read(target, &trust).await?;
+        if let Some(path) = search.read_new_parts(&second).await? {
+            return Err(Error::busy(format!("{path} is listed, but cannot be read")));
+        }
+
+        if has_part && search.read_parts.is_empty() {
+            return Err(Error::corrupt("the list of the points lacks the one that was just uploaded"));
+        }
+        Ok(PieceSearch { missing, ..search })
     }
-    let points = list_points(target).await?;
-    let paths = points.iter().filter_map(|point| point.parts.get(&node));
-    if has_part && paths.clone().next().is_none() {
-        return Err(Error::corrupt("the list of the points lacks the one that was just uploaded"));
+
+    /// Notes the pieces of the listed parts that were not read yet. Returns the path of a part that is gone, if any.
+    async fn read_new_parts(&mut self, history: &PointHistory<'_>) -> Result<Option<String>, Error> {
+        let (target, node) = (self.target, self.node);
+        let paths = history.listed.iter().filter_map(|point| Some((point.time_ms, point.parts.get(&node)?)));
+        let paths = BTreeMap::from_iter(paths);
+        if let Some(time_ms) = history.lost_ms.iter().find(|time_ms| !paths.contains_key(time_ms)) {
+            let time = format_time(*time_ms);
+            return Err(Error::not_found(format!("the restore point {time} is lost, but may return")));
+        }
+
+        let new_paths = paths.into_values().filter(|path| !self.read_parts.contains(*path)).cloned();
+        let reads =
+            Vec::from_iter(new_paths.map(|path| async move { (Part::read(target, &path).await, path) }));
+        let mut reads = stream::iter(reads).buffer_unordered(REQUESTS_AT_ONCE);
+        let mut new_lists = Vec::new();
+        let mut gone = None;
+        while let Some((part, path)) = reads.next().await {
+            match part {
+                Err(error) if error.kind == ErrorKind::NotFound => gone = Some(path),
+                part => {
+                    let part = part?;
+                    self.note_use(pieces_of(&part.files));
+                    new_lists
+                        .extend(part.lists.into_iter().filter(|list| self.read_lists.insert(list.clone())));
+                    self.read_parts.insert(path);
+                }
+            }
+        }
+
+        let read = |list: FileList| async move { Ok::<_, Error>((list.read(target, node).await?, list)) };
+        let mut reads = stream::iter(new_lists).map(read).buffer_unordered(REQUESTS_AT_ONCE);
+        while let Some((files, list)) = reads.try_next().await? {
+            self.note_use(pieces_of(&files).chain([list.piece()]));
+        }
+        Ok(gone)
     }
-    let reads: Vec<_> = paths.map(|path| Part::read(target, path)).collect();
-    let (mut parts, mut lists) = (stream::iter(reads).buffer_unordered(REQUESTS_AT_ONCE), BTreeSet::new());
-    while let Some(part) = parts.next().await {
-        match part {
-            // The point has expired meanwhile.
-            Err(error) if error.kind == ErrorKind::NotFound => {}
-            part => {
-                let part = part?;
-                pieces_of(&part.files).for_each(|piece| _ = unused.remove(&piece.name));
-                lists.extend(part.lists);
+
+    fn note_use(&mut self, pieces: impl Iterator<Item = Piece>) {
+        for piece in pieces {
+            match self.stored.get_mut(&piece.name) {
+                Some(is_used) => *is_used = true,
+                None => _ = self.missing.insert(piece.name),
             }
         }
     }
-    let reads =
-        stream::iter(lists).map(|list| async move { Ok::<_, Error>((list.read(target, node).await?, list)) });
-    let mut lists = reads.buffer_unordered(REQUESTS_AT_ONCE);
-    while let Some((files, list)) = lists.try_next().await? {
-        pieces_of(&files).chain([list.piece()]).for_each(|piece| _ = unused.remove(&piece.name));
+
+    fn unused(&self) -> impl Iterator<Item = &str> {
+        self.stored.iter().filter(|(_, is_used)| !**is_used).map(|(name, _)| name.as_str())
     }
-    Ok(unused)
 }
 
 async fn delete_all(target: &Target, paths: Vec<String>) -> Result<(), Error> {

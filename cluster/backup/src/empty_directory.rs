@@ -1,10 +1,12 @@
-//! Makes sure that a data directory is filled completely or not at all.
+//! Makes sure that a data directory is filled completely or not at all. Only a download can be continued.
 
-use core_types::Error;
+use core_types::{Error, ErrorKind};
 use runtime::{Disk, DiskError, LOCK_FILE};
 
 /// File that exists while the directory is being filled.
 const MARK: &str = "RESTORING";
+/// File that names the source of a running download. While it exists, all other files are as the download has left them.
+const DOWNLOAD: &str = "DOWNLOADING";
 /// Folder that some file systems have in their root.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 
@@ -12,7 +14,7 @@ pub(crate) const LOST_AND_FOUND: &str = "lost+found";
 /// again.
 pub struct EmptyDirectory {
     disk: Disk,
-    is_finished: bool,
+    keeps_files: bool,
 }
 
 impl EmptyDirectory {
@@ -30,20 +32,54 @@ impl EmptyDirectory {
             disk.create(MARK, 0)?.sync_data()?;
             disk.sync_folder("")?;
         }
-        Ok(EmptyDirectory { disk, is_finished: false })
+        Ok(EmptyDirectory { disk, keeps_files: false })
+    }
+
+    /// Claims a directory, and runs `download`. Keeps the files of an interrupted download from the same `source`, so
+    /// `download` must compare the files that it finds.
+    ///
+    /// # Errors
+    /// See [`EmptyDirectory::claim`], or the error of `download`. The files stay if only the access to the target has failed.
+    pub async fn download(
+        disk: &Disk,
+        source: &str,
+        download: impl Future<Output = Result<(), Error>>,
+    ) -> Result<EmptyDirectory, Error> {
+        let disk = disk.below();
+        let is_continued = is_marked(disk)
+            && disk.read(DOWNLOAD, source.len() as u64).is_ok_and(|it| it == source.as_bytes());
+        let mut directory = match is_continued {
+            true => EmptyDirectory { disk: disk.clone(), keeps_files: false },
+            false => EmptyDirectory::claim(disk)?,
+        };
+        disk.replace_atomically(DOWNLOAD, source.as_bytes())?;
+
+        if let Err(mut cause) = download.await {
+            if matches!(cause.kind, ErrorKind::Unavailable { .. } | ErrorKind::PermissionDenied) {
+                directory.keeps_files = true;
+                cause =
+                    Error::new(cause.kind, format!("{cause}. Repeat the command to continue the download"));
+            }
+            return Err(cause);
+        }
+
+        // The next steps add files and links, which a download would neither remove nor respect.
+        disk.remove(DOWNLOAD)?;
+        disk.sync_folder("")?;
+        Ok(directory)
     }
 
     /// Removes the mark, so that a node can start. All other files must be durable.
     pub fn finish(mut self) -> Result<(), Error> {
         unmark(&self.disk)?;
-        self.is_finished = true;
+        self.keeps_files = true;
         Ok(())
     }
 }
 
 impl Drop for EmptyDirectory {
     fn drop(&mut self) {
-        if !self.is_finished
+        if !self.keeps_files
             && let Err(error) = clear(&self.disk).and_then(|()| unmark(&self.disk))
         {
             tracing::warn!("cannot remove the files of the unfinished restore: {error}");

@@ -83,11 +83,18 @@ impl IndexWriter {
             index.points.remove(&point.time_ms);
         }
         index.points.extend(entries(listed));
-        let expired = retention::expired(listed, now_ms, keep_ms);
+        let mut expired = retention::expired(listed, now_ms, keep_ms);
         for point in expired.iter().filter(|point| point.is_uploaded()) {
             index.points.remove(&point.time_ms);
         }
+        // A point of the index was whole once. If it looks unfinished, the listing may lack a part that exists.
+        expired.retain(|point| !index.points.contains_key(&point.time_ms));
         self.write(target, index).await.map(|()| expired)
+    }
+
+    /// Returns whether the last index that this node has written names the point with this time.
+    pub(crate) fn names(&self, time_ms: u64) -> bool {
+        self.written.as_ref().is_some_and(|index| index.points.contains_key(&time_ms))
     }
 
     async fn with_listed(&self, target: &Target, listed: &[ListedPoint]) -> Result<PointIndex, Error> {

@@ -123,6 +123,10 @@ impl Mirror {
         let (file, is_new) = self.open(wanted)?;
         let (file, held) = (Arc::new(file), held.filter(|_| !is_new));
         let is_known = is_new || held.is_some();
+        if !is_known {
+            // The page cache may have good bytes that the device has lost.
+            file.evict();
+        }
         let held_pieces = BTreeSet::from_iter(held.iter().flat_map(|held| held.pieces()));
         let missing = Vec::from_iter(wanted.pieces().filter(|piece| !held_pieces.contains(piece)));
         for_each(missing, PIECES_AT_ONCE, |piece| self.update_piece(target, &file, piece, is_known)).await?;

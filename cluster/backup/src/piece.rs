@@ -5,7 +5,11 @@ use core_types::{Error, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::{checksum::checksum_and_hash, signature::damaged, target::Target};
+use crate::{
+    checksum::checksum_and_hash,
+    signature::damaged,
+    target::{PIECES_PREFIX, Target},
+};
 
 /// Maximum length of a piece, in bytes.
 pub(crate) const PIECE_BYTES: u64 = 8 << 20;
@@ -58,7 +62,7 @@ pub(crate) struct Piece {
 
 /// Returns the folder with the pieces of a node.
 pub(crate) fn folder_of(node: NodeId) -> String {
-    format!("node-{node}")
+    format!("{PIECES_PREFIX}{node}")
 }
 
 /// Checks the files that the object `path` lists.
@@ -110,11 +114,16 @@ impl Piece {
 
     /// Returns whether `name` has the form of the name of a piece.
     pub(crate) fn is_name(name: &str) -> bool {
+        Piece::len_in_name(name).is_some()
+    }
+
+    /// Returns the length of the piece with this name, or `None` if no piece can have the name.
+    pub(crate) fn len_in_name(name: &str) -> Option<u64> {
         let [checksum, len, offset, _file] = name.rsplitn(4, '_').collect::<Vec<_>>()[..] else {
-            return false;
+            return None;
         };
         let is_checksum = checksum.len() == 16 && u64::from_str_radix(checksum, 16).is_ok();
-        is_checksum && len.parse::<u64>().is_ok() && offset.parse::<u64>().is_ok()
+        len.parse().ok().filter(|_| is_checksum && offset.parse::<u64>().is_ok())
     }
 
     pub(crate) fn path(&self, node: NodeId) -> String {

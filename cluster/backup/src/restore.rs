@@ -5,7 +5,7 @@ use std::{
     net::SocketAddr,
 };
 
-use core_types::{Error, NodeId};
+use core_types::{Error, ErrorKind, NodeId};
 use node::PointDescription;
 use runtime::{Disk, KEY_FILES};
 use sha2::{Digest, Sha256};
@@ -83,12 +83,12 @@ impl RestorePoint {
         Mirror::new(disk, node).update(&self.target, &files).await
     }
 
-    /// Downloads all files of a node into an empty directory, and makes them durable. They still have the identity of
-    /// the old node: see [`node::join_new_cluster`].
+    /// Downloads all files of a node into a directory, and makes them durable. Keeps the pieces that an earlier
+    /// download has left. The files still have the identity of the old node: see [`node::join_new_cluster`].
     ///
     /// # Errors
     /// `NotFound` or `Corrupt` with the name of a piece that is missing or damaged. Otherwise an error of the target or
-    /// of the disk. The caller must then remove the files.
+    /// of the disk.
     pub async fn download(&self, node: NodeId, disk: &Disk) -> Result<(), Error> {
         let mut mirror = Mirror::new(disk, node);
         let files = mirror.files_of(&self.target, self.part(node)?).await?;
@@ -97,7 +97,11 @@ impl RestorePoint {
         if let Some(piece) =
             files.values().flat_map(|file| file.pieces()).find(|piece| !stored.contains(&piece.name))
         {
-            return Err(Error::not_found(format!("{} is missing", piece.path(node))));
+            // A directory that was copied to a bucket has pieces that the listing does not show.
+            piece.read(&self.target, node).await.map_err(|error| match error.kind {
+                ErrorKind::NotFound => Error::not_found(format!("{} is missing", piece.path(node))),
+                _ => error,
+            })?;
         }
         mirror.update(&self.target, &files).await
     }

@@ -22,7 +22,7 @@ use crate::{
     schedule_change::ScheduleChange,
     scheduler,
     session::Session,
-    standby::{FenceWatch, Standby},
+    standby::{FenceChange, FenceWatch, Standby},
     target::Target,
     time_text::format_duration,
     uploads,
@@ -91,9 +91,19 @@ impl BackupService {
         self.fence_watch.is_fenced()
     }
 
-    /// Watches the standby. Returns when the node has stored a fence, or has removed one. The node must then restart.
-    pub async fn watch_fence(&self) {
-        self.fence_watch.run(&|| self.standby_url()).await;
+    /// Watches the standby. Returns when a fence has appeared, or was lifted. The node must then stop serving clients,
+    /// call [`BackupService::store_fence`], and restart.
+    pub async fn watch_fence(&self) -> FenceChange {
+        let last_point_ms = || self.current.lock().clone()?.status().last_point_ms;
+        self.fence_watch.run(&|| self.standby_url(), &last_point_ms).await
+    }
+
+    /// Makes a change of the fence durable.
+    ///
+    /// # Errors
+    /// If the disk fails. The next run may then not know the change.
+    pub async fn store_fence(&self, change: FenceChange) -> Result<(), Error> {
+        self.fence_watch.store(change).await
     }
 
     /// Waits until [`BackupService::watch_fence`] has found no fence. If the target does not answer, waits as long as another
@@ -184,6 +194,8 @@ impl BackupService {
         metrics::gauge!("holdfast_backup_enabled").set(u8::from(schedule.is_some()));
         metrics::gauge!("holdfast_backup_failing").set(u8::from(status.failure.is_some()));
         metrics::gauge!("holdfast_backup_age_seconds").set(age_s(schedule, status.last_complete_ms));
+        metrics::gauge!("holdfast_backup_damaged").set(u8::from(status.target_problem.is_some()));
+        metrics::gauge!("holdfast_backup_kept_bytes").set(status.kept_bytes.unwrap_or(0) as f64);
         metrics::gauge!("holdfast_standby_lag_seconds")
             .set(age_s(schedule.filter(|it| it.has_standby), followed_ms));
         metrics::gauge!("holdfast_standby_fenced").set(u8::from(self.is_fenced()));

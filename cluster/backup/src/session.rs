@@ -151,9 +151,20 @@ impl Session {
         self.lock().status.progress.iter_mut().for_each(|(done, _)| *done += 1);
     }
 
-    pub(crate) fn on_part_uploaded(&self) {
-        if self.lock().status.failure.take().is_some() {
+    pub(crate) fn on_part_uploaded(&self, kept_bytes: u64, daily_bytes: Option<u64>) {
+        let status = &mut self.lock().status;
+        status.kept_bytes = Some(kept_bytes);
+        status.daily_bytes = daily_bytes;
+        if status.failure.take().is_some() {
             tracing::warn!("backups to {} work again", self.schedule.url);
+        }
+    }
+
+    /// Records what the last cleanup has found wrong in the target. `None` clears the problem.
+    pub(crate) fn set_target_problem(&self, problem: Option<String>) {
+        let earlier = std::mem::replace(&mut self.lock().status.target_problem, problem.clone());
+        if let Some(problem) = problem.filter(|_| earlier.is_none()) {
+            tracing::warn!("the backups in {} are damaged: {problem}", self.schedule.url);
         }
     }
 

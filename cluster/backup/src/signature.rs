@@ -14,7 +14,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use crate::{checksum::checksum, target::Target};
 
 /// Length of the last line of an object, in bytes.
-const CHECKSUM_LINE: usize = 17;
+pub(crate) const CHECKSUM_LINE: usize = 17;
 
 /// Says which objects a reader of a target accepts. The default accepts all.
 #[derive(Clone, Debug, Default)]

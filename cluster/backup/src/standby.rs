@@ -2,6 +2,8 @@
 //!
 //! ```text
 //! standby/follower-2     how far the follower of node 2 is
+//! standby/check          asks the followers to check their files before a planned promotion
+//! standby/check-2        how far the follower of node 2 is with this check
 //! standby/1.fence        begins attempt 1 at a promotion: the nodes of the primary stop serving clients
 //! standby/1.decision     ends attempt 1: names the point and the addresses of the new cluster, or cancels the attempt
 //! ```
@@ -12,14 +14,19 @@
 //! - `fence` runs on each node of the primary.
 //! - [`Follower`] copies the files of one node, and turns them into a node of the new cluster.
 //! - `promotion` implements [`Standby::promote`] and [`Standby::cancel`].
+//! - `file_check` and `reachable` prove that the followers have the bytes of a point, or can get them.
+//! - `pacing` decides how often a follower asks the target.
 //! - `notes` reads and writes the files that record these roles in a data directory.
 
 mod fence;
+mod file_check;
 mod follower;
 #[cfg(test)]
 mod model;
 mod notes;
+mod pacing;
 mod promotion;
+mod reachable;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,6 +41,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 pub(crate) use self::fence::FenceWatch;
 pub use self::{
+    fence::FenceChange,
     follower::{Follower, PromotedNode, reject_follower},
     promotion::PromotionOptions,
 };

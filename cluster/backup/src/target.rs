@@ -1,30 +1,22 @@
 //! Gives access to the place where backups are kept: a directory or a bucket.
 
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+mod directory;
+mod sharing;
+
+use std::path::{Path, PathBuf};
 
 use bucket::Bucket;
 use bytes::Bytes;
 use core_types::{Error, ErrorKind};
-use runtime::{Disk, DiskError, Entropy};
-use tokio::sync::Semaphore;
+use runtime::{Disk, Entropy};
 
-use crate::{empty_directory::LOST_AND_FOUND, url_check};
+pub(crate) use self::directory::list;
+use self::directory::{Directory, spread_path, within_limits};
+pub(crate) use self::sharing::PIECES_PREFIX;
+use crate::url_check;
 
-/// Name of the object with the id of the cluster.
-const MARKER: &str = "CLUSTER";
 /// Folder with the parts of all points.
 pub(crate) const POINTS: &str = "points";
-/// Version of the layout of a target, and of its parts.
-const FORMAT: u32 = 1;
-/// Time limit for one operation on a directory. A network file system may hang for ever.
-const DIRECTORY_LIMIT: Duration = Duration::from_secs(60);
-/// Number of bytes that are written to a directory at once. Longer writes would delay a WAL on the same device.
-const WRITE_BYTES: usize = 512 << 10;
-/// Limits the threads that wait for directories. Operations that hang would otherwise use up the blocking threads.
-static DIRECTORY_THREADS: Semaphore = Semaphore::const_new(8);
 
 /// A directory or a bucket with the backups of one cluster. Names have the form `FILE` or `FOLDER/FILE`.
 ///
@@ -38,7 +30,7 @@ pub struct Target {
 
 #[derive(Clone)]
 enum Kind {
-    Directory(Disk),
+    Directory(Directory),
     Bucket(Bucket),
 }
 
@@ -66,26 +58,35 @@ impl Target {
 
     /// Opens a bucket, or an existing directory.
     pub async fn open(url: &str) -> Result<Target, Error> {
-        Target::open_with(url, Disk::open_existing).await
+        Target::open_with(url, Directory::open).await
     }
 
     /// Like [`Target::open`], but creates a directory that does not exist.
     pub async fn create(url: &str) -> Result<Target, Error> {
-        Target::open_with(url, Disk::real).await
+        Target::open_with(url, Directory::create).await
     }
 
-    async fn open_with(url: &str, open: fn(String) -> Result<Disk, DiskError>) -> Result<Target, Error> {
+    async fn open_with(url: &str, open: fn(&Path) -> Result<Directory, Error>) -> Result<Target, Error> {
         url_check::reject_secrets(url)?;
-        if !Target::is_directory(url) {
-            return Ok(Target { url: url.to_owned(), kind: Kind::Bucket(Bucket::open(url).await?) });
-        }
-        let path = url.to_owned();
-        Ok(Target::of_disk(within_limits(move || open(path).map_err(unreachable)).await?))
+        let path = PathBuf::from(url);
+        let kind = match Target::is_directory(url) {
+            true => Kind::Directory(within_limits(move || open(&path)).await?),
+            false => Kind::Bucket(Bucket::open(url).await?),
+        };
+        Ok(Target { url: url.to_owned(), kind })
     }
 
     /// Uses a disk as a target.
     pub fn of_disk(disk: Disk) -> Target {
-        Target { url: disk.describe(), kind: Kind::Directory(disk) }
+        Target { url: disk.describe(), kind: Kind::Directory(Directory::private(disk)) }
+    }
+
+    /// Lets the requests to a bucket wait for minutes: see [`Bucket::with_waiting`].
+    pub fn with_waiting(self, report: fn(&Error)) -> Target {
+        match self.kind {
+            Kind::Bucket(bucket) => Target { kind: Kind::Bucket(bucket.with_waiting(report)), ..self },
+            Kind::Directory(_) => self,
+        }
     }
 
     /// Returns the URL or the path.
@@ -101,68 +102,11 @@ impl Target {
         }
     }
 
-    /// Returns the id of the cluster to which the target belongs.
-    ///
-    /// # Errors
-    /// `NotFound` if the target belongs to no cluster, and `Unsupported` if it has another format.
-    pub async fn cluster(&self) -> Result<u128, Error> {
-        let url = &self.url;
-        let marker = self.get(MARKER, 1 << 10).await.map_err(|error| match error.kind {
-            ErrorKind::NotFound => {
-                Error::not_found(format!("{url} contains no backups: it has no file {MARKER}"))
-            }
-            _ => error,
-        })?;
-        let marker = String::from_utf8_lossy(&marker);
-        let field = |line: usize, name: &str| marker.lines().nth(line)?.strip_prefix(name);
-        let damaged = || Error::corrupt(format!("{url}: the file {MARKER} is damaged, or not from Holdfast"));
-        let format: u32 = field(0, "holdfast backup ").and_then(|it| it.parse().ok()).ok_or_else(damaged)?;
-        if format != FORMAT {
-            return Err(Error::unsupported(format!(
-                "{url} has backup format {format}, but this build reads only format {FORMAT}"
-            )));
-        }
-        field(1, "cluster ").and_then(|id| u128::from_str_radix(id, 16).ok()).ok_or_else(damaged)
-    }
-
-    /// Fails unless the target belongs to `cluster`.
-    pub(crate) async fn check_cluster(&self, cluster: u128) -> Result<(), Error> {
-        match self.cluster().await? {
-            found if found == cluster => Ok(()),
-            found => Err(Error::invalid(format!(
-                "{} contains the backups of another cluster ({found:032x}): choose another URL. A restored cluster is \
-                 another cluster too",
-                self.url
-            ))),
-        }
-    }
-
-    /// Assigns an empty target to `cluster`. Also succeeds if the target already belongs to this cluster.
-    pub async fn claim(&self, cluster: u128) -> Result<(), Error> {
-        match self.check_cluster(cluster).await {
-            Err(error) if error.kind == ErrorKind::NotFound => {}
-            checked => return checked,
-        }
-        let mut names = [self.list("").await?, self.list(POINTS).await?].concat();
-        if let Kind::Directory(disk) = &self.kind {
-            names.extend(in_directory(disk, "", |disk, _| disk.folders().map_err(unreachable)).await?);
-        }
-        names.retain(|name| !name.starts_with(MARKER) && !["", LOST_AND_FOUND].contains(&name.as_str()));
-        if let Some(name) = names.first() {
-            let url = &self.url;
-            return Err(Error::invalid(format!("{url} contains {name:?}: choose a URL that is empty")));
-        }
-        self.put(MARKER, format!("holdfast backup {FORMAT}\ncluster {cluster:032x}\n").into()).await
-    }
-
     /// Stores an object durably. Readers see all of it or nothing.
     pub(crate) async fn put(&self, name: &str, bytes: Bytes) -> Result<(), Error> {
         match &self.kind {
             Kind::Bucket(bucket) => bucket.put(name, bytes).await,
-            Kind::Directory(disk) => {
-                in_directory(disk, name, move |disk, name| write(disk, name, &bytes).map_err(unreachable))
-                    .await
-            }
+            Kind::Directory(directory) => directory.put(name, bytes).await,
         }
     }
 
@@ -178,26 +122,31 @@ impl Target {
                 Err(error) if error.kind == ErrorKind::AlreadyExists => Ok(()),
                 stored => stored,
             },
-            Kind::Directory(disk) => {
-                let fresh = format!("{name}.{:x}.new", entropy.u64());
-                let link = move |disk: &Disk, name: &str| {
-                    write_if_absent(disk, &fresh, name, &bytes).map_err(unreachable)
-                };
-                in_directory(disk, name, link).await
-            }
+            Kind::Directory(directory) => directory.put_if_absent(name, bytes, entropy).await,
         }
     }
 
     pub(crate) async fn get(&self, name: &str, max_bytes: u64) -> Result<Bytes, Error> {
-        let read = move |disk: &Disk, name: &str| match disk.read(name, max_bytes) {
-            Ok(bytes) => Ok(bytes.into()),
-            Err(error @ DiskError::NotFound { .. }) => Err(error.into()),
-            Err(error @ DiskError::Failed { op: "read", .. }) => Err(Error::corrupt(error.to_string())),
-            Err(error) => Err(unreachable(error)),
+        // Both kinds read both paths. Older versions did not spread pieces, and operators copy directories to buckets.
+        let Some(spread) = spread_path(name) else { return self.get_at(name, max_bytes).await };
+        let [usual, other] = match self.kind {
+            Kind::Directory(_) => [&spread, name],
+            Kind::Bucket(_) => [name, &spread],
         };
+
+        match self.get_at(usual, max_bytes).await {
+            Err(missing) if missing.kind == ErrorKind::NotFound => {
+                let read = self.get_at(other, max_bytes).await;
+                read.map_err(|error| if error.kind == ErrorKind::NotFound { missing } else { error })
+            }
+            read => read,
+        }
+    }
+
+    async fn get_at(&self, path: &str, max_bytes: u64) -> Result<Bytes, Error> {
         match &self.kind {
-            Kind::Bucket(bucket) => bucket.get(name, max_bytes).await,
-            Kind::Directory(disk) => in_directory(disk, name, read).await,
+            Kind::Bucket(bucket) => bucket.get(path, max_bytes).await,
+            Kind::Directory(directory) => directory.get_at(path, max_bytes).await,
         }
     }
 
@@ -210,11 +159,25 @@ impl Target {
     pub(crate) async fn list_after(&self, folder: &str, after: &str) -> Result<Vec<String>, Error> {
         match &self.kind {
             Kind::Bucket(bucket) => bucket.list_after(folder, after).await,
-            Kind::Directory(disk) => {
-                let names =
-                    in_directory(disk, folder, |disk, name| list(disk, name).map_err(unreachable)).await?;
-                Ok(names.into_iter().filter(|name| name.as_str() > after).collect())
+            Kind::Directory(directory) => {
+                Ok(directory.list(folder).await?.into_iter().filter(|name| name.as_str() > after).collect())
             }
+        }
+    }
+
+    /// Returns the folders of a directory, including `""`. A bucket has none.
+    pub(crate) async fn folders(&self) -> Result<Vec<String>, Error> {
+        match &self.kind {
+            Kind::Bucket(_) => Ok(Vec::new()),
+            Kind::Directory(directory) => directory.folders().await,
+        }
+    }
+
+    /// Creates a folder of a directory before several nodes write to it. A new folder is private for a moment.
+    pub(crate) async fn make_folder(&self, folder: &str) -> Result<(), Error> {
+        match &self.kind {
+            Kind::Bucket(_) => Ok(()),
+            Kind::Directory(directory) => directory.make_folder(folder).await,
         }
     }
 
@@ -222,89 +185,7 @@ impl Target {
     pub(crate) async fn delete(&self, name: &str) -> Result<(), Error> {
         match &self.kind {
             Kind::Bucket(bucket) => bucket.delete(name).await,
-            Kind::Directory(disk) => in_directory(disk, name, remove).await,
+            Kind::Directory(directory) => directory.delete(name).await,
         }
     }
-}
-
-async fn in_directory<T: Send + 'static>(
-    disk: &Disk,
-    name: &str,
-    work: impl FnOnce(&Disk, &str) -> Result<T, Error> + Send + 'static,
-) -> Result<T, Error> {
-    let (own, name) = (disk.clone(), name.to_owned());
-    let work = move || work(&own, &name);
-    if disk.is_real() { within_limits(work).await } else { work() }
-}
-
-/// Runs an operation on a real directory, with limits for its time and for the number of such operations.
-async fn within_limits<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Error> + Send + 'static,
-) -> Result<T, Error> {
-    let run = async {
-        let permit = DIRECTORY_THREADS.acquire().await;
-        runtime::task::spawn_blocking(move || (work(), permit).0).await.ok()
-    };
-    let outcome = runtime::time::timeout(DIRECTORY_LIMIT, run).await.flatten();
-    outcome.unwrap_or_else(|| Err(unreachable("the directory of the backups does not answer")))
-}
-
-fn write(disk: &Disk, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
-    let fresh = format!("{name}.new");
-    fill(disk, &fresh, bytes)?;
-    disk.rename(&fresh, name)?;
-    disk.sync_folder(folder_of(name))
-}
-
-/// Creates the file `name` unless it exists. No other writer may use the temporary name `fresh`.
-fn write_if_absent(disk: &Disk, fresh: &str, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
-    fill(disk, fresh, bytes)?;
-    let linked = disk.link(fresh, name);
-    disk.remove(fresh)?;
-    match linked {
-        Ok(()) | Err(DiskError::AlreadyExists { .. }) => disk.sync_folder(folder_of(name)),
-        failed => failed,
-    }
-}
-
-fn folder_of(name: &str) -> &str {
-    name.split_once('/').map_or("", |(folder, _)| folder)
-}
-
-/// Creates or replaces the temporary file `fresh`, and syncs its content.
-fn fill(disk: &Disk, fresh: &str, bytes: &[u8]) -> Result<(), DiskError> {
-    let create = || disk.create(fresh, bytes.len() as u64);
-    let file = match create() {
-        Err(DiskError::NotFound { .. }) => disk.make_folder(folder_of(fresh)).and_then(|()| create()),
-        Err(DiskError::AlreadyExists { .. }) => disk.remove(fresh).and_then(|()| create()),
-        created => created,
-    }?;
-    for (chunk, offset) in bytes.chunks(WRITE_BYTES).zip((0..).step_by(WRITE_BYTES)) {
-        file.write_at(chunk, offset)?;
-        file.write_back(offset, chunk.len() as u64)?;
-    }
-    file.sync_data()
-}
-
-/// Lists a folder. A folder that does not exist is empty.
-pub(crate) fn list(disk: &Disk, folder: &str) -> Result<Vec<String>, DiskError> {
-    match disk.list(folder) {
-        Err(DiskError::NotFound { .. }) if !disk.folders()?.iter().any(|known| known == folder) => {
-            Ok(Vec::new())
-        }
-        // On some network file systems, a listing fails if another node removes a file meanwhile.
-        Err(DiskError::NotFound { .. }) => disk.list(folder),
-        listed => listed,
-    }
-}
-
-fn remove(disk: &Disk, name: &str) -> Result<(), Error> {
-    match disk.remove(name) {
-        Err(DiskError::NotFound { .. }) => Ok(()),
-        removed => removed.map_err(unreachable),
-    }
-}
-
-fn unreachable(cause: impl ToString) -> Error {
-    Error::new(ErrorKind::Unavailable { required: 1, alive: 0 }, cause.to_string())
 }

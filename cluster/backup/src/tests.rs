@@ -3,11 +3,14 @@
 #![allow(clippy::unwrap_used)]
 
 mod chunk_lists;
+mod directories;
+mod lost_objects;
 mod running_node;
 mod standby;
 mod tampering;
 
 use std::{
+    collections::BTreeSet,
     pin::pin,
     task::{Context, Poll, Waker},
 };
@@ -125,7 +128,7 @@ impl TestNode {
         now(self.uploader.get_mut().upload(target, point, &|| {}))
     }
 
-    fn clean_up(&self, target: &Target) -> Result<(), Error> {
+    fn clean_up(&self, target: &Target) -> Result<BTreeSet<String>, Error> {
         now(cleanup::remove_unused_pieces(target, FIRST_NODE, Some(&self.uploader)))
     }
 
@@ -222,6 +225,26 @@ fn only_missing_pieces_are_uploaded_and_only_unused_ones_removed() {
     node.clean_up(&target).unwrap();
     assert!(pieces().len() < all.len() && objects.open("node-1/notes").is_ok());
     assert_eq!(restore(&target, None).unwrap().count(), 600);
+}
+
+#[test]
+fn a_node_knows_the_size_of_all_its_pieces() {
+    let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
+    let stored_bytes = || -> u64 {
+        let len = |name: &String| objects.open(&format!("node-1/{name}")).unwrap().len().unwrap();
+        objects.list("node-1").unwrap().iter().map(len).sum()
+    };
+    for _ in 0..2 {
+        node.record(100);
+        node.back_up(&target);
+        assert_eq!(node.uploader.get_mut().kept_bytes, stored_bytes());
+    }
+
+    let before = stored_bytes();
+    now(cleanup::remove_points(&target, &[&now(list_points(&target)).unwrap()[0]])).unwrap();
+    node.clean_up(&target).unwrap();
+    node.back_up(&target);
+    assert!(node.uploader.get_mut().kept_bytes == stored_bytes() && stored_bytes() < before);
 }
 
 #[test]
@@ -408,4 +431,34 @@ fn a_directory_is_filled_completely_or_not_at_all() {
     assert_eq!(reject_unfinished_restore(&disk), Ok(()));
     assert_eq!(fill().err().unwrap().kind, ErrorKind::AlreadyExists);
     assert_eq!(disk.list("").unwrap(), ["IDENTITY"]);
+}
+
+#[test]
+fn a_download_that_has_lost_its_target_continues_with_the_missing_pieces() {
+    let ((objects, sim), mut node) = (Disk::simulated(1), TestNode::start(&Disk::in_memory()));
+    let (target, disk) = (Target::of_disk(objects), Disk::in_memory());
+    node.record(200);
+    node.back_up(&target);
+    let point = now(RestorePoint::find(&target, None, &Trust::default())).unwrap();
+    let download = |source| now(EmptyDirectory::download(&disk, source, point.download(FIRST_NODE, &disk)));
+    let interrupt = |source| {
+        sim.inject(r#"fail every open on "node-1/tree.*""#.parse().unwrap());
+        assert!(download(source).err().unwrap().message.contains("Repeat the command"));
+        assert!(reject_unfinished_restore(&disk).is_err());
+        sim.clear_faults();
+    };
+
+    // The files of another source do not stay.
+    interrupt("other");
+    disk.create("of-other", 1).unwrap();
+    interrupt("this");
+    assert!(disk.open("of-other").is_err());
+
+    sim.record_operations();
+    download("this").unwrap().finish().unwrap();
+    let has_read =
+        |operations: &[(_, String)], start| operations.iter().any(|(_, name)| name.starts_with(start));
+    let operations = sim.take_operations();
+    assert!(has_read(&operations, "node-1/tree.") && !has_read(&operations, "node-1/log."), "{operations:?}");
+    assert_eq!(start_restored(&disk).unwrap().count(), 200);
 }

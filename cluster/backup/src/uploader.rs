@@ -2,7 +2,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
 use bytes::Bytes;
@@ -48,6 +51,10 @@ pub struct Uploader {
     pub(crate) previous_ms: Option<u64>,
     /// The value of [`Part::standby`] for the next point.
     pub(crate) standby: Option<StandbyPart>,
+    /// Size of all pieces of this node in the target, as of the last upload, in bytes.
+    pub(crate) kept_bytes: u64,
+    /// Size of the pieces and parts of all points, in bytes.
+    pub(crate) uploaded_bytes: u64,
 }
 
 /// A file of the previous point.
@@ -70,6 +77,8 @@ struct Upload {
     /// Names of pieces that the target has.
     stored: BTreeSet<String>,
     memory: PieceMemory,
+    /// Size of the pieces that the target has lacked, in bytes.
+    new_bytes: AtomicU64,
 }
 
 impl Uploader {
@@ -82,7 +91,17 @@ impl Uploader {
             spared: None,
             previous_ms: None,
             standby: None,
+            kept_bytes: 0,
+            uploaded_bytes: 0,
         }
+    }
+
+    /// Fails unless the target belongs to `cluster`. A target that has lost its marker has probably lost pieces too.
+    pub(crate) async fn check_target(&mut self, target: &Target, cluster: u128) -> Result<(), Error> {
+        if target.renew_claim(cluster).await? {
+            self.stored = None;
+        }
+        Ok(())
     }
 
     /// Begins to note the pieces that the previous point and all later ones need.
@@ -113,13 +132,14 @@ impl Uploader {
         on_file: &(dyn Fn() + Sync),
     ) -> Result<(), Error> {
         let CapturedPoint { description, identity, files } = point;
-        target.check_cluster(identity.cluster).await?;
+        self.check_target(target, identity.cluster).await?;
         let stored = match self.stored.take() {
             Some(stored) => stored,
             None => self.list_pieces(target, &identity, &files).await?,
         };
         let (disk, memory) = (self.disk.clone(), PieceMemory::for_pieces(LARGEST_PIECES));
-        let upload = Upload { disk, target: target.clone(), node: identity.node, stored, memory };
+        let upload =
+            Upload { disk, target: target.clone(), node: identity.node, stored, memory, new_bytes: 0.into() };
         let uploads = stream::iter(files.into_iter().enumerate()).map(|(place, file)| {
             let known = self.known.get(file.name()).filter(|_| !file.is_replaceable()).cloned();
             upload.upload_unless_known(place, file, known, on_file).map_ok(move |known| (place, known))
@@ -156,12 +176,15 @@ impl Uploader {
         if sealed.len() as u64 > PART_BYTES_MAX {
             return Err(Error::invalid("the files of this node are too large for a restore point"));
         }
+        let new_bytes = upload.new_bytes.into_inner();
+        self.kept_bytes += new_bytes;
+        self.uploaded_bytes += new_bytes + sealed.len() as u64;
         let stored = pieces_of(&part.files).chain(part.lists.iter().map(FileList::piece));
         self.stored = Some(stored.map(|piece| piece.name).collect());
         target.put(&path, sealed).await.inspect_err(|_| self.stored = None)
     }
 
-    /// Returns the names of the node's pieces in the target, and forgets the other pieces.
+    /// Returns the names of the node's pieces in the target. Each file that lacks a piece there will be read again.
     async fn list_pieces(
         &mut self,
         target: &Target,
@@ -175,11 +198,14 @@ impl Uploader {
                 split_fault(files_of_last_part(target, identity, &trust, &names).await)?.unwrap_or_default();
         }
         let stored = BTreeSet::from_iter(target.list(&folder_of(identity.node)).await?);
-        for KnownFile { file, chunk_generation, .. } in self.known.values_mut() {
-            let first_missing = file.pieces().position(|piece| !stored.contains(&piece.name));
-            if let Some(count) = first_missing {
-                file.pieces.truncate(count);
-                *chunk_generation = None;
+        self.kept_bytes =
+            stored.iter().filter_map(|name| Piece::len_in_name(name)).fold(0, u64::saturating_add);
+        for known in self.known.values_mut() {
+            if known.file.pieces().any(|piece| !stored.contains(&piece.name)) {
+                // The file keeps its list of pieces, so that it is split as before. Earlier points then become whole too.
+                known.head = None;
+                known.file.stamp = None;
+                known.chunk_generation = None;
             }
         }
         Ok(stored)
@@ -313,6 +339,7 @@ impl Upload {
         if !self.stored.contains(&piece.name) {
             self.target.put(&piece.path(self.node), bytes).await?;
             metrics::counter!("holdfast_backup_uploaded_bytes_total").increment(piece.len);
+            self.new_bytes.fetch_add(piece.len, Ordering::Relaxed);
         }
         Ok(())
     }

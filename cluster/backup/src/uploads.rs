@@ -3,7 +3,7 @@
 //! After a failure, the node drops its point and takes no part in others, until it can write to the target again. So a
 //! target that is down neither fills the disk nor delays clients.
 
-use std::{convert::Infallible, time::Duration};
+use std::{collections::BTreeSet, convert::Infallible, time::Duration};
 
 use api::NodeState;
 use core_types::{Error, ErrorKind, NodeId};
@@ -13,6 +13,8 @@ use tokio::sync::{Mutex, mpsc};
 
 use crate::{
     cleanup,
+    growth::Growth,
+    history::split_fault,
     index::IndexWriter,
     listing::{ListedPoint, list_new_points},
     part::StandbyPart,
@@ -45,8 +47,7 @@ struct Uploads<'a> {
     points: Vec<ListedPoint>,
     /// `true` if this node has led the catalog at the last listing.
     leads: bool,
-    /// Number of the first attempt at a promotion that is not known to be cancelled.
-    attempt: u32,
+    growth: Growth,
     expiry_clock: ExpiryClock,
     index_writer: IndexWriter,
 }
@@ -65,7 +66,7 @@ pub(crate) async fn run(node: &Node, disk: &Disk, session: &Session) {
         failures: 0,
         points: Vec::new(),
         leads: false,
-        attempt: 1,
+        growth: Growth::default(),
         expiry_clock: ExpiryClock::default(),
         index_writer: IndexWriter::new(node.identity().cluster, disk.master_key()),
     };
@@ -86,8 +87,12 @@ async fn clean_up(
     while let Some((target, nodes)) = requests.recv().await {
         for id in nodes {
             let own = Some(uploader).filter(|_| id == node.identity().node);
-            if let Err(cause) = cleanup::remove_unused_pieces(&target, id, own).await {
-                tracing::warn!("cannot remove unused files from {}: {cause}", target.url());
+            match split_fault(cleanup::remove_unused_pieces(&target, id, own).await) {
+                Ok(found) if own.is_some() => session.set_target_problem(describe_problem(found)),
+                Ok(Ok(_)) => {}
+                Ok(Err(cause)) | Err(cause) => {
+                    tracing::warn!("cannot remove unused files from {}: {cause}", target.url());
+                }
             }
         }
         runtime::time::sleep(CLEANUP_INTERVAL_MAX.min(Duration::from_secs(session.schedule.keep_s) / 24))
@@ -95,6 +100,19 @@ async fn clean_up(
         // The request that has waited may be old.
         drop(requests.try_recv());
     }
+}
+
+/// Describes what a cleanup has found: the pieces that are missing, or the fault that has stopped it.
+fn describe_problem(found: Result<BTreeSet<String>, Error>) -> Option<String> {
+    let problem = match found {
+        Ok(missing) if missing.is_empty() => return None,
+        Ok(missing) => format!("the target has lost {}", node::count_of(missing.len(), "file")),
+        Err(fault) => format!("{fault}, so no unused files are removed"),
+    };
+    Some(format!(
+        "{problem}. New restore points get their files again, and `holdfast backup verify` checks the others. \
+         Make sure that no rule of the bucket removes objects"
+    ))
 }
 
 async fn upload_points(mut uploads: Uploads<'_>, cleanups: &mpsc::Sender<CleanupRequest>) {
@@ -128,7 +146,8 @@ impl Uploads<'_> {
         loop {
             // Until the other nodes have uploaded their parts too, the points are listed more often.
             let is_awaited = session.status().last_point_ms < uploaded_ms;
-            delay = if is_awaited { delay * 2 } else { Duration::MAX }.min(session.interval());
+            // Otherwise, they are listed only if the next point is late.
+            delay = if is_awaited { session.interval().min(delay * 2) } else { 2 * session.interval() };
             let Some(point) = runtime::time::timeout(delay, session.next_point()).await else {
                 self.list(&target).await?;
                 continue;
@@ -161,7 +180,7 @@ impl Uploads<'_> {
         self.check_directory().await?;
         let open = async {
             let target = Target::open(&schedule.url).await?;
-            target.check_cluster(identity.cluster).await.map(|()| target)
+            self.uploader.lock().await.check_target(&target, identity.cluster).await.map(|()| target)
         };
         let target = open.await.map_err(|cause| match cause.kind {
             ErrorKind::NotFound | ErrorKind::Unavailable { .. } if Target::is_directory(&schedule.url) => {
@@ -219,11 +238,15 @@ impl Uploads<'_> {
                     cluster.remaining_nodes().map(|node| (node.id, node.locality.clone())).collect();
                 StandbyPart { fence: status.standby.fence, localities }
             });
-            uploader.upload(target, point, &|| session.on_file_uploaded()).await
+            uploader.upload(target, point, &|| session.on_file_uploaded()).await?;
+            let daily_bytes =
+                self.growth.on_uploaded(session.clock.time_since_boot(), uploader.uploaded_bytes);
+            session.on_part_uploaded(uploader.kept_bytes, daily_bytes);
+            Ok(())
         };
         let uploaded = until_disk_is_full(node, upload).await;
         self.failures = if uploaded.is_ok() { 0 } else { self.failures.saturating_add(1) };
-        uploaded.map(|()| session.on_part_uploaded())
+        uploaded
     }
 
     /// Removes the expired points, if this node leads.
@@ -235,7 +258,9 @@ impl Uploads<'_> {
             return Ok(());
         }
         // A slow node may have finished such a point since its listing.
-        if retention::expired(&self.points, now_ms, keep_ms).iter().any(|point| !point.is_uploaded()) {
+        let is_unfinished =
+            |point: &ListedPoint| !point.is_uploaded() && !self.index_writer.names(point.time_ms);
+        if retention::expired(&self.points, now_ms, keep_ms).into_iter().any(is_unfinished) {
             self.points.clear();
             self.list(target).await?;
         }
@@ -243,7 +268,7 @@ impl Uploads<'_> {
         // have expired by now.
         if schedule.has_standby && !retention::expired(&self.points, now_ms, keep_ms).is_empty() {
             let standby = Standby::new(target.clone(), self.node.identity().cluster, self.disk.master_key());
-            if standby.stage(&mut self.attempt).await? != Stage::Open {
+            if standby.stage(&mut 1).await? != Stage::Open {
                 return Ok(());
             }
         }

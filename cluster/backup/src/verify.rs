@@ -8,7 +8,7 @@ use futures_util::{StreamExt, stream};
 use crate::{
     file_list::FileList,
     history::{PointHistory, split_fault},
-    listing::{ListedPoint, list_points, read_part},
+    listing::{ListedPoint, read_part},
     piece::{Piece, pieces_of},
     signature::Trust,
     target::Target,
@@ -84,9 +84,9 @@ pub async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Resul
         verified.bytes += verified.note(read, points_ms)?.map_or(0, |bytes| bytes.len() as u64);
     }
     // Objects may be missing only because their points have expired meanwhile.
-    let listed = list_points(target).await?;
-    let is_needed =
-        |(first, last)| listed.iter().any(|it| it.is_uploaded() && (first..=last).contains(&it.time_ms));
+    let PointHistory { listed, lost_ms: mut kept_ms, .. } = PointHistory::read(target, trust).await?;
+    kept_ms.extend(listed.iter().filter(|point| point.is_uploaded()).map(|point| point.time_ms));
+    let is_needed = |(first, last): (u64, u64)| kept_ms.range(first..=last).next().is_some();
     verified.faults.retain(|fault| is_needed(fault.points_ms));
     Ok(verified)
 }

@@ -5,6 +5,7 @@ use std::{future::Future, time::Duration};
 use backup::{BackupFault, ScheduleChange, Target, format_duration, format_time};
 use clap::Subcommand;
 use core_types::{Error, ErrorKind};
+use runtime::Clock;
 use serde_json::json;
 
 use super::common::{
@@ -30,6 +31,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const POLLS_PER_LINE: u32 = 100;
 /// Number of consecutive checks without a running upload, after which `start` gives up.
 const IDLE_POLLS_MAX: u32 = 600;
+/// Pause of `start` while a node reports that the bucket is overloaded.
+const WAIT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Commands of `holdfast backup`.
 #[derive(Debug, Subcommand)]
@@ -116,6 +119,18 @@ pub(super) fn run<T>(future: impl Future<Output = T>) -> Result<T, ExitError> {
     Ok(output)
 }
 
+/// Opens the target of a command. Its requests wait for a bucket that is overloaded, and say so.
+pub(super) async fn open_target(url: &str) -> Result<Target, Error> {
+    Ok(Target::open(url).await?.with_waiting(|cause| report_wait(&cause.message)))
+}
+
+fn report_wait(why: &str) {
+    eprintln!(
+        "holdfast: waiting for the bucket, for up to {} minutes: {why}",
+        backup::WAIT_MAX.as_secs() / 60
+    );
+}
+
 /// Converts the error of a command that reads a target.
 pub(super) fn target_error(cause: Error) -> ExitError {
     match cause.kind {
@@ -134,13 +149,42 @@ pub(super) fn absolute_url(url: &str) -> Result<String, ExitError> {
     }
 }
 
+/// Limits how long `start` waits for a bucket that is overloaded. The nodes send the requests, and only report their failures.
+#[derive(Default)]
+struct BucketWait {
+    /// Time since boot of the first failure.
+    began: Option<Duration>,
+}
+
+impl BucketWait {
+    /// Returns whether the command goes on waiting after this failure, and says so if it does.
+    fn goes_on_after(&mut self, failure: &str) -> bool {
+        let now = Clock::real().time_since_boot();
+        let goes_on =
+            backup::is_temporary(failure) && now - *self.began.get_or_insert(now) < backup::WAIT_MAX;
+        if goes_on {
+            report_wait(failure);
+        }
+        goes_on
+    }
+}
+
 fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
     let client = NodeClient::new(&options.node_args)?;
     let url = absolute_url(&options.url)?;
     let StartBackupArgs { every: every_s, keep: keep_s, plaintext, standby, yes, .. } = *options;
     let change = json!(ScheduleChange { url, every_s, keep_s, plaintext, standby, yes });
     let unanswered = |why: String| ExitError::new(ExitReason::Unanswered, why);
-    let started = serde_json::from_value(client.post_json(START_PATH, change.to_string().as_bytes())?);
+    let runtime = runtime::task::runtime(1).map_err(system)?;
+    let mut wait = BucketWait::default();
+    let started = loop {
+        match client.post_json(START_PATH, change.to_string().as_bytes()) {
+            Err(error) if wait.goes_on_after(&error.message) => {
+                runtime.block_on(runtime::time::sleep(WAIT_PAUSE))
+            }
+            answer => break serde_json::from_value(answer?),
+        }
+    };
     let StartedBackups { schedule, deleted_points } =
         started.map_err(|error| unanswered(format!("the node's answer is invalid: {error}")))?;
     let [every, keep] = [schedule.every_s, schedule.keep_s].map(format_duration);
@@ -155,7 +199,6 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
     if deleted_points > 0 {
         say!("this deletes {deleted_points} restore points");
     }
-    let runtime = runtime::task::runtime(1).map_err(system)?;
     let (mut polls, mut idle_polls) = (0_u32, 0);
     while idle_polls < IDLE_POLLS_MAX {
         runtime.block_on(runtime::time::sleep(POLL_INTERVAL));
@@ -163,8 +206,15 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         if report.schedule.as_ref() != Some(&schedule) {
             return Err(unanswered("another command has changed the backups meanwhile".to_owned()));
         }
-        let failures = backup_problems::failures(&report);
+        let progress = backup_status::describe_progress(&report);
+        let mut failures = backup_problems::failures(&report);
+        // A node reports its last failure until it has uploaded a whole point, which may take hours.
+        failures.retain(|failure| progress.is_none() || !backup::is_temporary(failure));
         if !failures.is_empty() {
+            if failures.iter().all(|failure| wait.goes_on_after(failure)) {
+                runtime.block_on(runtime::time::sleep(WAIT_PAUSE));
+                continue;
+            }
             let advice = "the nodes keep trying; `holdfast status` shows whether they succeed";
             return Err(unanswered(format!("{}\nholdfast: {advice}", failures.join("\nholdfast: "))));
         }
@@ -178,7 +228,6 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
             return (complete_ms == Some(time_ms)).then_some(()).ok_or_else(incomplete);
         }
         polls = polls.wrapping_add(1);
-        let progress = backup_status::describe_progress(&report);
         idle_polls = if progress.is_some() { 0 } else { idle_polls + 1 };
         progress.iter().filter(|_| polls.is_multiple_of(POLLS_PER_LINE)).for_each(|line| say!("{line}"));
     }
@@ -186,7 +235,7 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
 }
 
 async fn list(url: &str) -> Result<(), Error> {
-    let (cluster, points) = read_points(url).await?;
+    let (cluster, points) = read_points(&open_target(url).await?).await?;
     let cluster = format!("{cluster:032x}");
     if report::is_json() {
         report::record(json!({ "cluster": cluster, "points": points }));
@@ -203,7 +252,7 @@ async fn list(url: &str) -> Result<(), Error> {
 
 async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result<(), ExitError> {
     let (_, _, trust) = backup_trust::read(trust_args).await?;
-    let target = Target::open(url).await.map_err(target_error)?;
+    let target = open_target(url).await.map_err(target_error)?;
     let verified = backup::verify(&target, at_ms, &trust).await.map_err(target_error)?;
     for BackupFault { reason, points_ms } in &verified.faults {
         match [points_ms.0, points_ms.1].map(format_time) {

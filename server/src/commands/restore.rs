@@ -19,7 +19,7 @@ use serde_json::json;
 
 use self::source::RestoreSource;
 use super::{
-    backup::parse_time,
+    backup::{parse_time, target_error},
     common::{backup_trust::TrustArgs, node_args::NodeArgs},
 };
 use crate::{
@@ -120,8 +120,10 @@ async fn restore_node(
 ) -> Result<(), ExitError> {
     let disk = Disk::real(data_dir).map_err(unusable)?;
     let _lock = disk.lock().map_err(unusable)?;
-    let directory = EmptyDirectory::claim(&disk)?;
-    source.restore_node(node, &disk, cluster).await?;
+    let origin = format!("node {node} of {:032x}", source.point.cluster);
+    let download = EmptyDirectory::download(&disk, &origin, source.point.download(node, &disk));
+    let directory = download.await.map_err(target_error)?;
+    source.prepare_node(node, &disk, cluster).await?;
     Ok(directory.finish()?)
 }
 

@@ -5,7 +5,7 @@ mod follow;
 use std::{cell::Cell, path::PathBuf, time::Duration};
 
 use backup::{
-    Target, format_time,
+    format_time,
     standby::{Promotion, PromotionOptions, Standby},
 };
 use clap::Subcommand;
@@ -13,7 +13,7 @@ use runtime::{Clock, Entropy};
 use serde_json::json;
 
 use self::follow::FollowArgs;
-use super::backup::{absolute_url, run, target_error};
+use super::backup::{absolute_url, open_target, run, target_error};
 use crate::{
     data_directory,
     exit::{ExitError, ExitReason},
@@ -35,7 +35,8 @@ pub(crate) enum StandbyCommand {
     Follow(Box<FollowArgs>),
     /// Stop the primary, and make the followers a new cluster with its last writes. Needs no node.
     ///
-    /// If the primary does not answer, it exits with 69 and changes nothing. The command may be repeated.
+    /// The followers first check their files, while the primary still serves its clients.
+    /// If the primary does not answer, the command exits with 69 and changes nothing. The command may be repeated.
     Promote {
         #[command(flatten)]
         target_args: TargetArgs,
@@ -68,7 +69,7 @@ impl TargetArgs {
     async fn open(&self) -> Result<Standby, ExitError> {
         let settings = Settings::read(self.config.as_deref(), &self.set)?;
         let master_key = data_directory::provided_master_key(settings.encryption_key_file()).await?;
-        let target = Target::open(&absolute_url(&self.url)?).await.map_err(target_error)?;
+        let target = open_target(&absolute_url(&self.url)?).await.map_err(target_error)?;
         Standby::open(target, master_key).await.map_err(target_error)
     }
 }
@@ -85,6 +86,15 @@ pub(crate) fn standby(command: StandbyCommand) -> Result<(), ExitError> {
 
 async fn promote(target_args: &TargetArgs, options: PromotionOptions) -> Result<(), ExitError> {
     let (standby, clock, is_fenced) = (target_args.open().await?, Clock::real(), Cell::new(false));
+    if !options.force {
+        let on_request =
+            || say!("waiting until the followers have checked their files; the primary still serves clients");
+        standby
+            .check_followers(options.wait, (&clock, &Entropy::real()), &on_request)
+            .await
+            .map_err(target_error)?;
+    }
+
     let on_fence = |is_set| {
         is_fenced.set(is_set);
         if is_set {
@@ -132,7 +142,8 @@ async fn wait_for_followers(
                 _ if clock.time_since_boot() < end => runtime::time::sleep(POLL_INTERVAL).await,
                 report => {
                     let why = report.map_or_else(|cause| Some(cause.to_string()), |report| report?.1);
-                    let why = why.unwrap_or_else(|| "it is still downloading, or does not run".to_owned());
+                    let why = why
+                        .unwrap_or_else(|| "it still checks or downloads files, or does not run".to_owned());
                     late.push(format!("the follower of node {node} has not started yet: {why}"));
                     break;
                 }

@@ -38,6 +38,10 @@ pub(crate) fn problems(report: &BackupReport) -> Vec<String> {
     if last_ms > complete_ms {
         problems.push("the last restore point is incomplete, because too many nodes took no part".to_owned());
     }
+    for (node, status) in &report.nodes {
+        let problem = status.target_problem.iter().map(|problem| problem.replace(char::is_control, " "));
+        problems.extend(problem.map(|problem| format!("the backups of node {node} are damaged: {problem}")));
+    }
     problems
 }
 
@@ -61,6 +65,10 @@ mod tests {
     use super::*;
 
     fn problems_at(now_s: u64, last_s: u64, complete_s: u64) -> Vec<String> {
+        problems(&report_at(now_s, last_s, complete_s))
+    }
+
+    fn report_at(now_s: u64, last_s: u64, complete_s: u64) -> BackupReport {
         let (last_point_ms, last_complete_ms) = (Some(last_s * 1_000), Some(complete_s * 1_000));
         let nodes =
             [(NodeId(1), UploadStatus { last_point_ms, last_complete_ms, ..UploadStatus::default() })].into();
@@ -72,7 +80,14 @@ mod tests {
             has_standby: false,
             started_us: 0,
         };
-        problems(&BackupReport { now_ms: now_s * 1_000, schedule: Some(schedule), nodes })
+        BackupReport { now_ms: now_s * 1_000, schedule: Some(schedule), nodes }
+    }
+
+    #[test]
+    fn a_target_that_has_lost_files_is_a_problem_although_points_are_uploaded() {
+        let mut report = report_at(1_000, 1_000, 1_000);
+        report.nodes.values_mut().for_each(|status| status.target_problem = Some("lost\n2 files".to_owned()));
+        assert_eq!(problems(&report), ["the backups of node 1 are damaged: lost 2 files"]);
     }
 
     #[test]

@@ -66,11 +66,11 @@ pub(crate) struct PointSummary {
     pub(crate) state: &'static str,
 }
 
-/// Reads the backups at `url`. Returns the id of their cluster, and the restore points, oldest first.
-pub(crate) async fn read_points(url: &str) -> Result<(u128, Vec<PointSummary>), Error> {
-    let (target, trust) = (Target::open(url).await?, Trust::default());
+/// Reads the backups in a target. Returns the id of their cluster, and the restore points, oldest first.
+pub(crate) async fn read_points(target: &Target) -> Result<(u128, Vec<PointSummary>), Error> {
+    let trust = Trust::default();
     let PointHistory { cluster, listed: mut points, lost_ms, .. } =
-        PointHistory::read(&target, &trust).await?;
+        PointHistory::read(target, &trust).await?;
     points.extend(lost_ms.iter().map(|&time_ms| ListedPoint { time_ms, ..ListedPoint::default() }));
     points.sort_by_key(|point| point.time_ms);
     points.dedup_by_key(|point| point.time_ms);
@@ -169,7 +169,8 @@ impl BackupApi {
         let Some(schedule) = self.service.schedule() else { return Ok(json!({ "points": [] })) };
         let _permit =
             self.listings.try_acquire().map_err(|_| Error::busy("too many requests read the backups"))?;
-        let (_, points) = read_points(&schedule.url).await.map_err(|cause| Error::busy(cause.message))?;
+        let read = async { read_points(&Target::open(&schedule.url).await?).await };
+        let (_, points) = read.await.map_err(|cause| Error::busy(cause.message))?;
         Ok(json!({ "points": points }))
     }
 

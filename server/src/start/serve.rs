@@ -2,6 +2,7 @@
 
 use std::{future::Future, pin::pin, sync::Arc, time::Duration};
 
+use backup::standby::FenceChange;
 use metrics_exporter_prometheus::PrometheusHandle;
 use node::Node;
 use postgresql::SqlChecker;
@@ -34,7 +35,7 @@ use crate::{
     protocols::{Protocol, client_protocols, groups},
 };
 
-/// Time in which the running requests may end after the node has stored a fence. A promotion waits meanwhile.
+/// Time in which the running requests may end after the node has found a fence. A promotion waits meanwhile.
 const FENCE_LIMIT: Duration = Duration::from_secs(1);
 
 /// Says whether the process exits or restarts after the node has stopped serving.
@@ -86,7 +87,7 @@ pub(crate) async fn serve(
         },
         reason = &mut removed => removal = Some(reason),
         reason = &mut superseded => return Err(reason),
-        () = &mut fence_changed => return Ok(end_for_fence(&http_context.clients, tasks, stop).await),
+        change = &mut fence_changed => return end_for_fence(&http_context, change, tasks, stop).await,
         () = &mut stop => is_stopped = true,
     }
     // A removed node must not answer clients, because its data is outdated. A stopped one may have missed a fence.
@@ -119,7 +120,7 @@ pub(crate) async fn serve(
             }
             reason = &mut removed => removal = Some(reason),
             reason = &mut superseded => return Err(reason),
-            () = &mut fence_changed => return Ok(end_for_fence(clients, tasks, stop).await),
+            change = &mut fence_changed => return end_for_fence(&http_context, change, tasks, stop).await,
         }
     }
     clients.end_connections();
@@ -137,13 +138,15 @@ pub(crate) async fn serve(
     removal.map_or(Ok(Ending::Stop), Err)
 }
 
-/// Ends the connections and the tasks quickly. The restart of the process ends all that are left.
+/// Ends the connections and the tasks quickly, and then stores the change. The end of the process ends all that are left.
 async fn end_for_fence(
-    clients: &ClientDrain,
+    http_context: &HttpContext,
+    change: FenceChange,
     tasks: BackgroundTasks,
     stop: impl Future<Output = ()>,
-) -> Ending {
+) -> Result<Ending, ExitError> {
     logging::notice("restarting, because a promotion of the standby has begun or was cancelled");
+    let clients = &http_context.clients;
     clients.end_connections();
     let end = async {
         // The requests of clients need the other nodes until they are answered.
@@ -151,7 +154,13 @@ async fn end_for_fence(
         let _ = tasks.stop().await;
     };
     runtime::time::timeout(FENCE_LIMIT, end).await;
-    runtime::time::timeout(Duration::ZERO, stop).await.map_or(Ending::Restart, |()| Ending::Stop)
+
+    // A restart without the stored change would find it again at once, and so would never end.
+    http_context.backups.service.store_fence(change).await.map_err(|cause| {
+        let why = format!("this node stops, because it cannot store that a promotion of its standby has begun or ended: {cause}");
+        ExitError::new(ExitReason::Io, why)
+    })?;
+    Ok(runtime::time::timeout(Duration::ZERO, stop).await.map_or(Ending::Restart, |()| Ending::Stop))
 }
 
 /// Starts the tasks for the cluster status, metrics, backups, objects and data keys. Returns the context through which the HTTP API

@@ -1,17 +1,25 @@
 //! Copies the files of one node of the primary from each restore point, and turns them into a node after a promotion.
 //!
 //! The directory is a cache of the target. Before the follower changes files, it notes their names durably. After a
-//! crash, it reads only these files and the small ones again.
+//! crash, it reads only these files and the small ones again. It compares all files with their hashes before it becomes a
+//! node: see `file_check.rs`.
 
-use std::{collections::BTreeSet, net::SocketAddr};
+use std::{collections::BTreeSet, net::SocketAddr, pin::pin, time::Duration};
 
 use api::Locality;
 use core_types::{Error, NodeId};
+use futures_util::future::{Either, select};
 use node::{FollowerReport, NewCluster};
 use runtime::{Disk, DiskKeys, Env, STANDBY_FOLDER};
 use serde::{Deserialize, Serialize};
 
-use super::{Promotion, Stage, Standby, notes, report_path};
+use super::{
+    Promotion, Stage, Standby,
+    file_check::{ANSWER_INTERVAL, CheckAnswer},
+    notes,
+    pacing::Pacing,
+    report_path,
+};
 use crate::{
     empty_directory::check_empty,
     history::split_fault,
@@ -30,8 +38,13 @@ pub struct Follower {
     note: FollowerNote,
     /// `None` until the files of the note were looked up.
     mirror: Option<Mirror>,
-    /// Number of the first attempt at a promotion that is not known to be cancelled.
-    attempt: u32,
+    /// The last answer to a request for a check of the files.
+    check: Option<CheckAnswer>,
+    /// `true` once this process has stopped relying on what it knew of the files, for a check or for the promotion.
+    has_doubted: bool,
+    /// `true` once this process has seen the promotion.
+    is_promoting: bool,
+    pacing: Pacing,
     report: FollowerReport,
     /// The report that the target has.
     stored_report: Option<FollowerReport>,
@@ -149,7 +162,18 @@ impl Follower {
             failure: None,
             is_promoted: false,
         };
-        Ok(Follower { standby, env, note, mirror: None, attempt: 1, report, stored_report: None })
+        Ok(Follower {
+            standby,
+            env,
+            note,
+            mirror: None,
+            check: None,
+            has_doubted: false,
+            is_promoting: false,
+            pacing: Pacing::default(),
+            report,
+            stored_report: None,
+        })
     }
 
     /// Replaces the connection to the target, for example after its credentials have changed.
@@ -162,6 +186,11 @@ impl Follower {
         self.report.point_ms
     }
 
+    /// Returns the time to wait before the next call of [`Follower::advance`].
+    pub fn pause(&self) -> Duration {
+        self.pacing.pause(self.env.clock.time_since_boot())
+    }
+
     /// Goes to the newest complete point, or to that of a promotion, and reports the outcome to the target. Returns `true`
     /// once the directory is that of a node, which [`PromotedNode::load`] describes.
     ///
@@ -170,17 +199,80 @@ impl Follower {
     pub async fn advance(&mut self) -> Result<bool, Error> {
         // The first download may take hours. A target that refuses the report must not stop it.
         let _ = self.store_report().await;
-        let advanced = match self.standby.stage(&mut self.attempt).await {
-            Ok(Stage::Promoted(promotion)) => self.become_node(&promotion).await.map(|()| true),
-            Ok(Stage::Open | Stage::Fenced) => self.go_to_newest().await.map(|()| false),
-            Err(cause) => Err(cause),
-        };
+        let advanced = self.follow_stage().await;
         self.report.failure = advanced.as_ref().err().map(ToString::to_string);
         self.report.is_promoted = advanced == Ok(true);
         match (advanced, self.store_report().await) {
             (Ok(false), Err(cause)) => Err(cause),
             (advanced, _) => advanced,
         }
+    }
+
+    async fn follow_stage(&mut self) -> Result<bool, Error> {
+        // The search begins at the first attempt each time, because the target may have lost the cancelled ones.
+        let mut attempt = 1;
+        let stage = self.standby.stage(&mut attempt).await?;
+        if stage != Stage::Open {
+            self.pacing.on_promotion_step(self.env.clock.time_since_boot());
+        }
+
+        match stage {
+            Stage::Promoted(promotion) => return self.become_node(&promotion, attempt).await.map(|()| true),
+            Stage::Fenced => self.go_to_newest().await?,
+            Stage::Open => match self.open_check().await? {
+                Some(number) => self.check_files(number).await?,
+                None => self.go_to_newest().await?,
+            },
+        }
+        Ok(false)
+    }
+
+    /// Returns the number of a requested check that this follower has not finished.
+    async fn open_check(&mut self) -> Result<Option<u64>, Error> {
+        let Some(number) = self.standby.requested_check().await? else { return Ok(None) };
+        if self.check.is_none() {
+            self.check = self.standby.check_answer(self.note.node).await?.filter(|answer| answer.is_done);
+        }
+        Ok(Some(number).filter(|_| !self.check.is_some_and(|answer| answer.has_finished(number))))
+    }
+
+    /// Compares all files with the newest point, and downloads the pieces that differ. Continues after an error.
+    async fn check_files(&mut self, number: u64) -> Result<(), Error> {
+        let standby = self.standby.clone();
+        let (node, clock) = (self.note.node, self.env.clock.clone());
+        let answer = async |is_done| {
+            let answer = CheckAnswer { number, is_done, time_ms: clock.wall_millis() };
+            standby.answer_check(node, answer).await.map(|()| answer)
+        };
+        if self.check.is_none_or(|begun| begun.number != number) {
+            self.check = Some(answer(false).await?);
+            self.doubt_files();
+        }
+
+        // The first step reads all files, so its point may be old afterwards.
+        let mut steps = Box::pin(async {
+            self.go_to_newest().await?;
+            self.go_to_newest().await
+        });
+        loop {
+            match select(&mut steps, pin!(runtime::time::sleep(ANSWER_INTERVAL))).await {
+                Either::Left((checked, _)) => break checked?,
+                // The steps must go on after an error, because their writes may be running.
+                Either::Right(_) => _ = answer(false).await,
+            }
+        }
+        drop(steps);
+
+        self.check = Some(answer(true).await?);
+        self.pacing.on_promotion_step(clock.time_since_boot());
+        Ok(())
+    }
+
+    /// Forgets the content of all files, so that the next step compares each with its hashes.
+    fn doubt_files(&mut self) {
+        self.mirror = None;
+        self.note.part = None;
+        self.has_doubted = true;
     }
 
     async fn store_report(&mut self) -> Result<(), Error> {
@@ -206,7 +298,11 @@ impl Follower {
         else {
             return Ok(());
         };
+        let found_at = self.env.clock.time_since_boot();
         let part = self.read_part(path).await?;
+        let interval_ms =
+            part.previous_ms.map_or(0, |previous_ms| part.point.time_ms.saturating_sub(previous_ms));
+        self.pacing.on_point(found_at, Duration::from_millis(interval_ms));
         self.go_to(Some(part)).await
     }
 
@@ -237,7 +333,13 @@ impl Follower {
     }
 
     /// Goes to exactly the point of the promotion, and gives the node the identity of the new cluster.
-    async fn become_node(&mut self, promotion: &Promotion) -> Result<(), Error> {
+    async fn become_node(&mut self, promotion: &Promotion, attempt: u32) -> Result<(), Error> {
+        // Only a planned promotion has just asked for a check. A repetition after an error keeps what it has compared.
+        let is_checked = promotion.is_final && self.has_doubted;
+        if !std::mem::replace(&mut self.is_promoting, true) && !is_checked {
+            self.doubt_files();
+        }
+
         let (node, disk, Promotion { point_ms, peers, .. }) =
             (self.note.node, self.env.disk.clone(), promotion);
         let time = format_time(*point_ms);
@@ -252,7 +354,7 @@ impl Follower {
             Error::invalid(format!("the promoted cluster has no node {node}: stop this follower"))
         })?;
         let cluster = NewCluster {
-            id: new_cluster_id(self.standby.cluster, *point_ms, peers, self.attempt),
+            id: new_cluster_id(self.standby.cluster, *point_ms, peers, attempt),
             peers: peers.clone(),
         };
         let point_us = point_ms.saturating_mul(1_000);

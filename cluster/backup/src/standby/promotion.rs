@@ -10,7 +10,7 @@ use core_types::{Error, ErrorKind, NodeId};
 use node::{FollowerReport, PointDescription};
 use runtime::{Clock, Entropy};
 
-use super::{AttemptEnd, Promotion, Stage, Standby, decision_path, fence_path};
+use super::{AttemptEnd, Promotion, Stage, Standby, decision_path, fence_path, reachable::PieceProof};
 use crate::{
     history::split_fault,
     listing::{ListedPoint, list_points, list_points_after, read_part},
@@ -27,7 +27,7 @@ const BEHIND_MS_MAX: u64 = 60_000;
 /// Says how [`Standby::promote`] chooses its point.
 #[derive(Clone, Copy, Debug)]
 pub struct PromotionOptions {
-    /// `true` to take the newest complete point at once. All later writes are lost.
+    /// `true` to take at once the newest complete point that the followers can reach. All later writes are lost.
     pub force: bool,
     /// Otherwise, the maximum time to wait until all followers have a final point.
     pub wait: Duration,
@@ -96,6 +96,12 @@ impl Candidate {
         Some(format!("the follower of node {node} has not reached a recent restore point{why}"))
     }
 
+    /// Fails unless a planned promotion can begin.
+    fn check_planned(&self, clock: &Clock) -> Result<(), Error> {
+        self.peers(false)?;
+        self.obstacle().map_or(Ok(()), |obstacle| Err(self.refusal(&obstacle, clock)))
+    }
+
     fn refusal(&self, obstacle: &str, clock: &Clock) -> Error {
         let time_ms = self.description.time_ms;
         let (time, age_s) =
@@ -128,15 +134,15 @@ impl Standby {
         }
         let newest = self.newest_candidate(clock).await?;
         newest.peers(force)?;
-        if let Some(obstacle) = newest.obstacle().filter(|_| !force && stage == Stage::Open) {
-            return Err(newest.refusal(&obstacle, clock));
+        if !force && stage == Stage::Open {
+            newest.check_planned(clock)?;
         }
         self.create(&fence_path(attempt), &entropy.u64(), entropy).await?;
         on_fence(true);
 
         // Only a point that is listed after the fence cannot expire.
         let chosen = match force {
-            true => Ok(self.newest_candidate(clock).await?),
+            true => Ok(self.newest_reachable(clock).await?),
             false => self.wait_for_final_point(attempt, wait, clock).await?,
         };
         let proposal = match &chosen {
@@ -183,6 +189,12 @@ impl Standby {
                 format_time(point_ms)
             ))),
         }
+    }
+
+    /// Returns the nodes whose followers a planned promotion needs. Fails if it cannot begin.
+    pub(super) async fn followers_for_planned_promotion(&self, clock: &Clock) -> Result<Vec<NodeId>, Error> {
+        let newest = self.newest_candidate(clock).await?;
+        newest.check_planned(clock).map(|()| newest.followers.into_keys().collect())
     }
 
     /// Returns a checked part of the newest complete point.
@@ -260,8 +272,8 @@ impl Standby {
         Ok(None)
     }
 
-    /// Returns the newest complete point. A point from the future counts only if the followers' clocks agree with it.
-    async fn newest_candidate(&self, clock: &Clock) -> Result<Candidate, Error> {
+    /// Returns the complete points, oldest first. A point from the future counts only if the followers' clocks agree with it.
+    async fn complete_points(&self, clock: &Clock) -> Result<Vec<ListedPoint>, Error> {
         let mut points = list_points(&self.target).await?;
         points.retain(ListedPoint::is_whole);
         let mut now_ms = clock.wall_millis();
@@ -275,10 +287,45 @@ impl Standby {
                 now_ms.max(self.report_of(*node).await?.and_then(|follower| follower.point_ms).unwrap_or(0));
         }
         points.retain(|point| !point.is_ahead_of(now_ms));
-        let newest = points.pop().ok_or_else(|| {
-            Error::not_found(format!("{} has no complete restore point", self.target.url()))
-        })?;
+        Ok(points)
+    }
+
+    async fn newest_candidate(&self, clock: &Clock) -> Result<Candidate, Error> {
+        let mut points = self.complete_points(clock).await?;
+        let newest = points.pop().ok_or_else(|| self.no_point())?;
         self.candidate(&newest, points.last().map_or(0, |point| point.time_ms)).await
+    }
+
+    fn no_point(&self) -> Error {
+        Error::not_found(format!("{} has no complete restore point", self.target.url()))
+    }
+
+    /// Returns the newest complete point that enough followers for a new cluster have, or can download.
+    async fn newest_reachable(&self, clock: &Clock) -> Result<Candidate, Error> {
+        let points = self.complete_points(clock).await?;
+        let mut proof = PieceProof::new(self);
+        let mut first_fault = None;
+        for point in points.iter().rev() {
+            let candidate = self.candidate(point, 0).await?;
+            let PointDescription { nodes, absent_nodes, .. } = &candidate.description;
+            let mut lacking = nodes.len().min((nodes.len() + absent_nodes.len()) / 2 + 1);
+
+            // The most recent followers come first, because they need the fewest pieces.
+            let mut followers =
+                Vec::from_iter(candidate.followers.iter().map(|(node, it)| (it.point_ms, *node)));
+            followers.sort_unstable();
+            while let Some((held_ms, node)) = followers.pop().filter(|_| lacking > 0) {
+                let held = points.iter().find(|held| Some(held.time_ms) == held_ms);
+                match split_fault(proof.check(node, held, point).await)? {
+                    Ok(()) => lacking -= 1,
+                    Err(fault) => _ = first_fault.get_or_insert(fault),
+                }
+            }
+            if lacking == 0 {
+                return Ok(candidate);
+            }
+        }
+        Err(first_fault.unwrap_or_else(|| self.no_point()))
     }
 
     async fn candidate(&self, point: &ListedPoint, previous_ms: u64) -> Result<Candidate, Error> {

@@ -22,7 +22,7 @@ fn a_point_uploads_only_the_lists_that_have_changed() {
         TestNode::start_with(&disk, Settings { objects: Some(Default::default()), ..Settings::default() });
     let create = |number: u64| disk.replace_atomically(&path_of(number), &number.to_le_bytes()).unwrap();
     let stored_with = |start: &str| -> BTreeSet<String> {
-        stored.list("node-1").unwrap().into_iter().filter(|name| name.starts_with(start)).collect()
+        now(target.list("node-1")).unwrap().into_iter().filter(|name| name.starts_with(start)).collect()
     };
     disk.make_folder(CHUNK_FOLDER).unwrap();
     (0..CHUNKS).for_each(create);

@@ -51,7 +51,11 @@ impl Primary {
     /// Lets the node look for a fence, and returns the fence of its next start.
     fn look_for_fence(&self) -> Result<Option<u32>, Error> {
         let load = || FenceWatch::load(self.node.env.disk.clone(), self.node.node.identity()).unwrap();
-        now(load().check(&self.standby(), &mut 1))?;
+        let watch = load();
+        match now(watch.check(&self.standby(), &mut 1))? {
+            Some(change) => now(watch.store(change))?,
+            None => now(watch.save_notes())?,
+        }
         Ok(load().status.lock().fence)
     }
 
@@ -287,6 +291,134 @@ fn a_forged_fence_stops_nothing_and_only_a_signed_decision_lifts_a_fence() {
     assert_eq!(primary.look_for_fence().unwrap_err().kind, ErrorKind::Conflict);
     objects.remove_folder("standby").unwrap();
     assert_eq!(primary.look_for_fence(), Ok(Some(3)));
+}
+
+#[test]
+fn a_node_stores_and_lifts_fences_on_a_full_disk() {
+    let (disk, sim) = Disk::simulated(1);
+    let mut primary = Primary { node: TestNode::start(&disk), target: new_target().1 };
+    primary.back_up(1, None);
+    now(primary.follower(&Disk::in_memory()).unwrap().advance()).unwrap();
+    assert_eq!(primary.look_for_fence(), Ok(None));
+    sim.inject("full every create".parse().unwrap());
+
+    // The node reads the first fence while its promotion waits, and then the cancellation.
+    let options = PromotionOptions { force: false, wait: Duration::ZERO };
+    let look = |is_fenced: bool| assert_eq!(primary.look_for_fence(), Ok(is_fenced.then_some(1)));
+    now(primary.standby().promote(options, (&primary.node.env.clock, &Entropy::real()), &look)).unwrap_err();
+
+    primary.promote(true).unwrap();
+    assert_eq!(primary.look_for_fence(), Ok(Some(2)));
+    sim.crash();
+    assert_eq!(FenceWatch::load(disk, primary.node.node.identity()).unwrap().status.lock().fence, Some(2));
+}
+
+#[test]
+fn a_node_notices_a_fence_without_its_disk() {
+    let (disk, sim) = Disk::simulated(1);
+    let mut primary = Primary { node: TestNode::start(&disk), target: new_target().1 };
+    primary.back_up(1, None);
+    now(primary.follower(&Disk::in_memory()).unwrap().advance()).unwrap();
+    primary.promote(false).unwrap_err();
+    primary.promote(true).unwrap();
+
+    let watch = FenceWatch::load(disk, primary.node.node.identity()).unwrap();
+    sim.inject("fail every any".parse().unwrap());
+    let change = now(watch.check(&primary.standby(), &mut 1)).unwrap().unwrap();
+    assert!(now(watch.store(change)).is_err());
+}
+
+/// Flips a bit in each file of a follower.
+fn damage_all_files(disk: &Disk) {
+    for (name, bytes) in point_files(disk) {
+        let offset = bytes.len() / 2;
+        disk.open(&name).unwrap().write_at(&[bytes[offset] ^ 1], offset as u64).unwrap();
+    }
+}
+
+#[test]
+fn a_follower_repairs_its_files_before_it_becomes_a_node() {
+    for force in [true, false] {
+        let (mut primary, disk) = (Primary::start(false, new_target().1), Disk::in_memory());
+        primary.back_up(100, Some(1));
+        let mut follower = primary.follower(&disk).unwrap();
+        now(follower.advance()).unwrap();
+        damage_all_files(&disk);
+
+        primary.promote(force).unwrap();
+        assert!(now(follower.advance()).unwrap());
+        assert_eq!(count_after_promotion(&disk), 100);
+    }
+}
+
+#[test]
+fn a_follower_answers_each_request_for_a_check_once_and_only_with_good_files() {
+    let ((objects, target), (disk, sim)) = (new_target(), Disk::simulated(1));
+    let mut primary = Primary::start(false, target);
+    let time_ms = primary.back_up(100, Some(1));
+    let (standby, mut follower) = (primary.standby(), primary.follower(&disk).unwrap());
+    now(follower.advance()).unwrap();
+    let is_checked = || now(standby.first_unchecked(&[FIRST_NODE])).unwrap().is_none();
+
+    // The target lacks a piece for the first repair.
+    damage_all_files(&disk);
+    let piece = format!("node-1/{}", objects.list("node-1").unwrap().pop().unwrap());
+    objects.rename(&piece, "hidden").unwrap();
+    now(standby.request_check(&Entropy::real())).unwrap();
+    assert!(!is_checked());
+    assert_eq!(now(follower.advance()).unwrap_err().kind, ErrorKind::NotFound);
+    assert!(!is_checked());
+    objects.rename("hidden", &piece).unwrap();
+    now(follower.advance()).unwrap();
+    assert!(is_checked());
+    primary.check_files(&disk, time_ms);
+
+    // The primary is stopped only for the files that have changed since.
+    sim.record_operations();
+    now(follower.advance()).unwrap();
+    primary.promote(false).unwrap();
+    assert!(now(follower.advance()).unwrap());
+    assert!(!sim.take_operations().iter().any(|(_, name)| name.ends_with(".tree")));
+
+    now(standby.request_check(&Entropy::real())).unwrap();
+    assert!(!is_checked());
+}
+
+#[test]
+fn a_forced_promotion_takes_the_newest_point_that_the_follower_can_reach() {
+    let ((objects, target), disk) = (new_target(), Disk::in_memory());
+    let mut primary = Primary::start(false, target);
+    primary.back_up(100, None);
+    let mut follower = primary.follower(&disk).unwrap();
+    now(follower.advance()).unwrap();
+    let reachable_ms = primary.back_up(1, None);
+    let earlier = objects.list("node-1").unwrap();
+    primary.back_up(1, None);
+
+    // The follower needs no old piece of a file that it has, but it needs each piece of the last point.
+    for name in objects.list("node-1").unwrap() {
+        if name.starts_with("IDENTITY") || !earlier.contains(&name) {
+            objects.remove(&format!("node-1/{name}")).unwrap();
+        }
+    }
+    assert_eq!(primary.promote(true).unwrap().point_ms, reachable_ms);
+    assert!(now(follower.advance()).unwrap());
+    assert_eq!(count_after_promotion(&disk), 101);
+}
+
+#[test]
+fn a_follower_finds_a_promotion_after_the_target_has_lost_the_cancelled_attempts() {
+    let (objects, target) = new_target();
+    let mut primary = Primary::start(false, target);
+    primary.back_up(1, None);
+    let mut follower = primary.follower(&Disk::in_memory()).unwrap();
+    now(follower.advance()).unwrap();
+    primary.promote(false).unwrap_err();
+    now(follower.advance()).unwrap();
+
+    ["standby/1.fence", "standby/1.decision"].iter().for_each(|name| objects.remove(name).unwrap());
+    primary.promote(true).unwrap();
+    assert!(now(follower.advance()).unwrap());
 }
 
 #[test]

@@ -55,6 +55,15 @@ pub struct UploadStatus {
     /// Release 0.1.0 does not send this.
     #[serde(default)]
     pub standby: StandbyStatus,
+    /// Size of this node's files in the target, for all restore points together, in bytes.
+    #[serde(default)]
+    pub kept_bytes: Option<u64>,
+    /// Number of bytes that this node uploads in a day, at its recent rate.
+    #[serde(default)]
+    pub daily_bytes: Option<u64>,
+    /// Says what the target has lost, or why the node cannot remove its unused files there.
+    #[serde(default)]
+    pub target_problem: Option<String>,
 }
 
 /// Says what a node knows of the standby of its cluster.

@@ -9,6 +9,7 @@ use crate::{
         backup_problems::{age, last_points_ms},
         backups::{BACKUP_PATH, BackupReport},
     },
+    units::size_text,
 };
 
 pub(crate) fn fetch(client: &NodeClient) -> Result<BackupReport, ExitError> {
@@ -34,7 +35,18 @@ pub(crate) fn describe(report: &BackupReport) -> String {
     let progress = describe_progress(report).map(|progress| format!("; {progress}")).unwrap_or_default();
     let [every, keep] = [schedule.every_s, schedule.keep_s].map(backup::format_duration);
     let standby = if schedule.has_standby { describe_standby(report) } else { String::new() };
-    format!("backups: to {} every {every}, kept for {keep}; {last}{progress}\n{standby}", schedule.url)
+    let size = describe_size(report).unwrap_or_default();
+    format!("backups: to {} every {every}, kept for {keep}; {last}{progress}\n{size}{standby}", schedule.url)
+}
+
+/// Says how much the live nodes keep in the target and add to it, once they have uploaded a point.
+fn describe_size(report: &BackupReport) -> Option<String> {
+    let sum = |bytes: fn(&node::UploadStatus) -> Option<u64>| {
+        report.nodes.values().filter_map(bytes).reduce(u64::saturating_add).map(size_text)
+    };
+    let kept = sum(|status| status.kept_bytes)?;
+    let added = sum(|status| status.daily_bytes).map(|daily| format!("; new ones add {daily} a day"));
+    Some(format!("restore points: {kept} together{}\n", added.unwrap_or_default()))
 }
 
 fn describe_standby(report: &BackupReport) -> String {

@@ -16,7 +16,7 @@ use runtime::{Clock, Disk, Entropy, process::StopSignals};
 use self::destination::Destination;
 use super::{merge::check_batches, source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
-    commands::common::node_args::NodeArgs,
+    commands::{backup::target_error, common::node_args::NodeArgs},
     exit::{ExitError, ExitReason, system, unusable},
     report::say,
 };
@@ -41,6 +41,7 @@ pub(crate) fn restore_keyspace(
     parent.make_folder(&folder).map_err(unusable)?;
     eprintln!("holdfast: the files of the restore point are in {} until the command ends", path.display());
     let copied = run_until_stopped(async {
+        TemporaryCluster::download(source, &path).await.map_err(target_error)?;
         let cluster = TemporaryCluster::start(source, &path).await?;
         let original = find_keyspace(&cluster.store().catalog.schema(), from)?;
         copy(&cluster, &original, &destination).await?;

@@ -16,6 +16,7 @@ use runtime::Disk;
 
 use super::{source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
+    commands::backup::target_error,
     exit::{ExitError, ExitReason, unusable},
     protocols::groups,
     report::{self, say},
@@ -26,11 +27,14 @@ const MOVE_PERCENT: &str = "tables.move_percent";
 /// Setting with which a topic rejects records if it has too few replicas.
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 
-/// Restores a point into the empty directory `data_dir`. After a failure, the directory is empty again.
+/// Restores a point into the empty directory `data_dir`. After a failure, the directory is empty again, unless the
+/// download can be continued.
 pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path) -> Result<(), ExitError> {
     let disk = Disk::real(data_dir).map_err(unusable)?;
     let _lock = disk.lock().map_err(unusable)?;
-    let directory = EmptyDirectory::claim(&disk)?;
+    let origin = format!("the nodes {:?} of {:032x}", source.nodes(), source.point.cluster);
+    let download = EmptyDirectory::download(&disk, &origin, TemporaryCluster::download(source, data_dir));
+    let directory = download.await.map_err(target_error)?;
     let cluster = TemporaryCluster::start(source, data_dir).await?;
     check_majorities(&cluster).await?;
     let before = cluster.store().catalog.schema();

@@ -1,13 +1,16 @@
 //! Opens the restore point that `holdfast restore` reads, and restores its nodes.
 
-use backup::{RestorePoint, Target, format_time};
+use backup::{RestorePoint, format_time};
 use core_types::NodeId;
 use node::{Finding, NewCluster, PointDescription};
 use runtime::{Clock, Disk, DiskKeys, Entropy, MasterKey};
 
 use super::RestoreArgs;
 use crate::{
-    commands::{backup::target_error, common::backup_trust},
+    commands::{
+        backup::{open_target, target_error},
+        common::backup_trust,
+    },
     data_directory,
     exit::{ExitError, ExitReason, unusable},
     settings::Settings,
@@ -52,7 +55,7 @@ impl RestoreSource {
     pub(super) async fn open(options: &RestoreArgs) -> Result<RestoreSource, ExitError> {
         let (settings, master_key, mut trust) = backup_trust::read(&options.trust_args).await?;
         trust.only_node = options.node.map(NodeId);
-        let target = Target::open(&options.url).await.map_err(target_error)?;
+        let target = open_target(&options.url).await.map_err(target_error)?;
         let point = RestorePoint::find(&target, options.at, &trust).await.map_err(target_error)?;
         let PointDescription { time_ms, gaps, .. } = point.description();
         if options.at.is_none() && point.is_ahead_of(Clock::real().wall_millis()) {
@@ -94,15 +97,14 @@ impl RestoreSource {
         &self.settings
     }
 
-    /// Downloads the files of a node into the empty directory `dir`, checks them, and makes the node a member of
-    /// `cluster`. Returns the directory with decryption. The caller must lock `dir`, and empty it after an error.
-    pub(crate) async fn restore_node(
+    /// Checks the downloaded files of a node in the directory `dir`, and makes the node a member of `cluster`. Returns
+    /// the directory with decryption. The caller must lock `dir`, and empty it after an error.
+    pub(crate) async fn prepare_node(
         &self,
         node: NodeId,
         dir: &Disk,
         cluster: &NewCluster,
     ) -> Result<Disk, ExitError> {
-        self.point.download(node, dir).await.map_err(target_error)?;
         let disk = self.decrypted(dir, node)?;
         self.check_files(node, &disk).await?;
         node::join_new_cluster(&disk, cluster, self.point.description().time_ms.saturating_mul(1_000))?;

@@ -53,7 +53,15 @@ struct RunningNodes {
 pub(super) struct Tasks(Vec<JoinHandle<()>>);
 
 impl TemporaryCluster {
-    /// Restores the nodes into new folders `node-N` below `work_dir`, starts them, and waits until they can answer. The
+    /// Downloads the files of the nodes into the folders `node-N` below `work_dir`.
+    pub(crate) async fn download(source: &RestoreSource, work_dir: &Path) -> Result<(), Error> {
+        for id in source.nodes() {
+            source.point.download(id, &Disk::real(work_dir.join(node_folders::name(id)))?).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts the nodes that [`TemporaryCluster::download`] has put below `work_dir`, and waits until they can answer. The
     /// caller must empty `work_dir` after an error, and after it has dropped the cluster.
     pub(crate) async fn start(
         source: &RestoreSource,
@@ -63,7 +71,7 @@ impl TemporaryCluster {
         let (mut disks, mut bytes) = (BTreeMap::new(), 0);
         for id in source.nodes() {
             let dir = Disk::real(work_dir.join(node_folders::name(id))).map_err(unusable)?;
-            let disk = source.restore_node(id, &dir, &new_cluster).await?;
+            let disk = source.prepare_node(id, &dir, &new_cluster).await?;
             bytes += node_folders::stored_bytes(&disk).map_err(unusable)?;
             disks.insert(id, disk);
         }

@@ -18,8 +18,8 @@ use crate::{
     start::{self, args::StartArgs},
 };
 
-/// Time between two searches for a new restore point, and between two attempts after a failure.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Time between two attempts to find the first restore point.
+const OPEN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Arguments of `holdfast standby follow`.
 #[derive(Debug, clap::Args)]
@@ -107,7 +107,7 @@ async fn run_follower(
             }
             _ => {}
         }
-        runtime::time::sleep(POLL_INTERVAL).await;
+        runtime::time::sleep(follower.pause()).await;
         // The credentials may have changed.
         if matches!(outcome, Some(Err(_)))
             && let Ok(target) = Target::open(url).await
@@ -118,8 +118,8 @@ async fn run_follower(
     }
 }
 
-/// Waits for the first restore point, and checks the master key and the node with it. A follower that `has_followed`
-/// also waits for a target that is down.
+/// Waits for the first restore point, and checks the master key and the node with it. Waits for a bucket that is
+/// overloaded. A follower that `has_followed` also waits for a target that is down.
 async fn open_standby(
     url: &str,
     node: NodeId,
@@ -138,12 +138,13 @@ async fn open_standby(
             Err(cause) if has_followed && matches!(cause.kind, ErrorKind::Unavailable { .. }) => {
                 cause.to_string()
             }
+            Err(cause) if backup::is_temporary(&cause.message) => cause.to_string(),
             Err(cause) => return Err(cause),
         };
         if !std::mem::replace(&mut has_waited, true) {
             logging::notice(&format!("waiting: {why}"));
         }
-        runtime::time::sleep(2 * POLL_INTERVAL).await;
+        runtime::time::sleep(OPEN_INTERVAL).await;
     }
 }
 
