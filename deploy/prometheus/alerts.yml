@@ -59,11 +59,11 @@ groups:
         annotations:
           summary: The node {{ $labels.instance }} uses over 80 % of its file descriptors. Raise its limit.
       - alert: HoldfastBackupsFail
-        expr: holdfast_backup_failing == 1
+        expr: holdfast_backup_failing == 1 or holdfast_backup_damaged == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: The node {{ $labels.instance }} cannot upload its backups. `holdfast status` says why.
+          summary: The node {{ $labels.instance }} cannot upload its backups, or they have lost files. `holdfast status` says why.
       - alert: HoldfastBackupOld
         expr: min by (job) (holdfast_backup_age_seconds) > 25 * 3600
         for: 10m
