@@ -63,3 +63,30 @@ fn describe_standby(report: &BackupReport) -> String {
         None => "standby: no follower has a restore point yet\n".to_owned(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use core_types::NodeId;
+    use node::UploadStatus;
+
+    use super::*;
+
+    #[test]
+    fn the_sizes_are_those_of_all_nodes_that_know_theirs() {
+        let describe = |sizes: &[(Option<u64>, Option<u64>)]| {
+            let status = |&(kept_bytes, daily_bytes)| UploadStatus {
+                kept_bytes,
+                daily_bytes,
+                ..UploadStatus::default()
+            };
+            let nodes = (1..).map(NodeId).zip(sizes.iter().map(status)).collect();
+            describe_size(&BackupReport { nodes, ..BackupReport::default() }).unwrap_or_default()
+        };
+        assert_eq!(describe(&[(None, None)]), "");
+        assert_eq!(describe(&[(Some(20_000), None)]), "restore points: 20 kB together\n");
+        assert_eq!(
+            describe(&[(Some(20_000), Some(50_000)), (None, None), (Some(30_000), Some(70_000))]),
+            "restore points: 50 kB together; new ones add 120 kB a day\n"
+        );
+    }
+}

@@ -126,7 +126,7 @@ fn a_fence_outlasts_restarts_and_a_promotion_keeps_all_writes() {
     // A node that cannot store the fence does not serve either.
     node.kill();
     fs::remove_dir_all(node.data().join("standby")).unwrap();
-    fs::create_dir_all(node.data().join("standby/FENCED/in-the-way")).unwrap();
+    fs::create_dir_all(node.data().join("standby/RESERVE")).unwrap();
     let (code, said) = node.refused();
     assert!(code == 65 && said.contains("cannot store that a promotion"), "{code}: {said}");
     // The same command restarts the node, also without the target.
