@@ -211,7 +211,8 @@ impl JoinAttempt<'_> {
     async fn find_peers(&mut self, identity: NodeIdentity) -> Result<Option<Peers>, ExitError> {
         self.join_request.identity = Some((identity.cluster, identity.node));
         let limit = Duration::from_millis(BRIEF_ANSWER_MS);
-        let outcome = runtime::time::timeout(limit, self.ask_all(BRIEF_ANSWER_MS)).await;
+        let former_peers = node::load_peers(self.disk)?;
+        let outcome = runtime::time::timeout(limit, self.ask_all(BRIEF_ANSWER_MS, &former_peers)).await;
         let why = match outcome.unwrap_or_else(|| JoinOutcome::Retry("no answer in time".to_owned())) {
             JoinOutcome::Accepted { peers, .. } => return Ok(Some(peers)),
             JoinOutcome::NoneInCluster(_) => "none of the nodes there belongs to a cluster".to_owned(),
@@ -237,7 +238,7 @@ impl JoinAttempt<'_> {
     async fn join_cluster(&mut self, mut attempts: u32) -> Result<Peers, ExitError> {
         let mut last_reason = String::new();
         loop {
-            let why = match self.ask_all(ANSWER_MS).await {
+            let why = match self.ask_all(ANSWER_MS, &Peers::new()).await {
                 JoinOutcome::Accepted { cluster, node, peers } => {
                     node::save_peers(self.disk, &peers)?;
                     node::save_identity(
@@ -274,7 +275,7 @@ impl JoinAttempt<'_> {
     }
 
     /// Sends the join request to one address after the other, until a node accepts it.
-    async fn ask_all(&mut self, answer_ms: u64) -> JoinOutcome {
+    async fn ask_all(&mut self, answer_ms: u64, former_peers: &Peers) -> JoinOutcome {
         let (mut unclustered, mut retry, mut unreachable, mut rejection) =
             (BTreeSet::new(), None, None, None);
         for peer in &self.options.join {
@@ -308,6 +309,12 @@ impl JoinAttempt<'_> {
                     }
                     Ok(JoinResponse::Rejected(why)) => rejection = Some(join_rejected(address, &why)),
                     Ok(JoinResponse::Removed(why)) => rejection = Some(node_removed(address, &why)),
+                    // That peer has lost its disk, and founded a cluster. It stops once this node runs and calls it.
+                    Err(RequestError::ForeignCluster(why))
+                        if former_peers.values().any(|it| *it == address) =>
+                    {
+                        unreachable = Some(why)
+                    }
                     Err(RequestError::ForeignCluster(why)) => {
                         rejection = Some(ExitError::new(ExitReason::Data, why))
                     }

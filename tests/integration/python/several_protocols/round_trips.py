@@ -21,6 +21,11 @@ RANGES = 6
 LARGE_WORK = 0.4 / ROUND_TRIP_S
 
 
+def allowed(with_leases, by_default):
+    """Returns a limit. Without leases, a leader asks another region before each answer that must be current."""
+    return with_leases if HAS_LEASES else by_default
+
+
 def connect(node):
     host, port = split(node["postgresql"])
     return psycopg.connect(host=host, port=port, user="postgres", dbname="postgres", autocommit=True)
@@ -57,17 +62,17 @@ home.execute(f"ALTER TABLE accounts SPLIT AT VALUES {', '.join(f'({key + 1})' fo
 stale.execute("SET holdfast.max_staleness = '1s'")
 failed = []
 for key in range(RANGES + 1):
-    failed += measure(f"SQL: write at home, range {key}", 1, lambda: pay(home, key))
+    failed += measure(f"SQL: write at home, range {key}", allowed(1, 5 if key else 3), lambda: pay(home, key))
 keys = itertools.cycle(range(RANGES + 1))
-failed += measure("SQL: write elsewhere, range 0", 4, lambda: pay(away))
-failed += measure("SQL: write elsewhere, range 3", 4, lambda: pay(away, 3))
-failed += measure("SQL: read elsewhere", 1, lambda: balance(away, next(keys)))
+failed += measure("SQL: write elsewhere, range 0", allowed(4, 5), lambda: pay(away))
+failed += measure("SQL: write elsewhere, range 3", allowed(4, 8), lambda: pay(away, 3))
+failed += measure("SQL: read elsewhere", allowed(1, 2), lambda: balance(away, next(keys)))
 failed += measure("SQL: read elsewhere, with a staleness", 0, lambda: balance(stale, next(keys)), 200, 0.01)
 
 s3_checks.client(HOME["s3"], None).create_bucket(Bucket="regions")
-for place, node, limits in ("at home", HOME, [3, 5 + LARGE_WORK]), ("elsewhere", AWAY, [6, 8 + LARGE_WORK]):
+for place, node, small in ("at home", HOME, allowed(3, 5)), ("elsewhere", AWAY, 6):
     s3 = s3_checks.client(node["s3"], None)
-    for size, limit in zip([100 << 10, 8 << 20], limits):
+    for size, limit in (100 << 10, small), (8 << 20, small + 2 + LARGE_WORK):
         put = lambda: s3.put_object(Bucket="regions", Key="key", Body=bytes(size))
         failed += measure(f"S3: put of {size >> 10} KiB {place}", limit, put, 5)
     failed += measure(f"S3: get of 8 MiB {place}", 1 + LARGE_WORK, lambda: s3_checks.read(s3, "regions", "key"), 5)
