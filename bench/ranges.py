@@ -1,7 +1,7 @@
-"""Measures transactions of SQL over ranges with pgbench: `python3 bench/ranges.py BINARY [EARLIER_BINARY]`.
+"""Measures transactions of SQL over ranges with pgbench: `python3 bench/ranges.py BINARY [EARLIER_BINARY | --leases]`.
 
 It needs `psql` and `pgbench`, and prints tables in Markdown. With an earlier binary, it compares both without a split
-instead.
+instead. With `--leases`, it compares three nodes without and with leases.
 """
 
 import signal
@@ -43,16 +43,36 @@ def measure(clusters, statement):
     ]
 
 
+def create_both(node):
+    for table in "whole", "split":
+        create(node, table)
+    node.sql(f"ALTER TABLE split SPLIT AT VALUES (0), ({ROWS // 2 + 1})")
+    node.await_health()
+
+
+def latency_ms(nodes, statement):
+    """Returns the mean time of a transaction of one client, which uses each node in turn."""
+    return 1000 * SECONDS * len(nodes) / sum(finish([pgbench(node, KEY + statement, 1, SECONDS)]) for node in nodes)
+
+
+def print_cost_of_rounds(binary):
+    print(
+        "| transaction | one client, ms | with leases | CPU with 24 clients, µs | with leases |\n|---|--:|--:|--:|--:|"
+    )
+    with cluster(binary, 3) as safe, cluster(binary, 3, ["--set=cluster.leases=true"], first=11) as leased:
+        for nodes in safe, leased:
+            create_both(nodes[0])
+        for name in "read, first range", "read, another range", "update, first range", "update, another range":
+            times = [f"{latency_ms(nodes, CASES[name]):.2f}" for nodes in (safe, leased)]
+            cpu = [f"{sum(cpu):.0f}" for _, cpu in measure([safe, leased], CASES[name])]
+            print("|", " | ".join([name, *times, *cpu]), "|", flush=True)
+
+
 def print_cases(binary, size):
     with cluster(binary, size) as nodes:
-        for table in "whole", "split":
-            create(nodes[0], table)
-        nodes[0].sql(f"ALTER TABLE split SPLIT AT VALUES (0), ({ROWS // 2 + 1})")
-        nodes[0].await_health()
+        create_both(nodes[0])
         for name, statement in CASES.items():
-            milliseconds = (
-                1000 * SECONDS * size / sum(finish([pgbench(node, KEY + statement, 1, SECONDS)]) for node in nodes)
-            )
+            milliseconds = latency_ms(nodes, statement)
             [(rate, cpu)] = measure([nodes], statement)
             each = " + ".join(f"{time:.0f}" for time in cpu)
             print(f"| {size} | {name} | {milliseconds:.2f} | {rate:,.0f} | {sum(cpu):.0f} | {each} |", flush=True)
@@ -91,6 +111,8 @@ def print_delays(nodes, name):
 
 
 def main(binary, earlier=None):
+    if earlier == "--leases":
+        return print_cost_of_rounds(binary)
     if earlier:
         print("| nodes | transaction | CPU time, as a multiple of the earlier binary's |\n|---|---|--:|")
         for size in 1, 3:

@@ -29,6 +29,7 @@ use protocol_common::{
     BoxFuture, ConnectionLimits, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
     ResponseHead, Shutdown, TlsPolicy, serve_http,
 };
+use runtime::Clock;
 use tokio::sync::SetOnce;
 
 use self::{
@@ -98,19 +99,24 @@ pub(crate) fn proof_of_run(run: &str, question: &str) -> String {
 pub(crate) async fn serve(
     listener: runtime::net::Listener,
     http_context: Arc<HttpContext>,
+    clock: Clock,
     limits: ConnectionLimits,
     tls: TlsPolicy,
     shutdown: Shutdown,
 ) {
     let authorizer = http_context.client_access.authenticator.authorizer().clone();
     let setup = ListenerSetup { protocol: "http", listener, limits, tls, authorizer, shutdown };
-    serve_http(setup, Arc::new(HttpApi { context: http_context })).await;
+    let first_wait_end = clock.time_since_boot() + START_WAIT;
+    serve_http(setup, Arc::new(HttpApi { context: http_context, clock, first_wait_end })).await;
 }
 
 /// Answers the requests of all connections.
 #[derive(Clone)]
 struct HttpApi {
     context: Arc<HttpContext>,
+    clock: Clock,
+    /// Time since boot until which requests for the status wait for the end of the node's start.
+    first_wait_end: Duration,
 }
 
 impl HttpService for HttpApi {
@@ -148,7 +154,14 @@ impl HttpApi {
         }
 
         // A node that cannot finish its start only says how it is.
-        let wait = if ["/health", "/ready"].contains(&path) { Duration::ZERO } else { START_WAIT };
+        let wait = match path {
+            "/health" | "/ready" => Duration::ZERO,
+            // One status needs several requests, which must not each wait.
+            _ if STATUS_PATHS.contains(&path) => {
+                self.first_wait_end.saturating_sub(self.clock.time_since_boot())
+            }
+            _ => START_WAIT,
+        };
         let context = self.context.clone();
         let data = runtime::time::timeout(wait, context.data.wait()).await;
         if data.is_none() && !(method == Method::GET && STATUS_PATHS.contains(&path)) {

@@ -257,8 +257,8 @@ fn serve_http(
     tasks: &mut BackgroundTasks,
 ) -> Vec<OpenListener> {
     for OpenListener { listener, .. } in open.extract_if(.., |open| open.protocol == Protocol::Http) {
-        let (limits, tls) = (parts.http.clone(), parts.http_tls.clone());
-        tasks.spawn(http_api::serve(listener, http_context.clone(), limits, tls, tasks.shutdown()));
+        let (clock, limits, tls) = (parts.env.clock.clone(), parts.http.clone(), parts.http_tls.clone());
+        tasks.spawn(http_api::serve(listener, http_context.clone(), clock, limits, tls, tasks.shutdown()));
     }
     open
 }

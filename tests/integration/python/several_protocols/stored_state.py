@@ -132,7 +132,9 @@ class Objects:
         expect((bodies, len(listed["DeleteMarkers"])), ([b"new", b"old"], 1))
         (unfinished,) = self.s3.list_multipart_uploads(Bucket="stored")["Uploads"]
         upload = self.upload | {"UploadId": unfinished["UploadId"]}
-        parts = [{name: part[name] for name in ("PartNumber", "ETag")} for part in self.s3.list_parts(**upload)["Parts"]]
+        parts = [
+            {name: part[name] for name in ("PartNumber", "ETag")} for part in self.s3.list_parts(**upload)["Parts"]
+        ]
         self.s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
         expect(patiently(lambda: s3_checks.read(self.s3, "stored", "unfinished")), PART)
 
