@@ -406,7 +406,7 @@ fn is_own(name: &str) -> bool {
     match folder_of(name) {
         "" => name.bytes().all(|byte| byte.is_ascii_uppercase()),
         "log" => name.ends_with(".seg"),
-        folder => ["tree", "batches"].contains(&folder) || folder.starts_with(SNAPSHOT_PREFIX),
+        folder => ["tree", "batches", "chunks"].contains(&folder) || folder.starts_with(SNAPSHOT_PREFIX),
     }
 }
 

@@ -348,7 +348,8 @@ fn an_unencrypted_directory_becomes_encrypted() {
     below.make_folder("log").unwrap();
     below.make_folder("tree").unwrap();
     below.make_folder("batches").unwrap();
-    let names = ["IDENTITY", "log/00000001.seg", "tree/a", "batches/a"];
+    below.make_folder("chunks").unwrap();
+    let names = ["IDENTITY", "log/00000001.seg", "tree/a", "batches/a", "chunks/a"];
     for name in names.into_iter().chain(["settings.toml"]) {
         below.replace_atomically(name, SECRET).unwrap();
     }
