@@ -19,6 +19,7 @@ mod fault;
 mod file_cipher;
 mod key_ring;
 mod memory;
+mod overflow;
 mod page_writer;
 mod pages;
 mod real;

@@ -14,7 +14,7 @@ use std::{
 
 use core_types::ReadTier;
 
-use super::{DiskError, DiskSpace, FileId, LOCK_FILE};
+use super::{DiskError, DiskSpace, FileId, LOCK_FILE, overflow::Overflow};
 use crate::buffer_pool::ALIGNMENT;
 
 /// Zeros at an address from which the kernel can write past the page cache.
@@ -25,7 +25,7 @@ pub(super) static ZEROS: AlignedZeros = AlignedZeros([0; _]);
 
 /// The directory to which all names are relative.
 #[derive(Debug)]
-pub(super) struct RootDirectory(PathBuf);
+pub(super) struct RootDirectory(PathBuf, Overflow);
 
 #[derive(Debug)]
 pub(super) struct RealFile {
@@ -41,7 +41,7 @@ impl RootDirectory {
         let shown = path.display().to_string();
         let fail = |error: &io::Error| DiskError::from_io("make directory", &shown, error);
         if path.is_dir() {
-            return Ok(RootDirectory(path));
+            return Ok(RootDirectory(path, Overflow::default()));
         }
         let mut missing: Vec<&Path> = Vec::new();
         for ancestor in path.ancestors().filter(|a| !a.as_os_str().is_empty()) {
@@ -60,13 +60,13 @@ impl RootDirectory {
             let parent = directory.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."));
             sync_directory(parent).map_err(|error| fail(&error))?;
         }
-        Ok(RootDirectory(path))
+        Ok(RootDirectory(path, Overflow::default()))
     }
 
     /// Opens an existing directory.
     pub(super) fn existing(path: PathBuf) -> Result<RootDirectory, DiskError> {
         if path.is_dir() {
-            Ok(RootDirectory(path))
+            Ok(RootDirectory(path, Overflow::default()))
         } else {
             Err(DiskError::NotFound { path: path.display().to_string() })
         }
@@ -134,17 +134,14 @@ impl RootDirectory {
 
     pub(super) fn create(&self, name: &str, len: u64) -> Result<RealFile, DiskError> {
         let (path, shown) = self.at(name);
-        let file = OpenOptions::new()
-            .read(true)
-            .write(true)
-            .create_new(true)
-            // Only the owner of the data may read it.
-            .mode(0o600)
-            .open(&path)
-            .map_err(|error| DiskError::from_io("create", &shown, &error))?;
+        let mut options = OpenOptions::new();
+        // Only the owner of the data may read it.
+        options.read(true).write(true).create_new(true).mode(0o600);
+        let file = self.1.add_name(&path, |place| options.open(place));
+        let file = file.map_err(|error| DiskError::from_io("create", &shown, &error))?;
         if let Err(error) = allocate(&file, len) {
             // Removes the file, because it does not have the requested length.
-            let _ = fs::remove_file(&path);
+            let _ = self.remove(name);
             return Err(DiskError::from_io("create", &shown, &error));
         }
         Ok(RealFile { file, shown })
@@ -152,7 +149,8 @@ impl RootDirectory {
 
     pub(super) fn open_file(&self, name: &str, may_write: bool) -> Result<RealFile, DiskError> {
         let (path, shown) = self.at(name);
-        let file = OpenOptions::new().read(true).write(may_write).open(&path);
+        let file =
+            Overflow::with_file(&path, |place| OpenOptions::new().read(true).write(may_write).open(place));
         let file = file.map_err(|error| DiskError::from_io("open", &shown, &error))?;
         Ok(RealFile { file, shown })
     }
@@ -180,12 +178,14 @@ impl RootDirectory {
 
     pub(super) fn rename(&self, from: &str, to: &str) -> Result<(), DiskError> {
         let ((from, shown), (to, _)) = (self.at(from), self.at(to));
-        fs::rename(from, to).map_err(|error| DiskError::from_io("rename", &shown, &error))
+        let rename = |to: &Path| self.1.take_name(&from, |from| fs::rename(from, to));
+        self.1.add_name(&to, rename).map_err(|error| DiskError::from_io("rename", &shown, &error))
     }
 
     pub(super) fn link(&self, source: &RootDirectory, from: &str, to: &str) -> Result<(), DiskError> {
         let ((from, from_shown), (to, to_shown)) = (source.at(from), self.at(to));
-        fs::hard_link(from, to).map_err(|error| {
+        let link = |to: &Path| Overflow::with_file(&from, |from| fs::hard_link(from, to));
+        self.1.add_name(&to, link).map_err(|error| {
             // `AlreadyExists` refers to the new name, and every other error to the existing file.
             let shown = if error.kind() == io::ErrorKind::AlreadyExists { &to_shown } else { &from_shown };
             DiskError::from_io("link", shown, &error)
@@ -194,46 +194,39 @@ impl RootDirectory {
 
     pub(super) fn remove(&self, name: &str) -> Result<(), DiskError> {
         let (path, shown) = self.at(name);
-        fs::remove_file(path).map_err(|error| DiskError::from_io("remove", &shown, &error))
+        self.1
+            .take_name(&path, |place| fs::remove_file(place))
+            .map_err(|error| DiskError::from_io("remove", &shown, &error))
     }
 
     pub(super) fn list(&self, folder: &str) -> Result<Vec<String>, DiskError> {
-        self.entries(folder, fs::FileType::is_file)
-    }
-
-    /// Returns the names of all folders, including `""` for the root.
-    pub(super) fn folders(&self) -> Result<Vec<String>, DiskError> {
-        let mut folders = self.entries("", fs::FileType::is_dir)?;
-        folders.push(String::new());
-        Ok(folders)
-    }
-
-    /// Returns the sorted names of the entries of `folder` that have the requested type.
-    fn entries(&self, folder: &str, is_wanted: fn(&fs::FileType) -> bool) -> Result<Vec<String>, DiskError> {
         let (path, shown) = self.at(folder);
-        let fail = |error: io::Error| DiskError::from_io("list", &shown, &error);
-        let mut names = Vec::new();
-        for entry in fs::read_dir(path).map_err(fail)? {
-            let entry = entry.map_err(fail)?;
-            let mut file_type = entry.file_type().map_err(fail)?;
-            // An operator may have moved a folder to another device, and left a link.
-            if file_type.is_symlink()
-                && let Ok(target) = fs::metadata(entry.path())
-            {
-                file_type = target.file_type();
-            }
-            if is_wanted(&file_type) {
-                // Holdfast gives files only UTF-8 names, so files with other names are ignored.
-                names.extend(entry.file_name().into_string().ok());
-            }
+        let fail = |error: io::Error| match path.is_symlink() {
+            true => DiskError::failed("list", &shown, format!("the target of this link: {error}")),
+            false => DiskError::from_io("list", &shown, &error),
+        };
+
+        let mut names = entries(&path, false).map_err(fail)?;
+        for directory in Overflow::directories_of(&path).map_err(fail)? {
+            names.extend(entries(&directory, false).map_err(fail)?);
         }
         names.sort();
         Ok(names)
     }
 
+    /// Returns the names of all folders, including `""` for the root.
+    pub(super) fn folders(&self) -> Result<Vec<String>, DiskError> {
+        let (path, shown) = self.at("");
+        let mut folders = entries(&path, true).map_err(|error| DiskError::from_io("list", &shown, &error))?;
+        folders.sort();
+        folders.push(String::new());
+        Ok(folders)
+    }
+
     pub(super) fn sync_folder(&self, folder: &str) -> Result<(), DiskError> {
         let (path, shown) = self.at(folder);
-        sync_directory(&path).map_err(|error| DiskError::from_io("sync", &shown, &error))
+        let synced = self.1.sync(&path, sync_directory).and_then(|()| sync_directory(&path));
+        synced.map_err(|error| DiskError::from_io("sync", &shown, &error))
     }
 
     /// Takes an advisory `flock`, which the kernel releases whenever the process ends. If the lock were the mere
@@ -400,6 +393,29 @@ impl RealFile {
     fn failed(&self, op: &'static str, error: &io::Error) -> DiskError {
         DiskError::from_io(op, &self.shown, error)
     }
+}
+
+/// Returns the names of the folders in a directory, or else those of its files.
+fn entries(directory: &Path, wants_folders: bool) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        let mut file_type = entry.file_type()?;
+
+        // An operator may have moved a folder to another device, and left a link. While that device is away, the link
+        // counts as a folder that cannot be listed. Otherwise, its files would seem to be deleted.
+        if file_type.is_symlink()
+            && let Ok(target) = fs::metadata(entry.path())
+        {
+            file_type = target.file_type();
+        }
+        let is_wanted =
+            if wants_folders { file_type.is_dir() || file_type.is_symlink() } else { file_type.is_file() };
+
+        // Holdfast gives files only UTF-8 names, so files with other names are ignored.
+        names.extend(entry.file_name().into_string().ok().filter(|_| is_wanted));
+    }
+    Ok(names)
 }
 
 fn sync_directory(path: &Path) -> io::Result<()> {

@@ -100,6 +100,11 @@ fn a_folder_can_be_a_link_to_another_device() {
     assert_eq!(target.list("").unwrap(), ["a"]);
     // Otherwise, data keys would be removed that files in this folder need.
     assert_eq!(disk.folders().unwrap(), ["log", ""]);
+
+    // The same holds while the device is away.
+    drop(other);
+    assert_eq!(disk.folders().unwrap(), ["log", ""]);
+    assert!(matches!(disk.list("log"), Err(DiskError::Failed { .. })));
 }
 
 #[test]
