@@ -311,9 +311,12 @@ impl StateChanges {
 pub struct Proposal {
     /// Entry for [`StateMachine::apply`].
     pub entry: Bytes,
-    /// `true` if the entry does not enlarge the state. Such entries are accepted even if the memory budget is used up,
-    /// because deleting data frees memory and the locks of disconnected clients must still be released.
+    /// `true` if the entry does not enlarge the state. Such entries are accepted even if the memory budget is used up
+    /// or the disk is full, because deleting data frees both, and the locks of disconnected clients must still be released.
     pub frees_memory: bool,
+    /// `true` if clients can neither read nor delete without this entry, for example because it begins their session. Such
+    /// entries are accepted on a full disk too, but need their memory.
+    pub admits_readers: bool,
     /// `true` if only the leader may propose this entry, because the entry contains a decision of the leader. Other
     /// replicas reject the proposal with `Moved` and never forward it.
     pub leader_only: bool,
@@ -322,7 +325,7 @@ pub struct Proposal {
 impl From<Bytes> for Proposal {
     /// Creates a proposal that may enlarge the state and that any replica may forward.
     fn from(entry: Bytes) -> Proposal {
-        Proposal { entry, frees_memory: false, leader_only: false }
+        Proposal { entry, frees_memory: false, admits_readers: false, leader_only: false }
     }
 }
 

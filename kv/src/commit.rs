@@ -434,9 +434,9 @@ impl<'a> Committer<'a> {
             // The `Extend` entries add the data. Those that only delete are accepted although the disk is full.
             let frees_memory = is_large && changes.enqueued.is_empty();
             Attempt::preparing_all(map, (commit, &loaded), &large_ranges, metadata, frees_memory)
-        } else if raises_fence {
-            // A deletion that frees the disk needs locks, and gets them only after this commit.
-            Attempt::new(map, (commit, &loaded), false, metadata_end).despite_full_disk()
+        } else if raises_fence || self.footprint.counts_as_deletion {
+            // A deletion that frees the disk needs locks, and gets them only after the fence is raised.
+            Attempt::new(map, (commit, &loaded), changes.has_new_keys(), metadata_end).despite_full_disk()
         } else {
             Attempt::new(map, (commit, &loaded), changes.has_new_keys(), metadata_end)
         };

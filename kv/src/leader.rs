@@ -105,7 +105,7 @@ impl<'a> Leader<'a> {
 
     /// Proposes an entry that only the leader may make. Every error is `Busy`, so that the request can be repeated.
     pub(crate) async fn propose(&self, entry: &Entry<'_>) -> Result<(), Error> {
-        let proposal = Proposal { entry: entry.encode(), frees_memory: true, leader_only: true };
+        let proposal = Proposal { frees_memory: true, leader_only: true, ..entry.encode().into() };
         match self.link.propose(self.replica.id, proposal).await {
             Ok(Verdict::Done) => Ok(()),
             Ok(_) => Err(deposed()),

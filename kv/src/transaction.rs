@@ -320,6 +320,14 @@ impl KvTransaction {
         }
     }
 
+    /// Lets a full disk accept the commit like one that only deletes keys. The caller knows that its writes serve a
+    /// deletion. Has no effect before the first change.
+    pub fn count_as_deletion(&mut self) {
+        if self.has_changes() {
+            Arc::make_mut(&mut self.footprint).counts_as_deletion = true;
+        }
+    }
+
     /// Lets the commit add `value` to the end of `queue`. Transactions never conflict because of queues, and cannot read them.
     ///
     /// # Errors

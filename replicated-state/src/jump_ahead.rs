@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use api::{Principal, Proposal, Restoration, Store, completion};
+use bytes::Bytes;
 use runtime::Clock;
 
 use crate::GroupClient;
@@ -30,14 +31,11 @@ pub async fn jump_ahead(
 ) {
     let Some(restoration) = store.catalog.cluster().restoration else { return };
     while !has_jumped(restoration.id) {
-        let entry = encode_jump(restoration, distance(restoration.point_us, clock.wall_micros())).into();
+        let entry =
+            Bytes::from(encode_jump(restoration, distance(restoration.point_us, clock.wall_micros())));
         let (completion, applied) = completion();
         // A node whose memory is used up must start too, so that clients can delete data.
-        group.propose(
-            &Principal::Node,
-            Proposal { entry, frees_memory: true, leader_only: false },
-            completion,
-        );
+        group.propose(&Principal::Node, Proposal { frees_memory: true, ..entry.into() }, completion);
         if let Err(cause) = applied.await {
             tracing::debug!(%cause, "could not jump ahead of the old cluster, will try again");
         }

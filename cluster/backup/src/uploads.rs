@@ -190,7 +190,7 @@ impl Uploads<'_> {
         })?;
         self.points.clear();
         self.list(&target).await?;
-        if self.node.is_disk_full() {
+        if !self.node.has_room_for_restore_points() {
             return Err(disk_full());
         }
         // The next cleanup removes this object.
@@ -296,7 +296,7 @@ pub(crate) async fn until_disk_is_full(
     upload: impl Future<Output = Result<(), Error>>,
 ) -> Result<(), Error> {
     let is_disk_full = async {
-        while !node.is_disk_full() {
+        while node.has_room_for_restore_points() {
             runtime::time::sleep(CHECK_INTERVAL).await;
         }
     };

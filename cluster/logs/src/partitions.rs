@@ -40,7 +40,7 @@ use multi_raft::{
     },
     wal_records::PARTITIONS,
 };
-use wal::{LogWriter, Payload};
+use wal::{DiskRoom, LogWriter, Payload};
 
 pub use self::peers::NodeRole;
 use self::{
@@ -354,7 +354,7 @@ impl Partitions {
         if self.appends.is_empty() {
             return;
         }
-        if !self.wal.stats().has_reserve || (!self.has_memory() && self.files.has_failed()) {
+        if self.wal.room().get() < DiskRoom::ForData || (!self.has_memory() && self.files.has_failed()) {
             let is_full = || Error::busy("the disk of this node is full: free some space, or delete a topic");
             self.waiting_bytes = 0;
             return self.appends.drain(..).for_each(|append| append.completion.complete(Err(is_full())));

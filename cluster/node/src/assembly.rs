@@ -77,8 +77,15 @@ pub(crate) fn assemble<L>(
     };
     let published = Arc::new(PublishedCatalog::new(identity.node, &settings.cluster_name));
     let network = (transport.clone(), (start, nonce));
-    let context =
-        Arc::new(NodeContext::new(env, settings, recovered_tables, published, network, failed_entries));
+    let context = Arc::new(NodeContext::new(
+        env,
+        settings,
+        recovered_tables,
+        published,
+        network,
+        failed_entries,
+        log.room().clone(),
+    ));
     context.failed_entries.record_panics();
 
     let tables = TablesHandle::new(context.tables.clone(), log.clone(), identity.node);

@@ -20,6 +20,7 @@ use runtime::{
 use tables::{RecoveredTables, TablesContext, TablesEvent, TablesHost};
 use tokio::sync::watch;
 use transport::Transport;
+use wal::{DiskRoom, RoomGauge};
 
 use crate::{
     damage_list::{DamageList, DataFile},
@@ -62,8 +63,7 @@ pub(crate) struct NodeContext {
     pub(crate) is_drained: AtomicBool,
     /// Time since boot before which this node does not ask for the leadership of ranges, because it has handed them over.
     pub(crate) resigned_until: Mutex<Duration>,
-    /// True if the disk had no space for another segment of the log at the last tick.
-    pub(crate) is_disk_full: AtomicBool,
+    pub(crate) disk_room: RoomGauge,
     /// True while writes are rejected because the disk has no space for the memtables. The log may still have some.
     pub(crate) is_flush_blocked: AtomicBool,
     /// True as soon as the catalog has rejected the registration of this node.
@@ -81,6 +81,7 @@ pub(crate) struct NodeContext {
 struct NodeThreads {
     runner: Arc<EventLoopRunner>,
     maintenance: Arc<WakeSignal>,
+    disk_room: RoomGauge,
 }
 
 impl TablesHost for NodeThreads {
@@ -91,12 +92,16 @@ impl TablesHost for NodeThreads {
     fn wake_maintenance(&self) {
         self.maintenance.notify();
     }
+
+    fn disk_room(&self) -> DiskRoom {
+        self.disk_room.get()
+    }
 }
 
 impl NodeContext {
-    /// Returns whether the disk has no space for another segment of the log, or for the memtables.
-    pub(crate) fn lacks_space(&self, log: &wal::LogWriter) -> bool {
-        !log.stats().has_reserve || self.is_flush_blocked.load(Ordering::Relaxed)
+    /// Returns whether the disk has no room for more data, or for the memtables.
+    pub(crate) fn lacks_space(&self) -> bool {
+        self.disk_room.get() < DiskRoom::ForData || self.is_flush_blocked.load(Ordering::Relaxed)
     }
 
     /// Creates the state of a node. See [`TablesContext::new`] for `network`.
@@ -107,10 +112,15 @@ impl NodeContext {
         published: Arc<PublishedCatalog>,
         network: (Option<Arc<dyn Transport>>, IncarnationKey),
         failed_entries: FailedEntries,
+        disk_room: RoomGauge,
     ) -> NodeContext {
         let runner = Arc::new(EventLoopRunner::new());
         let maintenance = Arc::<WakeSignal>::default();
-        let host = Arc::new(NodeThreads { runner: runner.clone(), maintenance: maintenance.clone() });
+        let host = Arc::new(NodeThreads {
+            runner: runner.clone(),
+            maintenance: maintenance.clone(),
+            disk_room: disk_room.clone(),
+        });
         let tables =
             TablesContext::new(env, settings.tables_settings(), recovered, published.clone(), host, network);
         let tables = Arc::new(tables);
@@ -142,7 +152,7 @@ impl NodeContext {
             serves_clients: AtomicBool::new(false),
             is_drained: AtomicBool::new(false),
             resigned_until: Mutex::default(),
-            is_disk_full: AtomicBool::new(false),
+            disk_room,
             is_flush_blocked: AtomicBool::new(false),
             was_rejected: AtomicBool::new(false),
             is_maintenance_paused: AtomicBool::new(false),

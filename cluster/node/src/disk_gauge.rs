@@ -50,9 +50,10 @@ impl DiskGauge {
     }
 }
 
-/// Returns the share of a device that is not free, in percent.
-pub(crate) fn used_percent(DiskSpace { total_bytes, free_bytes }: DiskSpace) -> u64 {
-    (u128::from(total_bytes.saturating_sub(free_bytes)) * 100 / u128::from(total_bytes.max(1))) as u64
+/// Returns the share of a device that is not free, in percent: that of its bytes or of its inodes, whichever is higher.
+pub(crate) fn used_percent(space: DiskSpace) -> u64 {
+    let used_bytes = space.total_bytes.saturating_sub(space.usable_bytes());
+    (u128::from(used_bytes) * 100 / u128::from(space.total_bytes.max(1))) as u64
 }
 
 fn next_level(before: DiskLevel, space: DiskSpace, nearly_full_percent: u64) -> DiskLevel {
@@ -74,8 +75,9 @@ mod tests {
     fn a_disk_becomes_roomy_only_well_below_the_level_at_which_it_stopped() {
         let mut level = Roomy;
         let levels = [79, 80, 85, 84, 60, 59, 79].map(|used: u64| {
-            level =
-                next_level(level, DiskSpace { total_bytes: 100 << 50, free_bytes: (100 - used) << 50 }, 85);
+            let space =
+                DiskSpace { total_bytes: 100 << 50, free_bytes: (100 - used) << 50, ..DiskSpace::default() };
+            level = next_level(level, space, 85);
             level
         });
         assert_eq!(levels, [Roomy, High, NearlyFull, High, High, Roomy, Roomy]);

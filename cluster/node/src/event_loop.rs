@@ -323,7 +323,6 @@ impl EventLoop {
     /// Runs one tick, which stands for 50 ms.
     pub(crate) fn tick(&mut self) {
         let Some(raft_transport) = &mut self.raft_transport else { return };
-        self.context.is_disk_full.store(!self.log.stats().has_reserve, Ordering::Relaxed);
         let lost = raft_transport.tick(&self.context, &self.log, &self.groups);
         let is_given_up = raft_transport.is_given_up();
         for node in lost {

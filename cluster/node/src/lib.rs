@@ -90,13 +90,13 @@ mod wake_signal;
 use std::{sync::Arc, thread::JoinHandle};
 
 use api::{
-    Action, CompletionFuture, IndexEntryBuilder, NodeDescriptor, NodeState, Permit, Resource, StateMachine,
-    Store,
+    Action, CompletionFuture, IndexEntryBuilder, NodeDescriptor, NodeState, Permit, Resource,
+    StateMachine, Store,
 };
 use catalog::{CatalogCommand, CommandProposer};
 use core_types::{Error, ErrorKind, GroupId, TableId, Token};
 use runtime::{Env, sync::Mutex};
-use wal::{LogWorker, LogWriter};
+use wal::{DiskRoom, LogWorker, LogWriter};
 
 pub use api::AdvertisedAddresses;
 pub use bootstrap::{BootstrapConfig, NodeStatus};
@@ -355,10 +355,14 @@ impl Node {
         self.node_core.repairer.update_gauges();
     }
 
-    /// Returns whether the disk has no space for another segment of the write-ahead log, or for the memtables. The node
-    /// rejects writes soon, or already does.
+    /// Returns whether the node rejects the writes that add data, because its disk has no room for them.
     pub fn is_disk_full(&self) -> bool {
-        self.node_core.context.lacks_space(&self.node_core.log)
+        self.node_core.context.lacks_space()
+    }
+
+    /// Returns whether the disk can keep obsolete files for a restore point, without becoming full.
+    pub fn has_room_for_restore_points(&self) -> bool {
+        !self.is_disk_full() && self.shared().disk_room.get() >= DiskRoom::ForRestorePoints
     }
 
     /// Returns whether the disk is so slow that this node leaves the leadership of its Raft groups to others.

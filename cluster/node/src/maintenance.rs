@@ -65,6 +65,8 @@ pub(crate) struct MaintenanceWorker {
     floor: Lsn,
     /// New value for `floor`.
     wanted_floor: Option<Lsn>,
+    /// The segment that was active when a full disk last made all older segments due for removal.
+    shortened_in: u64,
     disk: Disk,
     /// Loaded by the first check, so that the start of a node does not wait for it.
     erasure: Option<Erasure>,
@@ -84,6 +86,7 @@ impl MaintenanceWorker {
             // Segments of earlier starts count as well. Otherwise the log of a node that restarts often could grow
             // without limit.
             wanted_floor: (stats.segments > retained_segments).then_some(stats.next_lsn),
+            shortened_in: 0,
             context,
             log,
             clock: env.clock.clone(),
@@ -138,6 +141,8 @@ impl MaintenanceWorker {
         }
         self.next_check =
             now + CHECK_INTERVAL.min(self.context.settings.erasure_interval / CHECKS_PER_ERASURE);
+        self.disk.keep_ballast();
+        self.log.measure_room();
         stored_time::update(&self.disk, &self.clock, &mut self.stored_time);
         self.context.tables.store.lsm().sweep_for_space(now);
         let wall_time = Duration::from_micros(self.clock.wall_micros());
@@ -259,6 +264,11 @@ impl MaintenanceWorker {
             && bytes + keep <= stats.bytes
         {
             self.wanted_floor = Some(lsn.max(self.wanted_floor.unwrap_or_default()));
+        }
+        // On a full disk, the segments take the space that clients and compactions need.
+        if self.context.lacks_space() && stats.segments > 1 && self.shortened_in != stats.active_segment {
+            self.shortened_in = stats.active_segment;
+            self.wanted_floor = Some(stats.next_lsn);
         }
         let after_damage = Lsn(self.context.wanted_log_floor.load(Ordering::Relaxed));
         if let Some(floor) =

@@ -10,9 +10,13 @@ use bytes::Bytes;
 use catalog::{CatalogCommand, decode_result, replica_placement::place_range};
 use core_types::{Error, GroupId, MemoryReservation, NodeId};
 use rpc::ServiceId;
+use wal::DiskRoom;
 
 use crate::{context::NodeContext, event_loop::Event, leader_calls::LeaderCalls};
 use multi_raft::replica::ReplicaShared;
+
+/// Size up to which an entry may use the end of the WAL's last segment, in bytes. The drop of a table is smaller.
+const SMALL_ENTRY_BYTES: usize = 4 << 10;
 
 /// Implements [`api::StateMachines`].
 pub(crate) struct StateMachinesHandle {
@@ -34,8 +38,10 @@ impl StateMachinesHandle {
         proposal: Proposal,
         completion: Completion<Bytes>,
     ) {
-        let Proposal { entry, frees_memory, leader_only } = proposal;
-        match self.admit(group, entry.len(), frees_memory) {
+        let needed_room = room_for(&proposal);
+        let Proposal { entry, frees_memory, leader_only, .. } = proposal;
+        let admitted = self.context.tables.check_room(needed_room);
+        match admitted.and_then(|()| self.admit(group, entry.len(), frees_memory)) {
             Ok(reservation) => {
                 self.context.post(Event::Propose { group, entry, leader_only, completion, reservation })
             }
@@ -65,7 +71,7 @@ impl StateMachinesHandle {
     }
 
     fn is_disk_full(&self) -> bool {
-        self.context.is_disk_full.load(Ordering::Relaxed)
+        self.context.disk_room.get() < DiskRoom::ForData
     }
 
     fn admit(&self, group: GroupId, bytes: usize, frees_memory: bool) -> Result<MemoryReservation, Error> {
@@ -84,6 +90,17 @@ impl StateMachinesHandle {
     }
 }
 
+/// Returns the room that the disk must have for a proposal.
+fn room_for(proposal: &Proposal) -> DiskRoom {
+    if !proposal.frees_memory && !proposal.admits_readers {
+        DiskRoom::ForData
+    } else if proposal.entry.len() > SMALL_ENTRY_BYTES {
+        DiskRoom::ForDeletions
+    } else {
+        DiskRoom::ForSmallEntries
+    }
+}
+
 fn disk_full() -> Error {
     Error::busy("the disk of this node is full: use another node, or free some space")
 }
@@ -91,8 +108,6 @@ fn disk_full() -> Error {
 impl api::StateMachines for StateMachinesHandle {
     fn propose(&self, permit: Permit, group: GroupId, proposal: Proposal, completion: Completion<Bytes>) {
         match permit.check(Action::Write, Resource::StateMachine(group)) {
-            // Another node would commit the entry, but this one might never apply it, and could not answer the client.
-            Ok(()) if !proposal.frees_memory && self.is_disk_full() => completion.complete(Err(disk_full())),
             Ok(()) => self.propose_unchecked(group, proposal, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
@@ -131,13 +146,13 @@ impl api::StateMachines for StateMachinesHandle {
         if replicas.is_empty() {
             return completion.complete(Err(Error::busy("this node knows no active node yet")));
         }
-        let entry = CatalogCommand::CreateRange { store, number, replicas }.encode().into();
+        let entry = Bytes::from(CatalogCommand::CreateRange { store, number, replicas }.encode());
         let decode = move |result: Result<Bytes, Error>| {
             completion.complete(result.and_then(|result| decode_result(&result)?.map(drop)));
         };
         self.propose_unchecked(
             CATALOG_GROUP,
-            Proposal { entry, frees_memory: true, leader_only: false },
+            Proposal { frees_memory: true, ..entry.into() },
             on_completion(decode),
         );
     }

@@ -109,12 +109,17 @@ impl Index {
         Ok(*output.downcast().expect("the body has returned this type"))
     }
 
-    /// Works like [`Index::run`], for a body whose only errors are those of the store.
+    /// Works like [`Index::run`], for the node's own work, whose only errors are those of the store. A full disk
+    /// accepts this work, because deleted objects leave the disk only through it.
     pub(crate) async fn run_task<T: Send + 'static>(
         &self,
         freshness: Freshness,
         body: impl Fn(&mut IndexTransaction) -> IndexResult<T> + Send + Sync + 'static,
     ) -> Result<T, Error> {
+        let body = move |transaction: &mut IndexTransaction| {
+            transaction.is_deletion = true;
+            body(transaction)
+        };
         self.run(freshness, body).await.map_err(|error| match error {
             ObjectError::Store(error) => error,
             other => Error::bug(format!("a task of the index has failed with {other:?}")),
@@ -175,6 +180,9 @@ impl Index {
             {
                 output =
                     Err(Error::busy("this node does not know the time yet: see `holdfast status`").into());
+            }
+            if transaction.is_deletion {
+                transaction.kv.count_as_deletion();
             }
             (output, transaction.kv)
         };

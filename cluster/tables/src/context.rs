@@ -27,7 +27,7 @@ use runtime::{
     sync::{Mutex, RwLock},
 };
 use transport::{NoPeers, Transport};
-use wal::LogWriter;
+use wal::{DiskRoom, LogWriter};
 
 use crate::{
     batch_log_ages::UnfinishedBatches,
@@ -465,9 +465,27 @@ impl TablesContext {
         Ok(reservation)
     }
 
-    /// Reserves memory for mutations: see [`TablesContext::admit`].
+    /// Checks that the disk has room for mutations, and reserves their memory: see [`TablesContext::admit`].
     pub(crate) fn admit_mutations(&self, mutations: &[Mutation]) -> Result<MemoryReservation, Error> {
+        self.check_room_for(mutations)?;
         self.admit(mutations.iter().map(Mutation::memory_bytes).sum())
+    }
+
+    pub(crate) fn check_room_for(&self, mutations: &[Mutation]) -> Result<(), Error> {
+        let adds_data = mutations.iter().any(Mutation::adds_data);
+        self.check_room(if adds_data { DiskRoom::ForData } else { DiskRoom::ForDeletions })
+    }
+
+    /// Fails as busy unless the disk has the room that a write needs. The writes to tables and to state machines all
+    /// pass this check, which keeps the last space for deletions and starts.
+    pub fn check_room(&self, needed: DiskRoom) -> Result<(), Error> {
+        if self.host.disk_room() >= needed {
+            return Ok(());
+        }
+        reject(
+            "disk",
+            "the disk of this node is full: delete data, free some space, or use another node".into(),
+        )
     }
 }
 

@@ -28,7 +28,7 @@ use multi_raft::settings::InjectedBug;
 use quorum::WriteRound;
 use rpc::ServiceId;
 use runtime::panics::critical;
-use wal::LogWriter;
+use wal::{DiskRoom, LogWriter};
 
 use crate::{
     context::TablesContext,
@@ -175,6 +175,7 @@ impl TablesHandle {
         check_key_lengths(request.key.len(), longest.unwrap_or(0))?;
         let bytes = partition_bytes(&request.key) + increments_bytes(&request.increments);
         self.check_record(bytes)?;
+        self.context.check_room(DiskRoom::ForData)?;
         self.context.admit(bytes)
     }
 
@@ -193,6 +194,8 @@ impl TablesHandle {
     fn admit_conditional(&self, permit: Permit, cas: &CasRequest) -> Result<MemoryReservation, Error> {
         permit.check(Action::Write, Resource::Table(cas.table))?;
         self.context.check_not_lost(cas.table, || token_range(&cas.key))?;
+        // Even a conditional deletion stores the state of its Paxos round.
+        self.context.check_room(DiskRoom::ForData)?;
         let reservation = self.context.admit(ROUND_BYTES + cas.key.len())?;
         self.context.check_schema().map(|()| reservation)
     }

@@ -2,6 +2,7 @@
 
 use api::Completion;
 use core_types::{Hlc, Lsn};
+use wal::DiskRoom;
 
 use crate::paxos_event::PaxosEvent;
 
@@ -13,6 +14,9 @@ pub trait TablesHost: Send + Sync {
 
     /// Wakes maintenance, because there may be something to flush, compact or drop.
     fn wake_maintenance(&self);
+
+    /// Returns which writes the node's disk still takes.
+    fn disk_room(&self) -> DiskRoom;
 }
 
 /// An event for the event loop.

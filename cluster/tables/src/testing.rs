@@ -32,6 +32,10 @@ impl TablesHost for TestHost {
     fn post(&self, _event: TablesEvent) {}
 
     fn wake_maintenance(&self) {}
+
+    fn disk_room(&self) -> wal::DiskRoom {
+        wal::DiskRoom::ForRestorePoints
+    }
 }
 
 impl CommandProposer for TestHost {

@@ -153,6 +153,18 @@ impl Mutation {
         }
     }
 
+    /// Returns whether the mutation writes a value, and does not only delete. A value that has expired in the first
+    /// second of 1970 only deletes: the indexes of CQL remove their entries with such values.
+    pub fn adds_data(&self) -> bool {
+        self.changes.iter().any(|change| match change {
+            PartitionChange::Row { cells, elements, .. } => {
+                let cells = cells.iter().map(|(_, cell)| cell);
+                cells.chain(elements.iter().map(|element| &element.cell)).any(|cell| cell.is_live(1))
+            }
+            PartitionChange::DeleteRows { .. } | PartitionChange::DeletePartition { .. } => false,
+        })
+    }
+
     /// Returns the approximate size of the mutation in memory and in the write-ahead log, in bytes. Admission control
     /// uses this size to limit the memory of concurrent writes.
     pub fn memory_bytes(&self) -> usize {

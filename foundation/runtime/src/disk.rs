@@ -11,6 +11,7 @@
 //!
 //! [`Disk::encrypted`] returns a disk that encrypts its files.
 
+mod ballast;
 mod encrypted_disk;
 mod encrypted_file;
 mod encryption;
@@ -24,6 +25,7 @@ mod page_writer;
 mod pages;
 mod real;
 mod simulated;
+mod space;
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -35,6 +37,7 @@ pub use fault::{DiskFault, DiskOperation, FaultEffect, FaultOccurrence, FaultPar
 pub use key_ring::MasterKey;
 pub use page_writer::PageWriter;
 pub use simulated::{CrashPoint, SimDisk};
+pub use space::DiskSpace;
 
 /// Name of the file that [`Disk::lock`] locks.
 pub const LOCK_FILE: &str = "LOCK";
@@ -54,23 +57,6 @@ enum Kind {
     Real(Arc<real::RootDirectory>),
     Ram(memory::SharedMemoryDisk),
     Encrypted(Arc<encrypted_disk::EncryptedDisk>),
-}
-
-/// The space of a device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DiskSpace {
-    /// Size of the device without the space that its file system reserves, in bytes. `df` computes its percentage from this too.
-    pub total_bytes: u64,
-    /// Number of bytes that can still be written.
-    pub free_bytes: u64,
-}
-
-impl DiskSpace {
-    /// Returns the space for files that may be refused. The WAL and compactions need the rest: a twentieth of the device,
-    /// but at least 128 MiB and at most 2 GiB.
-    pub fn spare_bytes(&self) -> u64 {
-        self.free_bytes.saturating_sub((self.total_bytes / 20).clamp(128 << 20, 2 << 30))
-    }
 }
 
 /// An open file, for reading and writing at offsets.
@@ -194,7 +180,8 @@ impl Disk {
             Kind::Real(root) => root.space(),
             Kind::Ram(ram) => {
                 let state = ram.state();
-                Ok(DiskSpace { total_bytes: state.capacity_bytes, free_bytes: state.free_bytes() })
+                let total_bytes = state.capacity_bytes;
+                Ok(DiskSpace { total_bytes, free_bytes: state.free_bytes(), ..DiskSpace::default() })
             }
             Kind::Encrypted(disk) => disk.below.space(),
         }
@@ -413,9 +400,13 @@ impl Disk {
     /// either the old content or `bytes`. The method first writes a file `name.new`, and then renames it to `name`.
     ///
     /// # Errors
-    /// [`DiskError::Full`] means that the content has not changed. After any other error, the file may have the old or
-    /// the new content.
+    /// [`DiskError::Full`] means that the content has not changed, although the [ballast](Disk::keep_ballast) has lent
+    /// its space. After any other error, the file may have the old or the new content.
     pub fn replace_atomically(&self, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
+        self.with_space_of_ballast(|| self.replace_once(name, bytes))
+    }
+
+    fn replace_once(&self, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
         let fresh = format!("{name}.new");
         match self.remove(&fresh) {
             Ok(()) | Err(DiskError::NotFound { .. }) => {}

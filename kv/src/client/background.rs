@@ -118,6 +118,6 @@ async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
         _ => return false,
     };
     let proposal =
-        Proposal { entry: Entry::Collect(collect).encode(), frees_memory: true, leader_only: true };
+        Proposal { frees_memory: true, leader_only: true, ..Entry::Collect(collect).encode().into() };
     link.propose(range, proposal).await.is_ok() && is_full
 }

@@ -99,7 +99,7 @@ impl Queues {
             let entry = Entry::Dequeue(part.to_vec()).encode();
             match self
                 .link
-                .propose(RangeId::FIRST, Proposal { entry, frees_memory: true, leader_only: true })
+                .propose(RangeId::FIRST, Proposal { frees_memory: true, leader_only: true, ..entry.into() })
                 .await
             {
                 // The records of the log are smaller than usual.

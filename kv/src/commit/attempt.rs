@@ -96,9 +96,10 @@ impl Attempt {
         Attempt { metadata, ..Attempt::of_parts((RangeId::FIRST, decision), parts, |_| frees_memory) }
     }
 
-    /// Lets a node accept the decision although its disk is full.
+    /// Lets a node accept all parts although its disk is full.
     pub(crate) fn despite_full_disk(mut self) -> Attempt {
-        self.decision.1.frees_memory = true;
+        let parts = self.prepares.iter_mut().chain([&mut self.decision]);
+        parts.for_each(|(_, proposal)| proposal.frees_memory = true);
         self
     }
 

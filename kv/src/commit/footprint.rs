@@ -45,6 +45,8 @@ pub(crate) struct Footprint {
     pub(crate) request: Option<Bytes>,
     /// Pairs of a written key and a field that gets the commit timestamp, in ascending order.
     pub(crate) fields: Vec<(Vec<u8>, TimestampField)>,
+    /// See [`KvTransaction::count_as_deletion`](crate::KvTransaction::count_as_deletion).
+    pub(crate) counts_as_deletion: bool,
     pub(crate) is_cancelled: Option<CancelCheck>,
 }
 

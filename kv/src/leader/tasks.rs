@@ -103,7 +103,9 @@ impl Services<'_> {
                 Ok(Answer { timestamp: replica.newest(), index: replica.index(), content: verdict.encode() })
             }
             Call::Propose { entry, frees_memory } => Ok(Answer::of(
-                link.propose(replica.id, Proposal { entry, frees_memory, leader_only: true }).await?.encode(),
+                link.propose(replica.id, Proposal { frees_memory, leader_only: true, ..entry.into() })
+                    .await?
+                    .encode(),
             )),
             Call::Query { timestamp, query } => {
                 if replica.readable_until() < timestamp {

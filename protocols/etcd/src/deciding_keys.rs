@@ -22,9 +22,9 @@ use crate::{
 impl DecidingGroup for EtcdService {
     async fn decide(&self, timestamp: u64, oldest_pending: u64, request: Bytes) -> Result<bool, Error> {
         let decide = Decide { timestamp, oldest_pending, request: DecisionRequest::decode(request).ok() };
-        let entry = Entry::from(Command::Decide(decide)).encode_to_vec().into();
+        let entry = Bytes::from(Entry::from(Command::Decide(decide)).encode_to_vec());
         // The transaction holds locks until it is decided, so a full disk must not stop the entry.
-        let proposal = Proposal { entry, frees_memory: true, leader_only: false };
+        let proposal = Proposal { frees_memory: true, ..entry.into() };
         let result = future_of(|completion| self.group.propose(&Principal::Node, proposal, completion));
         let outcome = Outcome::decode(self.proposals.count(result).await?)?;
         Ok(outcome.response.map_err(store_error)?[..] == [1])

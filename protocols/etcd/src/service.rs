@@ -153,7 +153,7 @@ impl EtcdService {
         if !leader_only && entry.len() > self.settings.max_request_bytes {
             return Err(errors::REQUEST_TOO_LARGE);
         }
-        let proposal = Proposal { entry, frees_memory, leader_only };
+        let proposal = Proposal { frees_memory, leader_only, ..entry.into() };
         let result = future_of(|completion| self.group.propose(principal, proposal, completion));
         let result = self.proposals.count(result).await.map_err(|error| refusal(principal, error))?;
         let outcome = Outcome::decode(result)?;

@@ -79,7 +79,26 @@ impl ProtocolRecords {
     pub async fn update<E: From<SqlError>>(
         &self,
         key: &str,
+        change: impl FnMut(Option<Bytes>) -> Result<Option<Vec<u8>>, E>,
+    ) -> Result<(), E> {
+        self.commit_change(key, change, false).await
+    }
+
+    /// Works like [`ProtocolRecords::update`], for a record that a deletion needs. The caller must limit the number of
+    /// such records.
+    pub async fn update_despite_full_disk<E: From<SqlError>>(
+        &self,
+        key: &str,
+        change: impl FnMut(Option<Bytes>) -> Result<Option<Vec<u8>>, E>,
+    ) -> Result<(), E> {
+        self.commit_change(key, change, true).await
+    }
+
+    async fn commit_change<E: From<SqlError>>(
+        &self,
+        key: &str,
         mut change: impl FnMut(Option<Bytes>) -> Result<Option<Vec<u8>>, E>,
+        counts_as_deletion: bool,
     ) -> Result<(), E> {
         loop {
             let (transaction, own_key) = (self.0.begin().await.map_err(sql_error)?, record_key(key));
@@ -90,6 +109,9 @@ impl ProtocolRecords {
                 None => transaction.delete(record_key(key)),
             };
             written.map_err(sql_error)?;
+            if counts_as_deletion {
+                transaction.count_as_deletion();
+            }
             match transaction.commit().await {
                 Err(KvError::Conflict) => {}
                 committed => return Ok(committed.map_err(sql_error)?),

@@ -8,6 +8,7 @@
 //! - [`LogWriter`] accepts records from many callers. A single thread writes them in batches, with one sync per batch,
 //!   and reports each result in order.
 //! - [`LogPause`] keeps the files unchanged for a moment, for a restore point.
+//! - [`RoomGauge`] shows which writes the disk still takes.
 //! - `format` and `control` describe the bytes on disk. `recovery` decides what is kept after a crash.
 //! - [`verify()`] reads the whole log and reports every fault. [`check_segment`] checks a part of a log that is in use.
 //!
@@ -16,6 +17,7 @@
 #![warn(missing_docs)]
 
 mod control;
+mod disk_room;
 mod error;
 mod format;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -32,6 +34,7 @@ mod worker;
 mod writer;
 mod writer_thread;
 
+pub use disk_room::{DiskRoom, RoomGauge};
 pub use error::LogError;
 pub use log::{FOLDER, Log, LogStats, segment_name};
 pub use pause::{LogPause, PauseCallback};

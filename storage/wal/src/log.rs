@@ -22,7 +22,7 @@ use metrics::{Counter, Gauge, Histogram};
 use runtime::{Clock, Disk, DiskError, File, PageWriter};
 
 use crate::{
-    LogError, LogSettings,
+    DiskRoom, LogError, LogSettings, RoomGauge,
     control::ControlState,
     format::{self, BATCH_HEADER, BatchHeader, BatchKind, SEGMENT_HEADER, SegmentHeader},
 };
@@ -86,6 +86,9 @@ pub struct Log {
     /// Error after which the log accepts no more operations. All further operations fail with this error.
     pub(crate) failed: Option<String>,
     pub(crate) stats: LogStats,
+    pub(crate) room: RoomGauge,
+    /// Value of `stats.bytes` at which `room` is due for a new measurement.
+    pub(crate) measures_at_bytes: u64,
     pub(crate) log_metrics: LogMetrics,
 }
 
@@ -357,6 +360,19 @@ impl Log {
             Some(_) => self.limits.batch_bytes + HEADER,
             None => self.data_end().saturating_sub(self.active.end),
         }
+    }
+
+    /// Measures the room on the disk if that is due. `available_bytes` is the result of [`Log::available_bytes`].
+    pub(crate) fn measure_room(&mut self, available_bytes: u64) {
+        const MEASUREMENTS_PER_SEGMENT: u64 = 8;
+        let segment_bytes = self.settings.segment_bytes;
+        let has_reserve = self.reserve.is_some();
+        if has_reserve && self.room.get() >= DiskRoom::ForData && self.stats.bytes < self.measures_at_bytes {
+            return;
+        }
+
+        self.measures_at_bytes = self.stats.bytes + segment_bytes / MEASUREMENTS_PER_SEGMENT;
+        self.room.set(self.disk.space().ok(), has_reserve, available_bytes, segment_bytes);
     }
 
     /// Returns statistics of the log.

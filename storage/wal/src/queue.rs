@@ -41,6 +41,8 @@ pub(crate) struct Queue {
     pub(crate) trims: BTreeMap<StreamId, Lsn>,
     /// Id of a segment that must get no further records.
     pub(crate) ending_segment: Option<u64>,
+    /// `true` if the log must measure the disk, although it has written little.
+    pub(crate) wants_measurement: bool,
     /// LSN of the next accepted record.
     pub(crate) next: Lsn,
     /// Number of bytes that were accepted and are not durable yet, including the batch that is being written.

@@ -19,7 +19,7 @@ use core_types::{Decoder, Error, Lsn, StreamId};
 use runtime::{Disk, DiskError, Entropy, File};
 
 use crate::{
-    Log, LogError, LogSettings, LogStats,
+    Log, LogError, LogSettings, LogStats, RoomGauge,
     control::ControlState,
     format::{self, BatchKind, SEGMENT_HEADER, SegmentHeader, SegmentHeaderError, StoredBatch},
     log::{ActiveSegment, FOLDER, LogMetrics, RESERVE, Segment, SizeLimits, begin_segment, segment_name},
@@ -80,6 +80,8 @@ impl Log {
             dirty: false,
             failed: None,
             stats: LogStats::default(),
+            room: RoomGauge::default(),
+            measures_at_bytes: 0,
             log_metrics: LogMetrics::new(),
         };
         log.remove_segments(&dropped);
@@ -180,6 +182,8 @@ fn create_log(
         dirty: false,
         failed: None,
         stats: LogStats::default(),
+        room: RoomGauge::default(),
+        measures_at_bytes: 0,
         log_metrics: LogMetrics::new(),
     };
     log.ensure_reserve();

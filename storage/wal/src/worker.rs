@@ -117,6 +117,9 @@ impl LogWorker {
             self.appends.append(&mut queue.appends);
         }
         self.shared.waiting.store(0, Ordering::Relaxed);
+        if mem::take(&mut queue.wants_measurement) {
+            self.log.measures_at_bytes = 0;
+        }
         (mem::take(&mut queue.trims), queue.ending_segment.take())
     }
 
@@ -193,6 +196,7 @@ impl LogWorker {
     /// became durable, in bytes.
     fn publish(&mut self, written: u64) {
         let available_bytes = self.log.available_bytes();
+        self.log.measure_room(available_bytes);
         let stats = self.log.stats();
         let mut queue = self.shared.lock();
         queue.unwritten -= written;

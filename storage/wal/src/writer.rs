@@ -27,7 +27,7 @@ use runtime::{
 };
 
 use crate::{
-    Log, LogError, LogStats, LogWorker, PauseCallback, format,
+    Log, LogError, LogStats, LogWorker, PauseCallback, RoomGauge, format,
     queue::{AppendCallback, PendingAppend, Queue, SharedQueue},
     writer_thread::WriterThread,
 };
@@ -81,6 +81,8 @@ struct Handle {
     max_record_bytes: u64,
     max_batch_bytes: u64,
     queue_bytes: u64,
+    room: RoomGauge,
+    segment_ids: Arc<Mutex<BTreeSet<u64>>>,
     thread: Mutex<Option<JoinHandle<Result<(), LogError>>>>,
 }
 
@@ -103,17 +105,20 @@ impl LogWriter {
 
     /// Creates a writer without a thread. Records are written only by [`LogWorker::step`].
     pub fn manual(mut log: Log) -> (LogWriter, LogWorker) {
+        let available_bytes = log.available_bytes();
+        log.measure_room(available_bytes);
         let queue = Queue {
             body: Vec::new(),
             appends: Vec::new(),
             trims: BTreeMap::new(),
             next: log.next_lsn(),
             unwritten: 0,
-            available_bytes: log.available_bytes(),
+            available_bytes,
             stats: log.stats(),
             asleep: None,
             wanted_pauses: VecDeque::new(),
             ending_segment: None,
+            wants_measurement: false,
             is_paused: false,
             closing: false,
             ended: None,
@@ -128,6 +133,8 @@ impl LogWriter {
             max_record_bytes: log.settings.max_record_bytes,
             max_batch_bytes: log.limits.batch_bytes,
             queue_bytes: log.settings.queue_bytes,
+            room: log.room.clone(),
+            segment_ids: log.segment_ids.clone(),
             thread: Mutex::new(None),
         };
         let log_worker = LogWorker::new(log, shared);
@@ -244,6 +251,23 @@ impl LogWriter {
     /// Returns statistics of the log, updated after each batch.
     pub fn stats(&self) -> LogStats {
         self.0.shared.lock().stats
+    }
+
+    /// Returns the ids of the segments that the log needs, whether or not their files exist.
+    pub fn segment_ids(&self) -> BTreeSet<u64> {
+        self.0.segment_ids.lock().clone()
+    }
+
+    /// Returns the gauge that shows which writes the disk still takes.
+    pub fn room(&self) -> &RoomGauge {
+        &self.0.room
+    }
+
+    /// Asks the log's thread to update [`LogWriter::room`], because other files may have filled the disk.
+    pub fn measure_room(&self) {
+        let mut queue = self.0.shared.lock();
+        queue.wants_measurement = true;
+        self.0.shared.notify(queue);
     }
 
     /// Returns the number of bytes that are accepted and not yet durable.

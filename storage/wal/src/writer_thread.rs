@@ -20,7 +20,7 @@ use std::{sync::atomic::Ordering, time::Duration};
 
 use runtime::Clock;
 
-use crate::{LogError, LogWorker, worker::StepResult};
+use crate::{DiskRoom, LogError, LogWorker, worker::StepResult};
 
 /// The thread that owns the log.
 pub(crate) struct WriterThread {
@@ -195,12 +195,13 @@ impl WriterThread {
                 && (has_appends
                     || !queue.trims.is_empty()
                     || queue.ending_segment.is_some()
+                    || queue.wants_measurement
                     || !queue.wanted_pauses.is_empty())
             {
                 return false;
             }
             queue.asleep = Some(0);
-            if queue.stats.has_reserve && !is_disk_full {
+            if self.log_worker.log.room.get() >= DiskRoom::ForData && !is_disk_full {
                 queue = shared.wakeup.wait(queue);
             } else {
                 let (woken, has_timed_out) = shared.wakeup.wait_timeout(queue, FULL_DISK_POLL);

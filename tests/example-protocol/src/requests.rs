@@ -110,7 +110,7 @@ impl NoteService {
     pub(crate) fn remove_expired(&self) {
         for (name, version) in self.notes.take_expired() {
             let proposal =
-                Proposal { entry: expiry_entry(&name, version), frees_memory: true, leader_only: true };
+                Proposal { frees_memory: true, leader_only: true, ..expiry_entry(&name, version).into() };
             let notes = self.notes.clone();
             // If the note is gone or was written again, there is nothing to retry.
             let ended = on_completion(move |_| notes.retry(&name));

@@ -102,8 +102,10 @@ fn a_full_disk_drops_the_waiting_point_before_writes_are_rejected() {
         assert_eq!(runtime::time::timeout(Duration::ZERO, &mut upload).await, None);
         assert_ne!(links(), [""; 0]);
 
-        sim.set_capacity(0);
-        while !node.is_disk_full() {
+        // A sixth of the disk stays free.
+        disk.create("other", 5 << 20).unwrap();
+        sim.set_capacity(sim.used_bytes() / 5 * 6);
+        while node.has_room_for_restore_points() {
             write().await.unwrap();
         }
         assert_eq!(upload.await.unwrap_err().kind, ErrorKind::Busy);

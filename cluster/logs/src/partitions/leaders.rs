@@ -12,6 +12,7 @@ use api::{PartitionLeader, on_completion};
 use catalog::reconcile::CAUGHT_UP_ENTRIES;
 use core_types::{Error, GroupId, NodeId};
 use multi_raft::{replica::RaftReplica, wal_records::BOOTSTRAP_TERM};
+use wal::DiskRoom;
 
 use super::{
     Partition, Partitions,
@@ -175,7 +176,9 @@ impl Partitions {
         if role.is_unfit || role.is_drained || !is_reached {
             // The next round tries again.
             let _ = self.transfer_leaderships();
-        } else if self.ticks >= self.leaders.resigned_until.max(START_TICKS) {
+        } else if self.ticks >= self.leaders.resigned_until.max(START_TICKS)
+            && self.wal.room().get() >= DiskRoom::ForData
+        {
             self.request_preferred_leaderships();
         }
     }

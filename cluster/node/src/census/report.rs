@@ -87,17 +87,22 @@ pub(crate) struct DataSizes {
 pub(crate) struct DiskReport {
     total_bytes: u64,
     free_bytes: u64,
+    #[serde(default)]
+    total_inodes: u64,
+    #[serde(default)]
+    free_inodes: u64,
 }
 
 impl From<DiskSpace> for DiskReport {
-    fn from(DiskSpace { total_bytes, free_bytes }: DiskSpace) -> DiskReport {
-        DiskReport { total_bytes, free_bytes }
+    fn from(DiskSpace { total_bytes, free_bytes, total_inodes, free_inodes }: DiskSpace) -> DiskReport {
+        DiskReport { total_bytes, free_bytes, total_inodes, free_inodes }
     }
 }
 
 impl DiskReport {
     pub(crate) fn space(self) -> DiskSpace {
-        DiskSpace { total_bytes: self.total_bytes, free_bytes: self.free_bytes }
+        let DiskReport { total_bytes, free_bytes, total_inodes, free_inodes } = self;
+        DiskSpace { total_bytes, free_bytes, total_inodes, free_inodes }
     }
 }
 
@@ -281,7 +286,7 @@ impl Reporter {
             relays: status.relays.clone(),
             damaged: self.context.damage.report(),
             max_peers: self.context.settings.max_peers,
-            is_disk_full: self.context.lacks_space(&self.log),
+            is_disk_full: self.context.lacks_space(),
             live_peers: status.peers.iter().filter(|peer| peer.alive).map(clocks).collect(),
             replicas: status.groups.into_iter().map(replica).collect(),
             replica_faults: range_faults(&cluster, &status.ranges, current),

@@ -159,7 +159,7 @@ impl EventLoop {
 /// Returns `false` if the node is drained, has a full disk, or has just handed over its leaderships.
 fn is_willing(context: &NodeContext) -> bool {
     !context.is_drained.load(Ordering::Relaxed)
-        && !context.is_disk_full.load(Ordering::Relaxed)
+        && !context.lacks_space()
         && context.clock.time_since_boot() >= *context.resigned_until.lock()
 }
 

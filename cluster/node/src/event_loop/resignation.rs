@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
-use api::{Cluster, on_completion};
+use api::{Cluster, DiskLevel, on_completion};
 use core_types::NodeId;
 use multi_raft::replica::ReplicaStatus;
+use wal::DiskRoom;
 
 use super::EventLoop;
 
@@ -15,7 +16,11 @@ const UNFIT_TIME: Duration = Duration::from_secs(60);
 impl EventLoop {
     /// Returns whether this node would slow down the groups that it leads.
     pub(super) fn is_unfit_to_lead(&self, cluster: &Cluster) -> bool {
-        self.context.lacks_space(&self.log) || cluster.has_slow_disk(cluster.local)
+        // While all disks are nearly full, moving leaders would only interrupt the reads and the deletions.
+        let has_room = |node: &NodeId| cluster.disk_level(*node) < DiskLevel::NearlyFull;
+        let is_too_full = (self.context.lacks_space() && cluster.live_nodes.keys().any(has_room))
+            || self.context.disk_room.get() < DiskRoom::ForDeletions;
+        is_too_full || cluster.has_slow_disk(cluster.local)
     }
 
     /// Begins to transfer the leadership of each state machine and range that has a fit successor.

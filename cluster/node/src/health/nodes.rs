@@ -9,6 +9,9 @@ use crate::{
     disk_gauge::used_percent,
 };
 
+/// Share of the used inodes from which on the status warns, in percent.
+const INODES_WARNING_PERCENT: u64 = 80;
+
 pub(super) fn problems(census: &Census) -> Vec<String> {
     let mut problems = Vec::new();
     for node in census.cluster.remaining_nodes() {
@@ -34,7 +37,7 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     problems
 }
 
-/// Names the nodes that have too few file descriptors for the connections with all others, or less room than others.
+/// Names the nodes that have too few file descriptors for the connections with all others, less room than others, or few inodes.
 pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
     let peers = census.cluster.remaining_nodes().count().saturating_sub(1);
     let of_descriptors = census.reports.iter().filter_map(move |(id, report)| {
@@ -54,7 +57,15 @@ pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
             used_percent(report.disk?.space())
         ))
     });
-    of_descriptors.chain(of_disks)
+    // `df` shows free space then, so the operator would not find the cause.
+    let of_inodes = census.reports.iter().filter_map(|(id, report)| {
+        let space = report.disk?.space();
+        let percent = used_percent(space);
+        (space.is_limited_by_inodes() && percent >= INODES_WARNING_PERCENT).then(|| {
+            format!("the disk of node {id} has used {percent} % of its inodes: delete objects, or enlarge the disk")
+        })
+    });
+    of_descriptors.chain(of_disks).chain(of_inodes)
 }
 
 /// Says what to do about the nodes that no other node hears from.
@@ -73,7 +84,7 @@ fn reported_problems(census: &Census, id: NodeId, report: &NodeReport) -> Vec<St
     let mut problems = Vec::new();
     if report.is_disk_full {
         problems.push(format!(
-            "the disk of node {id} is full: free some space there, so that the node can write again"
+            "the disk of node {id} is full: delete data or free some space there, so that the node can write again"
         ));
     }
     let unheard =

@@ -233,7 +233,9 @@ mod tests {
         let partition = census.topics.iter().next().unwrap().partitions[0].group;
         for (id, report) in &mut census.reports {
             report.sizes.replicas.extend((id.0 < 4).then_some((partition, 300 * MIB)));
-            report.disk = Some(runtime::DiskSpace { total_bytes: 1_000 * MIB, free_bytes: 328 * MIB }.into());
+            let space =
+                runtime::DiskSpace { total_bytes: 1_000 * MIB, free_bytes: 328 * MIB, ..Default::default() };
+            report.disk = Some(space.into());
         }
         let refusal = check_decommissions(&census, &[NodeId(3)]).unwrap_err().message;
         assert!(refusal.contains("node 4 would get about 300 MiB and has room for 200 MiB"), "{refusal}");

@@ -8,7 +8,10 @@ use std::collections::BTreeMap;
 
 use core_types::{Decoder, Error, GroupId, Hlc, Lsn, Mutation, NodeId, StreamId};
 use logs::RecoveredLogs;
-use lsm::{TableStore, tree::WorkStatus};
+use lsm::{
+    TableStore,
+    tree::{TreeError, WorkStatus},
+};
 use multi_raft::{
     replica::RecoveredReplica,
     wal_records::{self, IncarnationId, RaftRecord},
@@ -86,10 +89,14 @@ impl ReplayResult {
 
     /// Flushes memtables if too many are frozen. Purges no tombstones, because the rest of the log may contain values
     /// that they delete.
-    fn flush_memtables(&self, tables: &TableStore) -> Result<(), Error> {
+    fn flush_memtables(&mut self, tables: &TableStore) -> Result<(), Error> {
         while tables.lsm().compaction_debt().frozen_bytes > self.frozen_bytes_max {
-            if tables.lsm().run_maintenance(8 << 20, &|_| None)? == WorkStatus::Done {
-                break;
+            match tables.lsm().run_maintenance(8 << 20, &|_| None) {
+                Ok(WorkStatus::More) => {}
+                Ok(WorkStatus::Done) => break,
+                // The previous process has had the same memtables in memory, and only a running node can free the disk.
+                Err(TreeError::DiskFull) => self.frozen_bytes_max = u64::MAX,
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(())

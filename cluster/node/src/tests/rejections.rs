@@ -20,7 +20,7 @@ fn change(store: &Store, change: SchemaChange) -> api::CompletionFuture<std::syn
     future_of(|done| store.catalog.change_schema(permit, change, &store.catalog.schema(), done))
 }
 
-fn drop_table(store: &Store) -> api::CompletionFuture<std::sync::Arc<api::Schema>> {
+pub(super) fn drop_table(store: &Store) -> api::CompletionFuture<std::sync::Arc<api::Schema>> {
     change(store, SchemaChange::DropTable { keyspace: "s".into(), name: "t".into() })
 }
 
@@ -35,7 +35,7 @@ fn fill_queue(store: &Store, table: core_types::TableId) {
 }
 
 /// Returns a mutation that writes a row with `bytes` bytes.
-fn row(table: core_types::TableId, key: u64, bytes: usize) -> core_types::Mutation {
+pub(super) fn row(table: core_types::TableId, key: u64, bytes: usize) -> core_types::Mutation {
     let cells = vec![(core_types::ColumnId(2), core_types::Cell::live(1, Bytes::from(vec![0; bytes])))];
     let change = core_types::PartitionChange::Row { clustering: Bytes::new(), cells, elements: Vec::new() };
     core_types::Mutation { table, key: Bytes::copy_from_slice(&key.to_le_bytes()), changes: vec![change] }
@@ -120,7 +120,7 @@ fn a_disk_counts_as_full_while_it_has_space_for_the_log_but_not_for_the_memtable
         sim.set_capacity(capacity);
         node.step_maintenance();
         assert!(node.node_core.log.stats().has_reserve);
-        assert_eq!(node.node_core.context.lacks_space(&node.node_core.log), is_full);
+        assert_eq!(node.node_core.context.lacks_space(), is_full);
     }
 }
 
@@ -207,7 +207,8 @@ fn a_round_fails_if_its_table_is_dropped() {
     assert_eq!(answer.block().unwrap_err().kind, ErrorKind::NotFound);
 }
 
-/// A node that cannot write its first records returns an error instead of waiting forever.
+/// A node that cannot write its first records returns an error instead of waiting forever. Clients cannot fill the log
+/// so far: see `full_disk`.
 #[test]
 #[ignore = "cargo xtask test --long models"]
 fn a_start_on_a_full_disk_fails() {
@@ -215,16 +216,10 @@ fn a_start_on_a_full_disk_fails() {
     let mut node =
         ManualNode::start(&simulated_env(disk.clone(), 1), tiny(), tally(), AdvertisedAddresses::new())
             .unwrap();
-    let table = power_cut::define(&mut node);
     sim.set_capacity(30 << 10);
     // Fill the disk until it has no space even for the smallest record.
-    for _ in 0..1_000 {
-        for number in 0..8 {
-            let (done, _answer) = completion();
-            power_cut::write(node.store(), table, number, done);
-            _ = stories::offer(&node, number);
-            node.run_until_idle().unwrap();
-        }
+    while node.node_core.log.append(multi_raft::wal_records::TABLES, &[], Box::new(drop)).is_ok() {
+        node.step_log().unwrap();
     }
     drop(node);
     let started = Node::start(&real_time_env(disk, 2), tiny(), tally(), AdvertisedAddresses::new());

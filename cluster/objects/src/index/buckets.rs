@@ -84,6 +84,7 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
 
 /// Takes a step in the deletion of an empty bucket. Returns `false` if it has only aborted some uploads.
 pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexResult<bool> {
+    transaction.is_deletion = true;
     let bucket = find_for(transaction, ObjectAction::DeleteBucket, &access::whole(name))?;
     let (entries, all_uploads) = (records::entry(bucket.root, &[]), records::all_uploads(bucket.root));
     if transaction.has_any(&entries, &[])? {

@@ -111,6 +111,8 @@ pub(crate) struct IndexTransaction {
     pub(super) is_migrated: bool,
     /// `true` once [`IndexTransaction::now_us`] was called.
     pub(super) uses_time: Cell<bool>,
+    /// `true` if the transaction deletes something for its caller, so that a full disk accepts its other writes too.
+    pub(super) is_deletion: bool,
     /// Time by which versions, uploads and locks expire: see [`runtime::Clock::expiry_micros`].
     pub(crate) expiry_us: u64,
 }
@@ -137,6 +139,7 @@ impl IndexTransaction {
             content_start: if spreads_contents { first_id.to_be_bytes()[0] } else { 0 },
             is_migrated: false,
             uses_time: Cell::new(false),
+            is_deletion: false,
             expiry_us,
         }
     }

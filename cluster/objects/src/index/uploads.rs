@@ -98,6 +98,7 @@ pub(crate) fn abort(
     key: &str,
     id: UploadId,
 ) -> IndexResult<()> {
+    transaction.is_deletion = true;
     let unused = end(transaction, root, key, id)?;
     contents::release(transaction, &Vec::from_iter(unused.into_values()))
 }

@@ -253,6 +253,7 @@ pub(crate) fn delete(
     bucket: &Bucket,
     deletion: &ObjectDeletion,
 ) -> IndexResult<Result<DeletedObject, ObjectError>> {
+    transaction.is_deletion = true;
     delete_with_events(transaction, bucket, deletion, [EventKind::Delete, EventKind::DeleteMarkerCreated])
 }
 

@@ -78,6 +78,7 @@ impl TablesHandle {
         let known_rings = groups.iter().flat_map(|group| &group.rings);
         known_rings.for_each(|(table, version)| add_ring(&mut rings, *table, *version));
         let parts: Vec<Mutation> = groups.into_iter().flat_map(|group| group.mutations).collect();
+        self.context.check_room_for(&parts)?;
         // The batch is in memory twice: as parts, and in the record.
         let bytes = parts.iter().map(Mutation::memory_bytes).sum::<usize>();
         let reservation = self.context.admit(2 * bytes)?;

@@ -95,7 +95,12 @@ impl RootDirectory {
         let status = unsafe { status.assume_init() };
         let bytes = |blocks: u64| blocks.saturating_mul(status.f_frsize);
         let used = status.f_blocks.saturating_sub(status.f_bfree);
-        Ok(DiskSpace { total_bytes: bytes(used + status.f_bavail), free_bytes: bytes(status.f_bavail) })
+        Ok(DiskSpace {
+            total_bytes: bytes(used + status.f_bavail),
+            free_bytes: bytes(status.f_bavail),
+            total_inodes: status.f_files,
+            free_inodes: status.f_favail,
+        })
     }
 
     pub(super) fn make_folder(&self, name: &str) -> Result<(), DiskError> {

@@ -267,6 +267,20 @@ mod tests {
         with_value.map(|cell| Cell { value: Some(Bytes::new()), ..cell.clone() }).collect()
     }
 
+    #[test]
+    fn a_full_disk_takes_a_removal() {
+        let copy = Cell { timestamp: 1, ttl_seconds: 0, expires_at_seconds: 0, value: Some(Bytes::new()) };
+        let adds_data = |cell| {
+            let change = PartitionChange::Row {
+                clustering: Bytes::new(),
+                cells: vec![(HINT, cell)],
+                elements: Vec::new(),
+            };
+            Mutation { table: TableId(1), key: Bytes::new(), changes: vec![change] }.adds_data()
+        };
+        assert!(!adds_data(without(&copy, None).unwrap()) && adds_data(copy));
+    }
+
     proptest! {
         /// Tests that a removal never hides an entry that later writes need, whatever their timestamps are.
         #[test]

@@ -172,8 +172,7 @@ impl GroupCoordinator {
         rates: Vec<(Direction, Option<u64>)>,
     ) -> Result<(), Error> {
         let frees_memory = rates.iter().all(|(_, rate)| rate.is_none());
-        let proposal =
-            Proposal { entry: store::quotas_entry(entity, rates), frees_memory, leader_only: false };
+        let proposal = Proposal { frees_memory, ..store::quotas_entry(entity, rates).into() };
         self.submit(proposal, ()).await.map(drop)
     }
 
@@ -196,7 +195,7 @@ impl GroupCoordinator {
         let memory = self.store.admit(user, growth, ErrorCode::KafkaStorageError)?;
         let entry = store::window_entry((id, user), (key, version), window);
         // Clients repeat their requests after both errors.
-        match self.submit(Proposal { entry, frees_memory: growth == 0, leader_only: false }, memory).await {
+        match self.submit(Proposal { frees_memory: growth == 0, ..entry.into() }, memory).await {
             Ok(result) if result.is_empty() => Ok(()),
             Ok(_) => Err(ErrorCode::NotLeaderOrFollower),
             Err(_) => Err(ErrorCode::KafkaStorageError),
@@ -210,8 +209,7 @@ impl GroupCoordinator {
         values: Vec<(String, Option<i64>)>,
     ) -> Result<(), Error> {
         let frees_memory = values.iter().all(|(_, value)| value.is_none());
-        let proposal =
-            Proposal { entry: store::configs_entry(resource, values), frees_memory, leader_only: false };
+        let proposal = Proposal { frees_memory, ..store::configs_entry(resource, values).into() };
         let result = self.submit(proposal, ()).await?;
         result
             .is_empty()
@@ -261,7 +259,7 @@ impl GroupCoordinator {
     ) -> CompletionFuture<Bytes> {
         let frees_memory = change.frees_memory();
         let entry = store::group_entry(id, user, change);
-        self.submit(Proposal { entry, frees_memory, leader_only: true }, held)
+        self.submit(Proposal { frees_memory, leader_only: true, ..entry.into() }, held)
     }
 
     /// Proposes an entry. Keeps `held` until the entry is applied or has failed, even if its client leaves.
@@ -288,7 +286,7 @@ impl GroupCoordinator {
         };
         self.raft_group.propose(
             &Principal::Node,
-            Proposal { entry, frees_memory, leader_only: true },
+            Proposal { entry, frees_memory, admits_readers: true, leader_only: true },
             on_completion(report),
         );
     }
@@ -393,7 +391,7 @@ impl GroupCoordinator {
             None
         };
         let entry = store::transaction_entry(id, user, self.clock.wall_millis(), change.clone());
-        let applied = self.submit(Proposal { entry, frees_memory, leader_only }, (memory, turn));
+        let applied = self.submit(Proposal { frees_memory, leader_only, ..entry.into() }, (memory, turn));
         let result = applied.await.map_err(|_| ErrorCode::CoordinatorNotAvailable)?;
         decode(&result).map_err(|_| ErrorCode::UnknownServerError)?
     }

@@ -91,7 +91,8 @@ pub(super) async fn store(
         }
         _ => Ok(Some(record.clone())),
     };
-    service.records.update(&key(&operation.name), replace).await?;
+    // The operation may drop a table.
+    service.records.update_despite_full_disk(&key(&operation.name), replace).await?;
     match operation.name.rsplit_once("/operations/") {
         Some((resource, _)) if is_new => keep_newest(service, resource, MAX_KEPT).await,
         _ => Ok(()),

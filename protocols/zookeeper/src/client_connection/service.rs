@@ -73,6 +73,7 @@ impl Service {
         let proposal = Proposal {
             entry: entry.encode().into(),
             frees_memory: entry.transaction_kind.frees_memory(),
+            admits_readers: matches!(entry.transaction_kind, TransactionKind::CreateSession { .. }),
             // Only the leader decides which sessions and znodes have expired.
             leader_only: from.is_none(),
         };

@@ -4,7 +4,7 @@ use core_types::{ErrorKind, Lsn, StreamId};
 use runtime::{Clock, Disk, DiskKeys, Entropy};
 
 use super::{batch::RecordBatch, open, segments, tiny};
-use crate::{LogError, LogWriter, writer::AppendRejected};
+use crate::{DiskRoom, LogError, LogWriter, writer::AppendRejected};
 
 fn ignore() -> Box<dyn crate::AppendCallback> {
     Box::new(|_: Result<Lsn, core_types::Error>| {})
@@ -47,6 +47,39 @@ fn a_full_disk_rejects_appends_until_there_is_space() {
     assert_eq!(worker.step(), Ok(0));
     assert_eq!(writer.append(StreamId(1), &[7; 100], ignore()).unwrap(), Lsn(accepted + 1));
     assert_eq!(worker.step(), Ok(1));
+}
+
+#[test]
+fn the_room_shrinks_step_by_step_before_the_log_rejects_appends() {
+    let (disk, sim) = Disk::simulated(1);
+    sim.set_capacity(32 << 10);
+    let (writer, mut worker) = LogWriter::manual(open(&disk, tiny()).unwrap().0);
+    let mut levels = Vec::new();
+    while writer.append(StreamId(1), &[7; 10], ignore()).is_ok() {
+        levels.push((writer.room().get(), writer.stats().has_reserve));
+        worker.step().unwrap();
+    }
+    levels.dedup();
+    assert_eq!(
+        levels,
+        [
+            (DiskRoom::ForRestorePoints, true),
+            (DiskRoom::ForData, true),
+            (DiskRoom::ForDeletions, true),
+            (DiskRoom::ForDeletions, false),
+            (DiskRoom::ForSmallEntries, false)
+        ]
+    );
+
+    sim.set_capacity(64 << 10);
+    worker.step().unwrap();
+    assert_eq!(writer.room().get(), DiskRoom::ForRestorePoints);
+
+    // An idle log notices other files only on request.
+    disk.create("foreign", 28 << 10).unwrap();
+    writer.measure_room();
+    worker.step().unwrap();
+    assert_eq!(writer.room().get(), DiskRoom::ForDeletions);
 }
 
 #[test]

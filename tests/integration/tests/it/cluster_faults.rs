@@ -238,7 +238,7 @@ fn check_writes_are_refused(node: &Server, session: &mut Session) {
     // Smaller rows may still fit into the log.
     let insert = format!("INSERT INTO space.t (id, v) VALUES (1, '{}')", "v".repeat(250_000));
     let (code, message) = RawCqlConnection::open(node.cql()).query(&insert).unwrap().error().unwrap();
-    assert!(code == OVERLOADED && message.contains("disk is full"), "{code:#x}: {message}");
+    assert!(code == OVERLOADED && message.contains("disk of this node is full"), "{code:#x}: {message}");
 }
 
 /// Writes a large value to a znode four times. The caller repeats the call, so failures are ignored.

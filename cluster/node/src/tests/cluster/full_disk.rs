@@ -24,7 +24,7 @@ fn a_node_with_a_full_disk_rejects_proposals_at_once_and_catches_up_later() {
         voters.result_now().unwrap();
         cluster.members[2].sim.set_capacity(0);
         let mut rows = 0;
-        while !cluster.node(3).shared().is_disk_full.load(Ordering::Relaxed) {
+        while !cluster.node(3).shared().lacks_space() {
             assert!(rows < 1_000, "the disk never counts as full");
             let written = begin_write(&mut cluster, 1, row(table, rows), Consistency::Quorum);
             cluster.run_ticks(1);

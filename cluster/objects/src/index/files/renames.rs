@@ -29,6 +29,7 @@ pub(super) fn delete(
             .with(format!("`{path} is non empty': Directory is not empty"))
             .into());
     }
+    transaction.is_deletion = true;
     delete_node(transaction, path, node)
 }
 

@@ -8,9 +8,11 @@ use crate::{
     encryption::files_with,
     harness::{
         Server, ServerOptions,
-        cluster::LIMIT,
+        cluster::{LIMIT, await_problem},
         eventually, http,
         probes::{Probes, SMALL, selected_protocols, with_features},
+        server::can_mount,
+        skip,
     },
     need_python,
 };
@@ -84,6 +86,31 @@ fn rounds_of_erasure_end_on_a_node_without_data() {
 fn deleted_values_leave_the_disks_of_all_nodes() {
     need_python!();
     check_erasure(&super::three_nodes("promise-erasures", with_short_histories).nodes);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn a_full_disk_takes_the_reads_and_deletions_of_new_clients() {
+    need_python!();
+    if !can_mount() {
+        return skip("a test cannot mount a disk: user namespaces are disabled");
+    }
+    let options = with_short_histories(ServerOptions::new("promise-full-deletions").small_files());
+    let node = options.disk_of(200 << 20).start();
+    let mut probes = Probes::start(&selected_protocols(), slice::from_ref(&node), None);
+    probes.write_megabytes(0);
+    probes.run(json!(["store_for_erasure", [SMALL, 100_000, 100_000]]));
+
+    // This file leaves less than the node keeps for deletions, as its own data would.
+    let free_bytes = http::metric(node.http(), "holdfast_disk_free_bytes") as usize;
+    fs::write(node.data_seen_from_outside().join("other"), vec![1; free_bytes - (10 << 20)]).unwrap();
+    await_problem(slice::from_ref(&node), "the disk of node 1 is full");
+
+    probes.run(json!(["drop"]));
+    probes.connect([&node]);
+    probes.check();
+    probes.run(json!(["delete_oldest", 2]));
+    probes.check();
 }
 
 /// Returns the size of a node's SSTs.
