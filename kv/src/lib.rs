@@ -52,6 +52,7 @@ mod replica;
 mod settings;
 mod snapshot_pins;
 mod split;
+mod stored_keys;
 pub mod testing;
 #[cfg(test)]
 mod tests;
@@ -75,6 +76,7 @@ pub use locks::report::ReportedLock;
 pub use replica::window::MAX_WINDOW_BYTES;
 pub use settings::{InjectedKvBug, Settings, SplitSettings};
 pub use snapshot_pins::SnapshotPin;
+pub use stored_keys::{StoredKeys, StoredValue};
 pub use transaction::{KvSavepoint, KvTransaction};
 pub use uncommitted::changes::check_sizes;
 pub use uncommitted::private_keys::PRIVATE_KEYS;

@@ -14,7 +14,7 @@
 use core_types::{DecodeError, Decoder, Encoder, Error, Lsn, ReadTier};
 use crc_fast::CrcAlgorithm;
 use multi_raft::replica::Checkpoint;
-use runtime::{Disk, DiskError};
+use runtime::{Disk, DiskError, File};
 
 use crate::{
     compaction_state::CompactionProgress,
@@ -87,31 +87,53 @@ fn encode_run(out: &mut Encoder, run: &Run) {
     out.u32(checksum);
 }
 
+/// An open file, and what its last bytes say about its directory.
+pub(crate) struct Footer {
+    pub(crate) file: File,
+    /// Position of the directory, which follows the runs.
+    runs_bytes: u64,
+    length: u32,
+    checksum: u32,
+}
+
+fn damaged(number: u64, why: &str) -> Error {
+    Error::corrupt(format!("the file {} {why}", path(number)))
+}
+
+/// Reads the last bytes of a file.
+///
+/// # Errors
+/// `Corrupt` if the file is missing or cut short.
+pub(crate) fn read_footer(disk: &Disk, number: u64) -> Result<Footer, Error> {
+    let file = match disk.open(&path(number)) {
+        Err(DiskError::NotFound { .. }) => return Err(damaged(number, "is missing")),
+        file => file?,
+    };
+    let footer_at = file.len()?.checked_sub(FOOTER_BYTES).ok_or_else(|| damaged(number, "is too short"))?;
+    let mut footer = [0; FOOTER_BYTES as usize];
+    file.read_at(&mut footer, footer_at)?;
+
+    let mut footer = Decoder::new(&footer);
+    let length = footer.u32("length")?;
+    let checksum = footer.u32("checksum")?;
+    let runs_bytes = footer_at.checked_sub(length.into()).filter(|_| footer.rest() == MAGIC);
+    let runs_bytes = runs_bytes.ok_or_else(|| damaged(number, "does not end with a directory"))?;
+    Ok(Footer { file, runs_bytes, length, checksum })
+}
+
 /// Reads the directory of a file.
 ///
 /// # Errors
 /// `Corrupt` if the file is missing, or if its directory is damaged.
 pub(crate) fn read_directory(disk: &Disk, number: u64) -> Result<Vec<StoredPartition>, Error> {
-    let damaged = |why: &str| Error::corrupt(format!("the file {} {why}", path(number)));
-    let file = match disk.open(&path(number)) {
-        Err(DiskError::NotFound { .. }) => return Err(damaged("is missing")),
-        file => file?,
-    };
-    let footer_at = file.len()?.checked_sub(FOOTER_BYTES).ok_or_else(|| damaged("is too short"))?;
-    let mut footer = [0; FOOTER_BYTES as usize];
-    file.read_at(&mut footer, footer_at)?;
-    let mut footer = Decoder::new(&footer);
-    let length = footer.u32("length")?;
-    let checksum = footer.u32("checksum")?;
-    let runs_bytes = footer_at.checked_sub(length.into()).filter(|_| footer.rest() == MAGIC);
-    let runs_bytes = runs_bytes.ok_or_else(|| damaged("does not end with a directory"))?;
+    let Footer { file, runs_bytes, length, checksum } = read_footer(disk, number)?;
     let mut directory = vec![0; length as usize];
     file.read_at(&mut directory, runs_bytes)?;
     if checksum_of(&directory) != checksum {
-        return Err(damaged("has a damaged directory"));
+        return Err(damaged(number, "has a damaged directory"));
     }
     decode_directory(&directory, number, runs_bytes)
-        .map_err(|error| damaged(&format!("is not valid: {error}")))
+        .map_err(|error| damaged(number, &format!("is not valid: {error}")))
 }
 
 fn decode_directory(bytes: &[u8], number: u64, runs_bytes: u64) -> Result<Vec<StoredPartition>, DecodeError> {

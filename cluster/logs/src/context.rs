@@ -137,8 +137,8 @@ pub(crate) enum Event {
     },
     /// Another thread has prepared a message for a node.
     Send(NodeId, GroupId, GroupMessage),
-    /// A run in a file has a wrong checksum.
-    Damaged(GroupId, Run),
+    /// These runs have wrong checksums, or their files cannot be read.
+    Damaged(GroupId, Vec<Run>),
     /// The file with this number is damaged, but its runs that partitions still have are not.
     ReplaceFile(u64),
     MoveLeaders(Completion<bool>),
@@ -290,14 +290,26 @@ impl LogsContext {
         Ok(bytes)
     }
 
-    /// Returns the bytes of a run. If they are damaged, also asks for the run's repair.
+    /// Returns the bytes of a run. If they are damaged or missing, also asks for the run's repair.
     pub(crate) fn read_run(&self, group: GroupId, run: &Run, tier: ReadTier) -> Result<Bytes, DiskError> {
-        crate::batch_file::read_run(&self.env.disk, run, tier).inspect_err(|error| {
-            if let (DiskError::Corrupt { .. }, Some(file)) = (error, run.file()) {
-                self.host.report_damage(file);
-                self.post(Event::Damaged(group, run.clone()));
+        let read = crate::batch_file::read_run(&self.env.disk, run, tier);
+        let (Err(error), Some(file)) = (&read, run.file()) else { return read };
+
+        let error = match error {
+            // The run has moved meanwhile, or the read must not wait.
+            DiskError::NotFound { .. } if !self.files.read().contains(&file) => return read,
+            DiskError::Failed { .. } if tier == ReadTier::Memory => return read,
+            DiskError::NotFound { path } => {
+                DiskError::Corrupt { path: path.clone(), why: "the file is missing".to_owned() }
             }
-        })
+            error => error.clone(),
+        };
+        self.host.report_damage(file);
+        // Any other error may have passed soon, so the scrubber checks the file first.
+        if let DiskError::Corrupt { .. } = error {
+            self.post(Event::Damaged(group, vec![run.clone()]));
+        }
+        Err(error)
     }
 }
 

@@ -80,6 +80,11 @@ impl PartitionLog {
         self.runs.iter()
     }
 
+    /// Returns whether this is one of the runs, in its present place.
+    pub(crate) fn contains(&self, run: &Run) -> bool {
+        self.runs.get(self.runs.partition_point(|other| other.first_offset < run.first_offset)) == Some(run)
+    }
+
     /// Returns the memory of the batches that no file contains yet, in bytes.
     pub(crate) fn unflushed_bytes(&self) -> usize {
         self.unflushed_bytes

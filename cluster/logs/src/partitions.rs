@@ -52,7 +52,7 @@ use self::{
     lifecycle::{Install, Opening},
     moves::Moves,
     rewrite::Rewrite,
-    run_repair::RunRepair,
+    run_repair::RunRepairs,
 };
 use crate::{
     context::{Event, LogsContext, LogsEvent, PendingEntry, not_leader},
@@ -111,7 +111,7 @@ pub struct Partitions {
     leaders: Leaders,
     catch_ups: CatchUps,
     compactions: Compactions,
-    run_repair: Option<RunRepair>,
+    run_repairs: RunRepairs,
     moves: Moves,
     forwarded: Forwarded,
 }
@@ -191,7 +191,7 @@ impl Partitions {
             leaders: Leaders::default(),
             catch_ups: CatchUps::default(),
             compactions: Compactions::default(),
-            run_repair: None,
+            run_repairs: RunRepairs::default(),
             moves: Moves::default(),
             forwarded: Forwarded::default(),
         }
@@ -219,7 +219,7 @@ impl Partitions {
                 }
             }
             Event::Send(to, group, message) => self.messages.push((to, group, message)),
-            Event::Damaged(group, run) => self.begin_run_repair(group, run),
+            Event::Damaged(group, runs) => self.on_damaged_runs(group, runs),
             Event::ReplaceFile(number) => self.files.request_replacement(number),
             Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
             Event::FindFaults(completion) => completion.complete(Ok(self.find_faults())),

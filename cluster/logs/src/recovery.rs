@@ -51,12 +51,13 @@ impl RecoveredLogs {
         Ok(())
     }
 
-    /// Reads the directories of the batch files, after the last record. Removes the files that the manifest does not
-    /// name: they are obsolete, or the WAL still has their content.
+    /// Reads the directories of the batch files, after the last record. Returns the paths of the files that the
+    /// manifest does not name: they are obsolete, or the WAL still has their content. An outdated WAL would not name
+    /// live files either, so the caller removes them only after the rest of the start has agreed with the WAL.
     ///
     /// # Errors
     /// `Corrupt` if a file is missing, or if its directory is damaged.
-    pub fn read_files(&mut self, disk: &Disk) -> Result<(), Error> {
+    pub fn read_files(&mut self, disk: &Disk) -> Result<Vec<String>, Error> {
         for &number in &self.manifest.files {
             let mut file_bytes = 0;
             for mut newer in batch_file::read_directory(disk, number)? {
@@ -71,12 +72,12 @@ impl RecoveredLogs {
         for RecoveredPartition { stored, records } in self.partitions.values_mut() {
             records.retain(|(lsn, _)| stored.as_ref().is_none_or(|(newest, _)| *lsn > newest.covered));
         }
-        for number in batch_file::list(disk)? {
-            self.last_file = number;
-            if !self.files.contains_key(&number) {
-                disk.remove(&batch_file::path(number))?;
-            }
-        }
-        Ok(())
+        let present = batch_file::list(disk)?;
+        self.last_file = present.last().copied().unwrap_or(0);
+        Ok(present
+            .into_iter()
+            .filter(|number| !self.files.contains_key(number))
+            .map(batch_file::path)
+            .collect())
     }
 }

@@ -1,6 +1,6 @@
 //! Checks batch files, and begins the repair of damaged ones.
 
-use core_types::{GroupId, ReadTier};
+use core_types::{Error, GroupId, ReadTier};
 use runtime::Disk;
 
 use crate::{
@@ -75,18 +75,21 @@ impl LogsContext {
         first.map_or(Ok(bytes), Err)
     }
 
+    /// Checks only that a batch file exists and is not cut short. Returns its length.
+    pub fn check_file_end(&self, number: u64) -> Result<u64, Error> {
+        Ok(batch_file::read_footer(&self.env.disk, number)?.file.len()?)
+    }
+
     /// Begins to replace a damaged file. Returns the partitions that must first get runs from other replicas.
     /// Waits for the disk.
     pub fn repair_file(&self, number: u64) -> Vec<GroupId> {
         let mut damaged = Vec::new();
         for (group, log) in self.replicas() {
-            let runs: Vec<Run> =
+            let mut runs: Vec<Run> =
                 log.lock().runs().filter(|run| run.file() == Some(number)).cloned().collect();
-            if let Some(run) = runs
-                .into_iter()
-                .find(|run| batch_file::read_run(&self.env.disk, run, ReadTier::Disk).is_err())
-            {
-                self.post(Event::Damaged(group, run));
+            runs.retain(|run| batch_file::read_run(&self.env.disk, run, ReadTier::Disk).is_err());
+            if !runs.is_empty() {
+                self.post(Event::Damaged(group, runs));
                 damaged.push(group);
             }
         }

@@ -26,6 +26,7 @@
 //! - [`catch_up`]: keeps entries for followers that lag behind; `delayed_proposals`: lets writers wait for them.
 //! - `creation`: creates the group. `recovery`: rebuilds a replica from the WAL at startup.
 //! - `checkpoint`: runs a replica whose state is not in an LSM tree.
+//! - `offline_state`: computes the state of a replica whose node does not run.
 //! - `owner_steps`: removes the replica of a range, or lets it continue alone.
 //! - `shared_status`: publishes the status of the replica for other threads.
 //! - [`snapshot_transfer`]: sends and installs snapshots.
@@ -56,6 +57,7 @@ mod log_truncation;
 pub mod membership;
 pub mod message;
 mod message_batching;
+mod offline_state;
 mod outgoing_records;
 mod owner_steps;
 mod proposals;
@@ -90,6 +92,7 @@ use crate::{
 
 pub use self::checkpoint::Checkpoint;
 pub use self::halting::{EntryId, SkipStep};
+pub use self::offline_state::apply_whole_log;
 pub use self::outgoing_records::DurableEffect;
 pub use self::recovery::{EntryLocation, RecoveredReplica};
 pub use self::shared_status::ReplicaShared;

@@ -29,10 +29,14 @@ use crate::{
     logs_host::NodeLogsHost,
     raft_transport::RaftTransport,
     recovery::{
-        failed_entries::FailedEntries, quorum_loss::QuorumLossRecovery, replay::ReplayResult, restoration,
+        failed_entries::FailedEntries, missing_files, quorum_loss::QuorumLossRecovery, replay::ReplayResult,
+        restoration,
     },
     restore_points::Participant,
-    scrubber::service::{RequestedCheck, ScrubService},
+    scrubber::{
+        checks::FileOwners,
+        service::{RequestedCheck, ScrubService},
+    },
     state_machines::StateMachinesHandle,
     stored_time,
 };
@@ -52,9 +56,11 @@ pub(crate) fn assemble<L>(
     let restoration = restoration::load(&env.disk, &identity, &recovery)?;
     let failed_entries = FailedEntries::load(env.disk.clone(), settings.build_id)?;
     stored_time::resume(&env.disk, &env.clock);
+    missing_files::reject(&env.disk)?;
     let nonce = env.entropy.u64();
     let earlier_starts = incarnations::load_history(&env.disk)?;
-    let tables = TableStore::open(env.disk.clone(), settings.tree_settings())?;
+    let tables = TableStore::load(env.disk.clone(), settings.tree_settings())?;
+    tables.lsm().make_durable()?;
     let mut recovered = ReplayResult::new(&settings);
     let log =
         Log::open(env.disk.clone(), settings.log.clone(), &env.entropy, &mut |lsn, stream, payload| {
@@ -66,7 +72,7 @@ pub(crate) fn assemble<L>(
         Some(_) => recovered.incarnations.0.iter().map(|(node, _)| *node).collect(),
         None => Vec::new(),
     };
-    recovered.logs.read_files(&env.disk)?;
+    let obsolete_batch_files = recovered.logs.read_files(&env.disk)?;
     let found_at = log.next_lsn().0 - 1;
     let (log, log_handle) = run_log(log)?;
     let BootstrapConfig { transport, mut initial_members } = bootstrap_config;
@@ -155,10 +161,15 @@ pub(crate) fn assemble<L>(
         )));
     }
 
+    // Only now have the Raft groups confirmed that the manifest and the WAL belong together.
+    context.tables.store.lsm().remove_orphan_files()?;
+    obsolete_batch_files.iter().try_for_each(|path| env.disk.remove(path))?;
+
     event_loop.set_time();
 
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
-    let participant = Participant::start(env, identity, (&context, logs.clone()), log.clone());
+    let file_owners = Arc::new(FileOwners::new(reporter.clone(), logs.clone(), repairer.clone()));
+    let participant = Participant::start(env, identity, file_owners.clone());
     context.rpc.register(ServiceId::Census, Arc::new(reporter.clone()));
     context.rpc.register(ServiceId::Health, Arc::new(HealthService(reporter.clone())));
     context.rpc.register(ServiceId::SkipEntry, Arc::new(EntrySkipper(context.clone())));
@@ -193,8 +204,8 @@ pub(crate) fn assemble<L>(
         context,
         catalog,
         tables,
-        logs,
         repairer,
+        file_owners,
         requested_check,
         log,
         identity,

@@ -110,14 +110,7 @@ impl DamageList {
 
     pub(crate) fn remove(&self, file: &DataFile) {
         let mut entries = self.entries.lock();
-        if let (DataFile::Batches(_), Some(_)) = (file, entries.remove(file)) {
-            // A node repairs one run at a time, so the attempts for other batch files have failed meanwhile.
-            let mut others = entries.range_mut(DataFile::Batches(0)..=DataFile::Batches(u64::MAX));
-            if let Some((_, next)) = others.find(|(_, entry)| entry.damage.obstacle.is_none()) {
-                (next.due, next.pause) = (Duration::ZERO, Duration::ZERO);
-                self.signal.notify();
-            }
-        }
+        entries.remove(file);
         self.consents.lock().retain(|table, _| has_table(&entries, *table));
     }
 
@@ -189,21 +182,4 @@ impl DamageList {
 
 fn has_table(entries: &BTreeMap<DataFile, Entry>, table: TableId) -> bool {
     entries.values().any(|entry| entry.damage.data == [DamagedData::Table(table)])
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_repair_of_a_batch_file_lets_the_next_one_begin_at_once() {
-        let list = DamageList::default();
-        let files = [1, 2, 3, 4].map(DataFile::Batches);
-        files.iter().cloned().for_each(|file| list.add(file));
-        let attempts = || files.each_ref().map(|file| list.begin_attempt(file, Duration::ZERO));
-        assert_eq!([attempts(), attempts()], [[true; 4], [false; 4]]);
-        list.update(&files[0], |damage| damage.obstacle = Some("no other copy".to_owned()));
-        list.remove(&files[1]);
-        assert_eq!(attempts(), [false, false, true, false]);
-    }
 }

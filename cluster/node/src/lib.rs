@@ -66,6 +66,7 @@ mod identity;
 mod leader_calls;
 mod logs_host;
 mod maintenance;
+mod majorities;
 mod manual_driver;
 mod membership;
 mod outages;
@@ -90,11 +91,11 @@ mod wake_signal;
 use std::{sync::Arc, thread::JoinHandle};
 
 use api::{
-    Action, CompletionFuture, IndexEntryBuilder, NodeDescriptor, NodeState, Permit, Resource,
-    StateMachine, Store,
+    Action, CompletionFuture, IndexEntryBuilder, NodeDescriptor, NodeState, Permit, Resource, StateMachine,
+    Store,
 };
 use catalog::{CatalogCommand, CommandProposer};
-use core_types::{Error, ErrorKind, GroupId, TableId, Token};
+use core_types::{Error, ErrorKind, GroupId, NodeId, TableId, Token};
 use runtime::{Env, sync::Mutex};
 use wal::{DiskRoom, LogWorker, LogWriter};
 
@@ -119,6 +120,7 @@ pub use identity::{
 };
 pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};
+pub use majorities::has_majority_of_voters;
 pub use manual_driver::ManualDriver;
 pub use membership::admin_commands::AdminCommand;
 pub use multi_raft::{
@@ -139,8 +141,7 @@ pub use repair::{
 };
 pub use restore_points::{
     CapturedFile, CapturedPoint, FollowerReport, POINT_FOLDERS, PointCoordinator, PointDescription,
-    PointFailure, PointReceiver, StandbyStatus, UploadFailure, UploadStatus, has_majority_of_voters,
-    is_point_file,
+    PointFailure, PointReceiver, StandbyStatus, UploadFailure, UploadStatus, is_point_file,
 };
 pub use scrubber::service::{FileCheck, FileChecks};
 pub use settings::{Settings, UnnamedPlaces};
@@ -155,7 +156,7 @@ use crate::{
     context::NodeContext,
     event_loop::{Event, EventLoop},
     maintenance::MaintenanceWorker,
-    scrubber::{Scrubber, service::RequestedCheck},
+    scrubber::{Scrubber, checks::FileOwners, service::RequestedCheck},
     wake_signal::MaintenanceResult,
 };
 
@@ -173,8 +174,8 @@ struct NodeCore {
     context: Arc<NodeContext>,
     catalog: Arc<CatalogHandle>,
     tables: Arc<TablesHandle>,
-    logs: Arc<logs::LogsContext>,
     repairer: Arc<Repairer>,
+    file_owners: Arc<FileOwners>,
     requested_check: Arc<RequestedCheck>,
     log: LogWriter,
     identity: NodeIdentity,

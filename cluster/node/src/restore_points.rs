@@ -14,6 +14,9 @@
 //! Only two things decide what a start finds: the WAL and the manifest of the LSM trees. Other files never change, and
 //! count only when one of these two names them. Ingested SSTs change the manifest without maintenance. The point then
 //! fails, and the caller tries again.
+//!
+//! A node takes no part while a file that these two name is missing or cut short. With its answer to `resume`, it names the
+//! data of which it has no whole copy. For this data, it counts as absent.
 
 mod capture;
 mod captured_file;
@@ -25,7 +28,6 @@ mod participant;
 pub use capture::{POINT_FOLDERS, is_point_file};
 pub use captured_file::CapturedFile;
 pub use coordinator::{PointCoordinator, PointFailure};
-pub use gaps::has_majority_of_voters;
 pub use message::{FollowerReport, PointDescription, StandbyStatus, UploadFailure, UploadStatus};
 pub(crate) use participant::Participant;
 pub use participant::{CapturedPoint, PointReceiver};

@@ -1,12 +1,13 @@
 //! Checks all files of a node within two weeks, and repairs the damaged ones while other copies are still good (ADR 81).
 //!
 //! A *round* reads one file after the other, with pauses. `holdfast check files` begins a round without pauses.
-//! Damaged files go into the [list](crate::damage_list). Their repair is repeated until they have left it.
+//! Such a round ends only when the objects have compared their chunks with their index, which they otherwise do daily.
+//! Damaged and missing files go into the [list](crate::damage_list). Their repair is repeated until they have left it.
 //!
 //! [`checks`] and [`repairs`] know the kinds of files, and [`service`] takes the requests of the operator.
 //! The file `SCRUB` has the position of the round and the list, so that a start continues both. Backups leave it out.
 
-mod checks;
+pub(crate) mod checks;
 mod repairs;
 pub(crate) mod service;
 
@@ -40,6 +41,11 @@ const LIST_INTERVAL: Duration = Duration::from_millis(250);
 const MIN_FILE_BYTES: u64 = 16 << 10;
 /// Maximum number of files that a round keeps in memory.
 const MAX_QUEUED: usize = 100_000;
+/// Time between two looks at the comparison of the chunks, and the time without progress after which a round gives it up.
+const COMPARISON_INTERVAL: Duration = Duration::from_millis(50);
+const COMPARISON_LIMIT: Duration = Duration::from_secs(60);
+/// Maximum number of missing chunks that a round adds to the list. `holdfast status` counts the others.
+const MAX_MISSING_CHUNKS: usize = 100;
 
 /// The content of the file `SCRUB`. It needs no checksum, because a wrong value only changes when files are checked.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,7 +59,7 @@ struct Progress {
 
 /// Checks and repairs the files of a node. All times count from the boot.
 pub(crate) struct Scrubber {
-    owners: FileOwners,
+    owners: Arc<FileOwners>,
     list: Arc<DamageList>,
     requested: Arc<RequestedCheck>,
     progress: Progress,
@@ -65,14 +71,16 @@ pub(crate) struct Scrubber {
     is_queue_complete: bool,
     /// `true` if the operator waits for the round.
     is_urgent: bool,
+    /// While the round waits for the comparison of the chunks: its steps so far, and the time of the last one.
+    comparison: Option<(u64, Duration)>,
     next_file_at: Duration,
     next_repairs_at: Duration,
 }
 
 impl Scrubber {
-    /// Reads the progress of earlier starts, and the small files.
+    /// Reads the progress of earlier starts.
     pub(crate) fn new(node: &NodeCore) -> Scrubber {
-        let owners = FileOwners::new(node);
+        let owners = node.file_owners.clone();
         let stored = owners.disk.read(FILE, MAX_FILE_BYTES).ok();
         let progress: Progress =
             stored.and_then(|bytes| record::decode(&bytes, FILE).ok()).unwrap_or_default();
@@ -90,6 +98,7 @@ impl Scrubber {
             queue: Vec::new(),
             is_queue_complete: false,
             is_urgent: false,
+            comparison: None,
             next_file_at: now + MAX_PAUSE,
             next_repairs_at: now,
         }
@@ -104,6 +113,8 @@ impl Scrubber {
         if self.requested.begin() {
             self.begin_round();
             (self.is_urgent, self.next_file_at) = (true, Duration::ZERO);
+            self.comparison = None;
+            self.owners.context.objects.iter().for_each(|objects| objects.begin_comparison());
         }
         if self.next_file_at <= self.now() {
             self.next_file_at = self.continue_round() + self.now();
@@ -139,6 +150,9 @@ impl Scrubber {
         if self.queue.is_empty() && !self.is_queue_complete {
             self.fill_queue(&position);
         }
+        if self.queue.is_empty() && self.is_urgent && !self.finish_comparison() {
+            return COMPARISON_INTERVAL;
+        }
         self.progress.position = self.queue.pop();
         let Some(file) = self.progress.position.clone() else {
             (self.queue, self.is_urgent) = (Vec::new(), false);
@@ -154,6 +168,31 @@ impl Scrubber {
         let used_bytes = space.map_or(0, |space| space.total_bytes.saturating_sub(space.free_bytes));
         let bytes = bytes.max(MIN_FILE_BYTES);
         PERIOD.mul_f64(bytes as f64 / used_bytes.max(bytes) as f64).min(MAX_PAUSE)
+    }
+
+    /// Adds the missing chunks to the findings, once the objects have compared all volumes. Returns `false` until then.
+    fn finish_comparison(&mut self) -> bool {
+        let Some(objects) = self.owners.context.objects.clone() else { return true };
+        let progress = objects.comparison_progress(&self.owners.context.published.cluster());
+
+        if !progress.is_complete {
+            let now = self.now();
+            let last = self.comparison.filter(|(steps, _)| *steps == progress.steps);
+            let (_, advanced_at) = *self.comparison.insert(last.unwrap_or((progress.steps, now)));
+            if now < advanced_at + COMPARISON_LIMIT {
+                return false;
+            }
+            self.note_unchecked("the index of objects cannot be read, so chunks may be missing");
+        }
+
+        // The objects fetch a missing chunk at once, so the check of its file would come too late to name it.
+        let missing = objects.defective_chunks(MAX_MISSING_CHUNKS);
+        for chunk in progress.vanished.into_iter().filter(|chunk| !missing.contains(chunk)) {
+            self.note_damage(&DataFile::Chunk(chunk), "the file is missing".to_owned());
+            self.check(&DataFile::Chunk(chunk));
+        }
+        missing.into_iter().for_each(|chunk| _ = self.check(&DataFile::Chunk(chunk)));
+        true
     }
 
     fn fill_queue(&mut self, position: &DataFile) {

@@ -8,7 +8,8 @@
 //! - `incarnations` cuts the power many times in a row, and changes the wall clock between the starts.
 //! - `kills` kills the process of a node that uses real files.
 //! - `faults` makes each disk operation fail once.
-//! - `damage` flips bits on the disk.
+//! - `damage` flips bits on the disk. `missing_files` and `missing_chunks` delete files, or cut them short.
+//! - `full_disk` covers the deletions and starts on a disk that data has filled.
 //! - `rejections` covers rejected requests.
 //! - `counters` checks that counters are exact.
 //! - `truncate` covers tables that are truncated while requests are in progress.
@@ -28,9 +29,12 @@ mod cold_streams;
 mod counters;
 mod damage;
 mod faults;
+mod full_disk;
 mod incarnations;
 mod injected_bugs;
 mod kills;
+mod missing_chunks;
+mod missing_files;
 mod partitions;
 mod power_cut;
 mod rejections;
@@ -85,6 +89,19 @@ pub(crate) fn tiny() -> Settings {
     settings.log.queue_bytes = 7 << 10;
     settings
 }
+
+/// Replaces a file by its first half.
+fn cut_short(disk: &Disk, file: &str) {
+    let bytes = disk.read(file, 1 << 30).unwrap();
+    disk.replace_atomically(file, &bytes[..bytes.len() / 2]).unwrap();
+}
+
+fn delete(disk: &Disk, file: &str) {
+    disk.remove(file).unwrap();
+}
+
+/// The ways in which a file loses content without a flipped bit.
+const LOSSES: [fn(&Disk, &str); 2] = [delete, cut_short];
 
 /// A directory for real files, which is deleted if the test passes.
 struct Scratch(std::path::PathBuf);

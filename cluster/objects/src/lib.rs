@@ -14,6 +14,7 @@
 //! | `client`, `writer`, `registration`, `reader` | the operations of clients |
 //! | `files` | the operations of clients that see a file system (`docs/adr/0048-files.md`) |
 //! | `repairer` | work of each node: fetches missing and damaged chunks, removes garbage |
+//! | `comparison`, `stored_chunks` | find the chunks whose files have vanished, on a running node and on a stopped one |
 //! | `leader` | work of the index's leader: moves volumes, releases deleted content, ends leases, applies expiry rules |
 //!
 //! # Invariants
@@ -28,6 +29,7 @@
 
 mod chunk_service;
 mod client;
+mod comparison;
 mod context;
 mod files;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -44,10 +46,13 @@ mod registration;
 mod repairer;
 mod settings;
 mod store;
+mod stored_chunks;
 mod writer;
 
+pub use comparison::ComparisonProgress;
 pub use context::ObjectsHost;
 pub use kv::MAX_WINDOW_BYTES as INDEX_MEMORY_BYTES;
 pub use local::{ChunkStatus, LocalObjects};
 pub use settings::{InjectedObjectBug, Settings};
 pub use store::ObjectStore;
+pub use stored_chunks::find_missing_chunks;

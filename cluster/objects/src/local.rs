@@ -1,17 +1,22 @@
 //! Holds what one node stores of the objects: its ranges of the index, and its chunks.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::atomic::{AtomicBool, Ordering},
 };
 
 use api::{Cluster, StateMachine};
 use chunks::{ChunkFolder, ChunkId};
+use core_types::Error;
 use kv::KvStore;
-use runtime::{Env, sync::Mutex};
+use runtime::{
+    Env,
+    sync::{Mutex, MutexGuard},
+};
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    comparison::{Comparison, ComparisonProgress},
     index::metadata,
     settings::{InjectedObjectBug, Settings},
 };
@@ -32,6 +37,7 @@ pub struct LocalObjects {
     pub(crate) defects: Mutex<BTreeMap<ChunkId, Option<String>>>,
     /// `true` while this node does not know whether it has all its chunks.
     pub(crate) is_checking: AtomicBool,
+    comparison: Mutex<Comparison>,
     pub(crate) report_damage: Box<dyn Fn(ChunkId) + Send + Sync>,
 }
 
@@ -72,6 +78,7 @@ impl LocalObjects {
             settings,
             defects: Mutex::default(),
             is_checking: AtomicBool::new(true),
+            comparison: Mutex::default(),
             report_damage: Box::new(report_damage),
         }
     }
@@ -97,6 +104,60 @@ impl LocalObjects {
             lost_chunks: lost.clone().count(),
             lost_objects: lost.take(MAX_NAMED).cloned().collect(),
         }
+    }
+
+    /// Returns the state of the comparison of the chunk files with the index.
+    pub(crate) fn comparison(&self) -> MutexGuard<'_, Comparison> {
+        let mut comparison = self.comparison.lock();
+        if self.folder.take_foreign_change() {
+            comparison.repeat();
+        }
+        comparison
+    }
+
+    /// Begins to compare the chunk files with the index, and forgets the findings of earlier comparisons.
+    pub fn begin_comparison(&self) {
+        *self.comparison() = Comparison::default();
+    }
+
+    /// Returns the progress of the comparison. There is nothing to compare until the cluster has volumes.
+    pub fn comparison_progress(&self, cluster: &Cluster) -> ComparisonProgress {
+        let progress = self.comparison().progress();
+        ComparisonProgress { is_complete: progress.is_complete || cluster.volumes.is_empty(), ..progress }
+    }
+
+    /// Returns the volumes of which this node lacks a chunk, or which it has not compared yet.
+    pub fn incomplete_volumes(&self, cluster: &Cluster) -> BTreeSet<u32> {
+        // A pass notes its defects before it ends, so the defects are read last.
+        let all = 0..cluster.volumes.len() as u32;
+        let mut volumes = BTreeSet::from_iter(all.clone().filter(|it| !self.comparison().has_compared(*it)));
+
+        let defects = self.defects.lock();
+        volumes.extend(defects.keys().map(|chunk| chunk.volume));
+        volumes.extend(all.filter(|_| defects.len() >= MAX_DEFECTS));
+        volumes
+    }
+
+    /// Returns up to `limit` of the chunks that this node needs, and of which it has no good copy.
+    pub fn defective_chunks(&self, limit: usize) -> Vec<ChunkId> {
+        self.defects.lock().keys().take(limit).copied().collect()
+    }
+
+    /// Returns whether this node needs a chunk, and is known to have no good copy.
+    pub fn is_defective(&self, chunk: ChunkId) -> bool {
+        self.defects.lock().contains_key(&chunk)
+    }
+
+    /// Fails if the file of a chunk is missing or cut short, unless that is known already. Reports the damage then.
+    /// Waits for the disk.
+    pub fn check_end_of(&self, chunk: ChunkId) -> Result<(), Error> {
+        if self.is_defective(chunk) {
+            return Ok(());
+        }
+        self.folder.open(chunk).and_then(|file| file.check_end()).inspect_err(|_| {
+            self.note_defect(chunk, None);
+            (self.report_damage)(chunk);
+        })
     }
 
     /// Asks for a good copy of a damaged chunk. Returns `false` if an earlier attempt has shown that no node has one.

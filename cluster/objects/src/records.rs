@@ -46,6 +46,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) const BUCKET_COUNT: &[u8] = b"B";
 pub(crate) const BUCKETS: &[u8] = b"b";
+pub(crate) const CHUNKS: &[u8] = b"k";
 pub(crate) const RULES: &[u8] = b"l";
 pub(crate) const RELEASES: &[u8] = b"r";
 pub(crate) const PLACEMENTS: &[u8] = b"v";
@@ -281,11 +282,11 @@ pub(crate) fn release(time_us: u64, id: u128) -> Vec<u8> {
 }
 
 pub(crate) fn chunk(chunk: ChunkId) -> Vec<u8> {
-    [b"k", &chunk.to_bytes()[..]].concat()
+    [CHUNKS, &chunk.to_bytes()[..]].concat()
 }
 
 pub(crate) fn chunks_of(volume: u32) -> Vec<u8> {
-    [b"k", &volume.to_be_bytes()[..]].concat()
+    [CHUNKS, &volume.to_be_bytes()[..]].concat()
 }
 
 pub(crate) fn tasks(task: Task, node: NodeId) -> Vec<u8> {

@@ -7,7 +7,7 @@
 //! | a *pass* over the index's chunks of one volume | the volume's placement has changed |
 //! | a *sweep* over the local files | a writer was closed, or a volume has left |
 //!
-//! Passes and a sweep also run at the start, and once a day. One task does all this work, a page at a time. So no chunk
+//! Passes and a sweep also run at the start, once a day, and for each [comparison](crate::comparison). One task does all this work, a page at a time. So no chunk
 //! is removed between the check that it exists and the mark that the node has it.
 
 use std::{
@@ -133,7 +133,7 @@ impl Repairer {
     /// Closes the unused writers of this node, and begins the passes and the sweep that changes of the index require.
     async fn find_changes(&mut self) -> Result<(), Error> {
         // After a restart, the local index may be older than what this node has already marked.
-        let checks_all = self.now() >= self.check_all_at;
+        let checks_all = self.now() >= self.check_all_at || self.context.local.comparison().is_due();
         let freshness = if checks_all { Freshness::Current } else { Freshness::Local };
         let (context, node) = (self.context.clone(), self.node);
         let read = move |it: &mut IndexTransaction| {
@@ -152,6 +152,7 @@ impl Repairer {
                 self.is_sweep_due |= !self.owns(volume) && is_owner(&before, volume, node);
             }
         }
+        self.context.local.comparison().follow_passes(self.passes.keys().copied().collect(), checks_all);
         // A volume's former nodes get no removal tasks. Retiring the writer lets their sweeps remove its garbage.
         if !before.is_empty()
             && before != self.placements
@@ -239,7 +240,7 @@ impl Repairer {
             let mut unnamed = Vec::new();
             for (&chunk, is_named) in chunks.iter().zip(copies::are_named(it, &chunks)?) {
                 if is_named && !unnamed_earlier.contains(&chunk) {
-                    garbage.extend((!is_owner(&placements, chunk.volume, node)).then_some(chunk));
+                    garbage.extend(has_left(&placements, chunk.volume, node).then_some(chunk));
                 } else if is_final {
                     garbage.push(chunk);
                 } else if !copies::is_writer_open(it, chunk.writer)? {
@@ -322,7 +323,11 @@ impl Repairer {
                 self.find_missing(chunks).await?
             };
             self.is_routine &= bad.is_empty();
+            if !placement.is_moving() {
+                self.report_vanished(bad.clone()).await?;
+            }
             let fails = !self.fetch_all(bad).await.is_empty();
+            self.context.local.comparison().on_page(volume, after.is_none());
             has_failed |= fails;
             let pass = Pass { after, has_failed: fails || has_failed_before };
             complete.extend((after.is_none() && !pass.has_failed).then_some(volume));
@@ -332,6 +337,31 @@ impl Repairer {
         self.mark_moves(&complete).await?;
         self.passes.retain(|volume, _| !complete.contains(volume));
         Ok(!self.passes.is_empty() && !has_failed)
+    }
+
+    /// Reports those of the `missing` chunks that this node has had.
+    async fn report_vanished(&self, missing: Vec<ChunkId>) -> Result<(), Error> {
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let node = self.node;
+        let select = move |it: &mut IndexTransaction| {
+            let mut vanished = Vec::new();
+            for &chunk in &missing {
+                let has_had = copies::find(it, chunk)?.is_some() && !copies::must_fetch(it, node, chunk)?;
+                vanished.extend(has_had.then_some(chunk));
+            }
+            Ok(vanished)
+        };
+        let vanished = self.context.index.run_task(Freshness::Local, select).await?;
+
+        let local = &self.context.local;
+        let new = Vec::from_iter(vanished.iter().filter(|chunk| !local.is_defective(**chunk)));
+        if let Some(first) = new.first() {
+            tracing::error!("the files of {} chunks are missing, among them {}", new.len(), first.path());
+        }
+        vanished.iter().for_each(|chunk| local.comparison().add_vanished(*chunk));
+        Ok(())
     }
 
     /// Records in the index that this node has all chunks of these volumes. Skips volumes that are not moving.
@@ -413,8 +443,29 @@ fn is_owner(placements: &[ReplicaSet], volume: u32, node: NodeId) -> bool {
     placements.get(volume as usize).is_some_and(|placement| placement.added_by(node).is_some())
 }
 
+/// Returns whether the index places a volume on other nodes. A missing placement is no evidence of that.
+fn has_left(placements: &[ReplicaSet], volume: u32, node: NodeId) -> bool {
+    (volume as usize) < placements.len() && !is_owner(placements, volume, node)
+}
+
 /// Returns whether a chunk without a record counts as garbage. It does not if the index may have lost records.
 fn may_sweep(cluster: &Cluster) -> bool {
     let is_lost = |range: &ReplicaSet| range.moves.is_lost && RangeStore::Objects.has(range);
     catalog::SWEEPS.value_in(&cluster.settings) == 1 && !cluster.ranges.iter().any(is_lost)
+}
+
+#[cfg(test)]
+mod tests {
+    use catalog::testing::ids;
+    use core_types::GroupId;
+
+    use super::*;
+
+    #[test]
+    fn a_volume_has_left_only_if_its_placement_names_other_nodes() {
+        let placement =
+            |nodes| ReplicaSet { group: GroupId(0), replicas: ids(nodes), moves: Default::default() };
+        let placements = [placement(&[1, 2]), placement(&[2, 3])];
+        assert_eq!([0, 1, 2].map(|volume| has_left(&placements, volume, NodeId(1))), [false, true, false]);
+    }
 }

@@ -223,8 +223,12 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         {
             report::record(json!({ "point": format_time(time_ms) }));
             say!("uploaded the restore point {}", format_time(time_ms));
-            let incomplete =
-                || unanswered("this point is incomplete, because too many nodes are down".to_owned());
+            let incomplete = || {
+                unanswered(
+                    "this point is incomplete, because too many nodes are down or have damaged files"
+                        .to_owned(),
+                )
+            };
             return (complete_ms == Some(time_ms)).then_some(()).ok_or_else(incomplete);
         }
         polls = polls.wrapping_add(1);

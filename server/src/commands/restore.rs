@@ -59,8 +59,8 @@ pub(crate) struct RestoreArgs {
     /// Directory that holds the whole point while a keyspace is restored. The default is TMPDIR, or /tmp.
     #[arg(long, value_name = "DIR", requires = "keyspace")]
     work_dir: Option<PathBuf>,
-    /// Also restore a point that is incomplete because too many nodes were down, or whose files were already damaged on
-    /// the disk of their node. Also take an earlier point if the requested one is lost.
+    /// Also restore a point that is incomplete because too many nodes were down or damaged, or whose files were
+    /// already damaged on the disk of their node. Also take an earlier point if the requested one is lost.
     #[arg(long)]
     accept_loss: bool,
     #[command(flatten)]

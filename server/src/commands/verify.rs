@@ -17,7 +17,7 @@ pub(crate) fn verify(options: &DataDirectoryArgs) -> Result<(), ExitError> {
         say!("damaged: {damage}");
     }
     let verified = node::verify(&disk, &mut |finding| say!("{finding}"))?;
-    let node::VerifyStats { files, bytes, trees, records, faults } = verified;
+    let node::VerifyStats { files, bytes, trees, records, faults, .. } = verified;
     let faults = faults + u64::from(damaged_keys.is_some());
     report::record(json!({ "files": files, "bytes": bytes, "records": records, "faults": faults }));
     let read = format!("{files} files, {bytes} bytes, {trees} trees, {records} records in the log");

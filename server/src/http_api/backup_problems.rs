@@ -36,7 +36,10 @@ pub(crate) fn problems(report: &BackupReport) -> Vec<String> {
         problems.push(format!("no restore point has been uploaded for {}", age(report, since_ms)));
     }
     if last_ms > complete_ms {
-        problems.push("the last restore point is incomplete, because too many nodes took no part".to_owned());
+        problems.push(
+            "the last restore point is incomplete, because too many nodes took no part or had damaged files"
+                .to_owned(),
+        );
     }
     for (node, status) in &report.nodes {
         let problem = status.target_problem.iter().map(|problem| problem.replace(char::is_control, " "));

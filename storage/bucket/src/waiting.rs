@@ -112,6 +112,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    #[allow(clippy::disallowed_methods, reason = "the macro builds the runtime of the test")]
     async fn a_request_waits_for_ten_minutes_unless_its_failure_will_last() {
         let slow_down = Failure::overloaded("503 SlowDown").error;
         assert_eq!(send(false, &slow_down, 9).await, (true, 9));

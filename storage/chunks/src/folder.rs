@@ -4,7 +4,7 @@
 //! replaced. So a restore point needs no hard link for each chunk.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
         atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering::Relaxed},
@@ -21,6 +21,7 @@ use crate::{
     block::{BLOCK_BYTES, Blocks, TRANSFER_BYTES},
     descriptors::{Descriptor, Descriptors},
     id::{ChunkId, FOLDER},
+    name_digest::NameDigest,
     open_chunk::OpenChunk,
 };
 
@@ -50,6 +51,9 @@ struct Shared {
     pins: Mutex<BTreeMap<u64, Vec<ChunkId>>>,
     /// See [`ChunkFolder::take_refusal`].
     has_refused: AtomicBool,
+    names: NameDigest,
+    /// See [`ChunkFolder::take_foreign_change`].
+    has_foreign_change: AtomicBool,
     /// See [`ChunkFolder::estimated_bytes`].
     bytes: AtomicI64,
 }
@@ -72,6 +76,8 @@ pub struct NewChunk {
 pub struct ChunkPin {
     folder: ChunkFolder,
     number: u64,
+    /// [`NameDigest::own_changes`] when the pin began.
+    own_changes: u64,
 }
 
 impl ChunkFolder {
@@ -92,6 +98,8 @@ impl ChunkFolder {
             changes,
             pins,
             has_refused,
+            names: NameDigest::default(),
+            has_foreign_change: AtomicBool::new(false),
             bytes: AtomicI64::new(0),
         }))
     }
@@ -121,10 +129,17 @@ impl ChunkFolder {
             exists.store(true, Relaxed);
         }
         let name = format!("{}.{}.{process:x}{UNFINISHED}", chunk.path(), next_number.fetch_add(1, Relaxed));
+        let file = match disk.create(&name, 0) {
+            // Somebody has deleted the folder.
+            Err(DiskError::NotFound { .. }) => {
+                disk.make_folder(FOLDER).and_then(|()| disk.create(&name, 0))?
+            }
+            created => created?,
+        };
         Ok(NewChunk {
             folder: self.clone(),
             chunk,
-            file: disk.create(&name, 0)?,
+            file,
             next_block: 0,
             is_copy: false,
             is_renamed: false,
@@ -168,7 +183,9 @@ impl ChunkFolder {
     pub fn remove(&self, chunk: ChunkId) -> Result<(), Error> {
         let _changes = self.lock_unless_pinned().ok_or_else(pinned)?;
         let bytes = self.size_of(chunk);
-        unless_missing(self.0.disk.remove(&chunk.path()))?;
+        if unless_missing(self.0.disk.remove(&chunk.path()))?.is_some() {
+            self.0.names.subtract(chunk);
+        }
         self.0.bytes.fetch_sub(bytes as i64, Relaxed);
         Ok(())
     }
@@ -186,7 +203,7 @@ impl ChunkFolder {
     /// Returns all finished chunks in ascending order, and estimates their size from a sample.
     pub fn list_and_measure(&self) -> Result<Vec<ChunkId>, Error> {
         let before = self.0.bytes.load(Relaxed);
-        let mut chunks = self.list()?;
+        let mut chunks = self.pin().list()?;
         chunks.sort_unstable();
         let sample = chunks.iter().step_by(chunks.len().div_ceil(MEASURED_CHUNKS).max(1));
         let scale = chunks.len() as f64 / sample.len().max(1) as f64;
@@ -227,7 +244,7 @@ impl ChunkFolder {
         let _changes = self.0.changes.write();
         let number = self.0.next_number.fetch_add(1, Relaxed);
         self.0.pins.lock().insert(number, Vec::new());
-        ChunkPin { folder: self.clone(), number }
+        ChunkPin { folder: self.clone(), number, own_changes: self.0.names.own_changes() }
     }
 
     /// Returns a guard under which a chunk file may be replaced. Returns `None` while the chunks are pinned.
@@ -245,6 +262,12 @@ impl ChunkFolder {
     /// Returns whether a pin has prevented a removal or a replacement since the last call.
     pub fn take_refusal(&self) -> bool {
         self.0.has_refused.swap(false, Relaxed)
+    }
+
+    /// Returns whether [`ChunkPin::list`] has found, since the last call, that somebody else has deleted or added chunks.
+    /// The first list counts as such a change, because the files may have changed before the start.
+    pub fn take_foreign_change(&self) -> bool {
+        self.0.has_foreign_change.swap(false, Relaxed)
     }
 }
 
@@ -272,16 +295,20 @@ impl NewChunk {
     }
 
     fn rename(&mut self) -> Result<(), Error> {
-        let Shared { disk, generation, changes, pins, has_refused, .. } = &*self.folder.0;
+        let Shared { disk, generation, changes, pins, has_refused, names, .. } = &*self.folder.0;
         let _changes = changes.read();
         let is_pinned = !pins.lock().is_empty();
+        let replaces = (is_pinned || self.is_copy) && self.folder.contains(self.chunk)?;
         // A backup may be reading the old file, and with encryption the new file has different bytes.
-        if is_pinned && self.folder.contains(self.chunk)? {
+        if is_pinned && replaces {
             has_refused.store(true, Relaxed);
             return Err(pinned());
         }
         disk.rename(self.file.name(), &self.chunk.path())?;
         self.is_renamed = true;
+        if !replaces {
+            names.add(self.chunk);
+        }
         generation.fetch_add(self.is_copy.into(), Relaxed);
         pins.lock().values_mut().for_each(|finished| finished.push(self.chunk));
         Ok(())
@@ -301,6 +328,21 @@ impl ChunkPin {
     /// Returns a number that grows with each fetched or replaced chunk. While it stays, each id has the same stored bytes.
     pub fn generation(&self) -> u64 {
         self.folder.0.generation.load(Relaxed)
+    }
+
+    /// Returns the chunks that existed when the pin began, and notes whether they are the expected ones: see
+    /// [`ChunkFolder::take_foreign_change`].
+    pub fn list(&self) -> Result<Vec<ChunkId>, Error> {
+        let Shared { changes, names, has_foreign_change, .. } = &*self.folder.0;
+        let mut chunks = self.folder.list()?;
+
+        // The lock waits for a chunk that has got its name, and is not among the finished ones yet.
+        drop(changes.write());
+        let later = BTreeSet::from_iter(self.finished_chunks());
+        chunks.retain(|chunk| !later.contains(chunk));
+
+        has_foreign_change.fetch_or(!names.confirm(chunks.iter().copied(), self.own_changes), Relaxed);
+        Ok(chunks)
     }
 
     /// Returns the chunks that were finished since the pin began. Does not wait for the disk.

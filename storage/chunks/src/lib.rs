@@ -2,6 +2,7 @@
 //!
 //! - `block` defines the format. Nodes send each other blocks as they are stored, so a checksum is computed only once.
 //! - `folder` creates, opens and removes the files. These operations block the thread until the disk answers.
+//! - `name_digest` notices files that somebody else has deleted.
 //! - `open_chunk` reads a file.
 //! - `verify` checks whole files.
 //!
@@ -13,6 +14,7 @@ mod block;
 mod descriptors;
 mod folder;
 mod id;
+mod name_digest;
 mod open_chunk;
 #[cfg(test)]
 mod tests;

@@ -46,6 +46,15 @@ impl OpenChunk {
         Ok(self.blocks(first, offset, buffer))
     }
 
+    /// Checks only the last block, whose checksum shows whether the file was cut short.
+    ///
+    /// # Errors
+    /// `Corrupt` if it was, or if this block is damaged.
+    pub fn check_end(&self) -> Result<(), Error> {
+        let last = self.file_bytes.saturating_sub(1) / BLOCK_BYTES as u64;
+        self.read(last as u32, 1)?.check()
+    }
+
     /// Works like [`OpenChunk::read`], but does not wait for the disk. Returns `None` unless the page cache has the blocks.
     pub fn read_cached(&self, first: u32, count: u32) -> Option<Blocks> {
         let (mut buffer, offset) = self.buffer_for(first, count).ok()?;

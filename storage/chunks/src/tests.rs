@@ -60,6 +60,11 @@ fn changed_cut_and_misplaced_files_are_found() {
         disk.replace_atomically(&CHUNK.path(), bad).unwrap();
         assert_eq!(faults(&disk), 1);
     }
+    let folder = ChunkFolder::new(disk.clone(), 1, 8);
+    for len in [good.len(), good.len() - 1, 4 * BLOCK_BYTES, 3, 0] {
+        disk.replace_atomically(&CHUNK.path(), &good[..len]).unwrap();
+        assert_eq!(folder.open(CHUNK).unwrap().check_end().is_ok(), len == good.len());
+    }
     disk.remove(&CHUNK.path()).unwrap();
     disk.replace_atomically(&ChunkId { number: 18, ..CHUNK }.path(), &good).unwrap();
     assert_eq!(faults(&disk), 1);
@@ -78,6 +83,27 @@ fn pinned_chunks_are_neither_removed_nor_replaced() {
     drop(pin);
     folder.remove(CHUNK).unwrap();
     assert_eq!(folder.disk().list(FOLDER).unwrap(), [other.to_string()]);
+}
+
+#[test]
+fn a_list_notices_only_the_changes_of_others() {
+    let folder = ChunkFolder::new(Disk::in_memory(), 1, 8);
+    let [first, second, third] = [1, 2, 3].map(|number| ChunkId { number, ..CHUNK });
+    let has_changed = || folder.pin().list().map(|_| folder.take_foreign_change()).unwrap();
+    write(&folder, first, b"a").unwrap();
+    assert_eq!([has_changed(), has_changed()], [true, false]);
+
+    write(&folder, second, b"b").unwrap();
+    let blocks = folder.open(second).unwrap().read(0, 1).unwrap();
+    folder.create_copy(second, 1).unwrap().append(&blocks).unwrap();
+    folder.remove(first).unwrap();
+    let pin = folder.pin();
+    write(&folder, third, b"c").unwrap();
+    assert_eq!((pin.list().unwrap(), folder.take_foreign_change()), (vec![second], false));
+    assert!(!has_changed());
+
+    folder.disk().remove(&second.path()).unwrap();
+    assert_eq!([has_changed(), has_changed()], [true, false]);
 }
 
 #[test]

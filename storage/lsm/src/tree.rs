@@ -59,6 +59,7 @@ mod memtable_key;
 mod memtable_reclaim;
 mod merge_operator;
 mod multi_get;
+mod orphan_files;
 mod overwrite;
 mod range_tombstones;
 mod read;

@@ -15,11 +15,14 @@
 //! A segment is removed once all its records are trimmed, even if older segments remain. Before the removal, a control
 //! batch that lists the segment is written and synced. A segment that is missing and not listed was therefore lost.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use core_types::{Decoder, Lsn, StreamId};
 use metrics::{Counter, Gauge, Histogram};
-use runtime::{Clock, Disk, DiskError, File, PageWriter};
+use runtime::{Clock, Disk, DiskError, File, PageWriter, sync::Mutex};
 
 use crate::{
     DiskRoom, LogError, LogSettings, RoomGauge,
@@ -71,6 +74,8 @@ pub struct Log {
     pub(crate) limits: SizeLimits,
     pub(crate) log_id: u64,
     pub(crate) segments: BTreeMap<u64, Segment>,
+    /// The ids of `segments`, for other threads. An id leaves this set before its file is removed.
+    pub(crate) segment_ids: Arc<Mutex<BTreeSet<u64>>>,
     pub(crate) active: ActiveSegment,
     pub(crate) reserve: Option<File>,
     /// LSN of the next record.
@@ -497,6 +502,7 @@ impl Log {
                 "a segment stays until all its records are trimmed"
             );
             debug_assert!(!self.dirty, "the list of removed segments is durable before their removal");
+            self.segment_ids.lock().remove(id);
             match self.disk.remove(&segment_name(*id)) {
                 Ok(()) | Err(DiskError::NotFound { .. }) => {}
                 Err(error) => tracing::warn!(
@@ -519,6 +525,8 @@ impl Log {
     /// [`LogError::DiskFull`] if nothing was changed.
     fn rotate(&mut self, control: ControlState) -> Result<(), LogError> {
         self.sync()?;
+        // Somebody may have deleted the reserve, and a failed rename would end the log.
+        self.reserve.take_if(|_| matches!(self.disk.below().open(RESERVE), Err(DiskError::NotFound { .. })));
         self.ensure_reserve();
         let file = self.reserve.take().ok_or(LogError::DiskFull)?;
         let id = self.active.id + 1;
@@ -555,6 +563,7 @@ impl Log {
         self.chain = checksum;
         self.control = control;
         self.segments.insert(id, Segment { previous, streams: BTreeMap::new() });
+        self.segment_ids.lock().insert(id);
         self.log_metrics.segments.set(self.segments.len() as f64);
         self.ensure_reserve();
         Ok(())
@@ -588,6 +597,10 @@ impl Log {
             // An earlier attempt may have failed halfway.
             Err(DiskError::AlreadyExists { .. }) => {
                 self.disk.remove(RESERVE)?;
+                self.disk.create(RESERVE, self.settings.segment_bytes)
+            }
+            Err(DiskError::NotFound { .. }) => {
+                self.disk.make_folder(FOLDER)?;
                 self.disk.create(RESERVE, self.settings.segment_bytes)
             }
             created => created,

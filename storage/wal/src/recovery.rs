@@ -13,10 +13,13 @@
 //! its sync, or it may have ended after a failed sync. After a failed sync, the page cache returns bytes that the
 //! device does not have. Recovery therefore writes and syncs the last batch once more before [`Log::open`] returns.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use core_types::{Decoder, Error, Lsn, StreamId};
-use runtime::{Disk, DiskError, Entropy, File};
+use runtime::{Disk, DiskError, Entropy, File, sync::Mutex};
 
 use crate::{
     Log, LogError, LogSettings, LogStats, RoomGauge,
@@ -70,6 +73,7 @@ impl Log {
             settings,
             limits,
             log_id: last.header.log_id,
+            segment_ids: Arc::new(Mutex::new(segments.keys().copied().collect())),
             segments,
             active,
             reserve: None,
@@ -88,6 +92,14 @@ impl Log {
         log.ensure_reserve();
         Ok(log)
     }
+}
+
+/// Passes the records that [`Log::open`] would find to `record_visitor`, and changes nothing.
+///
+/// # Errors
+/// Like [`Log::open`].
+pub fn read_records(disk: &Disk, record_visitor: &mut RecordVisitor<'_>) -> Result<(), LogError> {
+    SegmentScan::of(disk, &segment_ids(disk)?)?.replay(disk, record_visitor).map(drop)
 }
 
 /// Result of the first pass: the state of each segment, and the content of the last control batch.
@@ -128,17 +140,6 @@ pub(crate) fn segment_ids(disk: &Disk) -> Result<Vec<u64>, LogError> {
     Ok(ids)
 }
 
-/// Returns whether `disk` has a log. Once created, a log always has a segment.
-///
-/// # Errors
-/// If the folder cannot be listed.
-pub fn exists(disk: &Disk) -> Result<bool, LogError> {
-    match segment_ids(disk) {
-        Err(LogError::Disk(DiskError::NotFound { .. })) => Ok(false),
-        ids => Ok(!ids?.is_empty()),
-    }
-}
-
 /// Removes the reserve segment. A reserve never contains records, but may contain an incomplete header.
 fn remove_reserve(disk: &Disk) -> Result<(), LogError> {
     match disk.remove(RESERVE) {
@@ -173,6 +174,7 @@ fn create_log(
         limits,
         log_id,
         segments: BTreeMap::from([(id, segment)]),
+        segment_ids: Arc::new(Mutex::new([id].into())),
         active: ActiveSegment::new(id, file, segment_bytes, end),
         reserve: None,
         next: first,

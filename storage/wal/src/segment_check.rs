@@ -31,3 +31,8 @@ pub fn check_segment(disk: &Disk, id: u64, stats: &LogStats) -> Result<u64, LogE
     }
     Ok(bytes.len() as u64)
 }
+
+/// Checks only that the segment `id` exists, and has the length that its header states. Fails like [`check_segment`].
+pub fn check_segment_length(disk: &Disk, id: u64) -> Result<(), LogError> {
+    read_beginning(disk, id, SEGMENT_HEADER as u64, &mut Vec::new()).map(drop)
+}

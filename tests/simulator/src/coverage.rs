@@ -53,6 +53,7 @@ probes! {
     SetBackRefused = "peers rejected a node whose disk had been restored to an older state",
     RotNoticed = "a node found its disk damaged and was replaced",
     Repaired = "a replica with a damaged state fetched the state of another replica",
+    FileLost = "a file was deleted or cut short",
     FilesRepaired = "a node with flipped bits had only good files at the end",
     ClockJumped = "a wall clock jumped",
     ClockCorrected = "a node used the time of the cluster instead of its wrong clock",

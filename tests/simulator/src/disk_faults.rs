@@ -8,7 +8,7 @@
 //! Peers recognise a restored disk if they remember a later incarnation of its node. Otherwise they cannot reject the
 //! node. So a disk is restored only after all peers have durably recorded a later incarnation.
 
-use runtime::{CrashPoint, Disk};
+use runtime::{CrashPoint, Disk, DiskError};
 
 use crate::{
     coverage::CoveragePoint,
@@ -110,7 +110,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.boot_within(host, limit_us);
     }
 
-    /// Flips bits on the disk of a host, whether or not its node is running.
+    /// Flips bits on the disk of a host or lets it lose files, whether or not its node is running.
     pub(crate) fn rot(&mut self, host: usize) {
         if !self.may_damage_disk(host) {
             return;
@@ -127,7 +127,17 @@ impl<N: SimulatedNode> Simulation<N> {
             let name = &files[self.entropy.below(files.len() as u64) as usize];
             let Ok(bytes) = disk.open(name).and_then(|file| file.len()) else { continue };
             let (offset, bit) = (self.entropy.below(bytes.max(1)), self.entropy.below(8) as u8);
-            if self.hosts[host].sim.flip_bit(name, offset, bit).is_ok() {
+            // A missing small file may stand for one that was never written, so only files in folders are lost.
+            if bit < 2 && name.contains('/') && !self.hosts[host].cut_armed {
+                let kept_bytes = (bit == 1).then_some(offset);
+                if lose_file(&disk, name, kept_bytes).is_ok() {
+                    self.probes.sometimes(CoveragePoint::FileLost, true);
+                    self.trace.note(self.now_us, "lose", &[id, offset, bit.into()], || match kept_bytes {
+                        Some(bytes) => format!("{name} of node {id} is cut to {bytes} bytes"),
+                        None => format!("{name} of node {id} is deleted"),
+                    });
+                }
+            } else if self.hosts[host].sim.flip_bit(name, offset, bit).is_ok() {
                 self.trace.note(self.now_us, "rot", &[id, offset, bit.into()], || {
                     format!("a bit flips on the disk of node {id}: {name}, byte {offset}")
                 });
@@ -167,6 +177,14 @@ impl<N: SimulatedNode> Simulation<N> {
         let host_state = &mut self.hosts[host];
         (host_state.disk, host_state.sim, host_state.older) = (disk, sim, None);
         host_state.remembers.clear();
+    }
+}
+
+/// Cuts a file to `kept_bytes`, or deletes it, durably.
+fn lose_file(disk: &Disk, name: &str, kept_bytes: Option<u64>) -> Result<(), DiskError> {
+    match kept_bytes {
+        Some(bytes) => disk.replace_atomically(name, &disk.open(name)?.read_to_vec(bytes as usize, 0)?),
+        None => disk.remove(name).and_then(|()| disk.sync_folder(name.split_once('/').unwrap_or_default().0)),
     }
 }
 

@@ -73,7 +73,7 @@ faults! {
     Transfer = "leadership transfers",
     DiskLost = "lost disk",
     DiskSetBack = "disk that is restored to an older state",
-    BitRot = "flipped bits on a disk",
+    BitRot = "flipped bits or lost files on a disk",
     ClockJump = "wall clock that jumps",
     ClockDrift = "clocks that drift",
     Lag = "link that delays its messages for some heartbeats",

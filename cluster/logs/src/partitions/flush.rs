@@ -193,6 +193,9 @@ impl Partitions {
         let damaged = mem::take(&mut files.damaged);
         replaced
             .extend(damaged.iter().filter(|number| files.sizes.contains_key(number) && !files.has_failed()));
+        if !replaced.is_empty() {
+            replaced = &replaced - &self.run_repairs.files();
+        }
         let is_due = match files.retry_at {
             Some(retry_at) => retry_at <= self.context.env.clock.time_since_boot(),
             None => {
@@ -229,11 +232,8 @@ impl Partitions {
     }
 
     /// Begins to write a file with all changed partitions, and with everything that is needed of the files `replaced`.
-    fn begin_file(&mut self, mut replaced: BTreeSet<u64>) {
+    fn begin_file(&mut self, replaced: BTreeSet<u64>) {
         let files = &mut self.files;
-        replaced.extend(
-            files.waiting.iter().filter_map(|group| self.replicas.get(group)?.rewrite.as_ref()?.damaged_file),
-        );
         let mut groups = mem::take(&mut files.changed);
         if !replaced.is_empty() {
             groups.extend(
@@ -375,14 +375,16 @@ impl Partitions {
         let mut waiting = mem::take(&mut self.files.waiting);
         waiting.retain(|group| !(self.finish_install(*group) & self.finish_rewrite(*group)));
         self.files.waiting = waiting;
+        self.forget_replaced_runs();
         if removed.is_empty() {
             return;
         }
         self.context.read_pool.submit(Box::new(move |ready| {
             // The next start removes the files that remain.
             for number in removed.into_iter().filter(|_| ready.is_ok()) {
-                if let Err(error) = disk.remove(&batch_file::path(number)) {
-                    tracing::warn!(%error, "cannot remove an obsolete batch file");
+                match disk.remove(&batch_file::path(number)) {
+                    Ok(()) | Err(DiskError::NotFound { .. }) => {}
+                    Err(error) => tracing::warn!(%error, "cannot remove an obsolete batch file"),
                 }
             }
         }));

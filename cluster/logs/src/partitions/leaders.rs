@@ -190,6 +190,7 @@ impl Partitions {
                 && partition.leadership.is_none()
                 && !partition.replica.is_changing()
                 && !self.catch_ups.contains(**group)
+                && !self.run_repairs.contains(**group)
                 && self.context.leader(**group).is_some_and(|leader| leader.in_sync.contains(&local))
         });
         for group in followers.map(|(group, _)| *group).take(PARTITIONS_PER_ROUND).collect::<Vec<_>>() {
@@ -207,31 +208,41 @@ impl Partitions {
 
     /// Begins to transfer the leadership of all partitions with other voters. Returns whether there are such transfers.
     fn transfer_leaderships(&mut self) -> Result<bool, Error> {
-        let cluster = self.context.published.cluster();
-        let local = self.local();
         let mut is_transferring = false;
         let mut lacks_successor = false;
-        let serves = |id: &NodeId| cluster.nodes.iter().any(|node| node.id == *id && node.takes_partitions());
-        // Nodes with slow disks would pass the leadership back and forth.
-        let serves =
-            |id: &NodeId| serves(id) && !(cluster.has_slow_disk(*id) && cluster.has_slow_disk(local));
         for (nth, group) in self.led_groups(Bound::Unbounded).enumerate().collect::<Vec<_>>() {
-            let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();
-            let Some(partition) = self.replicas.get_mut(&group) else { continue };
-            let others: Vec<_> =
-                partition.replica.status().members.voters.into_iter().filter(|node| *node != local).collect();
-            let suitable: Vec<_> =
-                others.iter().filter(|node| in_sync.contains(node) && serves(node)).collect();
-            lacks_successor |= suitable.is_empty() && !others.is_empty();
-            is_transferring |= !suitable.is_empty();
-            if !suitable.is_empty() && !partition.replica.is_changing() {
-                partition.replica.transfer_leadership(*suitable[nth % suitable.len()], on_completion(drop));
-                self.driver.touch(group);
-            }
+            let has_successor = self.transfer_leadership(group, nth);
+            is_transferring |= has_successor;
+            lacks_successor |= !has_successor && !self.other_voters(group).is_empty();
         }
         if lacks_successor && !is_transferring {
             return Err(Error::busy("this node still leads partitions whose other replicas are not in sync"));
         }
         Ok(is_transferring)
+    }
+
+    /// Begins to transfer the leadership of a partition to the `nth` suitable voter. Returns whether there is one.
+    pub(super) fn transfer_leadership(&mut self, group: GroupId, nth: usize) -> bool {
+        let cluster = self.context.published.cluster();
+        let serves = |id: &NodeId| cluster.nodes.iter().any(|node| node.id == *id && node.takes_partitions());
+        let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();
+        let mut suitable = self.other_voters(group);
+        suitable.retain(|node| in_sync.contains(node) && serves(node));
+        // Nodes with slow disks would pass the leadership back and forth.
+        suitable.retain(|node| !(cluster.has_slow_disk(*node) && cluster.has_slow_disk(cluster.local)));
+
+        let Some(partition) = self.replicas.get_mut(&group).filter(|_| !suitable.is_empty()) else {
+            return false;
+        };
+        if !partition.replica.is_changing() {
+            partition.replica.transfer_leadership(suitable[nth % suitable.len()], on_completion(drop));
+            self.driver.touch(group);
+        }
+        true
+    }
+
+    fn other_voters(&self, group: GroupId) -> Vec<NodeId> {
+        let voters = self.replicas.get(&group).map(|partition| partition.replica.status().members.voters);
+        voters.into_iter().flatten().filter(|node| *node != self.local()).collect()
     }
 }

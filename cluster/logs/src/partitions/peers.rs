@@ -137,7 +137,7 @@ impl Partitions {
             }
         }
         self.tick_leaders(role);
-        self.tick_run_repair();
+        self.tick_run_repairs(is_round);
         self.tick_forwarded();
         self.continue_moves();
         if is_round && role.leads_catalog {

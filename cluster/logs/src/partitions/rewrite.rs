@@ -13,17 +13,20 @@ pub(super) struct Rewrite {
     file: u64,
     /// The pass that has made the runs, and that continues afterwards.
     pass: Option<Box<CompactionPass>>,
-    /// The file with the damaged run that is replaced. The new file replaces all of it.
-    pub(super) damaged_file: Option<u64>,
 }
 
 impl Rewrite {
     pub(super) fn of_pass(pass: Box<CompactionPass>, runs: Vec<Run>) -> Rewrite {
-        Rewrite { runs, file: 0, pass: Some(pass), damaged_file: None }
+        Rewrite { runs, file: 0, pass: Some(pass) }
     }
 
-    pub(super) fn of_repair(damaged: &Run, repaired: Run) -> Rewrite {
-        Rewrite { runs: vec![repaired], file: 0, pass: None, damaged_file: damaged.file() }
+    pub(super) fn of_repair(runs: Vec<Run>) -> Rewrite {
+        Rewrite { runs, file: 0, pass: None }
+    }
+
+    /// Returns the size of the new runs.
+    pub(super) fn bytes(&self) -> usize {
+        self.runs.iter().map(|run| run.bytes).sum()
     }
 
     /// Changes what the next file is to contain of the partition.
@@ -62,7 +65,7 @@ impl Partitions {
                 self.compactions.queue_if_due(group, partition);
             }
             Some(pass) => self.step_pass(pass),
-            None => tracing::warn!("repaired a damaged run of the partition {group}"),
+            None => tracing::warn!("repaired {} damaged runs of the partition {group}", rewrite.runs.len()),
         }
         true
     }

@@ -19,9 +19,6 @@ use runtime::{Disk, DiskError};
 use crate::identity::{self, damaged, field, unusable, with_checksum};
 
 pub(crate) const FILE: &str = "STARTS";
-/// Describes a folder `log` without segments.
-pub(crate) const LOST_LOG: &str =
-    "the write-ahead log is missing. This folder holds data, and no output of the node";
 
 /// Number of incarnations whose random numbers are kept. A node that has seen none of these incarnations cannot detect
 /// that the disk was restored.
@@ -39,7 +36,7 @@ pub(crate) struct IncarnationHistory {
 /// Returns the earlier incarnations, before the log is opened. The directory must already have an identity.
 ///
 /// # Errors
-/// `Corrupt` if this file or the whole log is missing, although the node has run before.
+/// `Corrupt` if this file is missing, although the node has run before.
 pub(crate) fn load_history(disk: &Disk) -> Result<IncarnationHistory, Error> {
     let Some(history) = identity::read(disk, FILE, parse)? else {
         // The file is written before the log and the LSM trees are created. So if the log or a tree exists, the file
@@ -52,9 +49,6 @@ pub(crate) fn load_history(disk: &Disk) -> Result<IncarnationHistory, Error> {
         let history = IncarnationHistory::default();
         return disk.replace_atomically(FILE, print(&history).as_bytes()).map(|()| history).map_err(unusable);
     };
-    if history.lacks_log(disk)? {
-        return Err(Error::corrupt(format!("{}/{}: {LOST_LOG}", disk.describe(), wal::FOLDER)));
-    }
     Ok(history)
 }
 
@@ -67,11 +61,6 @@ impl IncarnationHistory {
         self.lives.truncate(INCARNATIONS_MAX);
         disk.replace_atomically(FILE, print(&self).as_bytes()).map_err(unusable)?;
         Ok(self)
-    }
-
-    /// Returns whether the log has no segment, although a start has created one.
-    pub(crate) fn lacks_log(&self, disk: &Disk) -> Result<bool, Error> {
-        Ok(self.count > 0 && !wal::exists(disk)?)
     }
 }
 
@@ -106,26 +95,8 @@ mod tests {
 
     use super::*;
 
-    /// Takes the steps of a start, in their order.
     fn record_incarnation(disk: &Disk, nonce: u64) -> Result<IncarnationHistory, Error> {
-        let history = load_history(disk)?;
-        let settings = wal::LogSettings {
-            segment_bytes: 8 << 10,
-            max_record_bytes: 1 << 10,
-            queue_bytes: 4 << 10,
-            ..Default::default()
-        };
-        wal::Log::open(disk.clone(), settings, &runtime::Entropy::seeded(1), &mut |_, _, _| Ok(()))?;
-        history.record(disk, nonce)
-    }
-
-    #[test]
-    fn an_emptied_log_is_no_new_log() {
-        let disk = Disk::in_memory();
-        assert!(record_incarnation(&disk, 7).is_ok());
-        disk.remove("log/00000001.seg").expect("the segment exists");
-        let refusal = record_incarnation(&disk, 8).expect_err("the log is lost");
-        assert!(refusal.kind == ErrorKind::Corrupt && refusal.message.contains(LOST_LOG), "{refusal}");
+        load_history(disk)?.record(disk, nonce)
     }
 
     #[test]
@@ -153,7 +124,9 @@ mod tests {
     #[test]
     fn damage_and_a_missing_file_are_detected() {
         let disk = Disk::in_memory();
+        disk.make_folder("log").expect("enough space");
         assert!(record_incarnation(&disk, 7).is_ok());
+        disk.create("log/00000001.seg", 10).expect("enough space");
         assert!(record_incarnation(&disk, 8).is_ok());
         disk.remove(FILE).expect("the file exists");
         assert_eq!(record_incarnation(&disk, 9).map_err(|cause| cause.kind), Err(ErrorKind::Corrupt));

@@ -60,6 +60,11 @@ impl FailedEntries {
             .collect()
     }
 
+    /// Returns the entries of `group` that any build has failed to apply.
+    pub(crate) fn of_any_build(&self, group: GroupId) -> Vec<EntryId> {
+        self.records.lock().iter().map(|(entry, _)| *entry).filter(|entry| entry.group == group).collect()
+    }
+
     /// Counts each fatal panic in a state machine as a failure of its entry, from now on.
     pub(crate) fn record_panics(self: &Arc<Self>) {
         if self.build_id.is_none() {

@@ -15,9 +15,11 @@ use wal::LogFinding;
 
 use crate::{
     identity::{self, cluster_secret, incarnations, saved_peers},
-    recovery::{failed_entries, quorum_loss, restoration},
+    recovery::{failed_entries, missing_files, named_chunks, quorum_loss, restoration},
     replica_ids::group_of,
 };
+
+const MISSING: &str = "it is missing, although the directory contains data";
 
 /// Checks the content of a small text file.
 type SmallFileCheck = fn(&[u8]) -> Result<(), Error>;
@@ -81,6 +83,8 @@ pub struct VerifyStats {
     /// Number of valid records in the log.
     pub records: u64,
     pub faults: u64,
+    /// Number of those faults that only concern the existence of chunks. They do not hinder a start.
+    pub missing_chunks: u64,
 }
 
 /// Reads all files in `disk`, and calls `report` as soon as something is found. The caller must hold the lock of the
@@ -95,13 +99,10 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     for (file, check) in TEXT_FILES.into_iter().filter(|(file, _)| *file != identity::FILE) {
         verify_small(disk, file, check, &mut verify_stats, report)?;
     }
-    // A damaged file with the starts was reported above.
-    if let Ok(Some(history)) = identity::read(disk, incarnations::FILE, incarnations::parse)
-        && history.lacks_log(disk)?
-    {
-        verify_stats.faults += 1;
-        let why = incarnations::LOST_LOG.to_owned();
-        report(Finding::Fault { file: wal::FOLDER.to_owned(), offset: 0, owner: None, why });
+    // The trees report a missing manifest themselves if they have SSTs.
+    let missing = missing_files::find(disk)?;
+    for file in missing.iter().filter(|file| **file != tree::MANIFEST) {
+        report_missing(file, &mut verify_stats, report);
     }
     let mut batch_files = logs::BatchFileVerifier::default();
     let mut visit = |stream, payload: &[u8]| {
@@ -115,6 +116,9 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     verify_stats.records = log.records.values().sum();
     verify_stats.faults += log.faults;
     let trees = tree::verify(disk, &mut |finding| report(of_tree(finding)))?;
+    if missing.contains(&tree::MANIFEST) && trees.faults == 0 {
+        report_missing(tree::MANIFEST, &mut verify_stats, report);
+    }
     verify_stats.files += trees.files;
     verify_stats.bytes += trees.bytes;
     verify_stats.trees = trees.trees.len() as u64;
@@ -129,7 +133,45 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     })?;
     verify_stats.files += files + chunks;
     verify_stats.bytes += bytes + chunk_bytes;
+
+    let other_faults = verify_stats.faults;
+    verify_named_chunks(disk, &mut verify_stats, report);
+    verify_stats.missing_chunks = verify_stats.faults - other_faults;
     Ok(verify_stats)
+}
+
+fn report_missing(file: &str, verify_stats: &mut VerifyStats, report: &mut dyn FnMut(Finding)) {
+    verify_stats.faults += 1;
+    report(Finding::Fault { file: file.to_owned(), offset: 0, owner: None, why: MISSING.to_owned() });
+}
+
+/// Reports the chunks that the index of objects names, and whose files are missing.
+fn verify_named_chunks(disk: &Disk, verify_stats: &mut VerifyStats, report: &mut dyn FnMut(Finding)) {
+    let Ok(Some(identity)) = identity::load_identity(disk) else { return };
+    let has_other_faults = verify_stats.faults > 0;
+    let outcome = named_chunks::find_missing(disk, identity.node, &mut |chunk, object| {
+        verify_stats.faults += 1;
+        let owner = Some(format!("object {object}"));
+        report(Finding::Fault {
+            file: chunk.path(),
+            offset: 0,
+            owner,
+            why: "the file is missing".to_owned(),
+        });
+    });
+
+    let why = match outcome {
+        Ok(true) => return,
+        Ok(false) => {
+            "other nodes have a part of the index of objects; `holdfast check files` asks them".to_owned()
+        }
+        Err(cause) => {
+            // A check that could not be made must not pass.
+            verify_stats.faults += u64::from(!has_other_faults);
+            format!("the index of objects cannot be read: {cause}")
+        }
+    };
+    report(Finding::Unchecked(format!("whether all chunks exist, because {why}")));
 }
 
 fn of_batch_file(fault: logs::BatchFileFault) -> Finding {
@@ -162,7 +204,7 @@ fn verify_identity(
                     identity::FILE
                 )));
             }
-            "the file is missing, although the directory contains data".to_owned()
+            MISSING.to_owned()
         }
         Err(error) => error.to_string(),
     };

@@ -1,18 +1,22 @@
 //! Collects the files of one node for a restore point.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use chunks::{ChunkFolder, ChunkId, ChunkPin};
+use chunks::{ChunkId, ChunkPin};
 use core_types::Error;
-use logs::LogsContext;
-use lsm::tree::{CheckpointFile, LsmStore};
+use lsm::tree::CheckpointFile;
 use runtime::{BACKUP_FOLDER, Disk, DiskError, KEY_FILES};
 use wal::LogPause;
 
 use super::captured_file::CapturedFile;
 use crate::{
+    damage_list::DamagedData,
     identity::{self, incarnations},
     recovery::{failed_entries, quorum_loss},
+    scrubber::checks::FileOwners,
 };
 
 /// The small files that a restored node needs. They change only by atomic replacement.
@@ -36,9 +40,7 @@ pub fn is_point_file(name: &str) -> bool {
 pub(crate) struct PointSources {
     /// The data directory, without decryption.
     pub(super) disk: Disk,
-    pub(super) lsm: LsmStore,
-    pub(super) logs: Arc<LogsContext>,
-    pub(super) chunks: Option<ChunkFolder>,
+    pub(super) owners: Arc<FileOwners>,
 }
 
 /// The files of a restore point that a node has collected so far.
@@ -57,6 +59,7 @@ impl Capture {
     /// Collects all files except the segments of the WAL. This may take a while, and delays no client.
     pub(super) fn prepare(sources: PointSources, attempt: u64) -> Result<Capture, Error> {
         let disk = &sources.disk;
+        sources.owners.check_completeness()?;
         let mut files = Vec::new();
         disk.make_folder(BACKUP_FOLDER)?;
         // The keys come first: see `has_all_keys`.
@@ -67,9 +70,9 @@ impl Capture {
             }
         }
         let (tree_files, batch_files) = Default::default();
-        let pinned = sources.chunks.as_ref().map(|folder| {
-            let pin = Arc::new(folder.pin());
-            folder.list().map(|chunks| (chunks, pin))
+        let pinned = sources.owners.context.objects.as_ref().map(|objects| {
+            let pin = Arc::new(objects.folder().pin());
+            pin.list().map(|chunks| (chunks, pin))
         });
         let chunks = pinned.transpose()?;
         let mut capture =
@@ -81,9 +84,9 @@ impl Capture {
 
     /// Links the current SSTs, and copies the manifest that names them.
     pub(super) fn collect_tree_files(&mut self) -> Result<(), Error> {
-        let PointSources { disk, lsm, .. } = &self.sources;
+        let PointSources { disk, owners } = &self.sources;
         self.tree_files.clear();
-        self.manifest_version = lsm.checkpoint(&mut |file| {
+        self.manifest_version = owners.lsm().checkpoint(&mut |file| {
             self.tree_files.push(match file {
                 CheckpointFile::Sst(name) => CapturedFile::link(disk, name, self.attempt)?,
                 CheckpointFile::Manifest(name) => CapturedFile::copy(disk, name)?,
@@ -104,7 +107,8 @@ impl Capture {
     }
 
     fn link_batch_files(&mut self) -> Result<(), Error> {
-        let PointSources { disk, logs, .. } = &self.sources;
+        let disk = &self.sources.disk;
+        let logs = &self.sources.owners.logs;
         for number in logs.batch_files() {
             let name = logs::batch_file_name(number);
             if self.batch_files.contains_key(&name) {
@@ -119,6 +123,16 @@ impl Capture {
         Ok(())
     }
 
+    /// Returns the data of which the files have no whole copy. Must be called before [`Capture::add_new_chunks`], so that
+    /// the point has each chunk that was fetched until now.
+    pub(super) fn incomplete_data(&self) -> BTreeSet<DamagedData> {
+        let context = &self.sources.owners.context;
+        let cluster = context.published.cluster();
+        let volumes = context.objects.iter().flat_map(|objects| objects.incomplete_volumes(&cluster));
+        let of_files = context.damage.report().into_iter().flat_map(|damage| damage.data);
+        volumes.map(DamagedData::Volume).chain(of_files).collect()
+    }
+
     /// Adds the chunks that are new since [`Capture::prepare`]. Must be called after all nodes have marked, because the
     /// index of a node that marks later may name them.
     pub(super) fn add_new_chunks(&mut self) {
@@ -129,7 +143,7 @@ impl Capture {
 
     /// Returns whether the manifest is still the one that was copied.
     pub(super) fn has_current_manifest(&self) -> bool {
-        self.sources.lsm.manifest_version() == self.manifest_version
+        self.sources.owners.lsm().manifest_version() == self.manifest_version
     }
 
     /// Returns whether the copied keys can decrypt all files. They can if they have not changed meanwhile.
@@ -141,13 +155,13 @@ impl Capture {
     pub(super) fn into_files(self) -> Vec<CapturedFile> {
         let mut files = self.files;
         files.extend(self.tree_files.into_iter().chain(self.batch_files.into_values()));
-        if let Some((mut chunks, pin)) = self.chunks {
+        if let Some(((mut chunks, pin), objects)) =
+            self.chunks.zip(self.sources.owners.context.objects.clone())
+        {
             // New chunks then stand together, and change only few lists of a backup.
             chunks.sort_unstable_by_key(|chunk| (chunk.writer, chunk.number, chunk.volume));
             chunks.dedup();
-            files.extend(
-                chunks.into_iter().map(|chunk| CapturedFile::chunk(&self.sources.disk, chunk, pin.clone())),
-            );
+            files.extend(chunks.into_iter().map(|chunk| CapturedFile::chunk(&objects, chunk, pin.clone())));
         }
         files
     }

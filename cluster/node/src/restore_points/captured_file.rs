@@ -1,8 +1,10 @@
 //! Keeps the content that a file had at a restore point, while the node continues to write.
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use chunks::{ChunkId, ChunkPin};
+use core_types::Error;
+use objects::LocalObjects;
 use runtime::{BACKUP_FOLDER, Disk, DiskError, File, FileId};
 
 /// Maximum size of a file that is kept in memory, in bytes. The largest one is the manifest.
@@ -24,10 +26,29 @@ enum Content {
     /// A hard link to a file that never changes. There may be too many such files to keep them open.
     Link(Disk, String),
     /// A chunk, which stays under its own name as long as the pin exists.
-    Chunk { disk: Disk, generation: u64, _pin: Arc<ChunkPin> },
+    Chunk(PinnedChunk),
     /// A segment of the WAL, which may be on another device than the links. For the active segment, `end` contains
     /// the length of the body, and the bytes of the tail.
     Segment { file: File, end: Option<(u64, Vec<u8>)> },
+}
+
+struct PinnedChunk {
+    id: ChunkId,
+    objects: Arc<LocalObjects>,
+    generation: u64,
+    _pin: Arc<ChunkPin>,
+}
+
+impl PinnedChunk {
+    fn open(&self) -> Result<File, DiskError> {
+        self.objects.folder().disk().below().open(&self.id.path())
+    }
+}
+
+impl fmt::Debug for PinnedChunk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "chunk {}", self.id)
+    }
 }
 
 impl CapturedFile {
@@ -45,11 +66,9 @@ impl CapturedFile {
     }
 
     /// Refers to a chunk that `pin` keeps unchanged.
-    pub(super) fn chunk(disk: &Disk, chunk: ChunkId, pin: Arc<ChunkPin>) -> CapturedFile {
-        CapturedFile {
-            name: chunk.path(),
-            content: Content::Chunk { disk: disk.clone(), generation: pin.generation(), _pin: pin },
-        }
+    pub(super) fn chunk(objects: &Arc<LocalObjects>, id: ChunkId, pin: Arc<ChunkPin>) -> CapturedFile {
+        let chunk = PinnedChunk { id, objects: objects.clone(), generation: pin.generation(), _pin: pin };
+        CapturedFile { name: id.path(), content: Content::Chunk(chunk) }
     }
 
     /// Removes the links of all attempts. Other files in their folder are the operator's.
@@ -80,11 +99,20 @@ impl CapturedFile {
     }
 
     /// Returns the length of the file and that of its body, in bytes.
+    ///
+    /// # Errors
+    /// [`DiskError::Corrupt`] if a chunk turns out to be cut short. The next point knows that it lacks this chunk. There are
+    /// too many chunks to check them while the point is made.
     pub fn lengths(&self) -> Result<(u64, u64), DiskError> {
         let (len, body_len) = match &self.content {
             Content::Copy(bytes) => (bytes.len() as u64, None),
             Content::Link(disk, link) => (disk.open(link)?.len()?, None),
-            Content::Chunk { disk, .. } => (disk.open(&self.name)?.len()?, None),
+            Content::Chunk(chunk) => {
+                let damaged =
+                    |cause: Error| DiskError::Corrupt { path: self.name.clone(), why: cause.to_string() };
+                chunk.objects.check_end_of(chunk.id).map_err(damaged)?;
+                (chunk.open()?.len()?, None)
+            }
             Content::Segment { file, end } => (file.len()?, end.as_ref().map(|(body_len, _)| *body_len)),
         };
         Ok((len, body_len.unwrap_or(len)))
@@ -92,21 +120,21 @@ impl CapturedFile {
 
     /// Returns [`ChunkPin::generation`] for a chunk, and `None` for all other files. Does not wait for the disk.
     pub fn chunk_generation(&self) -> Option<u64> {
-        let Content::Chunk { generation, .. } = self.content else { return None };
-        Some(generation)
+        let Content::Chunk(chunk) = &self.content else { return None };
+        Some(chunk.generation)
     }
 
     /// Returns a value that changes when a chunk is replaced by a good copy. Returns `None` for all other files.
     pub fn version(&self) -> Result<Option<FileId>, DiskError> {
-        let Content::Chunk { disk, .. } = &self.content else { return Ok(None) };
-        disk.open(&self.name)?.id().map(Some)
+        let Content::Chunk(chunk) = &self.content else { return Ok(None) };
+        chunk.open()?.id().map(Some)
     }
 
     /// Returns [`File::stamp`] for a file that no longer changes, and `None` for all other files.
     pub fn stamp(&self) -> Result<Option<[u64; 2]>, DiskError> {
         match &self.content {
             Content::Link(disk, link) => disk.open(link)?.stamp().map(Some),
-            Content::Chunk { disk, .. } => disk.open(&self.name)?.stamp().map(Some),
+            Content::Chunk(chunk) => chunk.open()?.stamp().map(Some),
             Content::Segment { file, end: None } => file.stamp().map(Some),
             Content::Copy(_) | Content::Segment { .. } => Ok(None),
         }
@@ -114,7 +142,7 @@ impl CapturedFile {
 
     /// Returns whether this is an SST, a batch file or a chunk. A node has many of these, and writes each once.
     pub fn is_immutable(&self) -> bool {
-        matches!(self.content, Content::Link(..) | Content::Chunk { .. })
+        matches!(self.content, Content::Link(..) | Content::Chunk(_))
     }
 
     /// Returns the bytes after the body. These are at most the 16 bytes of an encrypted block.
@@ -135,7 +163,7 @@ impl CapturedFile {
     pub fn unchanging_path(&self) -> Option<&str> {
         match &self.content {
             Content::Link(_, link) => Some(link),
-            Content::Chunk { .. } | Content::Segment { end: None, .. } => Some(&self.name),
+            Content::Chunk(_) | Content::Segment { end: None, .. } => Some(&self.name),
             Content::Copy(_) | Content::Segment { .. } => None,
         }
     }
@@ -149,7 +177,7 @@ impl CapturedFile {
         match &self.content {
             Content::Copy(copy) => bytes.copy_from_slice(&copy[offset as usize..][..len as usize]),
             Content::Link(disk, link) => disk.open(link)?.read_at(&mut bytes, offset)?,
-            Content::Chunk { disk, .. } => disk.open(&self.name)?.read_at(&mut bytes, offset)?,
+            Content::Chunk(chunk) => chunk.open()?.read_at(&mut bytes, offset)?,
             Content::Segment { file, .. } => file.read_at(&mut bytes, offset)?,
         }
         Ok(bytes)

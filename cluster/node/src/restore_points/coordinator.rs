@@ -15,10 +15,11 @@ use core_types::{Error, NodeId};
 use rpc::ServiceId;
 
 use super::{
-    gaps::{self, has_majority_of_voters},
+    gaps::{self, Copies},
     message::{PointDescription, Request, Step, UploadStatus},
     participant::{ATTEMPT_LIMIT, CapturedPoint, PAUSE_LIMIT, Participant, PointReceiver},
 };
+use crate::majorities::has_majority_of_voters;
 
 /// Time limit for `prepare`. The other steps must fit into the rest of the attempt.
 const PREPARE_LIMIT: Duration = ATTEMPT_LIMIT.saturating_sub(Duration::from_secs(1));
@@ -91,7 +92,7 @@ impl PointCoordinator {
     /// Makes a restore point of this node alone, and returns its files.
     ///
     /// # Errors
-    /// `Busy` if another attempt may succeed. `Unsupported` if the cluster has other nodes.
+    /// `Busy` if another attempt may succeed. `Unsupported` if the cluster has other nodes. `Corrupt` if the node lacks data.
     pub async fn capture_alone(&self) -> Result<CapturedPoint, Error> {
         let own = self.local.identity.node;
         if self.local.context.published.cluster().remaining_nodes().any(|node| node.id != own) {
@@ -102,6 +103,12 @@ impl PointCoordinator {
         let attempt =
             RunningAttempt { coordinator: self, number: self.local.entropy.u64(), nodes: &[own].into() };
         let description = attempt.capture().await.map_err(|failure| failure.cause)?;
+        if !description.gaps.is_empty() {
+            let gaps = description.gaps.join(", ");
+            return Err(Error::corrupt(format!(
+                "files of this node are missing, damaged or still being checked ({gaps}): see `holdfast status`"
+            )));
+        }
         self.local.take(attempt.number, description)
     }
 
@@ -131,9 +138,11 @@ impl RunningAttempt<'_> {
         let context = &self.coordinator.local.context;
         let is_present = |node| self.nodes.contains(&node);
         let status = context.status().await.map_err(|cause| PointFailure { node: None, cause })?;
-        let groups = status.groups.iter().filter(|group| !has_majority_of_voters(group, &is_present));
-        let groups: Vec<_> = groups.map(|group| group.group).collect();
-        if groups.contains(&CATALOG_GROUP) {
+        if status
+            .groups
+            .iter()
+            .any(|it| it.group == CATALOG_GROUP && !has_majority_of_voters(it, &is_present))
+        {
             let cause = Error::busy("too few nodes can take part: a restored cluster would have no majority");
             return Err(PointFailure { node: None, cause });
         }
@@ -150,15 +159,16 @@ impl RunningAttempt<'_> {
         let cluster = published.cluster();
         let schema = published.schema();
         let topics = published.topics();
-        self.step(Step::Resume, PAUSE_LIMIT).await?;
+        let mut copies = Copies::default();
+        for (node, answer) in self.step(Step::Resume, PAUSE_LIMIT).await? {
+            copies.add(node, &answer).map_err(|cause| PointFailure { node: Some(node), cause })?;
+        }
 
         let (present, absent): (Vec<_>, Vec<_>) =
             cluster.remaining_nodes().partition(|node| is_present(node.id));
         let mut nodes: BTreeMap<_, _> = self.nodes.iter().map(|node| (*node, None)).collect();
         nodes.extend(present.into_iter().map(|node| (node.id, join::address_of(node))));
-        let groups = cluster.groups.iter().filter(|group| groups.contains(&group.id));
-        let mut gaps: Vec<String> = groups.map(|group| format!("Raft group {}", group.name)).collect();
-        gaps.extend(gaps::find(&schema, &topics, &cluster, &is_present));
+        let gaps = gaps::find(&status.groups, &schema, &topics, &cluster, &copies);
         Ok(PointDescription {
             time_ms,
             nodes,
@@ -168,11 +178,12 @@ impl RunningAttempt<'_> {
     }
 
     /// Sends a step to all nodes, and waits for their answers.
-    async fn step(&self, step: Step, limit: Duration) -> Result<(), PointFailure> {
+    async fn step(&self, step: Step, limit: Duration) -> Result<Vec<(NodeId, Bytes)>, PointFailure> {
+        let mut answers = Vec::new();
         for (node, answer) in self.send(&step, limit) {
-            answer.await.map_err(|cause| PointFailure { node: Some(node), cause })?;
+            answers.push((node, answer.await.map_err(|cause| PointFailure { node: Some(node), cause })?));
         }
-        Ok(())
+        Ok(answers)
     }
 
     fn send(&self, step: &Step, limit: Duration) -> Vec<(NodeId, CompletionFuture<Bytes>)> {

@@ -1,51 +1,78 @@
-//! Finds the data that a restore point may lack, because some nodes took no part.
+//! Finds the data that a restore point may lack, because some nodes took no part, or have damaged files.
 
-use api::{RangeStore, Ring, Schema, Topics};
-use core_types::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::{RangeStore, ReplicaSet, Ring, Schema, Topics};
+use catalog::record;
+use core_types::{Error, NodeId};
 use multi_raft::replica::ReplicaStatus;
+
+use crate::{
+    damage_list::DamagedData,
+    majorities::{has_majority, has_majority_of_voters},
+};
 
 /// Maximum number of keyspaces, and of topics, that are named.
 const NAMED_MAX: usize = 20;
 
-/// Returns whether the present nodes can elect a leader of a Raft group. During a change of its members, this takes a
-/// majority of the old voters and of the new ones.
-pub fn has_majority_of_voters(group: &ReplicaStatus, is_present: &dyn Fn(NodeId) -> bool) -> bool {
-    has_majority(&group.members.voters, is_present) && has_majority(&group.outgoing_voters, is_present)
+/// The nodes of a point, each with the data of which it has no whole copy.
+#[derive(Default)]
+pub(super) struct Copies(BTreeMap<NodeId, BTreeSet<DamagedData>>);
+
+impl Copies {
+    /// Adds a node, with its answer to `resume`.
+    pub(super) fn add(&mut self, node: NodeId, answer: &[u8]) -> Result<(), Error> {
+        let incomplete =
+            (!answer.is_empty()).then(|| record::decode(answer, "incomplete data")).transpose()?;
+        self.0.insert(node, incomplete.unwrap_or_default());
+        Ok(())
+    }
+
+    fn has(&self, node: NodeId, data: DamagedData) -> bool {
+        self.0.get(&node).is_some_and(|incomplete| !incomplete.contains(&data))
+    }
+
+    fn has_majority_of(&self, set: &ReplicaSet, data: DamagedData) -> bool {
+        let is_present = |node| self.has(node, data);
+        has_majority(&set.replicas, &is_present) && has_majority(set.wanted(), &is_present)
+    }
 }
 
-/// Returns whether more than half of `replicas` are present. Each write that a majority has confirmed is then on a
-/// present replica.
-fn has_majority<'a>(
-    replicas: impl IntoIterator<Item = &'a NodeId>,
-    is_present: &dyn Fn(NodeId) -> bool,
-) -> bool {
-    let (present, absent): (Vec<NodeId>, Vec<NodeId>) =
-        replicas.into_iter().partition(|node| is_present(**node));
-    absent.is_empty() || present.len() > absent.len()
-}
-
-/// Names the keyspaces and topics in which a range or a partition lacks a majority of its replicas. Adds "objects" if a
-/// volume or a range of their index lacks one, and "ranges of SQL" if one of these does.
+/// Names the Raft groups among `groups`, the keyspaces and the topics of which a part lacks a majority of whole replicas.
+/// Adds "objects" if a volume or a range of their index lacks one, and "ranges of SQL" if one of these does.
 pub(super) fn find(
+    groups: &[ReplicaStatus],
     schema: &Schema,
     topics: &Topics,
     cluster: &api::Cluster,
-    is_present: &dyn Fn(NodeId) -> bool,
+    copies: &Copies,
 ) -> Vec<String> {
-    let keyspaces = schema.keyspaces.values();
-    let keyspaces =
-        keyspaces.filter(|keyspace| !keyspace.tables.is_empty() && !has_rows(&keyspace.ring, is_present));
-    let is_complete = |set: &api::ReplicaSet| {
-        has_majority(&set.replicas, is_present) && has_majority(set.wanted(), is_present)
+    let has_voters = |it: &ReplicaStatus| {
+        has_majority_of_voters(it, &|node| copies.has(node, DamagedData::Group(it.group)))
     };
+    let groups =
+        cluster.groups.iter().filter(|group| groups.iter().any(|it| it.group == group.id && !has_voters(it)));
+    let groups = groups.map(|group| format!("Raft group {}", group.name)).collect();
+
+    let keyspaces = schema.keyspaces.values().filter(|keyspace| {
+        let has_tables =
+            |node| keyspace.tables.values().all(|it| copies.has(node, DamagedData::Table(it.id)));
+        !keyspace.tables.is_empty() && !has_rows(&keyspace.ring, &has_tables)
+    });
+    let keyspaces = keyspaces.map(|keyspace| format!("keyspace {}", keyspace.name));
+
+    let is_complete = |set: &ReplicaSet| copies.has_majority_of(set, DamagedData::Group(set.group));
     let topics = topics.iter().filter(|topic| !topic.partitions.iter().all(is_complete));
+    let topics = topics.map(|topic| format!("topic {}", topic.name));
+
     let has_ranges = |store: RangeStore| cluster.ranges.iter().filter(|it| store.has(it)).all(is_complete);
-    let has_objects = has_ranges(RangeStore::Objects) && cluster.volumes.iter().all(is_complete);
+    let mut volumes = (0..).zip(cluster.volumes.iter());
+    let has_objects = has_ranges(RangeStore::Objects)
+        && volumes.all(|(number, set)| copies.has_majority_of(set, DamagedData::Volume(number)));
     let others = [(has_objects, api::OBJECTS), (has_ranges(RangeStore::Sql), "ranges of SQL")].into_iter();
     let others = others.filter(|(is_there, _)| !is_there).map(|(_, name)| name.to_owned()).collect();
-    let keyspaces = keyspaces.map(|keyspace| format!("keyspace {}", keyspace.name));
-    let topics = topics.map(|topic| format!("topic {}", topic.name));
-    [shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics"), others].concat()
+
+    [groups, shorten(keyspaces.collect(), "keyspaces"), shorten(topics.collect(), "topics"), others].concat()
 }
 
 /// Returns whether each range has a majority in each region, because clients may write at `LOCAL_QUORUM`.
@@ -69,10 +96,26 @@ fn shorten(mut names: Vec<String>, kind: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
+
     use api::RingRange;
-    use core_types::MAX_TOKEN;
+    use catalog::testing::ids;
+    use core_types::{GroupId, MAX_TOKEN};
 
     use super::*;
+
+    #[test]
+    fn a_node_counts_as_absent_only_for_the_data_that_it_lacks() {
+        let set = ReplicaSet { group: GroupId(0), replicas: ids(&[1, 2, 3]), moves: Default::default() };
+        let [first, second] = [0, 1].map(DamagedData::Volume);
+        let mut copies = Copies::default();
+        copies.add(NodeId(1), &[]).unwrap();
+        copies.add(NodeId(2), &record::encode(&[first].to_vec())).unwrap();
+        assert_eq!([first, second].map(|data| copies.has_majority_of(&set, data)), [false, true]);
+
+        copies.add(NodeId(3), &[]).unwrap();
+        assert!(copies.has_majority_of(&set, first));
+    }
 
     #[test]
     fn each_region_needs_a_majority() {

@@ -10,7 +10,6 @@ use api::Completion;
 use bytes::Bytes;
 use catalog::record;
 use core_types::{Error, NodeId, is_injected};
-use logs::LogsContext;
 use multi_raft::settings::InjectedBug;
 use rpc::{Responder, Service, ServiceId};
 use runtime::{
@@ -25,12 +24,15 @@ use super::{
     captured_file::CapturedFile,
     message::{PointDescription, Request, Step, UploadStatus},
 };
-use crate::{NodeIdentity, context::NodeContext};
+use crate::{NodeIdentity, context::NodeContext, scrubber::checks::FileOwners};
 
 /// Maximum time for which the WAL is paused. In a longer pause, other nodes would assume that the disk hangs.
 pub(super) const PAUSE_LIMIT: Duration = Duration::from_millis(400);
 /// Maximum time from `prepare` to `keep`. Maintenance is paused for most of it.
 pub(super) const ATTEMPT_LIMIT: Duration = Duration::from_secs(4);
+/// Maximum time for which `prepare` waits for the comparison of the chunks, and the time between two looks at it.
+const COMPARISON_LIMIT: Duration = Duration::from_secs(2);
+const COMPARISON_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The files that one node contributes to a restore point.
 #[derive(Debug)]
@@ -93,19 +95,10 @@ impl Drop for MaintenancePause {
 
 impl Participant {
     /// Begins to answer the requests of other nodes.
-    pub(crate) fn start(
-        env: &Env,
-        identity: NodeIdentity,
-        (context, logs): (&Arc<NodeContext>, Arc<LogsContext>),
-        log: LogWriter,
-    ) -> Arc<Participant> {
-        let chunks = context.objects.as_ref().map(|local| local.folder().clone());
-        let sources = PointSources {
-            disk: env.disk.below().clone(),
-            lsm: context.tables.store.lsm().clone(),
-            logs,
-            chunks,
-        };
+    pub(crate) fn start(env: &Env, identity: NodeIdentity, owners: Arc<FileOwners>) -> Arc<Participant> {
+        let context = owners.context.clone();
+        let log = owners.reporter.log.clone();
+        let sources = PointSources { disk: env.disk.below().clone(), owners };
         let participant = Arc::new(Participant {
             context: context.clone(),
             identity,
@@ -137,19 +130,23 @@ impl Participant {
                 return completion.complete(Ok(record::encode(&status.unwrap_or_default()).into()));
             }
         };
-        let done = move |outcome: Result<(), Error>| completion.complete(outcome.map(|()| Bytes::new()));
+        let done = |completion: Completion<Bytes>| {
+            move |outcome: Result<(), Error>| completion.complete(outcome.map(|()| Bytes::new()))
+        };
         match step {
-            Step::Prepare => self.prepare(number, done),
-            Step::Mark => self.mark(number, done),
-            Step::Resume => self.resume(number, done),
-            Step::Keep { schedule, description } => done(self.take(number, description).and_then(|point| {
-                let receiver = self.receiver.get().ok_or_else(|| Error::busy("the node is starting"))?;
-                receiver.receive(schedule, point);
-                Ok(())
-            })),
+            Step::Prepare => self.prepare(number, done(completion)),
+            Step::Mark => self.mark(number, done(completion)),
+            Step::Resume => self.resume(number, completion),
+            Step::Keep { schedule, description } => {
+                done(completion)(self.take(number, description).and_then(|point| {
+                    let receiver = self.receiver.get().ok_or_else(|| Error::busy("the node is starting"))?;
+                    receiver.receive(schedule, point);
+                    Ok(())
+                }))
+            }
             Step::Cancel => {
                 self.cancel_if(|attempt| attempt.number == number);
-                done(Ok(()));
+                done(completion)(Ok(()));
             }
         }
     }
@@ -161,17 +158,35 @@ impl Participant {
         let own = self.clone();
         self.context.rpc.after(ATTEMPT_LIMIT, Box::new(move || own.cancel_if(|it| it.number == number)));
         let own = self.clone();
+        let waits_until = self.context.clock.time_since_boot() + COMPARISON_LIMIT;
         self.context.read_pool.submit(Box::new(move |ready| {
             let stored =
                 ready.and_then(|()| Capture::prepare(own.sources.clone(), number)).and_then(|capture| {
                     own.with_attempt(number, |attempt| Ok(attempt.capture.replace(capture))).map(drop)
                 });
             match stored {
-                // The answer comes from the WAL's thread. So a node whose disk hangs fails now, when no WAL is paused.
-                Ok(()) => own.log.pause(Box::new(move |_| done(Ok(())))),
+                Ok(()) => own.finish_prepare(waits_until, Box::new(done)),
                 Err(error) => done(Err(error)),
             }
         }));
+    }
+
+    /// Answers `prepare` when the objects have compared their chunks with the index, or else at `waits_until`. Without
+    /// this wait, the first point after each start would be incomplete.
+    fn finish_prepare(
+        self: Arc<Self>,
+        waits_until: Duration,
+        done: Box<dyn FnOnce(Result<(), Error>) + Send>,
+    ) {
+        let NodeContext { objects, published, clock, rpc, .. } = &*self.context;
+        let is_comparing = objects.iter().any(|it| !it.comparison_progress(&published.cluster()).is_complete);
+        if is_comparing && clock.time_since_boot() < waits_until {
+            let own = self.clone();
+            return rpc.after(COMPARISON_INTERVAL, Box::new(move || own.finish_prepare(waits_until, done)));
+        }
+
+        // The answer comes from the WAL's thread. So a node whose disk hangs fails now, when no WAL is paused.
+        self.log.pause(Box::new(move |_| done(Ok(()))));
     }
 
     fn begin(&self, number: u64) -> Result<(), Error> {
@@ -213,34 +228,37 @@ impl Participant {
         }));
     }
 
-    fn resume(self: &Arc<Self>, number: u64, done: impl FnOnce(Result<(), Error>) + Send + 'static) {
+    fn resume(self: &Arc<Self>, number: u64, completion: Completion<Bytes>) {
         let resumed = self.with_attempt(number, |attempt| {
             let bug = self.context.settings.injected_bug;
             let was_paused = attempt.log_pause.take().is_some_and(LogPause::end)
                 || is_injected!(bug, InjectedBug::ResumedAtMark);
             let is_unchanged = attempt.capture.as_ref().is_some_and(Capture::has_current_manifest)
                 || is_injected!(bug, InjectedBug::ManifestChangeIgnored);
+            let incomplete = attempt.capture.as_ref().map(Capture::incomplete_data).unwrap_or_default();
             attempt.capture.iter_mut().for_each(Capture::add_new_chunks);
             attempt.maintenance_pause = None;
             let paused = self.context.clock.time_since_boot().saturating_sub(attempt.marked_at);
             metrics::histogram!("holdfast_backup_pause_seconds").record(paused);
             match (was_paused, is_unchanged) {
-                (true, true) => Ok(()),
+                (true, true) => Ok(incomplete),
                 (true, false) => Err(Error::busy("the node's files have changed meanwhile")),
                 (false, _) => Err(ended()),
             }
         });
-        if resumed.is_err() {
-            return done(resumed);
-        }
+        let answer = match resumed {
+            Ok(incomplete) if incomplete.is_empty() => Bytes::new(),
+            Ok(incomplete) => record::encode(&incomplete).into(),
+            Err(cause) => return completion.complete(Err(cause)),
+        };
         let own = self.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            done(ready.and_then(|()| {
+            completion.complete(ready.and_then(|()| {
                 own.with_attempt(number, |attempt| {
                     attempt.is_valid = attempt.capture.as_ref().is_some_and(Capture::has_all_keys);
                     attempt
                         .is_valid
-                        .then_some(())
+                        .then_some(answer)
                         .ok_or(Error::busy("the node's keys have changed meanwhile"))
                 })
             }));

@@ -6,13 +6,12 @@ use core_types::Error;
 use logs::LogsContext;
 use lsm::{TableStore, tree::LsmStore};
 use repair::Repairer;
-use runtime::{Disk, DiskError, KEY_FILES};
+use runtime::{Disk, DiskError, KEY_FILES, sync::Mutex};
 
 use crate::{
-    NodeCore,
     census::report::Reporter,
     context::NodeContext,
-    damage_list::{DamagedData, DataFile},
+    damage_list::{DamagedData, DamagedFile, DataFile},
     identity,
     recovery::{failed_entries, verify::TEXT_FILES},
     replica_ids::group_of,
@@ -26,20 +25,21 @@ pub(super) enum CheckError {
 }
 
 /// The parts of a node that own files.
-pub(super) struct FileOwners {
-    pub(super) disk: Disk,
-    pub(super) context: Arc<NodeContext>,
-    pub(super) reporter: Reporter,
-    pub(super) logs: Arc<LogsContext>,
+pub(crate) struct FileOwners {
+    pub(crate) disk: Disk,
+    pub(crate) context: Arc<NodeContext>,
+    pub(crate) reporter: Reporter,
+    pub(crate) logs: Arc<LogsContext>,
     pub(super) repairer: Arc<Repairer>,
     /// The content of the small files that a running node never changes, by name.
     pub(super) small_files: BTreeMap<&'static str, Vec<u8>>,
+    /// The lengths of the batch files that were whole at the last check, by number.
+    batch_lengths: Mutex<BTreeMap<u64, u64>>,
 }
 
 impl FileOwners {
     /// Reads the small files, which the start has just used.
-    pub(super) fn new(node: &NodeCore) -> FileOwners {
-        let reporter = node.catalog.reporter.clone();
+    pub(crate) fn new(reporter: Reporter, logs: Arc<LogsContext>, repairer: Arc<Repairer>) -> FileOwners {
         let disk = reporter.disk.clone();
         let unchanging = TEXT_FILES.into_iter().filter(|(name, _)| *name != failed_entries::FILE);
         let small_files = unchanging.filter_map(|(name, check)| {
@@ -48,28 +48,34 @@ impl FileOwners {
         });
         FileOwners {
             small_files: small_files.collect(),
+            batch_lengths: Mutex::default(),
             disk,
-            context: node.context.clone(),
+            context: reporter.context.clone(),
             reporter,
-            logs: node.logs.clone(),
-            repairer: node.repairer.clone(),
+            logs,
+            repairer,
         }
     }
 
-    pub(super) fn lsm(&self) -> &LsmStore {
+    pub(crate) fn lsm(&self) -> &LsmStore {
         self.context.tables.store.lsm()
     }
 
-    /// Returns all files, in any order. If the chunks cannot be listed, passes the cause to `on_error`.
-    pub(super) fn list(&self, on_error: impl FnOnce(Error)) -> Vec<DataFile> {
+    /// Returns the small files, the manifest and the segments of the WAL.
+    fn own_files(&self) -> impl Iterator<Item = DataFile> {
         let small = TEXT_FILES.into_iter().map(|(name, _)| name).chain(KEY_FILES);
         let small = small.map(|name| DataFile::Small(name.to_owned())).filter(|file| self.is_in_use(file));
-        let stats = self.reporter.log.stats();
-        let chunks =
-            self.context.objects.as_ref().and_then(|local| local.folder().list().map_err(on_error).ok());
         small
             .chain([DataFile::Manifest])
-            .chain((stats.first_segment..=stats.active_segment).map(DataFile::Segment))
+            .chain(self.reporter.log.segment_ids().into_iter().map(DataFile::Segment))
+    }
+
+    /// Returns all files that their owners name, and the chunks that exist, in any order. If the chunks cannot be
+    /// listed, passes the cause to `on_error`.
+    pub(super) fn list(&self, on_error: impl FnOnce(Error)) -> Vec<DataFile> {
+        let chunks =
+            self.context.objects.as_ref().and_then(|local| local.folder().list().map_err(on_error).ok());
+        self.own_files()
             .chain(self.lsm().sst_ids().into_iter().map(DataFile::Sst))
             .chain(self.logs.batch_files().into_iter().map(DataFile::Batches))
             .chain(chunks.into_iter().flatten().map(DataFile::Chunk))
@@ -91,11 +97,13 @@ impl FileOwners {
                     || (TEXT_FILES.iter().any(|(known, _)| known == name) && exists())
             }
             DataFile::Manifest => true,
-            DataFile::Segment(id) => *id == self.reporter.log.stats().active_segment || exists(),
+            DataFile::Segment(id) => self.reporter.log.segment_ids().contains(id) || exists(),
             DataFile::Sst(id) => self.lsm().tree_of_sst(*id).is_some(),
             DataFile::Batches(number) => self.logs.batch_files().contains(number),
-            // The objects find their missing chunks themselves, because only their index knows which ones they need.
-            DataFile::Chunk(_) => self.context.objects.is_some() && exists(),
+            // Only the index knows which chunks the node needs, so the objects find the missing ones.
+            DataFile::Chunk(chunk) => {
+                self.context.objects.as_ref().is_some_and(|local| local.is_defective(*chunk) || exists())
+            }
             DataFile::WithheldRows(_) => self.withheld_rows().any(|rows| rows == *file),
         }
     }
@@ -126,6 +134,62 @@ impl FileOwners {
             DataFile::WithheldRows(_) => Err("the rows of a damaged SST are not complete again".to_owned()),
         };
         checked.map_err(CheckError::Damaged)
+    }
+
+    /// Fails if a file other than a chunk is missing or cut short, or if a start could not use it. The scrubber then
+    /// checks and repairs this file. Reads only the small files and the manifest as a whole.
+    pub(crate) fn check_completeness(&self) -> Result<(), Error> {
+        let of_own = self.own_files().map(|file| {
+            let checked = match &file {
+                DataFile::Small(name) => self.check_small(name),
+                DataFile::Segment(id) => wal::check_segment_length(&self.disk, *id).map_err(Error::from),
+                _ => self.lsm().check_manifest().map_err(Error::from),
+            };
+            (file, checked)
+        });
+        let of_ssts = self.lsm().sst_lengths().into_iter();
+        let of_ssts =
+            of_ssts.map(|(id, bytes)| (DataFile::Sst(id), self.check_length(&DataFile::Sst(id), bytes)));
+
+        // The owner may have dropped a file since it was listed.
+        let mut first = Ok(());
+        for (file, checked) in of_own.chain(of_ssts).chain(self.check_batch_lengths()) {
+            if let Some(cause) = checked.err().filter(|_| self.is_in_use(&file)) {
+                first =
+                    first.and(Err(Error::corrupt(format!("{} is missing or damaged: {cause}", file.path()))));
+                self.context.damage.add(file);
+            }
+        }
+
+        // Damage that belongs to no single table or group is in the bytes that every start reads.
+        let is_needed_by_start = |damage: &DamagedFile| !damage.fault.is_empty() && damage.data.is_empty();
+        match self.context.damage.report().into_iter().find(is_needed_by_start) {
+            Some(damage) => Err(Error::corrupt(format!("{} is damaged: {}", damage.file, damage.fault))),
+            None => first,
+        }
+    }
+
+    /// Checks that each batch file is whole. Only its last bytes show that, and a restore point has no time to read
+    /// those of thousands of old files. So they are read once, and later checks compare the length.
+    fn check_batch_lengths(&self) -> Vec<(DataFile, Result<(), Error>)> {
+        let known = std::mem::take(&mut *self.batch_lengths.lock());
+        let check = |number| match known.get(&number) {
+            Some(bytes) => self.check_length(&DataFile::Batches(number), *bytes).map(|()| *bytes),
+            None => self.logs.check_file_end(number),
+        };
+
+        let checked = self.logs.batch_files().into_iter().map(|number| {
+            let remember = |bytes| _ = self.batch_lengths.lock().insert(number, bytes);
+            (DataFile::Batches(number), check(number).map(remember))
+        });
+        checked.collect()
+    }
+
+    fn check_length(&self, file: &DataFile, expected_bytes: u64) -> Result<(), Error> {
+        match self.disk.open(&file.path())?.len()? {
+            bytes if bytes == expected_bytes => Ok(()),
+            bytes => Err(Error::corrupt(format!("the file has {bytes} bytes instead of {expected_bytes}"))),
+        }
     }
 
     fn check_small(&self, name: &str) -> Result<(), Error> {

@@ -8,14 +8,14 @@
 //! | SST of a table | copy the lost rows from all other owners |
 //! | SST of an index | build the index again |
 //! | SST with states of Paxos acceptors or logged batches | none: no other node has them |
-//! | batch file | fetch the damaged runs from another replica, and copy all runs to a new file |
+//! | batch file | fetch the damaged runs from another replica, and copy the others to a new file |
 //! | chunk | fetch it from another node |
 //!
-//! No repair deletes the only copy of anything.
+//! A missing file is repaired like one whose content is all damaged. No repair deletes the only copy of anything.
 
 use std::sync::atomic::Ordering;
 
-use api::on_completion;
+use api::{ReplicaSet, on_completion};
 use core_types::{Error, GroupId, TableId};
 use lsm::TableStore;
 use repair::RowRepairError;
@@ -162,9 +162,7 @@ fn replace_batches(owners: &FileOwners, file: &DataFile, number: u64) -> Option<
     owners.context.damage.update(file, |damage| damage.data = data);
     let topics = owners.context.published.topics();
     let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
-    if partitions.any(|partition| partition.replicas.len() == 1 && groups.contains(&partition.group)) {
-        return Some(NO_OTHER_COPY.to_owned());
-    }
-    // The repair copies all runs of the file, which fails if the file cannot be read at all.
-    owners.disk.open(&file.path()).is_err().then(|| without_repair(owners))
+    let is_only_copy =
+        |partition: &ReplicaSet| partition.replicas.len() == 1 && groups.contains(&partition.group);
+    partitions.any(is_only_copy).then(|| NO_OTHER_COPY.to_owned())
 }

@@ -42,10 +42,10 @@ pub(super) fn without_epoch(stored: &[u8]) -> Vec<u8> {
     batch
 }
 
-struct TestNode(ManualNode);
+pub(super) struct TestNode(pub(super) ManualNode);
 
 impl TestNode {
-    fn start(disk: &Disk) -> Result<TestNode, Error> {
+    pub(super) fn start(disk: &Disk) -> Result<TestNode, Error> {
         let mut node =
             ManualNode::start(&simulated_env(disk.clone(), 1), tiny(), tally(), AdvertisedAddresses::new())?;
         node.run_until_idle()?;
@@ -113,7 +113,7 @@ impl TestNode {
     }
 
     /// Creates a topic with one partition, and appends batches.
-    fn fill(&mut self, topic: u128, batches: i64) -> GroupId {
+    pub(super) fn fill(&mut self, topic: u128, batches: i64) -> GroupId {
         self.ask(|node, completion| node.change(creation(topic, 1), completion)).unwrap();
         let group = self.groups(topic).unwrap()[0];
         for number in 0..batches {

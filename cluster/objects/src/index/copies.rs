@@ -195,6 +195,11 @@ pub(crate) fn tasks(
     )
 }
 
+/// Returns whether `node` has missed the write of a chunk, and has not fetched it yet.
+pub(crate) fn must_fetch(transaction: &IndexTransaction, node: NodeId, chunk: ChunkId) -> IndexResult<bool> {
+    Ok(transaction.get::<()>(&records::task(Task::Fetch, node, chunk))?.is_some())
+}
+
 /// Returns the nodes that have a task to fetch a chunk.
 pub(crate) fn nodes_that_must_fetch(transaction: &IndexTransaction) -> IndexResult<Vec<NodeId>> {
     let mut nodes = Vec::new();

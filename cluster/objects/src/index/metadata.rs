@@ -8,7 +8,7 @@ use super::transaction::{IndexResult, IndexTransaction};
 use crate::records::METADATA_KINDS;
 
 /// Precedes the keys of the metadata after the migration. It is below all other keys.
-pub(super) const PREFIX: &[u8] = &[1];
+pub(crate) const PREFIX: &[u8] = &[1];
 /// The lowest key that may leave the first range.
 pub(crate) const END: &[u8] = &[2];
 

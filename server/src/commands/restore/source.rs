@@ -72,8 +72,8 @@ impl RestoreSource {
                 .map(|time| format!(", or the last complete one with --at {time}"))
                 .unwrap_or_default();
             let why = format!(
-                "the restore point {} is incomplete, because nodes were down: {} may lack acknowledged writes. Restore \
-                 it with --accept-loss{earlier}",
+                "the restore point {} is incomplete, because nodes were down or had damaged files: {} may lack \
+                 acknowledged writes. Restore it with --accept-loss{earlier}",
                 format_time(*time_ms),
                 gaps.join(", ")
             );
@@ -114,6 +114,8 @@ impl RestoreSource {
     /// Checks the files' own checksums, as `holdfast verify` does. The checksums of the pieces cannot reveal damage
     /// that a file already had when the node uploaded it.
     async fn check_files(&self, node: NodeId, disk: &Disk) -> Result<(), ExitError> {
+        // In a complete point, another node has each chunk that this one lacks.
+        let is_alone = self.nodes().len() == 1;
         let own = disk.clone();
         let verify = move || {
             let mut lines = String::new();
@@ -124,7 +126,7 @@ impl RestoreSource {
                     left -= 1;
                 }
             })?;
-            Ok((verified.faults, lines))
+            Ok((verified.faults - if is_alone { 0 } else { verified.missing_chunks }, lines))
         };
         let (faults, lines) = backup::on_disk(disk, verify).await?;
         if faults == 0 {

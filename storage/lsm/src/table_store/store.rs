@@ -44,6 +44,11 @@ impl TableStore {
         TableStore::with(disk, settings, token_of)
     }
 
+    /// Works like [`TableStore::open`], but does not change the disk: see [`LsmStore::load`].
+    pub fn load(disk: Disk, settings: TreeSettings) -> Result<TableStore, TreeError> {
+        Ok(TableStore { lsm: LsmStore::load(disk, settings, Arc::new(merge_operator_of))?, tokens: token_of })
+    }
+
     pub(crate) fn with(
         disk: Disk,
         settings: TreeSettings,

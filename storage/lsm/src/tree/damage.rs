@@ -13,6 +13,7 @@ use runtime::DiskError;
 use super::{
     TreeError, TreeId,
     file_cache::{DamageObserver, FileCache},
+    format::FOLDER,
     key_removal::{KeyRange, joined},
     lsm_store::LsmStore,
     manifest::{self, Manifest},
@@ -30,6 +31,11 @@ impl LsmStore {
     /// Returns the ids of all live SSTs.
     pub fn sst_ids(&self) -> Vec<u64> {
         self.inner.state().trees.values().flat_map(ssts_of).map(|sst| sst.meta.id).collect()
+    }
+
+    /// Returns the id of each live SST, with the length that its file must have.
+    pub fn sst_lengths(&self) -> Vec<(u64, u64)> {
+        self.inner.state().trees.values().flat_map(ssts_of).map(|sst| (sst.meta.id, sst.meta.bytes)).collect()
     }
 
     /// Returns the tree of an SST, or `None` if the SST is not live.
@@ -69,6 +75,8 @@ impl LsmStore {
     pub fn rewrite_manifest(&self) -> Result<(), TreeError> {
         let maintenance = self.inner.maintenance();
         self.inner.check_writable()?;
+        // The whole folder may be missing.
+        self.inner.disk.make_folder(FOLDER)?;
         self.inner.store(&maintenance.manifest)
     }
 

@@ -239,6 +239,12 @@ pub fn file_name(id: u64) -> String {
     format!("{FOLDER}/{id:08}.tree")
 }
 
+/// Returns the id of the SST with this path. Returns `None` for other files.
+pub(crate) fn id_of_file(name: &str) -> Option<u64> {
+    let id = name.strip_prefix(FOLDER)?.strip_prefix('/')?.strip_suffix(".tree")?.parse().ok()?;
+    (file_name(id) == name).then_some(id)
+}
+
 /// Directory of the LSM store.
 pub const FOLDER: &str = "tree";
 

@@ -29,7 +29,7 @@ use std::{
 use bytes::Bytes;
 use core_types::{Lsn, ReadTier};
 use runtime::{
-    Disk,
+    Disk, DiskError,
     sync::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard},
 };
 
@@ -39,8 +39,9 @@ use super::{
     file_cache::FileCache,
     format::FOLDER,
     maintenance::MaintenanceState,
-    manifest::Manifest,
+    manifest::{self, Manifest},
     merge_operator::MergeOperator,
+    orphan_files,
     read::{ReadView, Scan},
     settings::TreeSettings,
     snapshots::{SnapshotPin, SnapshotTracker},
@@ -76,12 +77,14 @@ pub(crate) struct Inner {
     maintenance: Mutex<MaintenanceState>,
     /// Held by the thread that waits for `maintenance`.
     maintenance_queue: Mutex<()>,
+    /// Ids of the SSTs that [`LsmStore::remove_orphan_files`] must remove.
+    pub(crate) orphans: Mutex<Vec<u64>>,
     /// Description of the disk error after which the store rejects all writes; not set if there was none.
     fatal: OnceLock<String>,
 }
 
 impl LsmStore {
-    /// Opens the LSM store of a disk, or creates it. Deletes files that the manifest does not name. The caller must
+    /// Opens the LSM store of a disk, or creates it. Deletes SSTs that the manifest does not name. The caller must
     /// then apply the batches in the WAL again. Trees skip the batches that their SSTs already contain.
     ///
     /// # Errors
@@ -93,11 +96,22 @@ impl LsmStore {
         settings: TreeSettings,
         merge_operators: MergeOperators,
     ) -> Result<LsmStore, TreeError> {
+        let store = LsmStore::load(disk, settings, merge_operators)?;
+        store.make_durable()?;
+        store.remove_orphan_files().map(|()| store)
+    }
+
+    /// Works like [`LsmStore::open`], but does not change the disk. Before any maintenance, the caller must call
+    /// [`LsmStore::make_durable`].
+    pub fn load(
+        disk: Disk,
+        settings: TreeSettings,
+        merge_operators: MergeOperators,
+    ) -> Result<LsmStore, TreeError> {
         settings.check()?;
-        disk.make_folder(FOLDER)?;
         let files = Arc::new(FileCache::new(disk.clone(), settings.cache_bytes, settings.max_open_files));
-        let manifest = Manifest::load_durably(&disk)?;
-        super::maintenance::remove_orphan_files(&disk, &manifest)?;
+        let mut manifest = Manifest::load(&disk)?.unwrap_or_else(Manifest::new);
+        let orphans = orphan_files::find(&disk, &mut manifest)?;
         let mut state = StoreState { dropped: manifest.dropped.clone(), ..StoreState::default() };
         let mut applied = 0;
         for (id, record) in &manifest.trees {
@@ -125,10 +139,23 @@ impl LsmStore {
             writer: Mutex::default(),
             maintenance: Mutex::new(MaintenanceState::new(manifest)),
             maintenance_queue: Mutex::default(),
+            orphans: Mutex::new(orphans),
             fatal: OnceLock::new(),
         };
         inner.debt.count(&inner.state());
         Ok(LsmStore { inner: Arc::new(inner) })
+    }
+
+    /// Writes the manifest again, or for the first time. The previous process may have died while it replaced the
+    /// manifest, or after a failed sync. Then it is unknown whether the loaded manifest would survive a power failure.
+    pub fn make_durable(&self) -> Result<(), TreeError> {
+        let disk = &self.inner.disk;
+        disk.make_folder(FOLDER)?;
+        match self.inner.maintenance().manifest.store(disk) {
+            // A full disk must not prevent a node from starting. In this case, it must be enough to sync the directory.
+            Err(DiskError::Full { .. }) if disk.open(manifest::NAME).is_ok() => Ok(disk.sync_folder(FOLDER)?),
+            stored => Ok(stored?),
+        }
     }
 
     /// Returns the value of a key. The tree's merge operator combines all values that were written to the key and are

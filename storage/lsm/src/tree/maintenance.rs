@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use runtime::{Disk, DiskError};
+use runtime::DiskError;
 
 use super::{
     GcHorizon, TreeError, TreeId, WorkStatus,
@@ -25,7 +25,7 @@ use super::{
     format::{FOLDER, file_name},
     job_planner::{CompactionChoice, gc_horizon_of},
     lsm_store::{Inner, LsmStore},
-    manifest::{self, Manifest, RunRecord},
+    manifest::{Manifest, RunRecord},
     memtable_reclaim::MemtableReclaimer,
     sst_reader::{SstMeta, SstReader},
     state::SuperVersion,
@@ -107,19 +107,6 @@ impl MaintenanceState {
             memtable_reclaimer: MemtableReclaimer::default(),
         }
     }
-}
-
-/// Deletes files that the manifest does not name. Jobs that did not finish leave such files.
-pub(crate) fn remove_orphan_files(disk: &Disk, manifest: &Manifest) -> Result<(), TreeError> {
-    let files = manifest.trees.values().flat_map(|tree| &tree.runs).flat_map(|run| &run.files);
-    let known: BTreeSet<String> = files.map(|file| file_name(file.id)).collect();
-    for name in disk.list(FOLDER)? {
-        let name = format!("{FOLDER}/{name}");
-        if name != manifest::NAME && !known.contains(&name) {
-            disk.remove(&name)?;
-        }
-    }
-    Ok(())
 }
 
 impl LsmStore {
@@ -310,9 +297,9 @@ impl Inner {
             self.settings.injected_bug,
             super::settings::InjectedBug::ManifestUnsynced
         ) {
-            let written = self.disk.remove(manifest::NAME).and_then(|()| {
+            let written = self.disk.remove(super::manifest::NAME).and_then(|()| {
                 let bytes = manifest.encode();
-                self.disk.create(manifest::NAME, bytes.len() as u64)?.write_at(&bytes, 0)
+                self.disk.create(super::manifest::NAME, bytes.len() as u64)?.write_at(&bytes, 0)
             });
             return written.map_err(|error| self.fail(&error.to_string()));
         }

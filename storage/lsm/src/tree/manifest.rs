@@ -82,7 +82,10 @@ impl Manifest {
         let bytes = match disk.read(NAME, MAX_BYTES) {
             Ok(bytes) => bytes,
             Err(DiskError::NotFound { .. }) => {
-                let files = disk.list(FOLDER)?;
+                let files = match disk.list(FOLDER) {
+                    Err(DiskError::NotFound { .. }) => Vec::new(),
+                    files => files?,
+                };
                 if files.iter().any(|name| name.ends_with(".tree")) {
                     return Err(damaged("it is missing, but there are SSTs"));
                 }
@@ -91,20 +94,6 @@ impl Manifest {
             Err(error) => return Err(error.into()),
         };
         Manifest::decode(&bytes).map(Some)
-    }
-
-    /// Reads the manifest, or creates the first one, and writes it again durably. The previous process may have died
-    /// while it replaced the manifest, or after a failed sync. Then it is unknown whether the manifest that can be read
-    /// now would survive a power failure.
-    pub(crate) fn load_durably(disk: &Disk) -> Result<Manifest, TreeError> {
-        let found = Manifest::load(disk)?;
-        let manifest = found.clone().unwrap_or_else(Manifest::new);
-        match manifest.store(disk) {
-            // A full disk must not prevent a node from starting. In this case, it must be enough to sync the directory.
-            Err(DiskError::Full { .. }) if found.is_some() => disk.sync_folder(FOLDER)?,
-            stored => stored?,
-        }
-        Ok(manifest)
     }
 
     /// Writes the manifest durably. After a power failure, the disk has either the previous manifest or this one.

@@ -11,7 +11,7 @@ use runtime::{Disk, DiskError};
 use super::{
     Corruption, TreeError, TreeId,
     file_cache::FileCache,
-    format::{FOLDER, FOOTER, Footer, FooterError, file_name},
+    format::{FOLDER, FOOTER, Footer, FooterError, file_name, id_of_file},
     manifest::{self, Manifest},
     sst_reader::{DroppableStats, SstMeta, SstReader},
 };
@@ -97,7 +97,9 @@ impl TreeVerifier<'_> {
         let trees = manifest.into_iter().flat_map(|manifest| manifest.trees.into_values());
         let files: Vec<SstMeta> = trees.flat_map(|tree| tree.runs).flat_map(|run| run.files).collect();
         let known: BTreeSet<String> = files.iter().map(|meta| file_name(meta.id)).collect();
-        for file in names.iter().filter(|name| *name != manifest::NAME && !known.contains(*name)) {
+        let is_own =
+            |name: &str| id_of_file(name).is_some() || name.strip_suffix(".new") == Some(manifest::NAME);
+        for file in names.iter().filter(|name| is_own(name) && !known.contains(*name)) {
             (self.tell)(TreeFinding::OrphanFile { file: file.clone() });
         }
         files
@@ -108,7 +110,7 @@ impl TreeVerifier<'_> {
         let why = "which SSTs are in use, and whether one is missing, because the manifest cannot be read";
         (self.tell)(TreeFinding::Unchecked(why.to_owned()));
         let mut files = Vec::new();
-        for id in names.iter().filter_map(|name| id_of(name)) {
+        for id in names.iter().filter_map(|name| id_of_file(name)) {
             match describe(self.disk, id) {
                 Ok(meta) => files.push(meta),
                 Err(error) => {
@@ -119,12 +121,6 @@ impl TreeVerifier<'_> {
         }
         files
     }
-}
-
-/// Returns the id of the SST with this file name.
-fn id_of(name: &str) -> Option<u64> {
-    let id = name.strip_prefix(FOLDER)?.strip_prefix('/')?.strip_suffix(".tree")?.parse().ok()?;
-    (file_name(id) == name).then_some(id)
 }
 
 /// Reads the metadata of an SST from its footer.

@@ -33,7 +33,7 @@ use crate::{
 };
 
 /// Files and folders of a data directory that a backup leaves out. The names of snapshots begin with the last one.
-const LEFT_OUT: [&str; 12] = [
+const LEFT_OUT: [&str; 13] = [
     "LOCK",
     "listen.json",
     "operator-token",
@@ -43,6 +43,7 @@ const LEFT_OUT: [&str; 12] = [
     "PEERS",
     "ERASED",
     "SCRUB",
+    "spare-space",
     "TIME",
     "log/reserve",
     "snapshot-",

@@ -298,10 +298,8 @@ fn an_emptied_log_is_damage_for_a_start_and_for_verify() {
     server.kill();
     fs::remove_dir_all(server.data().join("log")).unwrap();
     for (code, output) in [verify(server.data()), server.refused()] {
-        assert!(
-            code == DATA_UNUSABLE && output.contains("the write-ahead log is missing"),
-            "{code}: {output}"
-        );
+        let names_log = output.lines().any(|line| line.contains("log") && line.contains("is missing"));
+        assert!(code == DATA_UNUSABLE && names_log, "{code}: {output}");
     }
 }
 

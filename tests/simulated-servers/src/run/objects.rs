@@ -48,9 +48,13 @@ impl ServerSimulation {
 
         let serves = |host: &&Host| host.listener(self.plan.protocol).is_some();
         let damaged = self.hosts.iter().find(serves).ok_or("no server has clients")?.clone();
-        self.tell(|| format!("all chunks of server {} are damaged", damaged.number()));
+        self.tell(|| format!("all chunks of server {} are damaged or deleted", damaged.number()));
         for file in chunk_files(&damaged) {
-            damaged.disk().flip_bit(&file, self.below(20_000), 0).map_err(|error| error.to_string())?;
+            let harmed = match self.below(20_000) {
+                ..5_000 => damaged.disk().disk().remove(&file),
+                offset => damaged.disk().flip_bit(&file, offset, 0),
+            };
+            harmed.map_err(|error| error.to_string())?;
         }
         self.read_all_objects(Some(&damaged)).await?;
         history.lock().check()

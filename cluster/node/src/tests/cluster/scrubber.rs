@@ -11,7 +11,7 @@ use super::{
     tables_repair::stored,
     *,
 };
-use crate::{DamagedFile, damage_list::DataFile};
+use crate::{DamagedFile, damage_list::DataFile, tests::LOSSES};
 
 /// Number of ticks within which a repair ends. That of rows waits five seconds, and takes a tick for each request.
 pub(super) const REPAIR_TICKS: u32 = 2_000;
@@ -66,8 +66,12 @@ impl Cluster {
     }
 }
 
-/// Flips a bit in every `nth` file of one of three nodes, one file at a time, or all at once.
 fn flip_and_repair(seed: u64, nth: usize, at_once: bool) {
+    damage_and_repair(seed, nth, at_once, |cluster, file| cluster.flip_some_bit(2, file));
+}
+
+/// Damages every `nth` file of the second of three nodes, one file at a time, or all at once.
+fn damage_and_repair(seed: u64, nth: usize, at_once: bool, damage: impl Fn(&Cluster, &str)) {
     const ROWS: u64 = 40;
     let (mut cluster, table) = Cluster::with_table(seed, 3, 3);
     let index = cluster.create_index();
@@ -86,7 +90,7 @@ fn flip_and_repair(seed: u64, nth: usize, at_once: bool) {
     let files = Vec::from_iter(files.chain(["IDENTITY", "STARTS", "tree/MANIFEST"].map(str::to_owned)));
     for files in files.chunks(if at_once { files.len() } else { 1 }) {
         // An earlier repair may have replaced the file.
-        files.iter().filter(|file| disk.open(file).is_ok()).for_each(|file| cluster.flip_some_bit(2, file));
+        files.iter().filter(|file| disk.open(file).is_ok()).for_each(|file| damage(&cluster, file));
         assert_eq!(cluster.check_and_repair(), [], "seed {seed}, {files:?}");
         assert_eq!(cluster.node(2).faulty_files(), [].into(), "seed {seed}, {files:?}");
     }
@@ -102,6 +106,33 @@ fn flip_and_repair(seed: u64, nth: usize, at_once: bool) {
 #[test]
 fn a_node_repairs_all_its_files_at_once() {
     flip_and_repair(1, 1, true);
+}
+
+#[test]
+fn a_node_repairs_files_that_are_missing_or_cut_short() {
+    for lose in LOSSES {
+        damage_and_repair(1, 1, true, |cluster, file| lose(&cluster.members[1].env.disk, file));
+    }
+}
+
+#[test]
+fn a_missing_closed_segment_is_found_and_dropped() {
+    let (mut cluster, table) = Cluster::with_table(1, 1, 1);
+    for number in 0.. {
+        write_number(&mut cluster, 1, table, number);
+        if cluster.node(1).node_core.log.stats().segments > 1 {
+            break;
+        }
+    }
+    let closed = wal::segment_name(cluster.node(1).node_core.log.stats().first_segment);
+    let disk = cluster.members[0].env.disk.clone();
+    [&closed, "log/reserve"].into_iter().for_each(|file| disk.remove(file).unwrap());
+
+    assert_eq!(cluster.check_and_repair(), []);
+    assert_eq!(cluster.node(1).faulty_files(), [].into());
+    (0..100).for_each(|number| write_number(&mut cluster, 1, table, number));
+    cluster.crash(1);
+    cluster.start(1);
 }
 
 #[test]

@@ -14,10 +14,13 @@ use record_batch::RecordBatchHeader;
 use super::{table_setup::DETECTION_TICKS, *};
 use crate::{
     InjectedBug, LOG_FOLDER,
-    tests::partitions::{
-        RECORDS, batch,
-        compaction::{EAGER, keyed_batch, keyed_records},
-        files, without_epoch,
+    tests::{
+        LOSSES,
+        partitions::{
+            RECORDS, batch,
+            compaction::{EAGER, keyed_batch, keyed_records},
+            files, without_epoch,
+        },
     },
 };
 
@@ -256,6 +259,45 @@ fn the_scrubber_repairs_the_runs_and_the_directories_of_a_follower() {
     cluster.start(2);
     cluster.run_ticks(DETECTION_TICKS);
     cluster.assert_stores(2, 0..200);
+}
+
+#[test]
+fn the_batch_files_of_a_leader_are_repaired_if_all_are_missing_or_cut_short() {
+    for lose in LOSSES {
+        let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
+        cluster.append(0..200);
+        let disk = cluster.members[0].env.disk.clone();
+        files(&disk).iter().for_each(|file| lose(&disk, file));
+
+        assert_eq!(cluster.check_and_repair(), []);
+        assert_eq!(cluster.node(1).faulty_files(), [].into());
+        cluster.crash(1);
+        cluster.start(1);
+        cluster.run_ticks(DETECTION_TICKS);
+        cluster.assert_stores(1, 0..200);
+    }
+}
+
+#[test]
+fn a_leader_that_lacks_records_gives_up_the_lead_until_it_has_them_again() {
+    let mut cluster = Cluster::with_partition(1, 3, &[1, 2, 3]);
+    cluster.append(0..200);
+    let Member { env, sim, .. } = &cluster.members[0];
+    env.disk.remove(&files(&env.disk)[0]).unwrap();
+    // The repair cannot end while the node cannot store the fetched runs.
+    sim.inject(r#"full every create on "batches/*""#.parse().unwrap());
+
+    assert_eq!(cluster.node(1).stored_batches(GROUP).unwrap_err().kind, ErrorKind::Corrupt);
+    (0..200).for_each(|_| cluster.tick_scrubbers());
+    let leader = cluster.partition_leader().unwrap();
+    assert_ne!(leader, 1);
+    cluster.assert_stores(leader, 0..200);
+
+    cluster.members[0].sim.clear_faults();
+    assert_eq!(cluster.await_repairs(), []);
+    cluster.run_ticks(40);
+    assert_eq!(cluster.partition_leader(), Some(1));
+    cluster.assert_stores(1, 0..200);
 }
 
 #[test]

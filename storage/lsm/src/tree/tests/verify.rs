@@ -100,6 +100,23 @@ fn without_a_manifest_each_sst_is_checked_by_its_own_footer() {
 }
 
 #[test]
+fn opening_removes_only_ssts_and_only_if_the_manifest_names_no_missing_one() {
+    let (disk, ..) = store_with_ssts();
+    let named = format!("tree/{}", disk.list("tree").unwrap()[0]);
+    let others = ["tree/99999999.tree", "tree/MANIFEST.saved"];
+    others.iter().for_each(|name| drop(disk.create(name, 10).unwrap()));
+    let remaining_after_opening = || {
+        drop(crate::TableStore::open(disk.clone(), Default::default()).unwrap());
+        others.map(|name| disk.open(name).is_ok())
+    };
+
+    disk.rename(&named, "away").unwrap();
+    assert_eq!(remaining_after_opening(), [true, true]);
+    disk.rename("away", &named).unwrap();
+    assert_eq!(remaining_after_opening(), [false, true]);
+}
+
+#[test]
 fn a_file_that_the_manifest_does_not_list_is_an_orphan_and_no_fault() {
     let (disk, ..) = store_with_ssts();
     disk.create("tree/99999999.tree", 10).unwrap();

@@ -1,4 +1,5 @@
-//! Tests that `holdfast check files` finds and repairs a flipped bit in each kind of file, which nobody has read.
+//! Tests that `holdfast check files` finds and repairs each kind of file that has a flipped bit, or is missing or cut short,
+//! and which nobody has read.
 
 use std::{
     collections::BTreeSet,
@@ -8,17 +9,17 @@ use std::{
     time::Duration,
 };
 
-use super::three_nodes;
+use super::{SMALL_OBJECT_RANGES, three_nodes};
 use crate::{
     encryption,
     harness::{
         Server, ServerOptions,
-        backups::{check_exit, names_in},
+        backups::{BackupTarget, check_exit, names_in},
         cluster::{LIMIT, await_health, await_problem},
         eventually, http,
         probes::{Probes, selected_protocols},
         server::verify,
-        users::operator,
+        users::{operator, text},
     },
     need_python,
 };
@@ -53,6 +54,25 @@ fn damage_own_files(node: &Server, header_bytes: u64) {
     files(node, "log", ".seg").iter().for_each(|name| flip(node, name, header_bytes + 200));
     for name in ["IDENTITY", "STARTS", "SECRET", "PEERS", "KEYS", "tree/MANIFEST"] {
         flip(node, name, 20);
+    }
+}
+
+/// Deletes the folders with records and objects. Deletes every second SST, and cuts the others short.
+fn lose_data(node: &Server) {
+    for folder in ["batches", "chunks"].map(|folder| node.data().join(folder)) {
+        // The node may create a file meanwhile.
+        eventually("the folder is deleted", LIMIT, || {
+            (!folder.exists() || fs::remove_dir_all(&folder).is_ok()).then_some(())
+        });
+    }
+    for (nth, name) in files(node, "tree", ".tree").iter().enumerate() {
+        // The node may just have dropped the file.
+        let path = node.data().join(name);
+        let Ok(file) = OpenOptions::new().write(true).open(&path) else { continue };
+        match nth % 2 {
+            0 => _ = fs::remove_file(path),
+            _ => file.set_len(file.metadata().unwrap().len() / 2).unwrap(),
+        }
     }
 }
 
@@ -98,11 +118,29 @@ fn an_encrypted_node_writes_its_own_files_again() {
 #[ignore = "cargo xtask test --long clusters"]
 fn one_of_three_nodes_repairs_a_bit_in_each_of_its_files() {
     need_python!();
-    let mut cluster = three_nodes("promise-damage", |options| options);
+    check_repair("promise-damage", |node| {
+        damage_data(node);
+        damage_own_files(node, 0);
+    });
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn one_of_three_nodes_repairs_its_deleted_and_cut_files() {
+    need_python!();
+    check_repair("promise-lost-files", |node| {
+        lose_data(node);
+        ["IDENTITY", "STARTS"].iter().for_each(|name| fs::remove_file(node.data().join(name)).unwrap());
+        fs::remove_dir_all(node.data().join("log")).unwrap();
+    });
+}
+
+/// Harms the files of one of three nodes. After its repair, it must serve all data together with only one other node.
+fn check_repair(name: &str, harm: fn(&Server)) {
+    let mut cluster = three_nodes(name, |options| options);
     let mut probes = Probes::fill(&cluster.nodes);
     await_health(&cluster.nodes[0]);
-    damage_data(&cluster.nodes[1]);
-    damage_own_files(&cluster.nodes[1], 0);
+    harm(&cluster.nodes[1]);
     let output = operator(&cluster.nodes[0], &["check", "files"]).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
     println!("{said}");
@@ -143,4 +181,33 @@ fn a_single_node_keeps_its_damaged_files_and_names_them() {
     }
     await_problem(slice::from_ref(&node), "restore a backup with `holdfast restore`");
     assert_eq!(http::metric(node.http(), "holdfast_damaged_files"), damaged.len() as f64);
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn no_check_passes_while_the_only_copies_of_chunks_are_missing() {
+    need_python!();
+    let mut node = ServerOptions::new("promise-no-chunks").flags(&SMALL_OBJECT_RANGES).small_files().start();
+    let _probes = Probes::fill(slice::from_ref(&node));
+    let chunks = BTreeSet::from_iter(files(&node, "chunks", ""));
+    if chunks.is_empty() {
+        return assert_eq!(selected_protocols().len(), 1, "some probes store objects");
+    }
+    let target = BackupTarget::directory(&node.scratch().join("target"));
+    target.make_point(&node, &["--every", "1h", "--plaintext"]);
+    fs::remove_dir_all(node.data().join("chunks")).unwrap();
+
+    let said = text(&target.start(&node, &["--every", "1h", "--plaintext"]));
+    assert!(said.contains("this point is incomplete"), "{said}");
+    let said = check_exit(&operator(&node, &["check", "files"]).output().unwrap(), 1, "damage remains");
+    let missing = named_files(&said, "node 1 has damage in ");
+    assert!(!missing.is_empty() && missing.is_subset(&chunks), "{said}");
+    node.kill();
+    assert_eq!(named_files(&verify(node.data()).1, "damaged: "), missing);
+
+    let restored = ServerOptions::new("promise-no-chunks-restored");
+    let data = restored.scratch().join("data");
+    check_exit(&target.restore(&data, &["--accept-loss"]), 0, "");
+    assert_eq!(named_files(&verify(&data).1, "damaged: "), missing);
+    check_exit(&operator(&restored.start(), &["check", "files"]).output().unwrap(), 1, "damage remains");
 }

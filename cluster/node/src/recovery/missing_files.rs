@@ -1,0 +1,52 @@
+//! Finds the files whose absence makes a used data directory look like a new one.
+//!
+//! The first start writes `STARTS`, the manifest and the first segment of the WAL, in this order, and data only afterwards.
+
+use core_types::Error;
+use lsm::tree::MANIFEST;
+use runtime::{Disk, DiskError};
+
+use crate::{
+    BATCH_FOLDER, CHUNK_FOLDER, LOG_FOLDER, TREE_FOLDER,
+    identity::{self, incarnations, unusable},
+};
+
+/// Returns the paths of the files that must exist because later ones do. The WAL has the path of its folder.
+pub(crate) fn find(disk: &Disk) -> Result<Vec<&'static str>, Error> {
+    let has_file_in = |folder, ending| match disk.list(folder) {
+        Err(DiskError::NotFound { .. }) => Ok(false),
+        names => names.map(|names| names.iter().any(|name| name.ends_with(ending))).map_err(unusable),
+    };
+    let exists = |name| match disk.below().open(name) {
+        Err(DiskError::NotFound { .. }) => Ok(false),
+        opened => opened.map(|_| true).map_err(unusable),
+    };
+
+    // There may be millions of chunks, so a directory with a WAL does not list them.
+    let has_log = has_file_in(LOG_FOLDER, ".seg")?;
+
+    // A young store has all its data in the WAL. A start is counted only once the WAL exists.
+    let starts = identity::read(disk, incarnations::FILE, incarnations::parse).ok().flatten();
+    let needs_log = has_log
+        || starts.is_some_and(|starts| starts.count > 0)
+        || has_file_in(TREE_FOLDER, ".tree")?
+        || has_file_in(BATCH_FOLDER, ".batches")?
+        || has_file_in(CHUNK_FOLDER, "")?;
+    let has_manifest = exists(MANIFEST)?;
+
+    let missing = [
+        (incarnations::FILE, (needs_log || has_manifest) && !exists(incarnations::FILE)?),
+        (MANIFEST, needs_log && !has_manifest),
+        (LOG_FOLDER, needs_log && !has_log),
+    ];
+    Ok(missing.into_iter().filter(|(_, is_missing)| *is_missing).map(|(path, _)| path).collect())
+}
+
+/// Fails if [`find`] finds a file. A start would create it anew, and then delete all data that it does not name.
+pub(crate) fn reject(disk: &Disk) -> Result<(), Error> {
+    let Some(path) = find(disk)?.into_iter().next() else { return Ok(()) };
+    Err(Error::corrupt(format!(
+        "{}/{path} is missing, although the directory contains data",
+        disk.describe()
+    )))
+}

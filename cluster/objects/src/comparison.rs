@@ -1,0 +1,74 @@
+//! Tracks the *comparison* of this node's chunk files with the index, which finds the files that have vanished.
+//!
+//! The passes of the [repairer](crate::repairer) do the work. A comparison is due after a start, after somebody else has
+//! changed the folder, and when the operator checks the files. Until a volume is compared, no restore point relies on it.
+
+use std::collections::BTreeSet;
+
+use chunks::ChunkId;
+
+/// Maximum length of [`ComparisonProgress::vanished`].
+const MAX_VANISHED: usize = 100;
+
+/// The state of the latest comparison.
+#[derive(Default)]
+pub(crate) struct Comparison {
+    /// The volumes that are not compared yet. `None` until the repairer has begun.
+    remaining: Option<BTreeSet<u32>>,
+    steps: u64,
+    vanished: Vec<ChunkId>,
+}
+
+/// Says how far a node has compared its chunks with the index.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ComparisonProgress {
+    /// `true` once all volumes are compared.
+    pub is_complete: bool,
+    /// Rises while the comparison advances.
+    pub steps: u64,
+    /// The first chunks whose files the node has had and lost. It may have fetched them since.
+    pub vanished: Vec<ChunkId>,
+}
+
+impl Comparison {
+    /// Asks for another comparison, which adds to the findings of this one.
+    pub(crate) fn repeat(&mut self) {
+        self.remaining = None;
+    }
+
+    /// Returns whether the repairer must begin new passes over all volumes.
+    pub(crate) fn is_due(&self) -> bool {
+        self.remaining.is_none()
+    }
+
+    /// Notes the volumes that have passes. `are_new` says that all these passes begin now.
+    pub(crate) fn follow_passes(&mut self, volumes: BTreeSet<u32>, are_new: bool) {
+        match &mut self.remaining {
+            Some(remaining) => remaining.retain(|volume| volumes.contains(volume)),
+            None => self.remaining = are_new.then_some(volumes),
+        }
+    }
+
+    /// Notes that a pass has checked a page of chunks, which may be the last one of its volume.
+    pub(crate) fn on_page(&mut self, volume: u32, is_last: bool) {
+        self.steps += 1;
+        if let Some(remaining) = self.remaining.as_mut().filter(|_| is_last) {
+            remaining.remove(&volume);
+        }
+    }
+
+    pub(crate) fn add_vanished(&mut self, chunk: ChunkId) {
+        if self.vanished.len() < MAX_VANISHED && !self.vanished.contains(&chunk) {
+            self.vanished.push(chunk);
+        }
+    }
+
+    pub(crate) fn has_compared(&self, volume: u32) -> bool {
+        self.remaining.as_ref().is_some_and(|remaining| !remaining.contains(&volume))
+    }
+
+    pub(crate) fn progress(&self) -> ComparisonProgress {
+        let is_complete = self.remaining.as_ref().is_some_and(BTreeSet::is_empty);
+        ComparisonProgress { is_complete, steps: self.steps, vanished: self.vanished.clone() }
+    }
+}
