@@ -86,17 +86,19 @@ mod tests {
         sync::{Arc, atomic::AtomicU64},
     };
 
+    use runtime::simulation;
+
     use super::*;
     use crate::failure::{Failure, unavailable};
 
     /// Sends a request that fails `failures` times, each after a minute. Returns its success, and the number of reports.
-    async fn send(has_served: bool, error: &Error, failures: u64) -> (bool, u64) {
+    fn send(has_served: bool, error: &Error, failures: u64) -> (bool, u64) {
         let clock = Clock::simulated(0);
         let reports = Arc::new(AtomicU64::new(0));
         let counted = reports.clone();
         let waiting = Waiting::new(move |_| _ = counted.fetch_add(1, Ordering::Relaxed), clock.clone());
         if has_served {
-            assert_eq!(waiting.repeat(|| ready(Ok(()))).await, Ok(()));
+            assert_eq!(simulation::run(waiting.repeat(|| ready(Ok(())))), Ok(()));
         }
 
         let attempts = AtomicU64::new(0);
@@ -108,19 +110,18 @@ mod tests {
                 Ok(())
             })
         };
-        (waiting.repeat(request).await.is_ok(), reports.load(Ordering::Relaxed))
+        (simulation::run(waiting.repeat(request)).is_ok(), reports.load(Ordering::Relaxed))
     }
 
-    #[tokio::test(start_paused = true)]
-    #[allow(clippy::disallowed_methods, reason = "the macro builds the runtime of the test")]
-    async fn a_request_waits_for_ten_minutes_unless_its_failure_will_last() {
+    #[test]
+    fn a_request_waits_for_ten_minutes_unless_its_failure_will_last() {
         let slow_down = Failure::overloaded("503 SlowDown").error;
-        assert_eq!(send(false, &slow_down, 9).await, (true, 9));
-        assert_eq!(send(false, &slow_down, 10).await, (false, 9));
+        assert_eq!(send(false, &slow_down, 9), (true, 9));
+        assert_eq!(send(false, &slow_down, 10), (false, 9));
 
         let refused = unavailable("Connection refused".into());
-        assert_eq!(send(false, &refused, 1).await, (false, 0));
-        assert_eq!(send(true, &refused, 9).await, (true, 9));
-        assert_eq!(send(true, &Error::not_found("no such object"), 1).await, (false, 0));
+        assert_eq!(send(false, &refused, 1), (false, 0));
+        assert_eq!(send(true, &refused, 9), (true, 9));
+        assert_eq!(send(true, &Error::not_found("no such object"), 1), (false, 0));
     }
 }
