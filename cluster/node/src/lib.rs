@@ -95,7 +95,7 @@ use api::{
     Store,
 };
 use catalog::{CatalogCommand, CommandProposer};
-use core_types::{Error, ErrorKind, GroupId, NodeId, TableId, Token};
+use core_types::{Error, ErrorKind, GroupId, TableId, Token};
 use runtime::{Env, sync::Mutex};
 use wal::{DiskRoom, LogWorker, LogWriter};
 
