@@ -196,6 +196,7 @@ impl BackupService {
         metrics::gauge!("holdfast_backup_age_seconds").set(age_s(schedule, status.last_complete_ms));
         metrics::gauge!("holdfast_backup_damaged").set(u8::from(status.target_problem.is_some()));
         metrics::gauge!("holdfast_backup_kept_bytes").set(status.kept_bytes.unwrap_or(0) as f64);
+        metrics::counter!("holdfast_backup_uploaded_bytes_total").increment(0);
         metrics::gauge!("holdfast_standby_lag_seconds")
             .set(age_s(schedule.filter(|it| it.has_standby), followed_ms));
         metrics::gauge!("holdfast_standby_fenced").set(u8::from(self.is_fenced()));

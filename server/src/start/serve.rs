@@ -62,7 +62,9 @@ pub(crate) async fn serve(
     let mut tasks = BackgroundTasks::new();
     let http_context = start_services(&parts, &node, client_access, metrics, &mut tasks)?;
     let served = Vec::from_iter(open.iter().map(|open| open.protocol).filter(|it| *it != Protocol::Node));
-    let open = serve_peers(&parts, &node, open, &mut tasks);
+    let mut open = serve_peers(&parts, &node, open, &mut tasks);
+    // Clients of a fenced node must not even wait for a connection.
+    open.retain(|open| open.protocol == Protocol::Http || !http_context.backups.service.is_fenced());
     let open = serve_http(&parts, &http_context, open, &mut tasks);
 
     let peer_network = parts.peer_network.as_deref();

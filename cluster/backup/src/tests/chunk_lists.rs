@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use chunks::{BlockWriter, ChunkFolder, ChunkId};
 use node::{CHUNK_FOLDER, FIRST_NODE, Settings};
 use runtime::Disk;
 
@@ -10,8 +11,12 @@ use crate::{RestorePoint, Trust, cleanup, list_points, verify};
 
 const CHUNKS: u64 = 3_000;
 
+fn id_of(number: u64) -> ChunkId {
+    ChunkId { volume: number as u32 % 64, writer: 7, number }
+}
+
 fn path_of(number: u64) -> String {
-    format!("{CHUNK_FOLDER}/{:02x}-{:016x}-{number:x}", number % 64, 7)
+    id_of(number).path()
 }
 
 #[test]
@@ -20,17 +25,21 @@ fn a_point_uploads_only_the_lists_that_have_changed() {
     let (disk, (stored, target)) = (Disk::in_memory(), new_target());
     let mut node =
         TestNode::start_with(&disk, Settings { objects: Some(Default::default()), ..Settings::default() });
-    let create = |number: u64| disk.replace_atomically(&path_of(number), &number.to_le_bytes()).unwrap();
+    let folder = ChunkFolder::new(disk.clone(), 1, 8);
+    let create = |number: u64| {
+        let mut writer = BlockWriter::new(folder.buffers());
+        writer.push(&number.to_le_bytes());
+        folder.create(id_of(number), 8).unwrap().append(&writer.finish(id_of(number), 0, true)).unwrap();
+    };
     let stored_with = |start: &str| -> BTreeSet<String> {
         now(target.list("node-1")).unwrap().into_iter().filter(|name| name.starts_with(start)).collect()
     };
-    disk.make_folder(CHUNK_FOLDER).unwrap();
     (0..CHUNKS).for_each(create);
     node.back_up(&target);
     let first_lists = stored_with("LIST");
     assert!(first_lists.len() > 5, "{first_lists:?}");
 
-    disk.remove(&path_of(100)).unwrap();
+    folder.remove(id_of(100)).unwrap();
     (CHUNKS..CHUNKS + 3).for_each(create);
     node.back_up(&target);
     let new_lists = &stored_with("LIST") - &first_lists;
@@ -49,7 +58,7 @@ fn a_point_uploads_only_the_lists_that_have_changed() {
     let restored = Disk::in_memory();
     restore(&restored).unwrap();
     assert_eq!(restored.list(CHUNK_FOLDER), disk.list(CHUNK_FOLDER));
-    assert_eq!(restored.read(&path_of(CHUNKS), 8).unwrap(), CHUNKS.to_le_bytes());
+    assert_eq!(restored.read(&path_of(CHUNKS), 100).unwrap(), disk.read(&path_of(CHUNKS), 100).unwrap());
 
     // Without the list, the cleanup cannot know which pieces it names.
     let faults = || now(verify(&target, None, &Trust::default())).unwrap().faults;
