@@ -79,7 +79,7 @@ fails(lambda: create(admin(), "pair", 1, 2), "INVALID_REPLICATION_FACTOR")
 expect(
     [
         reassign([9]),
-        reassign([2, 2]),
+        reassign([2, 2, 1]),
         reassign([]),
         reassign(None),
         reassign([1, 2]),

@@ -32,8 +32,8 @@ def write(topic, value, count, **options):
 def on_three_nodes():
     create(client, "safe", 6, 3, min_insync_replicas=2)
     create(client, "default", 3)
-    create(client, "pairs", 3, 2)
-    for topic, factor in (("safe", 3), ("default", 3), ("pairs", 2)):
+    create(client, "single", 3, 1)
+    for topic, factor in (("safe", 3), ("default", 3), ("single", 1)):
         soon(
             "all replicas are in sync",
             lambda: all(p.isrs == p.replicas and p.leader == p.replicas[0] for p in partitions(topic)),
@@ -41,16 +41,17 @@ def on_three_nodes():
         expect({len(set(partition.replicas)) for partition in partitions(topic)}, {factor})
     result(client.create_partitions([NewPartitions("safe", 9)]))
     soon("leaders are spread", lambda: Counter(p.leader for p in partitions("safe")) == {1: 3, 2: 3, 3: 3})
-    assign("assigned", [[2, 1], [3, 2]])
-    expect([partition.replicas for partition in partitions("assigned")], [[2, 1], [3, 2]])
+    for topic, replicas in ("ordered", [[2, 1, 3], [3, 2, 1]]), ("assigned", [[1], [3]]):
+        assign(topic, replicas)
+        expect([partition.replicas for partition in partitions(topic)], replicas)
 
     fails(lambda: create(client, "u", 1, 4), "INVALID_REPLICATION_FACTOR")
-    for replicas in ([[1, 1]], [[1, 9]], [[1, 2], [3]]):
+    for replicas in ([[1, 1, 2]], [[1, 2, 9]], [[1, 2, 3], [3]], [[1, 2]]):
         fails(lambda: assign("u", replicas), "INVALID_REPLICA_ASSIGNMENT")
     assert "3 needs a factor of 5" in fails(lambda: create(client, "u", 1, 3, min_insync_replicas=3), "INVALID_CONFIG")
     entry = ConfigEntry("min.insync.replicas", "2", incremental_operation=AlterConfigOpType.SET)
-    pairs = ConfigResource("topic", "pairs", incremental_configs=[entry])
-    fails(lambda: result(client.incremental_alter_configs([pairs])), "INVALID_CONFIG")
+    single = ConfigResource("topic", "single", incremental_configs=[entry])
+    fails(lambda: result(client.incremental_alter_configs([single])), "INVALID_CONFIG")
     expect((write("safe", b"before", 9), write("assigned", b"before", 2)), ([0] * 9, [0] * 2))
 
 

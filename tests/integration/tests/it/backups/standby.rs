@@ -151,6 +151,8 @@ fn the_follower_of_a_node_that_was_down_replaces_it() {
         target.follower(options.listen("node", &free_address().to_string()), id).begin()
     });
     await_health(&cluster.nodes[0]);
+    // The writer must have connected to all nodes.
+    writer.advance();
     cluster.nodes[2].kill();
     let progress = writer.advance();
     target.wait_for_point(&progress.time, &[1, 2]);
