@@ -6,7 +6,7 @@
 //! points/2026-12-26T16-08-47.123Z_node2_of3_81920_complete   a *part*: lists the files of one node at one point
 //! node-2/tree.00000017.tree_0_8388608_5b1e3c0a9d27f644       a *piece* of a file: its offset, length and checksum
 //! node-2/LIST_0_40960_77c0f3d21a9be518                       a *list* of immutable files, to which parts refer
-//! node-2-chunks-44/…                                         in a directory, the pieces of chunks have 256 folders
+//! node-2-chunks-44/…                                         one of 256 folders over which a directory target spreads the pieces of chunks
 //! standby/follower-2                                         see the module `standby`
 //! ```
 //! A node uploads the pieces that the target lacks, and then its part. A point exists when all its parts do. Pieces

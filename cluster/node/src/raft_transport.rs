@@ -269,7 +269,7 @@ impl RaftTransport {
         context.published.publish_slow_disks(self.sync_times.slow_nodes(is_heard));
     }
 
-    /// Returns for how many ticks the log has had records without finishing a sync.
+    /// Returns the number of ticks since the WAL last finished a sync, or 0 if no record waits for one.
     fn unsynced_ticks(&self) -> u64 {
         if self.unsynced > 0 { self.ticks - self.synced_at } else { 0 }
     }

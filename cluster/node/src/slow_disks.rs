@@ -23,7 +23,7 @@ const ALWAYS_SLOW_MS: u32 = 1_000;
 pub(crate) struct SyncTimes {
     /// Time that this node's last timed record has taken.
     last: Duration,
-    /// The latest samples of this node, the oldest first, in milliseconds.
+    /// Durations of this node's latest timed syncs, the oldest first, in milliseconds.
     samples: VecDeque<u32>,
     /// The typical time of each node, in milliseconds.
     typical: BTreeMap<NodeId, u32>,

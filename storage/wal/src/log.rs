@@ -92,7 +92,7 @@ pub struct Log {
     pub(crate) failed: Option<String>,
     pub(crate) stats: LogStats,
     pub(crate) room: RoomGauge,
-    /// Value of `stats.bytes` at which `room` is due for a new measurement.
+    /// The log measures the free space of the disk again when `stats.bytes` reaches this value.
     pub(crate) measures_at_bytes: u64,
     pub(crate) log_metrics: LogMetrics,
 }

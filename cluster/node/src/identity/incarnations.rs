@@ -7,7 +7,7 @@
 //! ```
 //! The count is 0 until the log exists, so a higher one proves that an empty folder `log` has lost data.
 //!
-//! A start first stores the new count durably, so no two incarnations have the same number. Other nodes remember the
+//! A start stores the new count before it sends anything, so no two incarnations have the same number. Other nodes remember the
 //! latest incarnation of this node: its number and its random number. If the node's disk is restored to an older state,
 //! its next incarnation reuses a number, and other nodes reject it. After several more starts, the count exceeds the
 //! remembered number. Other nodes then still detect the restored disk: heartbeats contain the random numbers in this

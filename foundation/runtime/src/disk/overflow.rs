@@ -38,8 +38,8 @@ impl Overflow {
         }
     }
 
-    /// Does `action`, which gives a file the name `path`, with the place for this name. If a file has the name already,
-    /// this is the place of that file.
+    /// Calls `action` with the real path at which to create the file that callers know as `path`. If this file exists,
+    /// `action` gets its current path.
     pub(super) fn add_name<T>(
         &self,
         path: &Path,

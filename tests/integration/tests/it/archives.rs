@@ -41,7 +41,7 @@ use crate::{
 
 /// Sizes of the items in an archive's backup, in bytes. The index of objects stores only the small ones.
 const IN_BACKUP: [usize; 4] = [17_000, SMALL, SMALL, SMALL];
-/// Sizes of the later items, which are only in the WAL.
+/// Sizes of the items that the test writes after the backup, in bytes. Only the WAL has them.
 const IN_LOG: [usize; 3] = [SMALL; 3];
 /// Nothing may expire, however old an archive is. A short WAL keeps the archive small.
 const SETTINGS: &str = "kafka = { retention_ms = -1, offsets_retention_ms = 3153600000000 }
