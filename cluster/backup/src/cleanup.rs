@@ -3,8 +3,9 @@
 //! The leader of the catalog removes parts. Each node searches for its own unused pieces while its uploads go on. It
 //! removes them only between two uploads, and spares those that newer parts name.
 //!
-//! A piece counts as unused because no part was *found* that names it. So the search lists the parts twice, and gives up
-//! if the index names a point that a listing lacks. It also notices the pieces that the target has lost.
+//! A piece counts as unused if the search finds no part that names it, so an incomplete listing could cause data loss.
+//! The search therefore lists the parts twice, and gives up if a listing lacks a point that the index names. The search
+//! also notices the pieces that the target has lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -81,7 +82,8 @@ struct PieceSearch<'a> {
 
 impl<'a> PieceSearch<'a> {
     async fn run(target: &'a Target, node: NodeId, has_part: bool) -> Result<PieceSearch<'a>, Error> {
-        // The parts are listed before the pieces, so that the listing of the pieces has all that these parts need.
+        // A node uploads its pieces before its part. Listing the parts first thus ensures that the listing of the
+        // pieces contains all that these parts need.
         let trust = Trust::default();
         let first = PointHistory::read(target, &trust).await?;
         let mut names = target.list(&folder_of(node)).await?;
@@ -98,7 +100,8 @@ impl<'a> PieceSearch<'a> {
             return Ok(search);
         }
 
-        // A part that is gone may have expired meanwhile. The second listing then lacks it too.
+        // A listed part that cannot be found may have expired meanwhile. In that case, the second listing lacks the
+        // part.
         search.read_new_parts(&first).await?;
         let missing = std::mem::take(&mut search.missing);
         let second = PointHistory::read(target, &trust).await?;
@@ -112,7 +115,8 @@ impl<'a> PieceSearch<'a> {
         Ok(PieceSearch { missing, ..search })
     }
 
-    /// Notes the pieces of the listed parts that were not read yet. Returns the path of a part that is gone, if any.
+    /// Reads the listed parts that are new to this search, and marks their pieces as used. Returns the path of a listed
+    /// part that could not be found, if any.
     async fn read_new_parts(&mut self, history: &PointHistory<'_>) -> Result<Option<String>, Error> {
         let (target, node) = (self.target, self.node);
         let paths = history.listed.iter().filter_map(|point| Some((point.time_ms, point.parts.get(&node)?)));

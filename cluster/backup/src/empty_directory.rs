@@ -1,11 +1,13 @@
-//! Makes sure that a data directory is filled completely or not at all. Only a download can be continued.
+//! Makes sure that a data directory is filled completely or not at all. Only an interrupted download keeps its files,
+//! so that it can be continued.
 
 use core_types::{Error, ErrorKind};
 use runtime::{Disk, DiskError, LOCK_FILE};
 
 /// File that exists while the directory is being filled.
 const MARK: &str = "RESTORING";
-/// File that names the source of a running download. While it exists, all other files are as the download has left them.
+/// File that names the source of a running download. While this file exists, only the download has changed the
+/// directory.
 const DOWNLOAD: &str = "DOWNLOADING";
 /// Folder that some file systems have in their root.
 pub(crate) const LOST_AND_FOUND: &str = "lost+found";
@@ -35,11 +37,12 @@ impl EmptyDirectory {
         Ok(EmptyDirectory { disk, keeps_files: false })
     }
 
-    /// Claims a directory, and runs `download`. Keeps the files of an interrupted download from the same `source`, so
-    /// `download` must compare the files that it finds.
+    /// Claims a directory, and runs `download`. The files of an interrupted download from the same `source` are kept,
+    /// so `download` must check the content of the files that it finds.
     ///
     /// # Errors
-    /// See [`EmptyDirectory::claim`], or the error of `download`. The files stay if only the access to the target has failed.
+    /// See [`EmptyDirectory::claim`], or the error of `download`. The files are kept if the target was unavailable or
+    /// has denied access.
     pub async fn download(
         disk: &Disk,
         source: &str,
@@ -63,7 +66,8 @@ impl EmptyDirectory {
             return Err(cause);
         }
 
-        // The next steps add files and links, which a download would neither remove nor respect.
+        // The caller now adds files and links that a repeated download would not clean up. So the download must no
+        // longer be continued after an interruption.
         disk.remove(DOWNLOAD)?;
         disk.sync_folder("")?;
         Ok(directory)

@@ -5,13 +5,13 @@ use std::{collections::VecDeque, time::Duration};
 const HOUR: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// Remembers the total of the uploaded bytes at some times since boot, which are at least an hour apart.
+/// Samples of the total of the uploaded bytes, each with its time since boot. The samples are at least an hour apart.
 #[derive(Default)]
 pub(crate) struct Growth(VecDeque<(Duration, u64)>);
 
 impl Growth {
-    /// Notes the total after an upload, and returns the bytes of a day. The first upload does not count, because it may
-    /// contain all data of the node.
+    /// Records the total after an upload, and returns the estimated bytes per day. The first upload does not count,
+    /// because it may contain all data of the node.
     pub(crate) fn on_uploaded(&mut self, now: Duration, total_bytes: u64) -> Option<u64> {
         if self.0.back().is_none_or(|(at, _)| now >= *at + HOUR) {
             self.0.push_back((now, total_bytes));

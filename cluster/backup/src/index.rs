@@ -87,7 +87,8 @@ impl IndexWriter {
         for point in expired.iter().filter(|point| point.is_uploaded()) {
             index.points.remove(&point.time_ms);
         }
-        // A point of the index was whole once. If it looks unfinished, the listing may lack a part that exists.
+        // A point enters the index only when all its parts exist. If such a point looks unfinished now, the listing may
+        // be incomplete, so the point must not be removed.
         expired.retain(|point| !index.points.contains_key(&point.time_ms));
         self.write(target, index).await.map(|()| expired)
     }

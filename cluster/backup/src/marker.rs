@@ -1,4 +1,4 @@
-//! Reads and writes the object `CLUSTER`, which assigns a target to one cluster.
+//! Reads and writes the *marker*: the object `CLUSTER`, which assigns a target to one cluster.
 
 use core_types::{Error, ErrorKind};
 
@@ -40,9 +40,10 @@ impl Target {
         field(1, "cluster ").and_then(|id| u128::from_str_radix(id, 16).ok()).ok_or_else(damaged)
     }
 
-    /// Fails unless the target belongs to `cluster`. Returns `true` if its marker was gone, and is stored again.
+    /// Fails unless the target belongs to `cluster`. Returns `true` if the marker was missing, and this call has stored
+    /// it again.
     ///
-    /// The marker is the oldest object, so a bucket's rule that removes old objects takes it first.
+    /// The marker is the oldest object, so a bucket's rule that expires old objects removes the marker first.
     pub(crate) async fn renew_claim(&self, cluster: u128) -> Result<bool, Error> {
         match self.cluster().await {
             Ok(found) if found == cluster => Ok(false),
@@ -51,7 +52,8 @@ impl Target {
                  another cluster too",
                 self.url()
             ))),
-            // An empty target is not enough. It may be the mount point of a file system that is not mounted.
+            // Only a part of this cluster proves that the target is the right one. An empty target may be the mount
+            // point of a file system that is not mounted.
             Err(missing) if missing.kind == ErrorKind::NotFound && self.has_last_part_of(cluster).await? => {
                 tracing::warn!("{} has lost the file {MARKER}, which is stored again", self.url());
                 self.put_marker(cluster).await.map(|()| true)

@@ -124,7 +124,7 @@ impl Mirror {
         let (file, held) = (Arc::new(file), held.filter(|_| !is_new));
         let is_known = is_new || held.is_some();
         if !is_known {
-            // The page cache may have good bytes that the device has lost.
+            // The check must read from the device, because the page cache may hide damage there.
             file.evict();
         }
         let held_pieces = BTreeSet::from_iter(held.iter().flat_map(|held| held.pieces()));

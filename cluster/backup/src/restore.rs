@@ -97,7 +97,8 @@ impl RestorePoint {
         if let Some(piece) =
             files.values().flat_map(|file| file.pieces()).find(|piece| !stored.contains(&piece.name))
         {
-            // A directory that was copied to a bucket has pieces that the listing does not show.
+            // The read decides whether the piece is missing. If a directory target was copied to a bucket, the pieces
+            // of chunks are in other folders than the listed one.
             piece.read(&self.target, node).await.map_err(|error| match error.kind {
                 ErrorKind::NotFound => Error::not_found(format!("{} is missing", piece.path(node))),
                 _ => error,

@@ -101,7 +101,7 @@ impl BackupService {
     /// Makes a change of the fence durable.
     ///
     /// # Errors
-    /// If the disk fails. The next run may then not know the change.
+    /// If the disk fails. The node may then restart without knowing of the change.
     pub async fn store_fence(&self, change: FenceChange) -> Result<(), Error> {
         self.fence_watch.store(change).await
     }

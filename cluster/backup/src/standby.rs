@@ -3,7 +3,7 @@
 //! ```text
 //! standby/follower-2     how far the follower of node 2 is
 //! standby/check          asks the followers to check their files before a planned promotion
-//! standby/check-2        how far the follower of node 2 is with this check
+//! standby/check-2        the progress of this check at the follower of node 2
 //! standby/1.fence        begins attempt 1 at a promotion: the nodes of the primary stop serving clients
 //! standby/1.decision     ends attempt 1: names the point and the addresses of the new cluster, or cancels the attempt
 //! ```

@@ -127,7 +127,8 @@ impl Target {
     }
 
     pub(crate) async fn get(&self, name: &str, max_bytes: u64) -> Result<Bytes, Error> {
-        // Both kinds read both paths. Older versions did not spread pieces, and operators copy directories to buckets.
+        // The piece of a chunk may be at its plain path or at its `spread_path`, in both kinds of target. Older
+        // versions used the plain path in directories too, and operators copy directories to buckets.
         let Some(spread) = spread_path(name) else { return self.get_at(name, max_bytes).await };
         let [usual, other] = match self.kind {
             Kind::Directory(_) => [&spread, name],
@@ -173,7 +174,8 @@ impl Target {
         }
     }
 
-    /// Creates a folder of a directory before several nodes write to it. A new folder is private for a moment.
+    /// Creates a folder in a directory target, before several nodes write to it. Creating it with the first write could
+    /// lock other nodes out, because a new folder is private until its permissions are set.
     pub(crate) async fn make_folder(&self, folder: &str) -> Result<(), Error> {
         match &self.kind {
             Kind::Bucket(_) => Ok(()),

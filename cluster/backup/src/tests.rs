@@ -448,7 +448,7 @@ fn a_download_that_has_lost_its_target_continues_with_the_missing_pieces() {
         sim.clear_faults();
     };
 
-    // The files of another source do not stay.
+    // A download removes the files that a download from another source has left.
     interrupt("other");
     disk.create("of-other", 1).unwrap();
     interrupt("this");

@@ -53,7 +53,7 @@ pub struct Uploader {
     pub(crate) standby: Option<StandbyPart>,
     /// Size of all pieces of this node in the target, as of the last upload, in bytes.
     pub(crate) kept_bytes: u64,
-    /// Size of the pieces and parts of all points, in bytes.
+    /// Size of all pieces and parts that this uploader has uploaded, in bytes.
     pub(crate) uploaded_bytes: u64,
 }
 
@@ -77,7 +77,7 @@ struct Upload {
     /// Names of pieces that the target has.
     stored: BTreeSet<String>,
     memory: PieceMemory,
-    /// Size of the pieces that the target has lacked, in bytes.
+    /// Size of the pieces that this upload has added to the target, in bytes.
     new_bytes: AtomicU64,
 }
 
@@ -96,7 +96,8 @@ impl Uploader {
         }
     }
 
-    /// Fails unless the target belongs to `cluster`. A target that has lost its marker has probably lost pieces too.
+    /// Fails unless the target belongs to `cluster`. A target that has lost its marker has probably lost pieces too, so
+    /// the next upload then lists them again.
     pub(crate) async fn check_target(&mut self, target: &Target, cluster: u128) -> Result<(), Error> {
         if target.renew_claim(cluster).await? {
             self.stored = None;
@@ -202,7 +203,8 @@ impl Uploader {
             stored.iter().filter_map(|name| Piece::len_in_name(name)).fold(0, u64::saturating_add);
         for known in self.known.values_mut() {
             if known.file.pieces().any(|piece| !stored.contains(&piece.name)) {
-                // The file keeps its list of pieces, so that it is split as before. Earlier points then become whole too.
+                // The file keeps its list of pieces, so that the next upload splits it as before. The lost pieces then
+                // return under their old names, which also repairs the earlier points.
                 known.head = None;
                 known.file.stamp = None;
                 known.chunk_generation = None;

@@ -146,7 +146,7 @@ impl Uploads<'_> {
         loop {
             // Until the other nodes have uploaded their parts too, the points are listed more often.
             let is_awaited = session.status().last_point_ms < uploaded_ms;
-            // Otherwise, they are listed only if the next point is late.
+            // While no parts are awaited, the points are listed only if the next point is late.
             delay = if is_awaited { session.interval().min(delay * 2) } else { 2 * session.interval() };
             let Some(point) = runtime::time::timeout(delay, session.next_point()).await else {
                 self.list(&target).await?;

@@ -119,7 +119,7 @@ pub(super) fn run<T>(future: impl Future<Output = T>) -> Result<T, ExitError> {
     Ok(output)
 }
 
-/// Opens the target of a command. Its requests wait for a bucket that is overloaded, and say so.
+/// Opens the target of a command. Requests to the target wait for an overloaded bucket, and print a notice meanwhile.
 pub(super) async fn open_target(url: &str) -> Result<Target, Error> {
     Ok(Target::open(url).await?.with_waiting(|cause| report_wait(&cause.message)))
 }
@@ -149,7 +149,8 @@ pub(super) fn absolute_url(url: &str) -> Result<String, ExitError> {
     }
 }
 
-/// Limits how long `start` waits for a bucket that is overloaded. The nodes send the requests, and only report their failures.
+/// Limits how long `start` waits for a bucket that is overloaded. The nodes send the requests to the bucket, so the
+/// command sees only the failures that they report.
 #[derive(Default)]
 struct BucketWait {
     /// Time since boot of the first failure.
@@ -157,7 +158,7 @@ struct BucketWait {
 }
 
 impl BucketWait {
-    /// Returns whether the command goes on waiting after this failure, and says so if it does.
+    /// Returns whether the command goes on waiting after this failure, and prints a notice if it does.
     fn goes_on_after(&mut self, failure: &str) -> bool {
         let now = Clock::real().time_since_boot();
         let goes_on =
@@ -208,7 +209,8 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
         }
         let progress = backup_status::describe_progress(&report);
         let mut failures = backup_problems::failures(&report);
-        // A node reports its last failure until it has uploaded a whole point, which may take hours.
+        // A node reports its last failure until it has uploaded a whole point, which may take hours. So temporary
+        // failures are ignored while an upload is running.
         failures.retain(|failure| progress.is_none() || !backup::is_temporary(failure));
         if !failures.is_empty() {
             if failures.iter().all(|failure| wait.goes_on_after(failure)) {

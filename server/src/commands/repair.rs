@@ -118,7 +118,8 @@ fn quorum_loss(options: &QuorumLossArgs) -> Result<(), ExitError> {
         return Ok(());
     }
     let verified = node::verify(&env.disk, &mut |finding| say!("{finding}"))?;
-    // A missing chunk costs one object, like a chunk that only other nodes store.
+    // Missing chunks do not prevent the repair. Each one loses only one object, as does a chunk that only other nodes
+    // store.
     if verified.faults > verified.missing_chunks {
         let why = "the data of this node is damaged, and no other node could repair it: choose another surviving node";
         return Err(ExitError::new(ExitReason::Data, why));

@@ -95,7 +95,8 @@ impl ServerCertVerifier for AuthorityVerifier {
             return verified;
         }
 
-        // The library reports this reason after it has checked the period of validity, and before it checks the name.
+        // `webpki` reports `CaUsedAsEndEntity` after it has checked the period of validity, but before the name is
+        // checked. So the name must still be checked here.
         if !self.authorities.iter().any(|authority| authority == certificate) {
             return Err(CertificateError::UnknownIssuer.into());
         }

@@ -97,8 +97,8 @@ impl Bucket {
         Ok(Bucket { location: Arc::new(location), store, uploads, waiting: None })
     }
 
-    /// Makes each request wait for up to [`crate::WAIT_MAX`] while the store is overloaded or silent. Once the store has
-    /// served a request, an outage counts too. Calls `report` with the reason now and then.
+    /// Makes each request wait for up to [`crate::WAIT_MAX`] while the store is overloaded or silent. Once the store
+    /// has served a request, requests also wait while it is unreachable. Calls `report` with the reason now and then.
     pub fn with_waiting(self, report: impl Fn(&Error) + Send + Sync + 'static) -> Bucket {
         Bucket { waiting: Some(Arc::new(Waiting::new(report, Clock::real()))), ..self }
     }
@@ -253,7 +253,7 @@ impl Bucket {
         let checked = match self.store.credentials().get_credential().await {
             Ok(credential) => credentials::check(&credential),
             Err(error) => Err(match failure::cause(&error) {
-                // The role exists, and its credentials have expired during a long command.
+                // An earlier request has succeeded, so the role exists. Only the renewal of its credentials has failed.
                 Some(cause) if has_served => cause.clone(),
                 Some(cause) => credentials::missing(failure::without_mark(&cause.message)),
                 None => credentials::missing("its token or credentials are not readable"),

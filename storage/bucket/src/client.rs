@@ -56,7 +56,8 @@ pub(crate) struct Client {
     /// Time without progress after which a request fails.
     patience: Duration,
     authorities_file: Option<String>,
-    /// Replaces an empty header `Authorization`, which `object_store` sends to the agent of a container without a token file.
+    /// Token for the credentials agent of a container. Without a token file, `object_store` sends this agent an empty
+    /// header `Authorization`, which the client replaces with this token.
     container_token: Option<HeaderValue>,
     tls: Arc<OnceCell<TlsConnector>>,
     idle: Arc<Mutex<Vec<IdleConnection>>>,

@@ -44,7 +44,8 @@ pub(crate) async fn configure(
     Ok(token.into_iter().fold(builder, AmazonS3Builder::with_token))
 }
 
-/// Returns the token for the agent of a container, if the environment has the token instead of the name of its file.
+/// Returns the token for the credentials agent of a container, if the environment has the token instead of the name of
+/// its file.
 pub(crate) fn container_token(environment: &Environment) -> Result<Option<HeaderValue>, Error> {
     let token = environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(HeaderValue::from_str);
     token.transpose().map_err(|_| missing("AWS_CONTAINER_AUTHORIZATION_TOKEN is not usable"))
@@ -160,8 +161,8 @@ async fn configure_role(
         builder = builder.with_config(key, value.trim_end_matches('/'));
     }
 
-    // `object_store` asks the metadata service whenever it lacks a variable of another source. The node would then act
-    // with the role of its machine, which the operator has not chosen.
+    // `object_store` falls back to the machine's metadata service if another source of credentials is configured only
+    // in part. The node would then act with the role of its machine, which the operator has not chosen.
     let has = |key| builder.get_config_value(&key).is_some();
     if has(AmazonS3ConfigKey::WebIdentityTokenFile) && has(AmazonS3ConfigKey::RoleArn)
         || has(AmazonS3ConfigKey::ContainerCredentialsRelativeUri)
@@ -169,7 +170,8 @@ async fn configure_role(
         return Ok(builder);
     }
     if has(AmazonS3ConfigKey::ContainerCredentialsFullUri) {
-        // The agent may need no token. The client replaces the empty header that results from an empty file.
+        // `object_store` requires a token file, although the agent may need no token or get it from a variable. An
+        // empty file results in an empty header, which `Client` removes or replaces.
         let file = environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").unwrap_or("/dev/null");
         return Ok(builder.with_config(AmazonS3ConfigKey::ContainerAuthorizationTokenFile, file));
     }

@@ -26,8 +26,8 @@ pub(crate) fn unavailable(message: String) -> Error {
     Error::new(ErrorKind::Unavailable { required: 1, alive: 0 }, message)
 }
 
-/// Returns whether `message` reports a store that is overloaded or silent, so that waiting may help. The mark is in the
-/// text, because a command gets only the text of a node's errors.
+/// Returns whether `message` reports a store that is overloaded or silent, so that waiting may help. The mark
+/// `TEMPORARY` is a part of the message, because a command gets only the text of a node's errors.
 pub fn is_temporary(message: &str) -> bool {
     message.contains(TEMPORARY)
 }
@@ -43,7 +43,8 @@ impl Failure {
         Failure::transient(format!("{message}{TEMPORARY}"))
     }
 
-    /// Describes a store that has not answered. A further attempt would double the time until the failure is reported.
+    /// Describes a store that has not answered. The client does not retry, because a further attempt would double the
+    /// time until the failure is reported.
     pub(crate) fn silent(server: &str, patience: Duration) -> Failure {
         Failure::lasting(unavailable(format!("{server} has not answered for {patience:?}{TEMPORARY}")))
     }

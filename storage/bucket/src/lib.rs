@@ -7,7 +7,7 @@
 //! - `location` and `credentials` read the URL, the environment variables of AWS, and its shared credentials file.
 //! - `client` and `connection` send the requests through `runtime`, with limits for memory and for time without
 //!   progress.
-//! - `page` refuses a page of a list that may lack names.
+//! - `page` rejects a response to a listing that may be incomplete.
 //! - `waiting` lets a command outlast a store that is overloaded.
 //! - `failure` turns each failure into one line for an operator, without secrets.
 //!

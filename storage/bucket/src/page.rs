@@ -1,13 +1,13 @@
 //! Checks that a response is a whole page of a list.
 //!
-//! `object_store` reads any XML as a page, and ends the list at the first page without a token. An error with the status
-//! 200 would so become a shorter list, and a caller may delete what it believes to be unused.
+//! `object_store` reads any XML as a page, and ends the list at the first page without a continuation token. An error
+//! response with the status 200 would thus shorten the list. A caller could then delete objects that only seem unused.
 
 use serde::Deserialize;
 
 use crate::failure::Failure;
 
-/// Extension of a request: its response must be a page.
+/// Marks a request whose response must be a page of a list. The mark is stored in the request's HTTP extensions.
 #[derive(Clone, Copy)]
 pub(crate) struct ExpectsPage;
 

@@ -1,6 +1,7 @@
 //! Repeats a request for minutes, while the store is overloaded or down.
 //!
-//! Only commands wait so long. A node would keep the files of its restore point meanwhile, and delay the other nodes.
+//! Only the operator's commands wait so long. A waiting node would hold on to the files of its restore point, and delay
+//! the other nodes.
 
 use std::{
     sync::atomic::{AtomicBool, Ordering},
@@ -12,7 +13,7 @@ use runtime::{Clock, sync::Mutex};
 
 use crate::failure::is_temporary;
 
-/// Time for which a command waits for a store that fails one request.
+/// Maximum time for which a command repeats one failing request.
 pub const WAIT_MAX: Duration = Duration::from_secs(600);
 /// Pause before the first repetition. Each further pause is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -26,7 +27,7 @@ pub(crate) struct Waiting {
     clock: Clock,
     /// Time since boot before which no wait is reported.
     next_report: Mutex<Duration>,
-    /// `true` once the store has served a request. Before, a refused connection more likely means a wrong URL.
+    /// `true` once the store has served a request. Until then, a refused connection more likely means a wrong URL.
     has_served: AtomicBool,
 }
 
@@ -91,7 +92,8 @@ mod tests {
     use super::*;
     use crate::failure::{Failure, unavailable};
 
-    /// Sends a request that fails `failures` times, each after a minute. Returns its success, and the number of reports.
+    /// Sends a request that fails `failures` times, each after a minute. Returns whether the request has succeeded in
+    /// the end, and the number of reports.
     fn send(has_served: bool, error: &Error, failures: u64) -> (bool, u64) {
         let clock = Clock::simulated(0);
         let reports = Arc::new(AtomicU64::new(0));

@@ -1,8 +1,9 @@
 //! Watches the standby from a node of the primary: looks for a fence, and reads the report of the node's follower.
 //!
-//! A run of a node is fenced from its start to its end, or not at all. A node that finds a new fence ends its connections,
-//! stores the fence, and restarts. So no connection, request or background task of a client protocol outlasts the fence.
-//! The node needs no disk to notice a fence, so a disk that is full, fails or hangs does not keep it serving.
+//! A node is either fenced or not for a whole *run*, which lasts from one start to the next. A node that finds a new
+//! fence ends its connections, stores the fence, and restarts. So no connection, request or background task of a client
+//! protocol outlasts the fence. Noticing a fence needs no disk, so a node stops serving even if its disk is full, fails
+//! or hangs.
 
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
 
@@ -16,7 +17,8 @@ use crate::{disk_work::on_disk, target::Target};
 
 /// Time between two checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Number of checks after which a node reads the objects again that it does not expect to have changed.
+/// Number of checks after which a node reads all attempts and its follower's report again, even if it expects no
+/// change.
 const CHECKS_PER_REFRESH: u32 = 20;
 
 /// The content of [`notes::FENCED`]. The node asks this target even if its backups are stopped meanwhile.
@@ -28,12 +30,13 @@ struct Fence {
     attempt: u32,
 }
 
-/// A fence that a node has found, or the end of its fence. See [`crate::BackupService::store_fence`].
+/// A new fence that a node has found, or `None` if its fence was lifted. See [`crate::BackupService::store_fence`].
 pub struct FenceChange(Option<Fence>);
 
 pub(crate) struct FenceWatch {
     disk: Disk,
-    /// Held while notes are written. A thread goes on writing after its future was dropped.
+    /// Held while the files of [`notes`] are written. A write continues on its thread after its future was dropped, and
+    /// must not overlap with the next write.
     writing: Arc<Mutex<()>>,
     identity: NodeIdentity,
     /// The fence that the node had at its start.
@@ -71,8 +74,8 @@ impl FenceWatch {
         *self.checked_url.lock() == url
     }
 
-    /// Returns when the target has another fence than this run. `standby_url` returns the target of the backups, if they
-    /// have a standby. `last_point_ms` returns the time of the newest restore point.
+    /// Returns when the fence in the target differs from the one with which the node has started. `standby_url` returns
+    /// the target of the backups, if they have a standby. `last_point_ms` returns the time of the newest restore point.
     pub(crate) async fn run(
         &self,
         standby_url: &(dyn Fn() -> Option<String> + Sync),
@@ -118,7 +121,8 @@ impl FenceWatch {
     ) -> Result<FenceChange, Error> {
         let standby = Standby::new(Target::open(url).await?, self.identity.cluster, self.disk.master_key());
         loop {
-            // If the target has lost its cancelled attempts, the next one has the number 1 again.
+            // The search restarts at attempt 1, because a target that has lost its cancelled attempts reuses their
+            // numbers.
             let mut attempt = 1;
             for checks in 0..CHECKS_PER_REFRESH {
                 if let Some(change) = self.check(&standby, &mut attempt).await? {
@@ -137,7 +141,8 @@ impl FenceWatch {
         }
     }
 
-    /// Returns the change, if the target has another fence than this run. No attempt before `attempt` is in force.
+    /// Returns the change if the fence in the target differs from the one with which the node has started. The search
+    /// begins at `attempt`, so all earlier attempts must be cancelled.
     pub(crate) async fn check(
         &self,
         standby: &Standby,
@@ -192,7 +197,7 @@ impl FenceWatch {
         };
         self.write(store).await?;
 
-        // The next run reads the cancellations from the target again, so a full disk need not stop it.
+        // The error is ignored, because the node reads the cancellations from the target again after its restart.
         let _ = self.save_notes().await;
         Ok(())
     }

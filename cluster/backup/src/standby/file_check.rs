@@ -1,7 +1,8 @@
 //! Lets the followers compare all their files with the restore point, before a planned promotion stops the primary.
 //!
-//! A follower reads no file twice while it follows, so its disk may have damaged one long ago. A follower that has not
-//! checked its files does so after the promotion. This request only moves the work to a time at which clients are served.
+//! A follower does not read its files again while it follows, so damage on its disk can go unnoticed for long. Without
+//! this check, a follower compares its files after the promotion, while clients wait. The check moves that work to a
+//! time at which the primary still serves them.
 
 use std::time::Duration;
 
@@ -14,12 +15,13 @@ use crate::history::split_fault;
 
 /// Time between two reads of the answers.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Shortest time for which a follower may show no sign of work. It looks for a request only between two points.
+/// Minimum time for which the command waits for a follower that shows no progress. A follower notices a request only
+/// after it has finished downloading its current point.
 const SILENCE_MIN: Duration = Duration::from_secs(30);
 /// Time after which a follower that still checks its files answers again.
 pub(super) const ANSWER_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Says how far a follower is with the check that has this random number.
+/// A follower's progress with a check. `number` is the random number that identifies the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CheckAnswer {
     pub(super) number: u64,
@@ -43,11 +45,12 @@ fn answer_path(node: NodeId) -> String {
 }
 
 impl Standby {
-    /// Asks the followers to check and repair their files, and waits for them. Calls `on_request` once it has asked.
-    /// Does nothing if a promotion has begun.
+    /// Asks the followers to check and repair their files, and waits for them. Calls `on_request` once the request is
+    /// stored. Does nothing if a promotion has begun.
     ///
     /// # Errors
-    /// `Unavailable` if a follower shows no sign of work for the time `wait`, or for 30 seconds if this is longer. See also [`Standby::promote`].
+    /// `Unavailable` if a follower shows no sign of work for the time `wait`, or for 30 seconds if this is longer. See
+    /// also [`Standby::promote`].
     pub async fn check_followers(
         &self,
         wait: Duration,
@@ -64,12 +67,13 @@ impl Standby {
         let mut last_seen = None;
         let mut worked_at = clock.time_since_boot();
         while let Some(seen @ (node, _)) = self.first_unchecked(&nodes).await? {
-            // Another command may have been faster, and its followers no longer answer.
+            // Another command may have begun a promotion meanwhile. The followers then no longer answer.
             if self.stage(&mut 1).await? != Stage::Open {
                 break;
             }
 
-            // A check takes as long as the files need, so only a follower that has stopped working ends the wait.
+            // The duration of a check depends on the size of the files. So the wait has no overall limit, and fails
+            // only if a follower stops answering.
             if last_seen.replace(seen) != Some(seen) {
                 worked_at = clock.time_since_boot();
             } else if clock.time_since_boot() - worked_at >= wait.max(SILENCE_MIN) {
@@ -85,7 +89,8 @@ impl Standby {
         Ok(())
     }
 
-    /// Replaces the request. Unlike a plain write to a directory, these two steps may run beside another command.
+    /// Replaces the request by deleting and creating it. A plain `put` to a directory is not safe while another command
+    /// writes the same object.
     pub(crate) async fn request_check(&self, entropy: &Entropy) -> Result<(), Error> {
         self.target.delete(&request_path()).await?;
         self.create(&request_path(), &entropy.u64(), entropy).await

@@ -1,8 +1,8 @@
 //! Copies the files of one node of the primary from each restore point, and turns them into a node after a promotion.
 //!
 //! The directory is a cache of the target. Before the follower changes files, it notes their names durably. After a
-//! crash, it reads only these files and the small ones again. It compares all files with their hashes before it becomes a
-//! node: see `file_check.rs`.
+//! crash, it reads only these files and the small ones again. It compares all files with their hashes before it becomes
+//! a node: see `file_check.rs`.
 
 use std::{collections::BTreeSet, net::SocketAddr, pin::pin, time::Duration};
 
@@ -40,7 +40,7 @@ pub struct Follower {
     mirror: Option<Mirror>,
     /// The last answer to a request for a check of the files.
     check: Option<CheckAnswer>,
-    /// `true` once this process has stopped relying on what it knew of the files, for a check or for the promotion.
+    /// `true` once this process has called [`Follower::doubt_files`], for a check or for the promotion.
     has_doubted: bool,
     /// `true` once this process has seen the promotion.
     is_promoting: bool,
@@ -209,7 +209,8 @@ impl Follower {
     }
 
     async fn follow_stage(&mut self) -> Result<bool, Error> {
-        // The search begins at the first attempt each time, because the target may have lost the cancelled ones.
+        // The search begins at the first attempt each time, because the target may have lost the cancelled attempts and
+        // reused their numbers.
         let mut attempt = 1;
         let stage = self.standby.stage(&mut attempt).await?;
         if stage != Stage::Open {
@@ -236,7 +237,8 @@ impl Follower {
         Ok(Some(number).filter(|_| !self.check.is_some_and(|answer| answer.has_finished(number))))
     }
 
-    /// Compares all files with the newest point, and downloads the pieces that differ. Continues after an error.
+    /// Compares all files with the newest point, and downloads the pieces that differ. After an error, the next call
+    /// continues the check.
     async fn check_files(&mut self, number: u64) -> Result<(), Error> {
         let standby = self.standby.clone();
         let (node, clock) = (self.note.node, self.env.clock.clone());
@@ -249,7 +251,8 @@ impl Follower {
             self.doubt_files();
         }
 
-        // The first step reads all files, so its point may be old afterwards.
+        // The first call reads all files, which takes long. The second call catches up with the points that were made
+        // meanwhile.
         let mut steps = Box::pin(async {
             self.go_to_newest().await?;
             self.go_to_newest().await
@@ -257,7 +260,7 @@ impl Follower {
         loop {
             match select(&mut steps, pin!(runtime::time::sleep(ANSWER_INTERVAL))).await {
                 Either::Left((checked, _)) => break checked?,
-                // The steps must go on after an error, because their writes may be running.
+                // A failed answer is ignored, because `steps` must not be dropped while its writes may be running.
                 Either::Right(_) => _ = answer(false).await,
             }
         }
@@ -268,7 +271,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Forgets the content of all files, so that the next step compares each with its hashes.
+    /// Forgets what this follower knows about its files, so that the next update compares each file with its hashes.
     fn doubt_files(&mut self) {
         self.mirror = None;
         self.note.part = None;
@@ -334,7 +337,8 @@ impl Follower {
 
     /// Goes to exactly the point of the promotion, and gives the node the identity of the new cluster.
     async fn become_node(&mut self, promotion: &Promotion, attempt: u32) -> Result<(), Error> {
-        // Only a planned promotion has just asked for a check. A repetition after an error keeps what it has compared.
+        // Only a planned promotion has just had the files checked. Otherwise, they are compared now. If this method is
+        // repeated after an error, the comparison continues and does not start over.
         let is_checked = promotion.is_final && self.has_doubted;
         if !std::mem::replace(&mut self.is_promoting, true) && !is_checked {
             self.doubt_files();

@@ -59,7 +59,7 @@ pub(super) fn reserve_fence(disk: &Disk) -> Result<File, DiskError> {
 
 /// Works like [`save`] for [`FENCED`], but needs no space after [`reserve_fence`].
 pub(super) fn save_fence(disk: &Disk, content: &impl Serialize) -> Result<(), Error> {
-    // JSON may end with spaces, so the file keeps its length.
+    // The JSON is padded with spaces, so that it overwrites the whole reserved file.
     let mut json = serde_json::to_vec(content).expect("all fields can be written as JSON");
     json.resize(json.len().max(RESERVE_BYTES - 1 - CHECKSUM_LINE), b' ');
 

@@ -1,17 +1,17 @@
-//! Decides how long a follower pauses between two looks at the target. Each request to a bucket costs money.
+//! Decides how long a follower pauses between two polls of the target. Each request to a bucket costs money.
 
 use std::time::Duration;
 
 /// Shortest pause.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
-/// Longest pause while a point is overdue. The primary may be gone then, and a promotion near.
+/// Longest pause while a point is overdue. The primary may have failed then, so a promotion may begin soon.
 const OVERDUE_PAUSE_MAX: Duration = Duration::from_secs(2);
-/// Longest time for which a follower expects no new point.
+/// Upper limit for the time between two points that a follower assumes.
 const INTERVAL_MAX: Duration = Duration::from_secs(5);
 /// Time for which the pauses stay short after a sign of a promotion.
 const PROMOTION_TIME: Duration = Duration::from_secs(60);
 
-/// All times are times since boot.
+/// Predicts when the next point or the next step of a promotion appears. All times count from the boot.
 #[derive(Default)]
 pub(super) struct Pacing {
     next_point_at: Duration,
@@ -21,7 +21,8 @@ pub(super) struct Pacing {
 impl Pacing {
     /// Called for a new point that was found at the time `found_at`, and was made `interval` after the previous one.
     pub(super) fn on_point(&mut self, found_at: Duration, interval: Duration) {
-        // The next look is a little early. Otherwise, a follower that was late once would stay late.
+        // The next poll is a little early. Otherwise, a follower that has found one point late would find all later
+        // ones late too.
         self.next_point_at = found_at + interval.min(INTERVAL_MAX).saturating_sub(PAUSE_MIN);
     }
 

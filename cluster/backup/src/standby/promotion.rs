@@ -191,7 +191,7 @@ impl Standby {
         }
     }
 
-    /// Returns the nodes whose followers a planned promotion needs. Fails if it cannot begin.
+    /// Returns the nodes whose followers a planned promotion needs. Fails if such a promotion cannot begin.
     pub(super) async fn followers_for_planned_promotion(&self, clock: &Clock) -> Result<Vec<NodeId>, Error> {
         let newest = self.newest_candidate(clock).await?;
         newest.check_planned(clock).map(|()| newest.followers.into_keys().collect())
@@ -272,7 +272,8 @@ impl Standby {
         Ok(None)
     }
 
-    /// Returns the complete points, oldest first. A point from the future counts only if the followers' clocks agree with it.
+    /// Returns the complete points, oldest first. A point that is ahead of the local clock counts only if a follower
+    /// has reached a point of about that time.
     async fn complete_points(&self, clock: &Clock) -> Result<Vec<ListedPoint>, Error> {
         let mut points = list_points(&self.target).await?;
         points.retain(ListedPoint::is_whole);
@@ -300,7 +301,8 @@ impl Standby {
         Error::not_found(format!("{} has no complete restore point", self.target.url()))
     }
 
-    /// Returns the newest complete point that enough followers for a new cluster have, or can download.
+    /// Returns the newest complete point that enough followers have or can download. A new cluster needs a majority of
+    /// the nodes.
     async fn newest_reachable(&self, clock: &Clock) -> Result<Candidate, Error> {
         let points = self.complete_points(clock).await?;
         let mut proof = PieceProof::new(self);
@@ -310,7 +312,7 @@ impl Standby {
             let PointDescription { nodes, absent_nodes, .. } = &candidate.description;
             let mut lacking = nodes.len().min((nodes.len() + absent_nodes.len()) / 2 + 1);
 
-            // The most recent followers come first, because they need the fewest pieces.
+            // The followers with the newest points are checked first, because they need the fewest pieces.
             let mut followers =
                 Vec::from_iter(candidate.followers.iter().map(|(node, it)| (it.point_ms, *node)));
             followers.sort_unstable();

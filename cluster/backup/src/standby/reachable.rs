@@ -1,6 +1,7 @@
 //! Proves that a follower can reach a restore point: the target has each piece that the follower still lacks.
 //!
-//! A forced promotion cannot be undone. If its point had lost a piece, the followers would wait for this piece for ever.
+//! A forced promotion cannot be undone. If its point had lost a piece, the followers would wait for this piece for
+//! ever.
 
 use std::collections::BTreeSet;
 
@@ -19,7 +20,8 @@ use crate::{
 /// Number of pieces that are downloaded at once.
 const PIECES_AT_ONCE: usize = 8;
 
-/// Reads pieces from the target, each at most once.
+/// Checks that pieces are intact by reading them from the target. Remembers the intact ones, so that each is read only
+/// once.
 pub(super) struct PieceProof<'a> {
     standby: &'a Standby,
     intact: BTreeSet<(NodeId, Piece)>,
@@ -46,7 +48,7 @@ impl<'a> PieceProof<'a> {
         let Some(wanted) = self.part_of(node, Some(wanted)).await? else { return Ok(()) };
         let held = split_fault(self.part_of(node, held).await)?.unwrap_or_default();
 
-        // Both points share most lists, which may name millions of pieces.
+        // Lists that both points share are skipped, because they may name millions of pieces.
         let mut needed = self.pieces_outside(&wanted, held.as_ref().map_or(&[], |held| &held.lists)).await?;
         if let Some(held) = held {
             needed =

@@ -25,8 +25,8 @@ pub(super) struct Directory {
 
 /// Returns the path at which a directory stores the piece of a chunk, and `None` for all other objects.
 ///
-/// A node may have many millions of chunks, and a folder of ext4 takes only some 12 million names. So the last two digits
-/// of a piece's checksum choose one of 256 folders.
+/// A node may have many millions of chunks, and a folder of ext4 takes only some 12 million names. So the last two
+/// digits of a piece's checksum choose one of 256 folders.
 pub(super) fn spread_path(name: &str) -> Option<String> {
     let (folder, file) = name.split_once('/')?;
     if !folder.starts_with(PIECES_PREFIX) || !file.starts_with(node::CHUNK_FOLDER) {
@@ -56,7 +56,8 @@ impl Directory {
         Ok(Directory { disk, sharing })
     }
 
-    /// Like [`Directory::open`], but creates missing directories. Each is shared as its parent is.
+    /// Like [`Directory::open`], but creates missing directories. Each new directory gets the [`Sharing`] of its
+    /// parent.
     pub(super) fn create(path: &Path) -> Result<Directory, Error> {
         debug_assert!(path.is_absolute());
         if let Some(parent) = path.parent().filter(|_| Disk::open_existing(path).is_err()) {
@@ -96,7 +97,8 @@ impl Directory {
         self.run(name, write).await
     }
 
-    /// Reads the file at `path`. A failed read says nothing about the file, because the network or the server may be the cause.
+    /// Reads the file at `path`. A failed read does not count as damage, because the network or the file server may be
+    /// the cause.
     pub(super) async fn get_at(&self, path: &str, max_bytes: u64) -> Result<Bytes, Error> {
         let read = move |directory: &Directory, path: &str| {
             let file = match directory.disk.open_to_read(path) {
@@ -152,7 +154,8 @@ impl Directory {
         self.run(name, remove).await
     }
 
-    /// Runs an operation for `name`. Each of its errors concerns the whole target.
+    /// Runs an operation for `name`. Reports each of its errors as `Unavailable`, which blames the target and not the
+    /// object.
     async fn run<T: Send + 'static>(
         &self,
         name: &str,
@@ -193,8 +196,8 @@ impl Directory {
 
     fn share_folder(&self, folder: &str) {
         if let Some(mode) = self.sharing.folder_mode(folder) {
-            // Another user may own the folder, and some file systems have fixed permissions. If these are too narrow, the
-            // node that is locked out reports it.
+            // The error is ignored, because another user may own the folder, and some file systems have fixed
+            // permissions. If the permissions are too narrow, the node that is locked out reports this.
             let _ = self.disk.set_folder_mode(folder, mode);
         }
     }

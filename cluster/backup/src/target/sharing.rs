@@ -15,7 +15,7 @@ pub(crate) const PIECES_PREFIX: &str = "node-";
 const SETGID: u32 = 0o2000;
 const STICKY: u32 = 0o1000;
 
-/// Says who shares a directory. The default is nobody.
+/// Says which other users may use a directory. By default, none may.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sharing {
     with_group: bool,
@@ -32,14 +32,16 @@ impl Sharing {
         }
     }
 
-    /// Returns the permissions of a new folder, or `None` if it needs no others than the usual ones.
+    /// Returns the permissions of a new folder, or `None` if the directory is not shared and the default permissions
+    /// suffice.
     pub(super) fn folder_mode(self, folder: &str) -> Option<u32> {
         let for_group = if self.with_group { SETGID | 0o070 } else { 0 };
         let for_all = if self.with_all && !folder.starts_with(PIECES_PREFIX) { 0o077 } else { 0 };
         (self.with_group || self.with_all).then_some(0o700 | for_group | for_all)
     }
 
-    /// Returns the permissions of a new file in `folder`. Others need not write to it, because they replace it as a whole.
+    /// Returns the permissions of a new file in `folder`. Other users need no permission to write, because they only
+    /// replace whole files.
     pub(super) fn file_mode(self, folder: &str) -> Option<u32> {
         self.folder_mode(folder).map(|mode| mode & 0o644)
     }

@@ -1,4 +1,4 @@
-//! Tests what only a directory has as a target: reads that fail, large folders, and permissions.
+//! Tests the behavior that is specific to a directory target: failed reads, large folders, and permissions.
 
 #![allow(clippy::disallowed_methods, reason = "tests may use the system directly")]
 
@@ -46,7 +46,7 @@ fn the_pieces_of_chunks_are_spread_over_folders_and_older_ones_stay_usable() {
 #[test]
 fn files_are_shared_as_the_parent_of_the_directory_is_but_data_never_with_strangers() {
     let runtime = runtime::task::runtime(1).unwrap();
-    // The permissions of the parent, then those that a part and a piece must have, and those that their folders must give.
+    // Each row has the mode of the parent, and the expected modes of a part, of a piece, and of their two folders.
     for (of_parent, of_part, of_piece, of_points, of_pieces) in [
         (0o755, 0o600, 0o600, 0o700, 0o700),
         (0o775, 0o600, 0o600, 0o700, 0o700),

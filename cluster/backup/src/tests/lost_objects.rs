@@ -55,7 +55,7 @@ fn points_become_whole_again_after_a_rule_has_removed_their_old_objects() {
             BTreeSet::from_iter(pieces.into_iter().filter(|name| loses_marker || !name.starts_with("LIST")));
         lost.iter().for_each(|name| objects.remove(&format!("node-1/{name}")).unwrap());
 
-        // The next upload notices the marker. Otherwise, the next cleanup notices the pieces.
+        // The next upload notices a lost marker. If only pieces are lost, the next cleanup notices them.
         match loses_marker {
             true => objects.remove("CLUSTER").unwrap(),
             false => assert_eq!(node.clean_up(&target).unwrap(), lost),

@@ -360,7 +360,7 @@ fn a_follower_answers_each_request_for_a_check_once_and_only_with_good_files() {
     now(follower.advance()).unwrap();
     let is_checked = || now(standby.first_unchecked(&[FIRST_NODE])).unwrap().is_none();
 
-    // The target lacks a piece for the first repair.
+    // The first repair fails, because the target lacks a piece.
     damage_all_files(&disk);
     let piece = format!("node-1/{}", objects.list("node-1").unwrap().pop().unwrap());
     objects.rename(&piece, "hidden").unwrap();
@@ -373,7 +373,7 @@ fn a_follower_answers_each_request_for_a_check_once_and_only_with_good_files() {
     assert!(is_checked());
     primary.check_files(&disk, time_ms);
 
-    // The primary is stopped only for the files that have changed since.
+    // After the check, a planned promotion does not read the unchanged files again while the primary is stopped.
     sim.record_operations();
     now(follower.advance()).unwrap();
     primary.promote(false).unwrap();

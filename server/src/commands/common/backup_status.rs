@@ -39,7 +39,8 @@ pub(crate) fn describe(report: &BackupReport) -> String {
     format!("backups: to {} every {every}, kept for {keep}; {last}{progress}\n{size}{standby}", schedule.url)
 }
 
-/// Says how much the live nodes keep in the target and add to it, once they have uploaded a point.
+/// Describes how many bytes the live nodes store in the target, and how many they add in a day. Returns `None` until a
+/// node has uploaded a point.
 fn describe_size(report: &BackupReport) -> Option<String> {
     let sum = |bytes: fn(&node::UploadStatus) -> Option<u64>| {
         report.nodes.values().filter_map(bytes).reduce(u64::saturating_add).map(size_text)

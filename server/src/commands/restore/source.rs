@@ -98,7 +98,7 @@ impl RestoreSource {
     }
 
     /// Checks the downloaded files of a node in the directory `dir`, and makes the node a member of `cluster`. Returns
-    /// the directory with decryption. The caller must lock `dir`, and empty it after an error.
+    /// a disk that decrypts the files in `dir`. The caller must lock `dir`, and empty it after an error.
     pub(crate) async fn prepare_node(
         &self,
         node: NodeId,
@@ -114,7 +114,8 @@ impl RestoreSource {
     /// Checks the files' own checksums, as `holdfast verify` does. The checksums of the pieces cannot reveal damage
     /// that a file already had when the node uploaded it.
     async fn check_files(&self, node: NodeId, disk: &Disk) -> Result<(), ExitError> {
-        // In a complete point, another node has each chunk that this one lacks.
+        // Missing chunks count as faults only if the point has a single node. In a complete point with several nodes,
+        // another node has each chunk that this one lacks.
         let is_alone = self.nodes().len() == 1;
         let own = disk.clone();
         let verify = move || {

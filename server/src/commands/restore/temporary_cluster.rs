@@ -61,8 +61,8 @@ impl TemporaryCluster {
         Ok(())
     }
 
-    /// Starts the nodes that [`TemporaryCluster::download`] has put below `work_dir`, and waits until they can answer. The
-    /// caller must empty `work_dir` after an error, and after it has dropped the cluster.
+    /// Starts the nodes that [`TemporaryCluster::download`] has put below `work_dir`, and waits until they can answer.
+    /// The caller must empty `work_dir` after an error, and after it has dropped the cluster.
     pub(crate) async fn start(
         source: &RestoreSource,
         work_dir: &Path,

@@ -118,8 +118,8 @@ async fn run_follower(
     }
 }
 
-/// Waits for the first restore point, and checks the master key and the node with it. Waits for a bucket that is
-/// overloaded. A follower that `has_followed` also waits for a target that is down.
+/// Waits for the first restore point, and uses it to check the master key and the id of the node. Waits for a bucket
+/// that is overloaded. A follower that `has_followed` also waits for a target that is down.
 async fn open_standby(
     url: &str,
     node: NodeId,
