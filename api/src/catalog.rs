@@ -479,7 +479,8 @@ impl VersionRange {
     /// neither ranges of objects nor machines.
     pub const AFTER_FIRST_RELEASE: u32 = 4;
 
-    /// First cluster version without nodes of release 0.2.0. These cannot read a heartbeat with the time of a sync.
+    /// First cluster version without nodes of release 0.2.0. Such nodes cannot decode a heartbeat that reports how long
+    /// the sender's syncs take.
     pub const AFTER_SECOND_RELEASE: u32 = 5;
 
     /// Returns whether a build with this range can join a cluster of this `version`.

@@ -312,10 +312,11 @@ pub struct Proposal {
     /// Entry for [`StateMachine::apply`].
     pub entry: Bytes,
     /// `true` if the entry does not enlarge the state. Such entries are accepted even if the memory budget is used up
-    /// or the disk is full, because deleting data frees both, and the locks of disconnected clients must still be released.
+    /// or the disk is full, because deleting data frees both, and the locks of disconnected clients must still be
+    /// released.
     pub frees_memory: bool,
-    /// `true` if clients can neither read nor delete without this entry, for example because it begins their session. Such
-    /// entries are accepted on a full disk too, but need their memory.
+    /// `true` if clients can neither read nor delete without this entry, for example because it begins their session. A
+    /// full disk accepts such entries too, but they must fit into the memory budget.
     pub admits_readers: bool,
     /// `true` if only the leader may propose this entry, because the entry contains a decision of the leader. Other
     /// replicas reject the proposal with `Moved` and never forward it.

@@ -173,8 +173,8 @@ pub fn decide(
     Ok(JoinDecision::Assign { replaces: replaces.map(|node| node.id) })
 }
 
-/// Fails if a new node has the default region, and no member has. The operator has then forgotten its name, and data
-/// would be spread over a region that does not exist.
+/// Fails if a new node has the default region, but no member does. The operator has then probably forgotten to name the
+/// region, and data would be spread over a region that does not exist.
 fn check_region(cluster: &Cluster, locality: &Locality) -> Result<(), Error> {
     let regions = BTreeSet::from_iter(cluster.remaining_nodes().map(|node| &node.locality.region));
     if locality.region != Locality::default().region || regions.contains(&locality.region) {

@@ -4,7 +4,7 @@
 //!
 //! 1. A partition has its number of replicas, or three instead of two, on active nodes with the listener for topics.
 //!    Volumes and ranges need no listener. A node that has [failed](Cluster::failed_nodes) loses its replicas
-//!    if other nodes can take them, unless a region gains the majority by this.
+//!    if other nodes can take them, unless a region would thus gain a majority that it should not have.
 //! 2. No machine has two of its replicas, unless there are too few machines.
 //! 3. No replica goes to a node whose [disk](DiskLevel) is nearly full, if another one can take it. Such a node gives its
 //!    replicas away, one at a time, but only if their spread stays as good.
@@ -504,8 +504,8 @@ impl<'a> Planner<'a> {
     }
 }
 
-/// Returns the number of replicas for a partition that asks for `count`. Two get a third, because they would not survive
-/// the loss of their voter.
+/// Returns the number of replicas for a partition that asks for `count`. A partition that asks for two gets three,
+/// because only one of two replicas votes, and its loss would stop the partition.
 fn with_tolerance(count: usize) -> usize {
     if count == 2 { DEFAULT_REPLICAS } else { count }
 }

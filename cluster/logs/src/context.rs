@@ -296,7 +296,8 @@ impl LogsContext {
         let (Err(error), Some(file)) = (&read, run.file()) else { return read };
 
         let error = match error {
-            // The run has moved meanwhile, or the read must not wait.
+            // These errors are no damage: the run has moved to another file meanwhile, or the read was not allowed to
+            // wait for the disk.
             DiskError::NotFound { .. } if !self.files.read().contains(&file) => return read,
             DiskError::Failed { .. } if tier == ReadTier::Memory => return read,
             DiskError::NotFound { path } => {
@@ -305,7 +306,8 @@ impl LogsContext {
             error => error.clone(),
         };
         self.host.report_damage(file);
-        // Any other error may have passed soon, so the scrubber checks the file first.
+        // Only corruption starts a repair at once. Other errors may be temporary, so the scrubber checks the file
+        // first.
         if let DiskError::Corrupt { .. } = error {
             self.post(Event::Damaged(group, vec![run.clone()]));
         }

@@ -80,7 +80,7 @@ impl PartitionLog {
         self.runs.iter()
     }
 
-    /// Returns whether this is one of the runs, in its present place.
+    /// Returns whether the log still contains `run`, stored in the same place.
     pub(crate) fn contains(&self, run: &Run) -> bool {
         self.runs.get(self.runs.partition_point(|other| other.first_offset < run.first_offset)) == Some(run)
     }

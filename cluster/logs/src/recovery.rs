@@ -52,8 +52,9 @@ impl RecoveredLogs {
     }
 
     /// Reads the directories of the batch files, after the last record. Returns the paths of the files that the
-    /// manifest does not name: they are obsolete, or the WAL still has their content. An outdated WAL would not name
-    /// live files either, so the caller removes them only after the rest of the start has agreed with the WAL.
+    /// manifest does not name: they are obsolete, or the WAL still has their content. If the WAL is outdated, live
+    /// files are among them. So the caller removes these files only after all other checks of the start have accepted
+    /// the WAL.
     ///
     /// # Errors
     /// `Corrupt` if a file is missing, or if its directory is damaged.

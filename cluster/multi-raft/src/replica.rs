@@ -17,8 +17,9 @@
 //! - [`apply`]: applies committed entries to the state machine.
 //! - [`message`]: encodes the messages between replicas; `message_batching` merges them.
 //! - `forwarded_proposals`: forwards proposals to the leader, and applies each forwarded proposal only once.
-//! - `read_index`: linearizable reads; `read_confirmation`: the leader's side; `lease`: reads without other replicas.
-//! - `second_copy`: lets a group of two replicas wait for both.
+//! - `read_index`: linearizable reads; `read_confirmation`: confirms the leadership for them; `lease`: reads without
+//!   other replicas.
+//! - `second_copy`: makes a group of two replicas commit an entry only when both have it.
 //! - `leadership`: elections, clock ticks, quiescing, and changes of the members or the leader.
 //! - [`membership`]: describes the members and their changes.
 //! - `leader_notifications`: sends notifications to the leader's state machine, without log entries.

@@ -161,7 +161,8 @@ pub(crate) fn assemble<L>(
         )));
     }
 
-    // Only now have the Raft groups confirmed that the manifest and the WAL belong together.
+    // Files that seem obsolete are removed only now, when the Raft groups have confirmed that the manifest and the WAL
+    // belong together. If either were outdated, these files could contain live data.
     context.tables.store.lsm().remove_orphan_files()?;
     obsolete_batch_files.iter().try_for_each(|path| env.disk.remove(path))?;
 

@@ -99,7 +99,7 @@ impl TablesHost for NodeThreads {
 }
 
 impl NodeContext {
-    /// Returns whether the disk has no room for more data, or for the memtables.
+    /// Returns whether the disk has no room for more data, or for flushing the memtables.
     pub(crate) fn lacks_space(&self) -> bool {
         self.disk_room.get() < DiskRoom::ForData || self.is_flush_blocked.load(Ordering::Relaxed)
     }

@@ -50,7 +50,7 @@ impl DiskGauge {
     }
 }
 
-/// Returns the share of a device that is not free, in percent: that of its bytes or of its inodes, whichever is higher.
+/// Returns how full a device is, in percent of its bytes or of its inodes, whichever is higher.
 pub(crate) fn used_percent(space: DiskSpace) -> u64 {
     let used_bytes = space.total_bytes.saturating_sub(space.usable_bytes());
     (u128::from(used_bytes) * 100 / u128::from(space.total_bytes.max(1))) as u64

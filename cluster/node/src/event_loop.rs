@@ -107,7 +107,8 @@ pub(crate) enum Event {
     Connected { node: NodeId },
     /// The connection to this node is lost, and messages may be lost too.
     Disconnected { node: NodeId },
-    /// The record with the known incarnations of other nodes is durable, which `took` this long.
+    /// The record with the known incarnations of other nodes is durable. `took` is the time from its append to its
+    /// sync.
     IncarnationsDurable { lsn: Lsn, took: Duration },
     /// The catalog has chosen this node to create a group. Has no effect if the group exists.
     CreateGroup { group: GroupId },
@@ -330,7 +331,8 @@ impl EventLoop {
         }
         self.set_time();
         let cluster = self.context.published.cluster();
-        // Clients must leave a node whose disk hangs, as they leave one that is cut off. A single node keeps them.
+        // A node whose disk hangs reports itself as cut off, so that its clients move to other nodes. A node without
+        // live peers keeps its clients, because they have nowhere else to go.
         let is_given_up = is_given_up && !cluster.live_nodes.is_empty();
         for id in self.driver.begin_tick() {
             let Some(group) = self.groups.get_mut(&id) else { continue };

@@ -155,8 +155,8 @@ pub(crate) fn reject_unknown_directory(disk: &Disk) -> Result<(), Error> {
     )))
 }
 
-/// Keeps all later starts from opening a directory in which a second cluster was founded by mistake. Returns what the
-/// operator can do.
+/// Keeps all later starts from opening a directory in which a second cluster was founded by mistake. Returns advice for
+/// the operator.
 ///
 /// # Errors
 /// If the disk fails.

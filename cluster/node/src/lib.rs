@@ -40,7 +40,7 @@
 //! - `maintenance` flushes memtables, compacts SSTs and truncates the WAL.
 //! - `scrubber` checks all files, and repairs those in `damage_list`.
 //! - `cluster_time` corrects a wrong system clock. `stored_time` lets a start notice that the clock has jumped.
-//! - `slow_disks` times the disks of all nodes.
+//! - `slow_disks` finds the nodes whose disks are slow.
 //! - `membership` adds and removes nodes.
 //! - `census` asks all nodes what they have, and `health` judges the answers.
 //! - `restore_points` captures the files of all nodes at one moment.

@@ -65,7 +65,8 @@ pub(crate) struct MaintenanceWorker {
     floor: Lsn,
     /// New value for `floor`.
     wanted_floor: Option<Lsn>,
-    /// The segment that was active when a full disk last made all older segments due for removal.
+    /// Id of the segment that was active when a full disk last caused a truncation of the WAL. Limits such truncations
+    /// to one per segment.
     shortened_in: u64,
     disk: Disk,
     /// Loaded by the first check, so that the start of a node does not wait for it.
@@ -265,7 +266,8 @@ impl MaintenanceWorker {
         {
             self.wanted_floor = Some(lsn.max(self.wanted_floor.unwrap_or_default()));
         }
-        // On a full disk, the segments take the space that clients and compactions need.
+        // On a full disk, the WAL is truncated early, because clients and compactions need the space of its old
+        // segments.
         if self.context.lacks_space() && stats.segments > 1 && self.shortened_in != stats.active_segment {
             self.shortened_in = stats.active_segment;
             self.wanted_floor = Some(stats.next_lsn);

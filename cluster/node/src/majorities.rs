@@ -1,4 +1,4 @@
-//! Decides whether some nodes are a majority of the replicas of some data.
+//! Decides whether the nodes that are present hold a majority of a set of replicas.
 
 use core_types::NodeId;
 use multi_raft::replica::ReplicaStatus;
@@ -9,8 +9,8 @@ pub fn has_majority_of_voters(group: &ReplicaStatus, is_present: &dyn Fn(NodeId)
     has_majority(&group.members.voters, is_present) && has_majority(&group.outgoing_voters, is_present)
 }
 
-/// Returns whether more than half of `replicas` are present. Each write that a majority has confirmed is then on a
-/// present replica.
+/// Returns whether more than half of `replicas` are present, or `replicas` is empty. Each write that a majority has
+/// confirmed is then on a present replica.
 pub(crate) fn has_majority<'a>(
     replicas: impl IntoIterator<Item = &'a NodeId>,
     is_present: &dyn Fn(NodeId) -> bool,

@@ -257,7 +257,8 @@ impl RaftTransport {
             return;
         }
 
-        // The record with the incarnations is small and may be written at any time, so it is the one that is timed.
+        // The disk is timed by writing the record with the incarnations again, because this record is small and may be
+        // written at any time. An idle node writes it only if its last timed sync was slow.
         let is_busy =
             self.unsynced > 0 || log.queued_bytes() > 0 || log.stats().next_lsn.0 > self.starts_at.0 + 1;
         self.starts_changed |= self.starts_under_way.is_none() && (is_busy || self.sync_times.is_in_doubt());

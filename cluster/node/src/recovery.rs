@@ -7,8 +7,8 @@
 //! next start, this node continues its Raft groups as their only member.
 //!
 //! Read [`replay`] first, then [`quorum_loss`], and [`restoration`], which builds on it. [`failed_entries`] prevents a
-//! failing Raft entry from crashing the node at every start. [`missing_files`] prevents a start without
-//! the WAL or the manifest. [`verify`] checks all files without changing them, and `named_chunks` finds the missing chunks for it.
+//! failing Raft entry from crashing the node at every start. [`missing_files`] prevents a start without the WAL or the
+//! manifest. [`verify`] checks all files without changing them, and uses `named_chunks` to find the missing chunks.
 
 pub(crate) mod failed_entries;
 pub(crate) mod missing_files;

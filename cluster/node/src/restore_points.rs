@@ -15,8 +15,8 @@
 //! count only when one of these two names them. Ingested SSTs change the manifest without maintenance. The point then
 //! fails, and the caller tries again.
 //!
-//! A node takes no part while a file that these two name is missing or cut short. With its answer to `resume`, it names the
-//! data of which it has no whole copy. For this data, it counts as absent.
+//! A node takes no part in a point while a file that the WAL or the manifest names is missing or cut short. In its
+//! answer to `resume`, a node lists the data of which it has no whole copy. For that data, the node counts as absent.
 
 mod capture;
 mod captured_file;

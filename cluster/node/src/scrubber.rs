@@ -1,8 +1,9 @@
 //! Checks all files of a node within two weeks, and repairs the damaged ones while other copies are still good (ADR 81).
 //!
 //! A *round* reads one file after the other, with pauses. `holdfast check files` begins a round without pauses.
-//! Such a round ends only when the objects have compared their chunks with their index, which they otherwise do daily.
-//! Damaged and missing files go into the [list](crate::damage_list). Their repair is repeated until they have left it.
+//! Such a round also waits for a comparison of the chunk files with the index of objects, which otherwise runs daily.
+//! Damaged and missing files go into the [list](crate::damage_list). The repair of a file is repeated until the file
+//! has left the list.
 //!
 //! [`checks`] and [`repairs`] know the kinds of files, and [`service`] takes the requests of the operator.
 //! The file `SCRUB` has the position of the round and the list, so that a start continues both. Backups leave it out.
@@ -41,7 +42,8 @@ const LIST_INTERVAL: Duration = Duration::from_millis(250);
 const MIN_FILE_BYTES: u64 = 16 << 10;
 /// Maximum number of files that a round keeps in memory.
 const MAX_QUEUED: usize = 100_000;
-/// Time between two looks at the comparison of the chunks, and the time without progress after which a round gives it up.
+/// Time between two checks of the progress of the chunk comparison, and the time without progress after which a round
+/// stops waiting for the comparison.
 const COMPARISON_INTERVAL: Duration = Duration::from_millis(50);
 const COMPARISON_LIMIT: Duration = Duration::from_secs(60);
 /// Maximum number of missing chunks that a round adds to the list. `holdfast status` counts the others.
@@ -170,7 +172,8 @@ impl Scrubber {
         PERIOD.mul_f64(bytes as f64 / used_bytes.max(bytes) as f64).min(MAX_PAUSE)
     }
 
-    /// Adds the missing chunks to the findings, once the objects have compared all volumes. Returns `false` until then.
+    /// Adds the missing chunks to the findings, once the chunks of all volumes are compared with the index. Returns
+    /// `false` until then.
     fn finish_comparison(&mut self) -> bool {
         let Some(objects) = self.owners.context.objects.clone() else { return true };
         let progress = objects.comparison_progress(&self.owners.context.published.cluster());
@@ -185,7 +188,8 @@ impl Scrubber {
             self.note_unchecked("the index of objects cannot be read, so chunks may be missing");
         }
 
-        // The objects fetch a missing chunk at once, so the check of its file would come too late to name it.
+        // The repairer of objects fetches a missing chunk at once, so a check of the file may find nothing wrong. The
+        // chunks that were fetched already are therefore recorded as damage here.
         let missing = objects.defective_chunks(MAX_MISSING_CHUNKS);
         for chunk in progress.vanished.into_iter().filter(|chunk| !missing.contains(chunk)) {
             self.note_damage(&DataFile::Chunk(chunk), "the file is missing".to_owned());

@@ -15,7 +15,8 @@ use wal::DiskRoom;
 use crate::{context::NodeContext, event_loop::Event, leader_calls::LeaderCalls};
 use multi_raft::replica::ReplicaShared;
 
-/// Size up to which an entry may use the end of the WAL's last segment, in bytes. The drop of a table is smaller.
+/// Maximum size of an entry that is still accepted at [`DiskRoom::ForSmallEntries`], in bytes. This is enough for an
+/// entry that drops a table.
 const SMALL_ENTRY_BYTES: usize = 4 << 10;
 
 /// Implements [`api::StateMachines`].

@@ -1,7 +1,8 @@
 //! Tracks the *comparison* of this node's chunk files with the index, which finds the files that have vanished.
 //!
-//! The passes of the [repairer](crate::repairer) do the work. A comparison is due after a start, after somebody else has
-//! changed the folder, and when the operator checks the files. Until a volume is compared, no restore point relies on it.
+//! The passes of the [repairer](crate::repairer) do the work. A comparison is due after a start, after another program
+//! has changed the folder of the chunks, and when the operator checks the files. Until a volume is compared, no restore
+//! point relies on it.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +27,7 @@ pub struct ComparisonProgress {
     pub is_complete: bool,
     /// Rises while the comparison advances.
     pub steps: u64,
-    /// The first chunks whose files the node has had and lost. It may have fetched them since.
+    /// The first chunks that were found to have vanished from this node. The node may have fetched them again since.
     pub vanished: Vec<ChunkId>,
 }
 
@@ -41,7 +42,8 @@ impl Comparison {
         self.remaining.is_none()
     }
 
-    /// Notes the volumes that have passes. `are_new` says that all these passes begin now.
+    /// Updates the volumes that remain to be compared. `volumes` are those for which the repairer has a pass. A due
+    /// comparison begins only if `are_new` is true, which means that all these passes start from their beginning.
     pub(crate) fn follow_passes(&mut self, volumes: BTreeSet<u32>, are_new: bool) {
         match &mut self.remaining {
             Some(remaining) => remaining.retain(|volume| volumes.contains(volume)),

@@ -109,8 +109,8 @@ impl Index {
         Ok(*output.downcast().expect("the body has returned this type"))
     }
 
-    /// Works like [`Index::run`], for the node's own work, whose only errors are those of the store. A full disk
-    /// accepts this work, because deleted objects leave the disk only through it.
+    /// Works like [`Index::run`], for the node's own work, whose only errors are those of the store. Its transactions
+    /// count as deletions, which a full disk accepts, because only this work frees the space of deleted objects.
     pub(crate) async fn run_task<T: Send + 'static>(
         &self,
         freshness: Freshness,

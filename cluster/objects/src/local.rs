@@ -106,7 +106,8 @@ impl LocalObjects {
         }
     }
 
-    /// Returns the state of the comparison of the chunk files with the index.
+    /// Locks the state of the comparison of the chunk files with the index. Asks for another comparison if another
+    /// program has changed the folder.
     pub(crate) fn comparison(&self) -> MutexGuard<'_, Comparison> {
         let mut comparison = self.comparison.lock();
         if self.folder.take_foreign_change() {
@@ -128,7 +129,7 @@ impl LocalObjects {
 
     /// Returns the volumes of which this node lacks a chunk, or which it has not compared yet.
     pub fn incomplete_volumes(&self, cluster: &Cluster) -> BTreeSet<u32> {
-        // A pass notes its defects before it ends, so the defects are read last.
+        // A pass records its defects before it marks its volume as compared. Reading the defects last thus misses none.
         let all = 0..cluster.volumes.len() as u32;
         let mut volumes = BTreeSet::from_iter(all.clone().filter(|it| !self.comparison().has_compared(*it)));
 
@@ -148,8 +149,8 @@ impl LocalObjects {
         self.defects.lock().contains_key(&chunk)
     }
 
-    /// Fails if the file of a chunk is missing or cut short, unless that is known already. Reports the damage then.
-    /// Waits for the disk.
+    /// Fails and reports the damage if the file of a chunk is missing or cut short. Succeeds for a chunk that is
+    /// already known to be defective. Waits for the disk.
     pub fn check_end_of(&self, chunk: ChunkId) -> Result<(), Error> {
         if self.is_defective(chunk) {
             return Ok(());

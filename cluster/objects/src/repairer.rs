@@ -7,8 +7,9 @@
 //! | a *pass* over the index's chunks of one volume | the volume's placement has changed |
 //! | a *sweep* over the local files | a writer was closed, or a volume has left |
 //!
-//! Passes and a sweep also run at the start, once a day, and for each [comparison](crate::comparison). One task does all this work, a page at a time. So no chunk
-//! is removed between the check that it exists and the mark that the node has it.
+//! Passes and a sweep also run at the start, once a day, and for each [comparison](crate::comparison). One task does
+//! all this work, a page at a time. So no chunk is removed between the check that it exists and the mark that the node
+//! has it.
 
 use std::{
     collections::BTreeMap,
@@ -339,7 +340,7 @@ impl Repairer {
         Ok(!self.passes.is_empty() && !has_failed)
     }
 
-    /// Reports those of the `missing` chunks that this node has had.
+    /// Reports the `missing` chunks that this node once had. Skips the chunks whose write the node has missed.
     async fn report_vanished(&self, missing: Vec<ChunkId>) -> Result<(), Error> {
         if missing.is_empty() {
             return Ok(());
@@ -443,7 +444,8 @@ fn is_owner(placements: &[ReplicaSet], volume: u32, node: NodeId) -> bool {
     placements.get(volume as usize).is_some_and(|placement| placement.added_by(node).is_some())
 }
 
-/// Returns whether the index places a volume on other nodes. A missing placement is no evidence of that.
+/// Returns whether the index places a volume only on other nodes than `node`. Returns `false` for a volume without a
+/// placement.
 fn has_left(placements: &[ReplicaSet], volume: u32, node: NodeId) -> bool {
     (volume as usize) < placements.len() && !is_owner(placements, volume, node)
 }

@@ -13,8 +13,9 @@ use crate::{
     records::{self, ChunkRecord, Task},
 };
 
-/// Passes each chunk to `report` that `node` must have by its replicas of the index, and whose file is missing. The second
-/// argument names the object. Returns `false` if only other nodes know whether further chunks are missing.
+/// Calls `report` for each chunk whose file is missing, although the node's replicas of the index say that `node` must
+/// have it. The second argument of `report` names the object. Returns `false` if the check is incomplete, because only
+/// other nodes have a part of the index.
 ///
 /// # Errors
 /// If the index or the folder cannot be read.

@@ -476,8 +476,8 @@ impl TablesContext {
         self.check_room(if adds_data { DiskRoom::ForData } else { DiskRoom::ForDeletions })
     }
 
-    /// Fails as busy unless the disk has the room that a write needs. The writes to tables and to state machines all
-    /// pass this check, which keeps the last space for deletions and starts.
+    /// Fails as busy unless the disk has the room that a write needs. The writes to tables and to state machines all go
+    /// through this check, which keeps the last free space for deletions and for the start of the node.
     pub fn check_room(&self, needed: DiskRoom) -> Result<(), Error> {
         if self.host.disk_room() >= needed {
             return Ok(());

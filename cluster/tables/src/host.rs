@@ -15,7 +15,7 @@ pub trait TablesHost: Send + Sync {
     /// Wakes maintenance, because there may be something to flush, compact or drop.
     fn wake_maintenance(&self);
 
-    /// Returns which writes the node's disk still takes.
+    /// Returns which writes the node's disk still has room for.
     fn disk_room(&self) -> DiskRoom;
 }
 

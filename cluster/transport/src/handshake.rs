@@ -74,8 +74,8 @@ pub trait PeerAuthorizer: Send + Sync {
     /// Returns the reason for a rejection.
     fn authorize(&self, theirs: &Hello) -> Result<(), HandshakeRejection>;
 
-    /// Called when a caller at `address` has expected a member of its cluster here, and the handshake has failed. Nothing
-    /// proves that the caller is a node.
+    /// Called when a handshake has failed with a caller at `address` that expected a member of its cluster here. The
+    /// caller is not authenticated, so it may not be a node at all.
     fn on_foreign_member(&self, _address: SocketAddr) {}
 
     /// Handles a one-shot request ([`crate::request()`]) from a client that has presented a valid certificate, but is

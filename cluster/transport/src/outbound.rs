@@ -99,8 +99,8 @@ impl Dialer {
         }
     }
 
-    /// Returns when a process listens at the node's address again. A node that has lost its disk calls nobody, and must
-    /// soon learn that a cluster expects it.
+    /// Returns when a process listens at the node's address again. A node that has lost its disk knows no peers to
+    /// call. Only a prompt call from a peer tells it that it belongs to a cluster, and must not found another one.
     async fn await_listener(&self) {
         loop {
             runtime::time::sleep(LISTENER_CHECK).await;

@@ -153,8 +153,8 @@ impl Mutation {
         }
     }
 
-    /// Returns whether the mutation writes a value, and does not only delete. A value that has expired in the first
-    /// second of 1970 only deletes: the indexes of CQL remove their entries with such values.
+    /// Returns whether the mutation writes a value, and does not only delete. A value that expires at second 1 of the
+    /// Unix epoch counts as a deletion, because the indexes of CQL remove their entries by writing such values.
     pub fn adds_data(&self) -> bool {
         self.changes.iter().any(|change| match change {
             PartitionChange::Row { cells, elements, .. } => {

@@ -260,7 +260,7 @@ impl Disk {
         Ok(File { name: name.into(), kind })
     }
 
-    /// Opens the file `name`, for which this process needs no permission to write.
+    /// Opens the file `name` for reading. Unlike [`Disk::open`], this needs no permission to write to the file.
     pub fn open_to_read(&self, name: &str) -> Result<File, DiskError> {
         check_name(name)?;
         match &self.0 {
@@ -400,8 +400,8 @@ impl Disk {
     /// either the old content or `bytes`. The method first writes a file `name.new`, and then renames it to `name`.
     ///
     /// # Errors
-    /// [`DiskError::Full`] means that the content has not changed, although the [ballast](Disk::keep_ballast) has lent
-    /// its space. After any other error, the file may have the old or the new content.
+    /// [`DiskError::Full`] means that the content has not changed: even the space of the [ballast](Disk::keep_ballast)
+    /// was not enough. After any other error, the file may have the old or the new content.
     pub fn replace_atomically(&self, name: &str, bytes: &[u8]) -> Result<(), DiskError> {
         self.with_space_of_ballast(|| self.replace_once(name, bytes))
     }

@@ -173,10 +173,11 @@ pub fn restart_secret() -> Option<&'static str> {
     SECRET.as_deref()
 }
 
-/// Lets the process outlast SIGHUP, unless it logs to a terminal, with which it then ends as other programs do.
+/// Makes the process ignore SIGHUP, unless it logs to a terminal. In that case, the process ends with its terminal, as
+/// other programs do.
 ///
-/// Scripts send this signal to make a server read its settings or reopen its log. For systemd, an end by SIGHUP is a
-/// clean one, so the service would stay down.
+/// Scripts send this signal to make a server read its settings or reopen its log. systemd counts an exit by SIGHUP as
+/// clean, and so would not restart the service.
 #[allow(unsafe_code, reason = "std has no signals")]
 pub fn ignore_hangups() {
     if !io::stderr().is_terminal() {

@@ -245,7 +245,8 @@ impl<S: TlsSide> Channel<S> {
         self.ended
     }
 
-    /// Returns the protocol on which both sides have agreed with ALPN. A server knows it after the client's first message.
+    /// Returns the protocol on which both sides have agreed with ALPN. A server knows it after the client's first
+    /// message.
     pub fn alpn_protocol(&self) -> Option<&[u8]> {
         self.tls.common().alpn_protocol()
     }

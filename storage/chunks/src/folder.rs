@@ -264,8 +264,8 @@ impl ChunkFolder {
         self.0.has_refused.swap(false, Relaxed)
     }
 
-    /// Returns whether [`ChunkPin::list`] has found, since the last call, that somebody else has deleted or added chunks.
-    /// The first list counts as such a change, because the files may have changed before the start.
+    /// Returns whether [`ChunkPin::list`] has found, since the last call, that somebody else has deleted or added
+    /// chunks. The first listing counts as such a change, because the files may have changed before the start.
     pub fn take_foreign_change(&self) -> bool {
         self.0.has_foreign_change.swap(false, Relaxed)
     }
@@ -336,7 +336,7 @@ impl ChunkPin {
         let Shared { changes, names, has_foreign_change, .. } = &*self.folder.0;
         let mut chunks = self.folder.list()?;
 
-        // The lock waits for a chunk that has got its name, and is not among the finished ones yet.
+        // Taking the lock waits for any chunk that is already renamed, but not yet recorded among the finished chunks.
         drop(changes.write());
         let later = BTreeSet::from_iter(self.finished_chunks());
         chunks.retain(|chunk| !later.contains(chunk));

@@ -31,8 +31,8 @@ impl NameDigest {
         self.own_changes.load(Relaxed)
     }
 
-    /// Returns whether `chunks`, the content of the folder after `own_changes`, is what the previous call lets one
-    /// expect. The first call returns `false`.
+    /// Returns whether the listing `chunks` differs from that of the previous call only by the changes of this process.
+    /// `own_changes` is the value of [`NameDigest::own_changes`] for this listing. The first call returns `false`.
     pub(crate) fn confirm(&self, chunks: impl Iterator<Item = ChunkId>, own_changes: u64) -> bool {
         let others = chunks.map(hash_of).fold(0, u64::wrapping_add).wrapping_sub(own_changes);
         self.others.lock().replace(others) == Some(others)

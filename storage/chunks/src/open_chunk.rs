@@ -49,7 +49,7 @@ impl OpenChunk {
     /// Checks only the last block, whose checksum shows whether the file was cut short.
     ///
     /// # Errors
-    /// `Corrupt` if it was, or if this block is damaged.
+    /// `Corrupt` if the file was cut short, or if its last block is damaged.
     pub fn check_end(&self) -> Result<(), Error> {
         let last = self.file_bytes.saturating_sub(1) / BLOCK_BYTES as u64;
         self.read(last as u32, 1)?.check()

@@ -1,7 +1,7 @@
-//! Tells the writers of a node which writes its disk still takes.
+//! Tells the writers of a node which kinds of writes its disk still has room for.
 //!
-//! Every write passes the log, so the log's thread measures the disk: after each eighth of a segment, and after each
-//! step while the disk is full. The log itself accepts any record for which it has space.
+//! Every write goes through the log, so the log's thread measures the disk: after each eighth of a segment, and after
+//! each step while the disk is full. The log itself accepts any record for which it has space.
 
 use std::sync::{
     Arc,
@@ -10,13 +10,14 @@ use std::sync::{
 
 use runtime::DiskSpace;
 
-/// The size of a segment divided by this number is the end of the last segment that only small entries may use.
+/// When the log has less room than the size of a segment divided by this number, only small entries are accepted.
 const LAST_PART_DIVISOR: u64 = 4;
 
 /// The writes for which a disk has room. Each level includes the earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DiskRoom {
-    /// The log has only the end of its last segment left, for starts and for the drops of tables and topics.
+    /// The log has only the end of its last segment left. This space is for starts of the node, and for dropping tables
+    /// and topics.
     ForSmallEntries,
     /// The disk is full. Its last space is for deletions.
     ForDeletions,

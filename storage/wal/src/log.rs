@@ -525,7 +525,8 @@ impl Log {
     /// [`LogError::DiskFull`] if nothing was changed.
     fn rotate(&mut self, control: ControlState) -> Result<(), LogError> {
         self.sync()?;
-        // Somebody may have deleted the reserve, and a failed rename would end the log.
+        // If another program has deleted the reserve segment, it is created again. A failed rename would be fatal for
+        // the log.
         self.reserve.take_if(|_| matches!(self.disk.below().open(RESERVE), Err(DiskError::NotFound { .. })));
         self.ensure_reserve();
         let file = self.reserve.take().ok_or(LogError::DiskFull)?;

@@ -41,7 +41,7 @@ pub(crate) struct Queue {
     pub(crate) trims: BTreeMap<StreamId, Lsn>,
     /// Id of a segment that must get no further records.
     pub(crate) ending_segment: Option<u64>,
-    /// `true` if the log must measure the disk, although it has written little.
+    /// `true` if the log must measure the disk, even if it has written too little for the next measurement to be due.
     pub(crate) wants_measurement: bool,
     /// LSN of the next accepted record.
     pub(crate) next: Lsn,

@@ -26,7 +26,8 @@ const PARTITIONS_PER_ROUND: usize = 200;
 const START_TICKS: u64 = 100;
 /// Number of ticks for which a node does not ask for the leadership after it has given it away: five minutes.
 const RESIGNED_TICKS: u64 = 6000;
-/// The same after its disk was full or slow, which often returns: one minute.
+/// Number of ticks for which a node does not ask for the leadership after its disk was full or slow: one minute. Such a
+/// condition often returns.
 const UNFIT_TICKS: u64 = 1200;
 /// Number of ticks for which the preferred replica of a new partition repeats its request for votes.
 const FIRST_ELECTION_TICKS: u64 = 10;
@@ -228,7 +229,8 @@ impl Partitions {
         let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();
         let mut suitable = self.other_voters(group);
         suitable.retain(|node| in_sync.contains(node) && serves(node));
-        // Nodes with slow disks would pass the leadership back and forth.
+        // A node with a slow disk does not hand over to another such node, or the two would pass the leadership back
+        // and forth.
         suitable.retain(|node| !(cluster.has_slow_disk(*node) && cluster.has_slow_disk(cluster.local)));
 
         let Some(partition) = self.replicas.get_mut(&group).filter(|_| !suitable.is_empty()) else {

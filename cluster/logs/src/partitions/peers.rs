@@ -118,7 +118,8 @@ impl Partitions {
     /// Runs one tick, which stands for 50 ms. The caller must call [`Partitions::advance`] afterwards.
     pub fn tick(&mut self, role: NodeRole) {
         self.ticks += 1;
-        // A leader that no longer waits for a lost follower must not list it as in sync until the next round.
+        // When a node is lost, its leaders stop waiting for it at once. So they must also update their lists of in-sync
+        // replicas now, and not only in the next round.
         let have_nodes_changed = self.follow_live_nodes();
         let local = self.local();
         let is_round = self.ticks.is_multiple_of(ROUND_TICKS);
@@ -145,7 +146,7 @@ impl Partitions {
         }
     }
 
-    /// Returns whether the live nodes have changed.
+    /// Handles the nodes that were lost or have connected since the last call. Returns whether there are any.
     fn follow_live_nodes(&mut self) -> bool {
         let cluster = self.context.published.cluster();
         if cluster.live_nodes.keys().eq(&self.live_nodes) {

@@ -1,8 +1,9 @@
 //! Repairs the runs in damaged or missing batch files with the batches of another replica.
 //!
 //! The other replica must have compacted at least as far, or removed records would return. A node repairs one partition
-//! at a time, and stores the fetched runs in its next batch file. The damaged file is replaced once nobody needs its
-//! damaged runs, so a missing file is never read. If a repair fails, the next read of the run or the scrubber begins another one.
+//! at a time, and stores the fetched runs in its next batch file. The damaged file is replaced only when no partition
+//! needs its damaged runs any more, so the replacement never reads a missing file. If a repair fails, the next read of
+//! the run or the scrubber begins another one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,8 +18,8 @@ use crate::{
 
 /// Number of ticks after which the next replica is asked: one second.
 const ANSWER_TICKS: u64 = 20;
-/// Number of times that a replica with damaged runs gives up the lead. Without a limit, replicas that are all damaged
-/// would pass it around for ever.
+/// Maximum number of times that a replica with damaged runs gives up the leadership. Without a limit, replicas that are
+/// all damaged would pass the leadership around for ever.
 const MAX_RESIGNATIONS: usize = 3;
 
 /// The damaged runs of this node that other replicas may have.
@@ -75,14 +76,16 @@ impl Partitions {
         }
         let damaged = self.run_repairs.partitions.entry(group).or_default();
         let running = self.run_repairs.running.as_ref().filter(|repair| repair.group == group);
-        // Each fetch of a consumer reports the run again, which must not keep the repair from reaching its end.
+        // Each fetch of a consumer reports a damaged run again. Runs that the running repair has already reached are
+        // not queued again, or the repair would never end.
         let is_new = |offset: &i64| running.is_none_or(|repair| *offset > repair.run.first_offset);
         damaged.untried.extend(runs.iter().map(|run| run.first_offset).filter(is_new));
         damaged.runs.extend(runs.into_iter().map(|run| (run.first_offset, run)));
         self.begin_run_repair();
     }
 
-    /// Begins to repair the next partition that has untried runs, unless the fetched runs fill a file already.
+    /// Begins to repair the next partition that has untried runs, unless the fetched runs that wait to be stored
+    /// already fill a batch file.
     fn begin_run_repair(&mut self) {
         let RunRepairs { partitions, running, last } = &self.run_repairs;
         if running.is_some() || partitions.is_empty() {
@@ -126,7 +129,8 @@ impl Partitions {
             .find_map(|offset| runs.get(&offset).filter(|run| log.contains(run)).cloned())
     }
 
-    /// Asks the next source for the rest of the run. Without a source, stores the earlier runs.
+    /// Asks the next source for the rest of the run. If no source is left, ends the repair and stores the runs that it
+    /// has fetched so far.
     fn ask_for_run(&mut self, repair: RunRepair) {
         let Some(source) = repair.sources.last() else { return self.store_repaired(repair) };
         let request = PartitionMessage::Fetch { offset: repair.fetched.1 };
@@ -147,7 +151,7 @@ impl Partitions {
         self.begin_run_repair();
     }
 
-    /// Lets other replicas serve the records that this node cannot read.
+    /// Gives up the leadership of partitions with damaged runs, so that other replicas serve these records.
     fn resign_damaged_leaders(&mut self) {
         for group in Vec::from_iter(self.run_repairs.partitions.keys().copied()) {
             let nth = self.run_repairs.partitions[&group].resignations;
@@ -158,7 +162,8 @@ impl Partitions {
         }
     }
 
-    /// Forgets the runs that were repaired or removed, and asks for the replacement of the files without further ones.
+    /// Forgets the runs that were repaired or removed, and asks for the replacement of each file that has no damaged
+    /// runs left.
     pub(super) fn forget_replaced_runs(&mut self) {
         let before = self.run_repairs.files();
         self.run_repairs.partitions.retain(|group, damaged| {
@@ -199,7 +204,8 @@ impl Partitions {
         true
     }
 
-    /// Keeps the fetched run, and goes on with the next one until the repair has half a file of them.
+    /// Keeps the fetched run, and fetches the next one. Stores the fetched runs once they fill half a batch file, or if
+    /// none is left.
     fn finish_run(&mut self, mut repair: RunRepair) {
         let run = repair.run.clone();
         let (mut batches, end_offset) = std::mem::take(&mut repair.fetched);

@@ -235,7 +235,7 @@ impl RaftReplica {
         let applied = self.applied;
         // All live members have these entries, so they are no longer needed in memory.
         self.core.mut_store().forget(applied);
-        // The `raft` crate would keep the room of its largest batch for ever.
+        // Otherwise, the `raft` crate would keep the memory of its largest batch of entries for ever.
         self.core.raft.raft_log.unstable.entries.shrink_to_fit();
     }
 
@@ -294,8 +294,8 @@ impl RaftReplica {
             || membership::is_joint(&self.core.store().conf_state)
     }
 
-    /// Returns the members that have the entries up to `index`, as far as the leader knows. The second of two replicas
-    /// counts only while the leader waits for it.
+    /// Returns the members that have the entries up to `index`, as far as the leader knows. In a group of two replicas,
+    /// the learner counts only while the leader waits for it: see `second_copy`.
     pub fn members_with(&self, index: u64) -> impl Iterator<Item = NodeId> {
         let members = self.core.raft.prs().iter();
         members

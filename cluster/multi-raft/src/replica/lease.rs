@@ -1,5 +1,6 @@
-//! Leases, with which a leader answers reads without asking other replicas. They are off by default, because a clock
-//! that stops with its machine makes them wrong. Followers always support their leader, which may have them on.
+//! Implements leases, with which a leader answers reads without asking other replicas. Leases are off by default,
+//! because they allow stale reads if a clock stops while its machine is paused. Followers support their leader
+//! regardless of their own setting, because the leader's node may have leases enabled.
 //!
 //! **Support.** A follower that receives a heartbeat *supports* the leader: for
 //! [`support_ms`](crate::settings::RaftSettings::support_ms), measured by the follower's own clock, it votes for nobody
@@ -200,7 +201,7 @@ impl RaftReplica {
         of(voters).min(if voters_outgoing.is_empty() { Duration::MAX } else { of(voters_outgoing) })
     }
 
-    /// Returns whether no other replica can have become the leader until now.
+    /// Returns whether this replica has a valid lease, so that no other replica can have become the leader yet.
     pub(super) fn has_lease(&self) -> bool {
         let until = self.leads_until();
         !until.is_zero() && self.lease_now() < until

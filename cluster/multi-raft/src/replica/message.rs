@@ -75,7 +75,8 @@ pub enum NodeFrame {
         confirmed_micros: Option<u64>,
         /// Level of the sender's disk. Nodes of release 0.1.0 can decode only the lowest one.
         disk_level: DiskLevel,
-        /// Typical time of a sync of the sender's disk, in milliseconds. Nodes of release 0.2.0 can decode only 0.
+        /// Typical time of a sync of the sender's disk, in milliseconds. The value 0 is left out of the frame, because
+        /// nodes of release 0.2.0 cannot decode this field.
         sync_ms: u32,
     },
     /// Tells the receiver that its frames are rejected, because it has been replaced by a later process or its disk was
@@ -165,7 +166,7 @@ const GROUPS: u8 = 0;
 const ALIVE: u8 = 1;
 const REJECTED: u8 = 2;
 
-/// Bit in the first byte of a heartbeat that announces the time of a sync.
+/// Bit in the first byte of a heartbeat that says that the field `sync_ms` follows.
 const HAS_SYNC_TIME: u8 = 1 << 7;
 
 const PROPOSE: u8 = 64;

@@ -23,11 +23,12 @@ pub fn apply_whole_log(
     let last = recovered.storage.last();
     recovered.storage.hard_state.commit = last;
 
-    // The log may name members from before a recovery of the cluster, which the caller does not know.
+    // The log may name members from before a recovery of the cluster. The caller does not know of such a recovery, so
+    // all entries are treated as older than it.
     let config = ReplicaConfig { recovered_from: last + 1, ..config };
     let mut replica = RaftReplica::new(config, machine, recovered, state)?;
 
-    // Without messages and ticks, the replica has nothing else to do.
+    // This call applies the committed entries. The replica gets no messages and no ticks, so it does nothing else.
     replica.prepare_records(usize::MAX);
     match replica.failed {
         Some(cause) => Err(cause),

@@ -23,7 +23,7 @@ pub(super) struct SecondCopy {
     is_given_up: bool,
     /// Index of the learner's last entry at the last call of [`RaftReplica::follow_learner`].
     matched: u64,
-    /// Number of ticks for which entries have waited since then.
+    /// Number of ticks for which entries have waited without any progress of the learner.
     silent_ticks: u32,
     /// The `Ready`s whose entries the learner may lack, each with its number and the index of its last entry.
     unconfirmed: VecDeque<(u64, u64)>,
@@ -45,7 +45,8 @@ impl RaftReplica {
         self.second_copy.is_given_up && self.only_learner().is_some_and(|(learner, _)| learner == node)
     }
 
-    /// Notes that the `Ready` with this `number` has the last entries of the log.
+    /// Holds back the `Ready` with this `number` until the learner has all entries that are now in the log. Does
+    /// nothing unless the leader waits for a learner.
     pub(super) fn await_second_copy(&mut self, number: u64) {
         if !self.second_copy.is_given_up && self.only_learner().is_some() {
             self.second_copy.unconfirmed.push_back((number, self.core.store().last()));
@@ -58,7 +59,8 @@ impl RaftReplica {
         self.report_copies();
     }
 
-    /// Reports to the `raft` crate the `Ready`s that have all the copies for which this replica waits.
+    /// Tells the `raft` crate which `Ready`s are durable. While the leader waits for the learner, a `Ready` counts as
+    /// durable only once the learner has its entries too.
     fn report_copies(&mut self) {
         let awaited = self.only_learner().filter(|_| !self.second_copy.is_given_up);
         let matched = awaited.map_or(u64::MAX, |(_, matched)| matched);
@@ -70,13 +72,15 @@ impl RaftReplica {
         self.core.on_persist_ready(number);
     }
 
-    /// Called after each message from `from`. Takes the progress of the learner.
+    /// Called after each message from `from`. If `from` is the learner, records its progress, and waits for it again
+    /// once it has nearly caught up.
     pub(super) fn follow_learner(&mut self, from: NodeId) {
         let Some((_, matched)) = self.only_learner().filter(|(learner, _)| *learner == from) else { return };
         let missing = self.core.store().last().saturating_sub(matched);
         let has_advanced = matched > std::mem::replace(&mut self.second_copy.matched, matched);
 
-        // A learner whose disk hangs or is full still answers heartbeats. It must not stop the writes again and again.
+        // A learner whose disk hangs or is full still answers heartbeats. So only real progress counts, or such a
+        // learner would stall the writes again and again.
         if missing == 0 || has_advanced {
             self.second_copy.silent_ticks = 0;
             self.second_copy.is_given_up &= missing > LAG_MAX;
@@ -84,7 +88,8 @@ impl RaftReplica {
         self.report_copies();
     }
 
-    /// Gives a silent learner up. Also releases the entries that have waited for a replica that is no longer the learner.
+    /// Stops waiting for a learner that has been silent for too long. Also releases the entries that have waited for a
+    /// replica that is no longer the learner.
     pub(super) fn tick_second_copy(&mut self) {
         if self.second_copy.unconfirmed.is_empty() {
             return;
@@ -94,7 +99,7 @@ impl RaftReplica {
         self.report_copies();
     }
 
-    /// Called when the members have changed. A new learner must first catch up.
+    /// Called when the members have changed. The leader waits for a new learner only after it has caught up.
     pub(super) fn forget_learner(&mut self) {
         self.second_copy.is_given_up = true;
         self.second_copy.matched = 0;

@@ -10,7 +10,8 @@ use wal::DiskRoom;
 
 use super::EventLoop;
 
-/// Time for which a node does not take back the leaders of ranges after its disk was full or slow, which often returns.
+/// Time for which a node does not take back the leadership of ranges after its disk was full or slow. Such a condition
+/// often returns.
 const UNFIT_TIME: Duration = Duration::from_secs(60);
 
 impl EventLoop {
@@ -23,7 +24,8 @@ impl EventLoop {
         is_too_full || cluster.has_slow_disk(cluster.local)
     }
 
-    /// Begins to transfer the leadership of each state machine and range that has a fit successor.
+    /// Begins to transfer the leadership of each state machine and range that has another live voter whose disk is not
+    /// slow.
     pub(super) fn resign(&mut self, cluster: &Cluster) {
         let until = self.context.clock.time_since_boot() + UNFIT_TIME;
         let mut resigned_until = self.context.resigned_until.lock();

@@ -9,7 +9,7 @@ use crate::{
     disk_gauge::used_percent,
 };
 
-/// Share of the used inodes from which on the status warns, in percent.
+/// Percentage of used inodes at which the status begins to warn.
 const INODES_WARNING_PERCENT: u64 = 80;
 
 pub(super) fn problems(census: &Census) -> Vec<String> {
@@ -37,7 +37,8 @@ pub(super) fn problems(census: &Census) -> Vec<String> {
     problems
 }
 
-/// Names the nodes that have too few file descriptors for the connections with all others, less room than others, or few inodes.
+/// Names the nodes that have too few file descriptors for the connections with all others, less room than others, or
+/// few inodes.
 pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
     let peers = census.cluster.remaining_nodes().count().saturating_sub(1);
     let of_descriptors = census.reports.iter().filter_map(move |(id, report)| {
@@ -57,7 +58,7 @@ pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
             used_percent(report.disk?.space())
         ))
     });
-    // `df` shows free space then, so the operator would not find the cause.
+    // A lack of inodes gets its own warning, because `df` still shows free space and so hides the cause.
     let of_inodes = census.reports.iter().filter_map(|(id, report)| {
         let space = report.disk?.space();
         let percent = used_percent(space);

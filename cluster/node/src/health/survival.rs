@@ -139,7 +139,8 @@ fn obstacles(census: &Census, domain: FailureDomain) -> Vec<String> {
     needs.into_iter().map(describe).collect()
 }
 
-/// Names the nodes that may be in any domain of this kind, because they were started without its name.
+/// Returns a message about the nodes that were started without the name of their zone or region, depending on `domain`.
+/// Such a node may share its domain with any other node.
 fn unnamed_nodes(census: &Census, domain: FailureDomain) -> Option<String> {
     let unnamed =
         |node: &NodeDescriptor| census.reports.get(&node.id).map(|report| report.unnamed).unwrap_or_default();

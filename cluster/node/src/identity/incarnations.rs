@@ -5,9 +5,9 @@
 //! life <16 hex digits>\n ...       random number of each of the latest incarnations, newest first
 //! checksum <crc-32c of the lines above, 8 hex digits>\n
 //! ```
-//! The count is 0 until the log exists, so a higher one proves that an empty folder `log` has lost data.
+//! The count is 0 until the log exists. So if the count is higher and the folder `log` is empty, the log was lost.
 //!
-//! A start stores the new count before it sends anything, so no two incarnations have the same number. Other nodes remember the
+//! A start stores the new count before it sends anything, so each incarnation has its own number. Peers remember the
 //! latest incarnation of this node: its number and its random number. If the node's disk is restored to an older state,
 //! its next incarnation reuses a number, and other nodes reject it. After several more starts, the count exceeds the
 //! remembered number. Other nodes then still detect the restored disk: heartbeats contain the random numbers in this
@@ -33,7 +33,8 @@ pub(crate) struct IncarnationHistory {
     pub(crate) lives: Vec<u64>,
 }
 
-/// Returns the earlier incarnations, before the log is opened. The directory must already have an identity.
+/// Returns the earlier incarnations. Must be called before the log is opened. The directory must already have an
+/// identity.
 ///
 /// # Errors
 /// `Corrupt` if this file is missing, although the node has run before.
@@ -53,8 +54,8 @@ pub(crate) fn load_history(disk: &Disk) -> Result<IncarnationHistory, Error> {
 }
 
 impl IncarnationHistory {
-    /// Records a new incarnation, which has the random number `nonce`, after the log was opened. The first incarnation has
-    /// the number 1.
+    /// Records a new incarnation, which has the random number `nonce`. Must be called after the log was opened. The
+    /// first incarnation has the number 1.
     pub(crate) fn record(mut self, disk: &Disk, nonce: u64) -> Result<IncarnationHistory, Error> {
         self.count = self.count.checked_add(1).ok_or_else(damaged)?;
         self.lives.insert(0, nonce);

@@ -1,6 +1,7 @@
 //! Finds the files whose absence makes a used data directory look like a new one.
 //!
-//! The first start writes `STARTS`, the manifest and the first segment of the WAL, in this order, and data only afterwards.
+//! The first start writes `STARTS`, the manifest and the first segment of the WAL, in this order, and data only
+//! afterwards.
 
 use core_types::Error;
 use lsm::tree::MANIFEST;
@@ -11,7 +12,8 @@ use crate::{
     identity::{self, incarnations, unusable},
 };
 
-/// Returns the paths of the files that must exist because later ones do. The WAL has the path of its folder.
+/// Returns the paths of the files that are missing although files that are written after them exist. A missing WAL is
+/// reported with the path of its folder.
 pub(crate) fn find(disk: &Disk) -> Result<Vec<&'static str>, Error> {
     let has_file_in = |folder, ending| match disk.list(folder) {
         Err(DiskError::NotFound { .. }) => Ok(false),
@@ -22,10 +24,11 @@ pub(crate) fn find(disk: &Disk) -> Result<Vec<&'static str>, Error> {
         opened => opened.map(|_| true).map_err(unusable),
     };
 
-    // There may be millions of chunks, so a directory with a WAL does not list them.
+    // There may be millions of chunks, so they are listed only if nothing else shows that the WAL must exist.
     let has_log = has_file_in(LOG_FOLDER, ".seg")?;
 
-    // A young store has all its data in the WAL. A start is counted only once the WAL exists.
+    // A young store has all its data in the WAL, so only the count of the starts reveals the loss of this WAL. The
+    // count is raised only once the WAL exists.
     let starts = identity::read(disk, incarnations::FILE, incarnations::parse).ok().flatten();
     let needs_log = has_log
         || starts.is_some_and(|starts| starts.count > 0)
@@ -42,7 +45,8 @@ pub(crate) fn find(disk: &Disk) -> Result<Vec<&'static str>, Error> {
     Ok(missing.into_iter().filter(|(_, is_missing)| *is_missing).map(|(path, _)| path).collect())
 }
 
-/// Fails if [`find`] finds a file. A start would create it anew, and then delete all data that it does not name.
+/// Fails if [`find`] reports a missing file. A start would create an empty file in its place, and then delete all data
+/// that the new file does not name.
 pub(crate) fn reject(disk: &Disk) -> Result<(), Error> {
     let Some(path) = find(disk)?.into_iter().next() else { return Ok(()) };
     Err(Error::corrupt(format!(

@@ -1,6 +1,7 @@
-//! Compares the chunks of a node that does not run with its replicas of the index of objects. It changes no file.
+//! Compares the chunk files of a stopped node with the node's replicas of the index of objects. Changes no file.
 //!
-//! The newest changes of the index are only in the WAL, and a logged commit may fail. So the entries are applied, in memory.
+//! The newest changes of the index are only in the WAL. Reading them is not enough, because a logged commit may still
+//! fail when it is applied. So this module applies the entries, in memory.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -59,7 +60,8 @@ pub(super) fn find_missing(
     let range_machines = machine.range_machines().expect("the index of objects has ranges");
     let first = apply(OBJECTS_GROUP, machine, first)?;
 
-    // A replica that has left the node may be deleted in part. If the index needs it, it is reported as incomplete.
+    // Errors are ignored, because a replica that was moved off this node may be partly deleted. If the index needs such
+    // a replica, the result says that the check is incomplete.
     let others = replicas.into_iter().filter_map(|(id, recovered)| {
         apply(id, range_machines(ReplicaSet::range_number(group_of(id))?), recovered).ok()
     });

@@ -94,7 +94,8 @@ impl ReplayResult {
             match tables.lsm().run_maintenance(8 << 20, &|_| None) {
                 Ok(WorkStatus::More) => {}
                 Ok(WorkStatus::Done) => break,
-                // The previous process has had the same memtables in memory, and only a running node can free the disk.
+                // The replay goes on without flushes, because only a running node can free space on the disk. The
+                // memtables fit into memory, because the previous process held them too.
                 Err(TreeError::DiskFull) => self.frozen_bytes_max = u64::MAX,
                 Err(error) => return Err(error.into()),
             }

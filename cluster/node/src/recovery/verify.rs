@@ -83,7 +83,8 @@ pub struct VerifyStats {
     /// Number of valid records in the log.
     pub records: u64,
     pub faults: u64,
-    /// Number of those faults that only concern the existence of chunks. They do not hinder a start.
+    /// Number of the `faults` that are missing chunks, or a failure to search for them. These faults do not prevent a
+    /// start.
     pub missing_chunks: u64,
 }
 
@@ -99,7 +100,7 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     for (file, check) in TEXT_FILES.into_iter().filter(|(file, _)| *file != identity::FILE) {
         verify_small(disk, file, check, &mut verify_stats, report)?;
     }
-    // The trees report a missing manifest themselves if they have SSTs.
+    // A missing manifest is reported further below, because `tree::verify` reports it too if there are SSTs.
     let missing = missing_files::find(disk)?;
     for file in missing.iter().filter(|file| **file != tree::MANIFEST) {
         report_missing(file, &mut verify_stats, report);
@@ -166,7 +167,7 @@ fn verify_named_chunks(disk: &Disk, verify_stats: &mut VerifyStats, report: &mut
             "other nodes have a part of the index of objects; `holdfast check files` asks them".to_owned()
         }
         Err(cause) => {
-            // A check that could not be made must not pass.
+            // A check that could not be made counts as a fault, unless another fault already fails the verification.
             verify_stats.faults += u64::from(!has_other_faults);
             format!("the index of objects cannot be read: {cause}")
         }

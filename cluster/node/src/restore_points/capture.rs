@@ -123,8 +123,8 @@ impl Capture {
         Ok(())
     }
 
-    /// Returns the data of which the files have no whole copy. Must be called before [`Capture::add_new_chunks`], so that
-    /// the point has each chunk that was fetched until now.
+    /// Returns the data of which this node has no whole copy. Must be called before [`Capture::add_new_chunks`], so
+    /// that the point contains each chunk that this method has counted as repaired.
     pub(super) fn incomplete_data(&self) -> BTreeSet<DamagedData> {
         let context = &self.sources.owners.context;
         let cluster = context.published.cluster();

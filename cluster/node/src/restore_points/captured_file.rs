@@ -101,8 +101,8 @@ impl CapturedFile {
     /// Returns the length of the file and that of its body, in bytes.
     ///
     /// # Errors
-    /// [`DiskError::Corrupt`] if a chunk turns out to be cut short. The next point knows that it lacks this chunk. There are
-    /// too many chunks to check them while the point is made.
+    /// [`DiskError::Corrupt`] if a chunk turns out to be cut short. Chunks are checked only here, because there are too
+    /// many to check them while the point is made. The next point then counts this chunk as missing.
     pub fn lengths(&self) -> Result<(u64, u64), DiskError> {
         let (len, body_len) = match &self.content {
             Content::Copy(bytes) => (bytes.len() as u64, None),

@@ -92,7 +92,8 @@ impl PointCoordinator {
     /// Makes a restore point of this node alone, and returns its files.
     ///
     /// # Errors
-    /// `Busy` if another attempt may succeed. `Unsupported` if the cluster has other nodes. `Corrupt` if the node lacks data.
+    /// `Busy` if another attempt may succeed. `Unsupported` if the cluster has other nodes. `Corrupt` if the node lacks
+    /// data.
     pub async fn capture_alone(&self) -> Result<CapturedPoint, Error> {
         let own = self.local.identity.node;
         if self.local.context.published.cluster().remaining_nodes().any(|node| node.id != own) {

@@ -38,8 +38,9 @@ impl Copies {
     }
 }
 
-/// Names the Raft groups among `groups`, the keyspaces and the topics of which a part lacks a majority of whole replicas.
-/// Adds "objects" if a volume or a range of their index lacks one, and "ranges of SQL" if one of these does.
+/// Names the data that lacks a majority of whole replicas: Raft groups among `groups`, keyspaces, and topics. Adds
+/// "objects" if a volume or a range of the index of objects lacks a majority, and "ranges of SQL" if a range of SQL
+/// does.
 pub(super) fn find(
     groups: &[ReplicaStatus],
     schema: &Schema,

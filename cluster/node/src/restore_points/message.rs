@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 pub(super) enum Request {
     /// Asks for the [`UploadStatus`] under the schedule that was started at this time.
     Status { schedule: u64 },
-    /// Takes a step of the attempt with this random number. The answer to `Resume` lists the data of which the node has no
-    /// whole copy. All other answers are empty, and so is this one if the node has everything.
+    /// Takes a step of the attempt with this random number. The answer to `Resume` lists the data of which the node has
+    /// no whole copy. This answer is empty if the node lacks nothing. The answers to all other steps are always empty.
     Step { attempt: u64, step: Step },
 }
 
@@ -33,8 +33,8 @@ pub struct PointDescription {
     pub nodes: BTreeMap<NodeId, Option<SocketAddr>>,
     /// The other members of the cluster.
     pub absent_nodes: Vec<NodeId>,
-    /// Names the data that may lack acknowledged writes, because too many of its replicas are absent or damaged. The point is
-    /// *complete* if there is none.
+    /// Names the data that may lack acknowledged writes, because too many of its replicas are absent or damaged. The
+    /// point is *complete* if there is none.
     pub gaps: Vec<String>,
 }
 

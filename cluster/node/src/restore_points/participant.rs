@@ -30,7 +30,8 @@ use crate::{NodeIdentity, context::NodeContext, scrubber::checks::FileOwners};
 pub(super) const PAUSE_LIMIT: Duration = Duration::from_millis(400);
 /// Maximum time from `prepare` to `keep`. Maintenance is paused for most of it.
 pub(super) const ATTEMPT_LIMIT: Duration = Duration::from_secs(4);
-/// Maximum time for which `prepare` waits for the comparison of the chunks, and the time between two looks at it.
+/// Maximum time for which `prepare` waits for the comparison of the chunks, and the time between two checks of its
+/// progress.
 const COMPARISON_LIMIT: Duration = Duration::from_secs(2);
 const COMPARISON_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -171,8 +172,8 @@ impl Participant {
         }));
     }
 
-    /// Answers `prepare` when the objects have compared their chunks with the index, or else at `waits_until`. Without
-    /// this wait, the first point after each start would be incomplete.
+    /// Answers `prepare` once this node has compared its chunk files with the index of objects, but at the latest at
+    /// `waits_until`. Without this wait, the first point after each start would be incomplete.
     fn finish_prepare(
         self: Arc<Self>,
         waits_until: Duration,

@@ -100,7 +100,8 @@ impl FileOwners {
             DataFile::Segment(id) => self.reporter.log.segment_ids().contains(id) || exists(),
             DataFile::Sst(id) => self.lsm().tree_of_sst(*id).is_some(),
             DataFile::Batches(number) => self.logs.batch_files().contains(number),
-            // Only the index knows which chunks the node needs, so the objects find the missing ones.
+            // Only the index of objects knows which chunks the node needs. So a missing chunk counts as in use only if
+            // the repairer of objects has marked it as defective.
             DataFile::Chunk(chunk) => {
                 self.context.objects.as_ref().is_some_and(|local| local.is_defective(*chunk) || exists())
             }
@@ -151,7 +152,7 @@ impl FileOwners {
         let of_ssts =
             of_ssts.map(|(id, bytes)| (DataFile::Sst(id), self.check_length(&DataFile::Sst(id), bytes)));
 
-        // The owner may have dropped a file since it was listed.
+        // An error counts only if the file is still in use, because its owner may have removed it since the listing.
         let mut first = Ok(());
         for (file, checked) in of_own.chain(of_ssts).chain(self.check_batch_lengths()) {
             if let Some(cause) = checked.err().filter(|_| self.is_in_use(&file)) {
@@ -161,7 +162,8 @@ impl FileOwners {
             }
         }
 
-        // Damage that belongs to no single table or group is in the bytes that every start reads.
+        // Damage that belongs to no single table or group is in bytes that every start reads. A node could not start
+        // from such a file.
         let is_needed_by_start = |damage: &DamagedFile| !damage.fault.is_empty() && damage.data.is_empty();
         match self.context.damage.report().into_iter().find(is_needed_by_start) {
             Some(damage) => Err(Error::corrupt(format!("{} is damaged: {}", damage.file, damage.fault))),
@@ -169,8 +171,8 @@ impl FileOwners {
         }
     }
 
-    /// Checks that each batch file is whole. Only its last bytes show that, and a restore point has no time to read
-    /// those of thousands of old files. So they are read once, and later checks compare the length.
+    /// Checks that no batch file is cut short. Only the footer of a file shows this, and a restore point has no time to
+    /// read thousands of footers. So each footer is read once, and later checks only compare the file's length.
     fn check_batch_lengths(&self) -> Vec<(DataFile, Result<(), Error>)> {
         let known = std::mem::take(&mut *self.batch_lengths.lock());
         let check = |number| match known.get(&number) {

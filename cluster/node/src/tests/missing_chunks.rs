@@ -1,4 +1,4 @@
-//! Tests that each check starts from the index of objects, and so notices the chunks that are missing or cut short.
+//! Tests that all checks of files use the index of objects, and so notice chunks that are missing or cut short.
 
 use std::{sync::Arc, time::Duration};
 
@@ -88,7 +88,8 @@ impl Fixture {
         }
     }
 
-    /// Returns the files in which `verify` finds faults. It must be able to check everything, and must change nothing.
+    /// Returns the files in which `verify` finds faults. Asserts that `verify` could check everything, and has changed
+    /// nothing.
     fn verify(&self) -> Vec<String> {
         let changes = self.sim.change_count();
         let mut files = Vec::new();

@@ -207,8 +207,8 @@ fn a_round_fails_if_its_table_is_dropped() {
     assert_eq!(answer.block().unwrap_err().kind, ErrorKind::NotFound);
 }
 
-/// A node that cannot write its first records returns an error instead of waiting forever. Clients cannot fill the log
-/// so far: see `full_disk`.
+/// A node that cannot write its first records returns an error instead of waiting forever. The test writes to the log
+/// directly, because clients cannot fill it completely: see `full_disk`.
 #[test]
 #[ignore = "cargo xtask test --long models"]
 fn a_start_on_a_full_disk_fails() {

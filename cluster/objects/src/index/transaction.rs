@@ -111,7 +111,7 @@ pub(crate) struct IndexTransaction {
     pub(super) is_migrated: bool,
     /// `true` once [`IndexTransaction::now_us`] was called.
     pub(super) uses_time: Cell<bool>,
-    /// `true` if the transaction deletes something for its caller, so that a full disk accepts its other writes too.
+    /// `true` if the purpose of the transaction is a deletion. A full disk then accepts all its writes.
     pub(super) is_deletion: bool,
     /// Time by which versions, uploads and locks expire: see [`runtime::Clock::expiry_micros`].
     pub(crate) expiry_us: u64,

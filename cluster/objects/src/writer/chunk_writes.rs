@@ -105,7 +105,8 @@ impl ChunkWrites {
                 registration.next_chunk()
             };
             let id = ChunkId { volume, writer: registration.id, number };
-            // A node with a slow disk fetches the chunk later, if the others have enough copies.
+            // With three or more replicas, the write skips a node with a slow disk if the others are a majority. The
+            // skipped node fetches the chunk later.
             let can_spare = placement.has_majority(is_fast) && placement.replicas.len() > 2;
             let is_asked = |node: &NodeId| if can_spare { is_fast(*node) } else { cluster.is_live(*node) };
             let asked: Vec<NodeId> = placement.nodes().filter(is_asked).collect();

@@ -1,20 +1,20 @@
 //! Keeps a little space in a file without content, the *ballast*, so that small files can be replaced on a full disk.
 //!
-//! A start replaces small files, and so does the drop of a table, before it can free anything. Limits for the writes of
-//! the node cannot keep this space free, because other programs may fill the disk. Each replacement frees about as
-//! much as it takes, so the ballast returns afterwards.
+//! A node must replace small files to start, and to drop a table before this frees any space. Limiting the node's own
+//! writes cannot keep space free for that, because other programs may fill the disk. Each replacement frees about as
+//! much space as it takes, so the ballast can be created again afterwards.
 
 use super::{Disk, DiskError};
 
 const FILE: &str = "spare-space";
-/// Size of the ballast, in bytes. It holds a manifest that names some 50,000 SSTs.
+/// Maximum size of the ballast, in bytes. This is enough for a manifest that names some 50,000 SSTs.
 const MAX_BYTES: u64 = 8 << 20;
 /// The size of a small device divided by this number is the size of its ballast.
 const DEVICE_DIVISOR: u64 = 256;
 
 impl Disk {
-    /// Gives the directory a ballast of full size, if the device has room for data. Without a ballast, only
-    /// [`Disk::replace_atomically`] on a full disk fails, so errors are ignored.
+    /// Gives the directory a ballast of full size, if the device has room for data. Errors are ignored, because a
+    /// missing ballast only makes [`Disk::replace_atomically`] fail on a full disk.
     pub fn keep_ballast(&self) {
         // A disk in memory may have no limit.
         let Some(space) = self.space().ok().filter(|space| space.total_bytes < u64::MAX) else { return };

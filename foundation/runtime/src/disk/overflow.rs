@@ -7,8 +7,8 @@
 //! chunks/NAME                    a file from before the overflow
 //! chunks/overflow.d/3f/NAME      a later file; 3f is a hash of its name
 //! ```
-//! Callers know both files as `chunks/NAME`. So backups, snapshots and the rotation of keys need not know the layout, and
-//! no folder is ever converted.
+//! Callers know both files as `chunks/NAME`. So backups, snapshots and the rotation of keys need not know the layout,
+//! and no folder is ever converted.
 
 use std::{
     collections::BTreeMap,
@@ -61,7 +61,8 @@ impl Overflow {
         done
     }
 
-    /// Does `action`, which takes the name `path` from a file, with the place of that file.
+    /// Calls `action` with the real path of the file that callers know as `path`. `action` must remove or rename the
+    /// file.
     pub(super) fn take_name(&self, path: &Path, action: impl Fn(&Path) -> io::Result<()>) -> io::Result<()> {
         Overflow::with_file(path, |place| action(place).inspect(|()| self.note_change(place)))
     }
@@ -85,7 +86,8 @@ impl Overflow {
             // An earlier process may have changed a directory that this one has not synced yet.
             let (changes, durable) = *self.changes.lock().entry(directory.clone()).or_insert((1, 0));
             if durable < changes {
-                // The count rises only after the sync, or another thread could return before its name is durable.
+                // `durable` rises only after the sync. Otherwise, another thread could skip its sync and return before
+                // its change is durable.
                 sync(&directory)?;
                 self.changes
                     .lock()
@@ -107,7 +109,8 @@ impl Overflow {
         fs::set_permissions(directory, fs::metadata(parent_of(directory))?.permissions())
     }
 
-    /// Notes that the name `place` has appeared or gone. A directory without an entry needs a sync anyway.
+    /// Notes that the name `place` was added or removed. A directory that `changes` does not contain yet is synced
+    /// anyway.
     fn note_change(&self, place: &Path) {
         if let Some((changes, _)) = self.changes.lock().get_mut(parent_of(place)) {
             *changes += 1;
@@ -127,8 +130,9 @@ fn place_in_overflow(path: &Path) -> PathBuf {
     parent_of(path).join(DIRECTORY).join(format!("{number:02x}")).join(name)
 }
 
-/// Returns whether a directory has a quarter of the size at which ext4 refuses names: 256 MiB, with blocks of 4 KiB. The
-/// index has two levels of blocks with entries of 8 bytes, and fails when they are about half used.
+/// Returns whether a directory has a quarter of the largest size that the index of ext4 can address. With blocks of 4
+/// KiB, this quarter is 256 MiB. The index has two levels of blocks with entries of 8 bytes, and ext4 already refuses
+/// names when these blocks are about half used.
 fn is_nearly_full(directory: &fs::Metadata) -> bool {
     let block_bytes = directory.blksize().clamp(1 << 10, 4 << 10);
     directory.len() >= (block_bytes / 8).pow(2) * block_bytes / 4

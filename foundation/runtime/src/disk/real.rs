@@ -122,8 +122,8 @@ impl RootDirectory {
     pub(super) fn set_folder_mode(&self, folder: &str, mode: u32) -> Result<(), DiskError> {
         let (path, shown) = self.at(folder);
 
-        // Another user may have replaced the folder with a link to a private one. The system would follow this link
-        // in spite of the flag, if the path ended with a slash.
+        // Another user may have replaced the folder with a link to a private one. `O_NOFOLLOW` has no effect on a path
+        // that ends with a slash, so `components` removes such a slash.
         let mut options = OpenOptions::new();
         options.read(true).custom_flags(libc::O_DIRECTORY | libc::O_NOFOLLOW);
         let opened = options.open(path.components().as_path());
@@ -400,7 +400,7 @@ impl RealFile {
     }
 }
 
-/// Returns the names of the folders in a directory, or else those of its files.
+/// Returns the names of the folders in a directory if `wants_folders` is true, and otherwise the names of its files.
 fn entries(directory: &Path, wants_folders: bool) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for entry in fs::read_dir(directory)? {

@@ -1,20 +1,22 @@
-//! Describes the space of a device, and divides its last part among the kinds of writes.
+//! Describes the space of a device, and decides which writes are refused as the device fills up.
 //!
 //! ```text
 //! usable space                                      the node refuses …
 //! below the reserve: 5 %, from 128 MiB to 2 GiB     chunks and temporary files
-//! below 1.5 times the next limit                    uploads of restore points
+//! below 1.5 times the limit in the next row         uploads of restore points
 //! below half of the reserve, and below 12.5 %       all writes that add data
 //! ```
 //! The rest is for deletions, and for the flushes and compactions that turn them into free space.
 
-/// Number of inodes that chunks leave to the WAL and the SSTs, even if the reserve's share is less.
+/// Minimum number of free inodes that chunks must leave for the WAL and the SSTs. A device with very few inodes keeps a
+/// quarter of them instead.
 const RESERVED_INODES_MIN: u64 = 1_000;
 
 /// The space of a device.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Size of the device without the space that its file system reserves, in bytes. `df` computes its percentage from this too.
+    /// Size of the device without the space that its file system reserves, in bytes. `df` computes its percentage from
+    /// this too.
     pub total_bytes: u64,
     /// Number of bytes that can still be written.
     pub free_bytes: u64,
@@ -25,8 +27,8 @@ pub struct DiskSpace {
 }
 
 impl DiskSpace {
-    /// Returns the free bytes, or the same share of the device as the free inodes have, if that is less. So each limit
-    /// that is given in bytes also keeps inodes free.
+    /// Returns the free bytes, but at most the share of the device that equals the share of its free inodes. So each
+    /// limit that is given in bytes also keeps inodes free.
     pub fn usable_bytes(&self) -> u64 {
         let of_inodes = (u128::from(self.total_bytes) * u128::from(self.free_inodes))
             .checked_div(self.total_inodes.into())
@@ -39,7 +41,8 @@ impl DiskSpace {
         self.usable_bytes() < self.free_bytes
     }
 
-    /// Returns the space for files that may be refused. The WAL and compactions need the rest.
+    /// Returns the space for files that the node may refuse, such as chunks and temporary files. The WAL and
+    /// compactions need the rest.
     pub fn spare_bytes(&self) -> u64 {
         if self.free_inodes < RESERVED_INODES_MIN.min(self.total_inodes / 4) {
             return 0;
@@ -52,8 +55,8 @@ impl DiskSpace {
         self.usable_bytes() >= self.bytes_for_deletions()
     }
 
-    /// Returns whether a restore point may keep files that the node no longer needs. It must give them up before
-    /// writes are refused.
+    /// Returns whether a restore point may keep files that the node no longer needs. This limit is stricter than that
+    /// for data, so that the point releases the files before writes are refused.
     pub fn has_room_for_restore_points(&self) -> bool {
         self.usable_bytes() >= self.bytes_for_deletions() * 3 / 2
     }

@@ -101,7 +101,7 @@ fn a_folder_can_be_a_link_to_another_device() {
     // Otherwise, data keys would be removed that files in this folder need.
     assert_eq!(disk.folders().unwrap(), ["log", ""]);
 
-    // The same holds while the device is away.
+    // The linked folder is listed even while its target is missing.
     drop(other);
     assert_eq!(disk.folders().unwrap(), ["log", ""]);
     assert!(matches!(disk.list("log"), Err(DiskError::Failed { .. })));

@@ -1,7 +1,7 @@
 //! Removes the *orphans*: the files that interrupted jobs have left, and that the manifest does not name.
 //!
 //! An outdated manifest makes live SSTs look like orphans. So a store only lists its orphans when it is loaded, and its
-//! owner removes them once the rest of the start has agreed with the manifest.
+//! owner removes them once all other checks of the start have accepted the manifest.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,8 @@ pub(crate) fn find(disk: &Disk, manifest: &mut Manifest) -> Result<Vec<u64>, Dis
         BTreeSet::from_iter(names.iter().filter_map(|name| id_of_file(&format!("{FOLDER}/{name}"))));
     manifest.next_file = manifest.next_file.max(present.last().map_or(0, |id| id.saturating_add(1)));
 
-    // If a named SST is missing, a compaction that this manifest does not know may have moved its keys to an orphan.
+    // If an SST of the manifest is missing, no orphan is removed. The manifest may be outdated, and a later compaction
+    // may have moved the keys of this SST to an orphan.
     let files = manifest.trees.values().flat_map(|tree| &tree.runs).flat_map(|run| &run.files);
     let named = BTreeSet::from_iter(files.map(|file| file.id));
     Ok(if named.is_subset(&present) { present.difference(&named).copied().collect() } else { Vec::new() })

@@ -75,7 +75,7 @@ fn the_room_shrinks_step_by_step_before_the_log_rejects_appends() {
     worker.step().unwrap();
     assert_eq!(writer.room().get(), DiskRoom::ForRestorePoints);
 
-    // An idle log notices other files only on request.
+    // An idle log measures the disk only on request, so it does not notice this file by itself.
     disk.create("foreign", 28 << 10).unwrap();
     writer.measure_room();
     worker.step().unwrap();

@@ -112,7 +112,7 @@ fn a_decommissioned_node_is_removed_only_if_the_leaders_of_all_groups_agree() {
     assert_eq!(cluster.next_removal(1), Some(set_state(NodeState::Removed)));
     assert_eq!(cluster.next_removal(2), None, "another node leads the catalog");
 
-    // The leader waits for its only learner until that counts as down.
+    // The leader commits nothing without its only learner until the learner counts as down.
     cluster.cut(1, true);
     cluster.run_ticks(40);
     cluster.set_members(2, TALLY_GROUP, &[2], &[1, 3]);

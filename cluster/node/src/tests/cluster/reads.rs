@@ -10,7 +10,7 @@ pub(super) fn is_pending<T: Send + 'static>(answer: &mut CompletionFuture<T>) ->
 }
 
 impl Cluster {
-    /// Removes the messages from `from` that wait for `to`.
+    /// Takes the queued messages from node `from` to node `to` out of the network, and returns them.
     fn delay(&self, from: u64, to: u64) -> Vec<QueuedMessage> {
         let mut all = self.network.to.lock();
         let queue = all.entry(NodeId(to)).or_default();
@@ -56,7 +56,8 @@ fn late_answers_and_repeated_requests_confirm_no_newer_read() {
     let (leader, asker) = (cluster.leader(), cluster.follower());
     let others = Vec::from_iter((1..=5).filter(|id| ![leader, asker].contains(id)));
 
-    // All four followers answer the probe for a request. Two answers confirm it, and the others are late.
+    // All four followers answer the probe for a request. Two answers confirm the leader, and the other two are held
+    // back.
     drop(cluster.barrier(asker));
     cluster.step(asker, true);
     let request = cluster.delay(asker, leader);
