@@ -52,7 +52,8 @@ const PUBLIC_PATHS: [&str; 4] = ["/health", "/ready", openapi::PATH, LOGIN_PATH]
 /// Paths that a node answers before the end of its start: what `holdfast status` and monitors read.
 const STATUS_PATHS: [&str; 8] =
     ["/health", "/metrics", STATUS_PATH, "/nodes", "/groups", "/tables", "/topics", BACKUP_PATH];
-/// Time for which a request waits for the end of the node's start. Scripts send commands right after they have started it.
+/// Time for which a request waits for the end of the node's start. Scripts send commands right after they have started
+/// the node.
 const START_WAIT: Duration = Duration::from_secs(4);
 /// Path of the roles and their permissions.
 const ACCESS_PATH: &str = "/access";
@@ -153,10 +154,11 @@ impl HttpApi {
             return Ok(failure(StatusCode::SERVICE_UNAVAILABLE, why));
         }
 
-        // A node that cannot finish its start only says how it is.
+        // Until the start has finished, the node answers only the `STATUS_PATHS`. Other requests wait briefly, and then
+        // fail.
         let wait = match path {
             "/health" | "/ready" => Duration::ZERO,
-            // One status needs several requests, which must not each wait.
+            // `holdfast status` sends several requests. They share one deadline, so that their waits do not add up.
             _ if STATUS_PATHS.contains(&path) => {
                 self.first_wait_end.saturating_sub(self.clock.time_since_boot())
             }

@@ -1,5 +1,5 @@
 // Delays the syncs of a process that preloads this library. The target of the symbolic link in $HOLDFAST_SYNC_DELAY is
-// the delay in milliseconds. A sync that is waiting ends as soon as a test has shortened it.
+// the delay in milliseconds. A sync that is waiting ends as soon as a test has shortened the delay.
 #define _GNU_SOURCE
 #include <stdlib.h>
 #include <sys/syscall.h>

@@ -96,8 +96,9 @@ const CONNECTION_WINDOW: (usize, usize) = (1 << 20, 32 << 20);
 /// Ratio of the connection's window to the window of one stream.
 /// With 3, two requests whose bodies the service does not read cannot block the other requests.
 const STREAM_WINDOWS: u32 = 3;
-/// Ratio of the connection's window to the bytes that hyper may get before the calls have taken theirs. A frame of 14
-/// bytes counts as 256 while it waits, and the crate `h2` closes the connection once such frames exceed half of the window.
+/// Ratio of the connection's window to the bytes that hyper may read before the calls get a turn to take their frames.
+/// The crate `h2` counts a waiting frame of 14 bytes as 256, and closes the connection once such frames exceed half of
+/// the window.
 const WINDOW_PER_UNREAD_BYTE: usize = 64;
 /// Maximum number of bytes that hyper buffers in each direction of a connection with HTTP/1.1.
 const HTTP1_BUFFER_BYTES: usize = 64 << 10;
@@ -200,7 +201,8 @@ pub(crate) async fn run_http_connection(
         socket.lock().limit_reads(window as usize / WINDOW_PER_UNREAD_BYTE);
         let hyper = http2::Builder::new(TaskExecutor)
             .max_concurrent_streams(MAX_STREAMS)
-            // After a short stall, a client may cancel all of its calls at once. By default, 20 close the connection.
+            // After a short stall, a client may cancel all of its calls at once. By default, hyper closes the
+            // connection after 20 such cancellations.
             .max_pending_accept_reset_streams(MAX_STREAMS as usize)
             .max_header_list_size(MAX_HEADER_BYTES)
             .initial_stream_window_size(window / STREAM_WINDOWS)

@@ -181,7 +181,8 @@ impl Service {
         brokers.iter().enumerate().map(node_of).collect()
     }
 
-    /// Refuses two replicas if there are brokers for three. In Kafka, two survive the loss of either. Here they would not.
+    /// Refuses two replicas if there are brokers for three. In Kafka, a partition with two replicas survives the loss
+    /// of either. In Holdfast, it would stop with the loss of its only voter.
     pub(crate) fn check_not_two(&self, replicas: usize) -> Result<(), String> {
         let brokers =
             self.store.catalog.cluster().nodes.iter().filter(|node| node.takes_partitions()).count();

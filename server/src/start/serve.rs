@@ -63,7 +63,7 @@ pub(crate) async fn serve(
     let http_context = start_services(&parts, &node, client_access, metrics, &mut tasks)?;
     let served = Vec::from_iter(open.iter().map(|open| open.protocol).filter(|it| *it != Protocol::Node));
     let mut open = serve_peers(&parts, &node, open, &mut tasks);
-    // Clients of a fenced node must not even wait for a connection.
+    // A fenced node closes its listeners for clients, so that their connections are refused and do not wait.
     open.retain(|open| open.protocol == Protocol::Http || !http_context.backups.service.is_fenced());
     let open = serve_http(&parts, &http_context, open, &mut tasks);
 
@@ -140,7 +140,8 @@ pub(crate) async fn serve(
     removal.map_or(Ok(Ending::Stop), Err)
 }
 
-/// Ends the connections and the tasks quickly, and then stores the change. The end of the process ends all that are left.
+/// Ends the connections and the tasks quickly, and then stores the change. Connections and tasks that outlast
+/// [`FENCE_LIMIT`] end with the process.
 async fn end_for_fence(
     http_context: &HttpContext,
     change: FenceChange,
@@ -157,7 +158,8 @@ async fn end_for_fence(
     };
     runtime::time::timeout(FENCE_LIMIT, end).await;
 
-    // A restart without the stored change would find it again at once, and so would never end.
+    // If the change cannot be stored, the node exits. After a restart, it would find the same change and restart again,
+    // without end.
     http_context.backups.service.store_fence(change).await.map_err(|cause| {
         let why = format!("this node stops, because it cannot store that a promotion of its standby has begun or ended: {cause}");
         ExitError::new(ExitReason::Io, why)
@@ -251,7 +253,8 @@ fn serve_peers(
     others
 }
 
-/// Serves the HTTP API, which says from now on why the node serves no clients. Returns the other listeners.
+/// Begins to serve the HTTP API before the client protocols, so that the API can say why the node serves no clients
+/// yet. Returns the other listeners.
 fn serve_http(
     parts: &NodeParts,
     http_context: &Arc<HttpContext>,
@@ -344,7 +347,8 @@ async fn removed(node: &Node, peer_network: Option<&PeerNetwork>) -> ExitError {
     }
 }
 
-/// Waits until an older cluster expects a member at the address of this founder, and returns the reason to stop.
+/// Waits until this node learns that it has founded a cluster at the address of a member of an older cluster. Returns
+/// the reason to stop.
 async fn superseded(founding: Option<&Founding>, node: &Node, disk: &Disk) -> ExitError {
     match founding {
         Some(founding) => founding.wait_for_older_cluster(node, disk).await,

@@ -84,8 +84,8 @@ impl ProtocolRecords {
         self.commit_change(key, change, false).await
     }
 
-    /// Works like [`ProtocolRecords::update`], for a record that a deletion needs. The caller must limit the number of
-    /// such records.
+    /// Works like [`ProtocolRecords::update`], but a full disk accepts the write too. This is for records without which
+    /// a client could not delete data. The caller must limit the number of such records.
     pub async fn update_despite_full_disk<E: From<SqlError>>(
         &self,
         key: &str,

@@ -127,7 +127,8 @@ impl<N: SimulatedNode> Simulation<N> {
             let name = &files[self.entropy.below(files.len() as u64) as usize];
             let Ok(bytes) = disk.open(name).and_then(|file| file.len()) else { continue };
             let (offset, bit) = (self.entropy.below(bytes.max(1)), self.entropy.below(8) as u8);
-            // A missing small file may stand for one that was never written, so only files in folders are lost.
+            // Only files in folders are lost. A node cannot tell a lost file in the root from one that was never
+            // written.
             if bit < 2 && name.contains('/') && !self.hosts[host].cut_armed {
                 let kept_bytes = (bit == 1).then_some(offset);
                 if lose_file(&disk, name, kept_bytes).is_ok() {

@@ -23,7 +23,7 @@ pub(crate) enum FaultEnd {
     /// All processes are killed, except the process of host `but`. This host is isolated first, so that it does not
     /// notice the restarts.
     Lives { but: usize },
-    /// The leader whose messages are delayed pauses.
+    /// Pauses `host`, whose messages to another node were just delayed.
     Pause { host: usize },
 }
 
@@ -137,7 +137,8 @@ impl<N: SimulatedNode> Simulation<N> {
         self.trace.note(self.now_us, "arm", &[id, nth], || format!("the disk of node {id} will {fault}"));
     }
 
-    /// Returns `host`, or more often the leader: many bugs come from outdated information that a leader still uses.
+    /// Returns the leader in three of four cases, and otherwise `host`. Many bugs come from outdated information that a
+    /// leader still uses.
     fn leader_or(&mut self, host: usize) -> usize {
         self.leader().filter(|_| self.entropy.below(4) > 0).unwrap_or(host)
     }
@@ -185,7 +186,7 @@ impl<N: SimulatedNode> Simulation<N> {
         });
     }
 
-    /// Lets each fsync of a host take long, for so long that the nodes notice it and move their leaders.
+    /// Slows down each fsync of a host. The fault lasts long enough for the nodes to notice it and move their leaders.
     fn slow_down_disk(&mut self, host: usize) {
         let host = self.leader_or(host);
         let (sync_us, for_us) = (self.between(100_000, 900_000), self.between(4_000_000, 8_000_000));

@@ -1,4 +1,5 @@
-//! Checks that the scrubber finds all flipped bits and lost files at the end of a run, and repairs all that can be repaired (ADR 81).
+//! Checks that the scrubber finds all flipped bits and lost files at the end of a run, and repairs all that can be
+//! repaired (ADR 81).
 
 use crate::{
     coverage::CoveragePoint, disk_faults::DiskHealth, run::Simulation, simulated_node::SimulatedNode,

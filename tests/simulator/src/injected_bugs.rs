@@ -255,7 +255,8 @@ impl Bug {
         let has_leases = (Bug::LeaseOverPause..=Bug::VoteWhileSupporting).contains(&self);
         let random = Scenario { erases: false, jumps_far: true, has_leases, ..Scenario::of(seed, nodes) };
         let random = match self {
-            // An election and a write must fit into the leader's pause, and a client must wait for its end.
+            // An election and a write must fit into the leader's pause, and a client must be patient enough to wait
+            // until the pause ends.
             Bug::LateAnswerConfirms => Scenario {
                 registers: 1,
                 think_us: 50_000,

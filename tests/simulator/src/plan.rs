@@ -443,7 +443,8 @@ impl Scenario {
         self.jumps_far && self.has(FaultKind::ClockJump)
     }
 
-    /// Returns true if a paused machine may stop its clock. Only registers have no use for the time.
+    /// Returns true if a paused machine may stop its clock. Only the workload of registers allows this, because all
+    /// others depend on the time.
     pub(crate) fn may_stop_clocks(&self) -> bool {
         !self.has_leases && self.workload == Workload::Registers && !self.has_far_jumps()
     }

@@ -125,7 +125,7 @@ impl Requests {
     }
 }
 
-/// Receives the only request of a unary call. `body` counts its memory until it is dropped.
+/// Receives the only request of a unary call. The request counts towards the memory budget until `body` is dropped.
 pub(super) async fn receive_one(body: &mut RequestBody, max_bytes: usize) -> Result<Option<Bytes>, Status> {
     let mut received = BytesMut::new();
     loop {

@@ -1,7 +1,8 @@
 //! Receives the requests of a streaming call while its service is busy with earlier ones.
 //!
-//! The crate `h2` counts each frame that waits in a stream as 256 bytes, and closes the whole connection once these
-//! exceed half of its window. Some thousand renewals of leases reach this limit. Here, they take only their own bytes.
+//! The crate `h2` counts each frame that waits in a stream as 256 bytes. It closes the whole connection once the
+//! waiting frames exceed half of the connection's window. A few thousand renewals of etcd's leases reach this limit. So
+//! this module moves the frames out of `h2` into a buffer, where they take only their real size.
 
 use std::sync::Arc;
 
@@ -78,7 +79,8 @@ impl Drop for ReadAhead {
     }
 }
 
-/// Moves the bytes of `body` to `shared`, and keeps the memory of those that the service has not finished with.
+/// Moves the bytes of `body` to `shared`, where they count towards the memory budget until the service has finished
+/// with them.
 async fn receive(mut body: RequestBody, shared: Arc<Shared>, max_bytes: usize) {
     loop {
         let has_room = {

@@ -205,7 +205,7 @@ async fn check_open(client: &SendRequest<Bytes>) {
 fn calls_that_are_cancelled_together_leave_their_connection_open() {
     run(async {
         let (server, _) = start(TestService::default()).await;
-        // The client of `h2` would not send a call that is cancelled so early.
+        // The frames are built by hand, because the client of `h2` would not send a call that is cancelled so early.
         let frame = |kind: u8, flags: u8, stream: u32, payload: &[u8]| {
             [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), payload]
                 .concat()
@@ -231,7 +231,7 @@ fn small_messages_that_wait_for_a_busy_service_leave_their_connection_open() {
         let (_server, client) = start(TestService::default()).await;
         let (mut sender, _response) = call(&client, "Echo", ("te", "trailers")).await;
         sender.send_data(frame(b"wait"), false).unwrap();
-        // As frames of `h2`, these would exceed the limit of the largest window.
+        // If these messages waited in `h2` as frames, they would exceed its limit even with the largest window.
         for _ in 0..70 {
             (0..1_000).for_each(|_| sender.send_data(frame(b"a"), false).unwrap());
             check_open(&client).await;

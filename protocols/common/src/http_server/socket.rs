@@ -55,7 +55,7 @@ pub(super) struct HttpSocket {
     pub(super) output: BytesMut,
     /// Number of reads since the connection's task was woken.
     reads: usize,
-    /// Number of reads after which the connection lets others run, once the client has logged in.
+    /// Number of reads after which the connection lets other tasks run, once the client has logged in.
     max_reads: usize,
     /// True if the output has already waited for the responses of other requests.
     has_yielded: bool,
@@ -104,7 +104,7 @@ impl HttpSocket {
         }
     }
 
-    /// Lets the connection read only about this many bytes before others run.
+    /// Lets the connection read only about this many bytes before other tasks run.
     pub(super) fn limit_reads(&mut self, bytes: usize) {
         self.max_reads = (bytes / READ_BYTES).clamp(1, READS_AT_ONCE);
     }

@@ -83,7 +83,8 @@ pub(crate) fn lease_keep_alive(
             Ok::<_, EtcdError>(service.answer(revision, &response))
         };
 
-        // Renewals that wait together share a round to the majority. One at a time, they would take longer than their leases.
+        // Renewals run concurrently, so that they share one round trip from the leader to the majority. One at a time,
+        // they could take so long that the leases expire.
         let requests = stream::try_unfold(requests, |mut requests| async move {
             Ok(requests.next().await?.map(|request| (request, requests)))
         });

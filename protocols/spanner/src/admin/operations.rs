@@ -91,7 +91,7 @@ pub(super) async fn store(
         }
         _ => Ok(Some(record.clone())),
     };
-    // The operation may drop a table.
+    // The record must be stored even on a full disk, because the operation may free space by dropping a table.
     service.records.update_despite_full_disk(&key(&operation.name), replace).await?;
     match operation.name.rsplit_once("/operations/") {
         Some((resource, _)) if is_new => keep_newest(service, resource, MAX_KEPT).await,

@@ -22,7 +22,7 @@ LARGE_WORK = 0.4 / ROUND_TRIP_S
 
 
 def allowed(with_leases, by_default):
-    """Returns a limit. Without leases, a leader asks another region before each answer that must be current."""
+    """Returns the allowed round trips. Without leases, a leader asks another region before each linearizable read."""
     return with_leases if HAS_LEASES else by_default
 
 

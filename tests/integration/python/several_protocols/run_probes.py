@@ -186,7 +186,9 @@ class ProbeRunner:
         self.usual_s = self.latency_s()
 
     def check_latency(self, factor):
-        """Compares the latency with the usual one. Below 10 ms, the scheduler decides more than the server."""
+        """Checks that the latency is below `factor` times the usual one.
+
+        The usual latency counts as at least 10 ms, because shorter times depend mostly on the scheduler."""
         latency_s = self.latency_s()
         assert latency_s < factor * max(self.usual_s, 0.01), f"{latency_s:.3f} s instead of {self.usual_s:.3f} s"
 

@@ -1,6 +1,6 @@
 """Stores the kinds of state that the probes lack, for the archives of releases. The argument is `store` or `check`.
 
-The checks must pass on each archive that was ever recorded. So a function that stores never changes: add another one."""
+The checks must pass on each archive that was ever recorded. So never change a `store` method: add a new class."""
 
 import os
 import sys
@@ -78,7 +78,7 @@ class Paxos:
 
     def check(self):
         rows = lambda text: [tuple(row) for row in patiently(lambda: self.session.execute(text))]
-        # A condition that fails shows what the acceptors have decided.
+        # A statement whose condition fails returns the current value, which shows what the acceptors have decided.
         decided = [rows(f"DELETE FROM stored.owners WHERE id = {number} IF owner = 'nobody'") for number in range(3)]
         expect(decided, [[(False, "ann")], [(False, "bob")], [(False,)]])
         expect(rows("SELECT id FROM stored.owners WHERE owner = 'bob'"), [(1,)])

@@ -39,7 +39,8 @@ use crate::{
     promises::SMALL_OBJECT_RANGES,
 };
 
-/// Sizes of the items in an archive's backup, in bytes. The index of objects stores only the small ones.
+/// Sizes of the items in an archive's backup, in bytes. The large item needs a chunk, while the index of objects stores
+/// the small ones itself.
 const IN_BACKUP: [usize; 4] = [17_000, SMALL, SMALL, SMALL];
 /// Sizes of the items that the test writes after the backup, in bytes. Only the WAL has them.
 const IN_LOG: [usize; 3] = [SMALL; 3];
@@ -179,7 +180,7 @@ fn record_cluster(folder: &Path, names: &[&str], splits_objects: bool) {
     nodes.iter_mut().for_each(Server::kill);
 }
 
-/// Writes on until the nodes have moved the first items from their WALs to their other files.
+/// Keeps writing until the nodes have moved the first items from their WALs to their other files.
 fn empty_first_segment(nodes: &[Server]) {
     for id in 0.. {
         if nodes.iter().all(|node| !node.data().join("log/00000001.seg").exists()) {
@@ -242,7 +243,7 @@ fn archive(version: &str, kind: &str) -> PathBuf {
     root().join(format!("tests/integration/archives/{version}-{kind}.tar.gz"))
 }
 
-/// Unpacks the archives of one kind, one at a time. The release with this build's version must be among them.
+/// Unpacks the archives of one kind, one at a time. Fails if there is no archive for this build's version.
 fn unpack_all(kind: &str) -> impl Iterator<Item = TestDir> {
     let newest = archive(env!("CARGO_PKG_VERSION"), kind);
     assert!(newest.exists(), "each release adds its archives, but {} is missing", newest.display());

@@ -91,7 +91,7 @@ fn the_first_node_founds_no_second_cluster_on_an_empty_disk() {
     let (code, said) = first.refused();
     assert!(code == 65 && said.contains("a second cluster was founded here"), "{said}");
 
-    // Peers that boot later than the first node stop it too.
+    // The first node also stops if its peers start only after it has founded a second cluster.
     lose_disk(&first);
     others.iter_mut().for_each(Server::kill);
     first.restart();

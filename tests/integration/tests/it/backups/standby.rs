@@ -123,7 +123,7 @@ fn a_fence_outlasts_restarts_and_a_promotion_keeps_all_writes() {
         "cannot be undone",
     );
     encryption::write(&standby, 10..12);
-    // A node that cannot store the fence does not serve either.
+    // A node that cannot store the fence exits, and so serves no clients either.
     node.kill();
     fs::remove_dir_all(node.data().join("standby")).unwrap();
     fs::create_dir_all(node.data().join("standby/RESERVE")).unwrap();

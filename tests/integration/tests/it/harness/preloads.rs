@@ -17,7 +17,8 @@ impl ServerOptions {
         self.preload("slow_syncs", "HOLDFAST_SYNC_DELAY")
     }
 
-    /// Compiles the library `name`, and names its link in `variable`.
+    /// Compiles and preloads the library `name`. The environment variable `variable` gets the path of the library's
+    /// link.
     fn preload(self, name: &str, variable: &'static str) -> ServerOptions {
         let [library, link] =
             [&format!("{name}.so"), name].map(|name| self.scratch().join(name).display().to_string());

@@ -1,5 +1,5 @@
-//! Tests that `holdfast check files` finds and repairs each kind of file that has a flipped bit, or is missing or cut short,
-//! and which nobody has read.
+//! Tests that `holdfast check files` finds and repairs each kind of file, even if no client has read it. The files have
+//! a flipped bit, are missing, or are cut short.
 
 use std::{
     collections::BTreeSet,
@@ -135,7 +135,7 @@ fn one_of_three_nodes_repairs_its_deleted_and_cut_files() {
     });
 }
 
-/// Harms the files of one of three nodes. After its repair, it must serve all data together with only one other node.
+/// Damages the files of one of three nodes. After the repair, this node and only one other node must serve all data.
 fn check_repair(name: &str, harm: fn(&Server)) {
     let mut cluster = three_nodes(name, |options| options);
     let mut probes = Probes::fill(&cluster.nodes);

@@ -101,7 +101,7 @@ fn a_full_disk_takes_the_reads_and_deletions_of_new_clients() {
     probes.write_megabytes(0);
     probes.run(json!(["store_for_erasure", [SMALL, 100_000, 100_000]]));
 
-    // This file leaves less than the node keeps for deletions, as its own data would.
+    // This file fills the disk as the node's own data would: only the space for deletions is left.
     let free_bytes = http::metric(node.http(), "holdfast_disk_free_bytes") as usize;
     fs::write(node.data_seen_from_outside().join("other"), vec![1; free_bytes - (10 << 20)]).unwrap();
     await_problem(slice::from_ref(&node), "the disk of node 1 is full");

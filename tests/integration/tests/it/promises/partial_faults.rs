@@ -1,4 +1,5 @@
-//! Tests that all protocols go on through faults that stop no node: a replica that lags, a wrong clock, a slow disk, and a dead link.
+//! Tests that all protocols go on through faults that stop no node: a replica that lags, a wrong clock, a slow disk,
+//! and a dead link.
 
 use std::{
     slice, thread,
