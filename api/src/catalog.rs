@@ -624,11 +624,18 @@ pub enum DiskLevel {
     High,
     /// The node gets no replicas that others can take, and gives some away.
     NearlyFull,
+    /// As with `NearlyFull`. In addition, the node refuses new data, and keeps its last space for deletions.
+    Full,
 }
+
+/// Says why new data is refused while too many of its replicas have a [full](DiskLevel::Full) disk.
+pub const FULL_REPLICAS: &str =
+    "the disk is full on the nodes that must store this: delete data, or free some space";
 
 impl DiskLevel {
     /// All levels, in their order.
-    pub const ALL: [DiskLevel; 3] = [DiskLevel::Roomy, DiskLevel::High, DiskLevel::NearlyFull];
+    pub const ALL: [DiskLevel; 4] =
+        [DiskLevel::Roomy, DiskLevel::High, DiskLevel::NearlyFull, DiskLevel::Full];
 }
 
 /// Describes the latest restoration of a cluster. Clients may have seen later states than the restored one.
@@ -718,6 +725,11 @@ impl Cluster {
     /// Returns whether the disk of a node is so slow that others should not wait for it.
     pub fn has_slow_disk(&self, node: NodeId) -> bool {
         self.slow_disks.contains(&node)
+    }
+
+    /// Returns whether a node would hold up the Raft groups that it leads, because its disk is slow or full.
+    pub fn is_unfit_to_lead(&self, node: NodeId) -> bool {
+        self.has_slow_disk(node) || self.disk_level(node) == DiskLevel::Full
     }
 
     /// Returns whether a node stores rows of tables, partitions of topics, volumes of objects or ranges.

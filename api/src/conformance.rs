@@ -299,6 +299,7 @@ impl Program {
             slices: slices.clone(),
             now_seconds: NOW_SECONDS,
             condition: Box::new(decide),
+            only_deletes: false,
             serial: Consistency::Serial,
             commit: Consistency::One,
         };

@@ -39,9 +39,9 @@ pub use access::{
 pub use authorizer::{AccessObserver, Action, Authorizer, Login, Permit, Principal, Resource};
 pub use catalog::{
     AdvertisedAddresses, AnnouncedNode, BackupSchedule, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind,
-    DiskLevel, DroppedColumn, GroupDescriptor, Index, Keyspace, LiveNode, Locality, MembershipChange,
-    NewTable, NodeDescriptor, NodeState, PeerHandler, Placement, ReplicationFactors, Restoration, Schema,
-    SchemaChange, SchemaEvent, Table, TableAlteration, UserType, VersionRange,
+    DiskLevel, DroppedColumn, FULL_REPLICAS, GroupDescriptor, Index, Keyspace, LiveNode, Locality,
+    MembershipChange, NewTable, NodeDescriptor, NodeState, PeerHandler, Placement, ReplicationFactors,
+    Restoration, Schema, SchemaChange, SchemaEvent, Table, TableAlteration, UserType, VersionRange,
 };
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, future_of, on_completion};
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};

@@ -76,6 +76,12 @@ pub trait StateMachine: Send {
         Bytes::new()
     }
 
+    /// Returns whether the answer to a notification must prove that this replica was still the leader. That costs a round
+    /// trip to a majority.
+    fn confirms_notifications(&self) -> bool {
+        true
+    }
+
     /// Called when another node has restarted, or has begun to count as down. It may still run. This method must not change
     /// replicated state.
     fn on_node_lost(&mut self, node: NodeId) {
@@ -355,7 +361,8 @@ pub trait StateMachines: Send + Sync {
     /// every entry that was acknowledged before this call. Needs a `Write` permit on the state machine.
     ///
     /// The call succeeds only if the leader was still the leader after it had received the notification. Otherwise the
-    /// answer is `Busy`, although the leader may have received the notification.
+    /// answer is `Busy`, although the leader may have received the notification. A state machine may
+    /// [waive](StateMachine::confirms_notifications) both promises about the leader.
     fn notify_leader(&self, permit: Permit, group: GroupId, note: Bytes, completion: Completion<Bytes>);
 
     /// Sends `request` to the [`CallHandler`] of the node that this one takes for the leader. Unlike a notification, the

@@ -205,6 +205,8 @@ pub struct CasRequest {
     pub now_seconds: u32,
     /// Function that evaluates the condition and returns the mutation.
     pub condition: CasCondition,
+    /// `true` if the mutation only deletes, so that a full disk accepts it.
+    pub only_deletes: bool,
     /// Consistency of the Paxos phase: `Serial` or `LocalSerial`.
     pub serial: Consistency,
     /// Number of replicas that must have committed the write before it is acknowledged.

@@ -90,7 +90,7 @@ pub(crate) fn is_refusal(error: &Error) -> bool {
     matches!(error.kind, Busy | Conflict | Moved | NotFound | Unavailable { .. })
 }
 
-/// Returns whether a request that may be repeated can still succeed.
+/// Returns whether a request that may be repeated can still succeed. Full disks do not become free within seconds.
 pub(crate) fn is_temporary(error: &Error) -> bool {
-    is_refusal(error) || error.kind.is_transient()
+    (is_refusal(error) || error.kind.is_transient()) && error.message != api::FULL_REPLICAS
 }

@@ -496,6 +496,11 @@ impl StateMachine for KvMachine {
         self.node.locks.on_notification(sender, note, self.node.latest())
     }
 
+    /// A replaced leader grants locks that mean nothing, but the checks and the fence of each commit cover that.
+    fn confirms_notifications(&self) -> bool {
+        false
+    }
+
     fn on_node_lost(&mut self, node: NodeId) {
         if self.is_first {
             self.node.locks.on_node_lost(node);

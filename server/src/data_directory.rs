@@ -71,8 +71,8 @@ pub(crate) async fn provided_master_key(file: Option<&Path>) -> Result<Option<Ma
 }
 
 /// Restarts the process, and passes the master key on. The operator may have provided its file only for the first start.
-pub(crate) fn restart_with(master_key: Option<&MasterKey>) -> ExitError {
-    system(runtime::process::restart(&master_key.map(MasterKey::text).unwrap_or_default()))
+pub(crate) fn restart_with(master_key: Option<&MasterKey>, note: &str) -> ExitError {
+    system(runtime::process::restart(&master_key.map(MasterKey::text).unwrap_or_default(), note))
 }
 
 pub(crate) async fn read_master_key(file: &Path) -> Result<MasterKey, ExitError> {

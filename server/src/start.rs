@@ -50,6 +50,10 @@ use crate::{
     settings::Settings,
 };
 
+/// Tells the next run of a restarting process that no chunk is missing. Clients are locked out from a fence to the next
+/// complete restore point, which must not have to wait until millions of chunks are compared again.
+const HAD_ALL_CHUNKS: &str = "had all chunks";
+
 /// Tells the operator what to do if a damaged or unreadable file prevents the start.
 fn with_next_step(mut error: ExitError) -> ExitError {
     let first_step = match error.exit {
@@ -139,6 +143,9 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         // The node serves its clients even if nobody reads its output.
         let _ = report::flush();
     };
+    if runtime::process::restart_note().is_some_and(|note| note == HAD_ALL_CHUNKS) {
+        node.trust_chunks();
+    }
     let served = runtime.block_on(async {
         // From the first connection on, a stop signal must cause a clean stop. So the signals are handled before a
         // listener accepts connections.
@@ -162,10 +169,11 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         listen_json::remove(&env.disk).map_err(unusable)?;
         operator_token::remove(&env.disk).map_err(unusable)?;
     }
+    let note = if node.has_all_chunks() { HAD_ALL_CHUNKS } else { "" };
     node.stop()?;
     match served? {
         Ending::Stop => Ok(()),
-        Ending::Restart => Err(data_directory::restart_with(env.disk.master_key().as_ref())),
+        Ending::Restart => Err(data_directory::restart_with(env.disk.master_key().as_ref(), note)),
     }
 }
 

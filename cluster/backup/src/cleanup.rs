@@ -35,7 +35,7 @@ pub(crate) async fn remove_points(target: &Target, points: &[&ListedPoint]) -> R
 }
 
 /// Removes the pieces of `node` that none of its parts names. Objects whose names are not those of pieces stay.
-/// Returns the names of the pieces that a part names and the target lacks.
+/// Returns the names of the pieces that a part names, and that the target lacks or has with a wrong size.
 ///
 /// Unless the node was removed, `uploader` must have uploaded a part for it. Each upload must hold this lock.
 ///
@@ -65,7 +65,7 @@ pub(crate) async fn remove_unused_pieces(
         Ok(search.missing)
     };
     let removed = remove.await;
-    uploader.lock().await.end_cleanup();
+    uploader.lock().await.end_cleanup(removed.clone().unwrap_or_default());
     removed
 }
 
@@ -73,11 +73,17 @@ pub(crate) async fn remove_unused_pieces(
 struct PieceSearch<'a> {
     target: &'a Target,
     node: NodeId,
-    /// The name of each stored piece, and whether a part names it.
-    stored: BTreeMap<String, bool>,
+    stored: BTreeMap<String, StoredPiece>,
+    /// The names of the needed pieces that the target lacks, or has with a wrong size.
     missing: BTreeSet<String>,
     read_parts: BTreeSet<String>,
     read_lists: BTreeSet<FileList>,
+}
+
+struct StoredPiece {
+    size: u64,
+    /// `true` if a part names the piece.
+    is_used: bool,
 }
 
 impl<'a> PieceSearch<'a> {
@@ -86,12 +92,15 @@ impl<'a> PieceSearch<'a> {
         // pieces contains all that these parts need.
         let trust = Trust::default();
         let first = PointHistory::read(target, &trust).await?;
-        let mut names = target.list(&folder_of(node)).await?;
-        names.retain(|name| name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(name)));
+        let mut sizes = target.list_sizes(&folder_of(node)).await?;
+        sizes.retain(|(name, _)| name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(name)));
         let mut search = PieceSearch {
             target,
             node,
-            stored: names.into_iter().map(|name| (name, false)).collect(),
+            stored: sizes
+                .into_iter()
+                .map(|(name, size)| (name, StoredPiece { size, is_used: false }))
+                .collect(),
             missing: BTreeSet::new(),
             read_parts: BTreeSet::new(),
             read_lists: BTreeSet::new(),
@@ -155,15 +164,18 @@ impl<'a> PieceSearch<'a> {
 
     fn note_use(&mut self, pieces: impl Iterator<Item = Piece>) {
         for piece in pieces {
-            match self.stored.get_mut(&piece.name) {
-                Some(is_used) => *is_used = true,
-                None => _ = self.missing.insert(piece.name),
+            let size = self.stored.get_mut(&piece.name).map(|stored| {
+                stored.is_used = true;
+                stored.size
+            });
+            if size != Some(piece.len) {
+                self.missing.insert(piece.name);
             }
         }
     }
 
     fn unused(&self) -> impl Iterator<Item = &str> {
-        self.stored.iter().filter(|(_, is_used)| !**is_used).map(|(name, _)| name.as_str())
+        self.stored.iter().filter(|(_, stored)| !stored.is_used).map(|(name, _)| name.as_str())
     }
 }
 

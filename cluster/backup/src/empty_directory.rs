@@ -73,6 +73,11 @@ impl EmptyDirectory {
         Ok(directory)
     }
 
+    /// Returns whether a directory has the files of an interrupted [download](EmptyDirectory::download).
+    pub fn has_download(disk: &Disk) -> bool {
+        disk.below().open(DOWNLOAD).is_ok()
+    }
+
     /// Removes the mark, so that a node can start. All other files must be durable.
     pub fn finish(mut self) -> Result<(), Error> {
         unmark(&self.disk)?;

@@ -2,8 +2,11 @@
 //!
 //! The names of the files decide where a list ends. So a new or removed file changes only the list that contains it.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use core_types::{Error, NodeId};
+use runtime::{Disk, DiskError, STANDBY_FOLDER};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -45,6 +48,14 @@ pub(crate) fn split<'a>(files: &'a [&'a PartFile]) -> impl Iterator<Item = (File
     })
 }
 
+/// Removes the copies that [`FileList::read_and_keep`] has made, except those of the `needed` lists.
+pub(crate) fn remove_copies(disk: &Disk, needed: &[FileList]) -> Result<(), DiskError> {
+    let needed = BTreeSet::from_iter(needed.iter().map(|list| list.piece().name));
+    let mut names = disk.list(STANDBY_FOLDER)?;
+    names.retain(|name| name.starts_with(NAME) && !needed.contains(name));
+    names.iter().try_for_each(|name| disk.remove(&format!("{STANDBY_FOLDER}/{name}")))
+}
+
 impl FileList {
     pub(crate) fn is_valid(&self) -> bool {
         self.len <= PIECE_BYTES
@@ -57,9 +68,30 @@ impl FileList {
 
     /// Downloads and checks this list of the node `node`.
     pub(crate) async fn read(&self, target: &Target, node: NodeId) -> Result<Vec<PartFile>, Error> {
+        self.decode(&self.piece().read(target, node).await?, node)
+    }
+
+    /// Works like [`FileList::read`], but keeps a copy on the disk of a follower, and prefers that copy. Without its lists,
+    /// a follower could not use its files after the target has lost one.
+    pub(crate) async fn read_and_keep(
+        &self,
+        target: &Target,
+        node: NodeId,
+        disk: &Disk,
+    ) -> Result<Vec<PartFile>, Error> {
         let piece = self.piece();
-        let (path, bytes) = (piece.path(node), piece.read(target, node).await?);
-        let files: Vec<PartFile> = serde_json::from_slice(&bytes).map_err(|_| damaged(&path))?;
+        let path = format!("{STANDBY_FOLDER}/{}", piece.name);
+        if let Some(bytes) = disk.read(&path, self.len).ok().filter(|bytes| piece.matches(bytes)) {
+            return self.decode(&bytes, node);
+        }
+        let bytes = piece.read(target, node).await?;
+        disk.replace_atomically(&path, &bytes)?;
+        self.decode(&bytes, node)
+    }
+
+    fn decode(&self, bytes: &[u8], node: NodeId) -> Result<Vec<PartFile>, Error> {
+        let path = self.piece().path(node);
+        let files: Vec<PartFile> = serde_json::from_slice(bytes).map_err(|_| damaged(&path))?;
         check_files(&path, &files).map(|()| files)
     }
 }

@@ -35,6 +35,8 @@ pub(crate) struct Mirror {
     held: Mutex<PartFiles>,
     /// The lists of the last part.
     lists: BTreeMap<FileList, Vec<Arc<PartFile>>>,
+    /// `true` if the directory [keeps the lists](FileList::read_and_keep) too.
+    keeps_lists: bool,
     memory: PieceMemory,
 }
 
@@ -47,8 +49,14 @@ impl Mirror {
             node,
             held,
             lists,
+            keeps_lists: false,
             memory: PieceMemory::for_pieces(2 * PIECES_AT_ONCE),
         }
+    }
+
+    /// Works like [`Mirror::new`], for the directory of a follower.
+    pub(crate) fn of_follower(disk: &Disk, node: NodeId) -> Mirror {
+        Mirror { keeps_lists: true, ..Mirror::new(disk, node) }
     }
 
     /// Takes for granted that the directory has these files, as far as their names exist.
@@ -59,7 +67,14 @@ impl Mirror {
     /// Returns all files of a part. Downloads only the lists that the previous call has not needed.
     pub(crate) async fn files_of(&mut self, target: &Target, part: &Part) -> Result<PartFiles, Error> {
         let new = part.lists.iter().filter(|list| !self.lists.contains_key(list));
-        let reads = Vec::from_iter(new.map(|list| async move { (list, list.read(target, part.node).await) }));
+        let copies = self.keeps_lists.then(|| self.disk.clone());
+        let copies = copies.as_ref();
+        let reads = Vec::from_iter(new.map(|list| async move {
+            match copies {
+                Some(disk) => (list, list.read_and_keep(target, part.node, disk).await),
+                None => (list, list.read(target, part.node).await),
+            }
+        }));
         let mut reads = stream::iter(reads).buffer_unordered(FILES_AT_ONCE);
         while let Some((list, files)) = reads.next().await {
             self.lists.insert(list.clone(), files?.into_iter().map(Arc::new).collect());

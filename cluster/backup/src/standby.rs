@@ -27,6 +27,7 @@ mod notes;
 mod pacing;
 mod promotion;
 mod reachable;
+mod stopwatch;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -166,6 +166,19 @@ impl Target {
         }
     }
 
+    /// Works like [`Target::list`], and adds the size of each object in bytes. In a directory, this opens each file.
+    pub(crate) async fn list_sizes(&self, folder: &str) -> Result<Vec<(String, u64)>, Error> {
+        match &self.kind {
+            Kind::Bucket(bucket) => bucket.list_sizes(folder, "").await,
+            Kind::Directory(directory) => directory.list_sizes(folder).await,
+        }
+    }
+
+    /// Returns whether the target is a bucket. Unlike a directory, it cannot be a mount point without its device.
+    pub(crate) fn is_bucket(&self) -> bool {
+        matches!(self.kind, Kind::Bucket(_))
+    }
+
     /// Returns the folders of a directory, including `""`. A bucket has none.
     pub(crate) async fn folders(&self) -> Result<Vec<String>, Error> {
         match &self.kind {

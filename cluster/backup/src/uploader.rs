@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use core_types::{Error, NodeId};
+use core_types::{Error, ErrorKind, NodeId};
 use futures_util::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use node::{CapturedFile, CapturedPoint, NodeIdentity};
 use runtime::{Disk, FileId};
@@ -47,6 +47,10 @@ pub struct Uploader {
     stored: Option<BTreeSet<String>>,
     /// During a cleanup, the names of the pieces that it must keep.
     spared: Option<BTreeSet<String>>,
+    /// The pieces that the last cleanup has missed, until a point has uploaded those that it needs.
+    lost: BTreeSet<String>,
+    /// See [`Uploader::take_total_loss`].
+    has_lost_all: bool,
     /// The value of [`Part::previous_ms`] for the next point.
     pub(crate) previous_ms: Option<u64>,
     /// The value of [`Part::standby`] for the next point.
@@ -89,6 +93,8 @@ impl Uploader {
             known: BTreeMap::new(),
             stored: None,
             spared: None,
+            lost: BTreeSet::new(),
+            has_lost_all: false,
             previous_ms: None,
             standby: None,
             kept_bytes: 0,
@@ -99,10 +105,29 @@ impl Uploader {
     /// Fails unless the target belongs to `cluster`. A target that has lost its marker has probably lost pieces too, so
     /// the next upload then lists them again.
     pub(crate) async fn check_target(&mut self, target: &Target, cluster: u128) -> Result<(), Error> {
-        if target.renew_claim(cluster).await? {
+        let is_renewed = match target.renew_claim(cluster).await {
+            // An empty bucket has lost everything. An empty directory may only lack its device.
+            Err(missing) if missing.kind == ErrorKind::NotFound && target.is_bucket() => {
+                target.claim(cluster).await?;
+                tracing::warn!("{} has lost all restore points, so the backups begin anew", target.url());
+                self.has_lost_all = true;
+                true
+            }
+            Err(missing) if missing.kind == ErrorKind::NotFound => {
+                let advice = "mount its file system, or begin anew with `holdfast backup start`";
+                return Err(Error::not_found(format!("{missing}: {advice}")));
+            }
+            renewed => renewed?,
+        };
+        if is_renewed {
             self.stored = None;
         }
         Ok(())
+    }
+
+    /// Returns whether the target was found empty since the last call.
+    pub(crate) fn take_total_loss(&mut self) -> bool {
+        std::mem::take(&mut self.has_lost_all)
     }
 
     /// Begins to note the pieces that the previous point and all later ones need.
@@ -117,8 +142,10 @@ impl Uploader {
     }
 
     /// Ends a cleanup. The next point lists the pieces, so that one that somebody has deleted is uploaded again.
-    pub(crate) fn end_cleanup(&mut self) {
+    /// So are the `lost` pieces, even if the target lists their names.
+    pub(crate) fn end_cleanup(&mut self, lost: BTreeSet<String>) {
         (self.spared, self.stored) = (None, None);
+        self.lost = lost;
     }
 
     /// Uploads the missing pieces of a point, and then its part. Calls `on_file` after each file.
@@ -177,6 +204,7 @@ impl Uploader {
         if sealed.len() as u64 > PART_BYTES_MAX {
             return Err(Error::invalid("the files of this node are too large for a restore point"));
         }
+        self.lost.clear();
         let new_bytes = upload.new_bytes.into_inner();
         self.kept_bytes += new_bytes;
         self.uploaded_bytes += new_bytes + sealed.len() as u64;
@@ -198,7 +226,8 @@ impl Uploader {
             self.known =
                 split_fault(files_of_last_part(target, identity, &trust, &names).await)?.unwrap_or_default();
         }
-        let stored = BTreeSet::from_iter(target.list(&folder_of(identity.node)).await?);
+        let listed = target.list(&folder_of(identity.node)).await?;
+        let stored = BTreeSet::from_iter(listed.into_iter().filter(|name| !self.lost.contains(name)));
         self.kept_bytes =
             stored.iter().filter_map(|name| Piece::len_in_name(name)).fold(0, u64::saturating_add);
         for known in self.known.values_mut() {

@@ -88,7 +88,10 @@ async fn clean_up(
         for id in nodes {
             let own = Some(uploader).filter(|_| id == node.identity().node);
             match split_fault(cleanup::remove_unused_pieces(&target, id, own).await) {
-                Ok(found) if own.is_some() => session.set_target_problem(describe_problem(found)),
+                Ok(found) if own.is_some() => {
+                    let has_lost_all = uploader.lock().await.take_total_loss();
+                    session.set_target_problem(describe_problem(found, has_lost_all));
+                }
                 Ok(Ok(_)) => {}
                 Ok(Err(cause)) | Err(cause) => {
                     tracing::warn!("cannot remove unused files from {}: {cause}", target.url());
@@ -103,8 +106,9 @@ async fn clean_up(
 }
 
 /// Describes what a cleanup has found: the pieces that are missing, or the fault that has stopped it.
-fn describe_problem(found: Result<BTreeSet<String>, Error>) -> Option<String> {
+fn describe_problem(found: Result<BTreeSet<String>, Error>, has_lost_all: bool) -> Option<String> {
     let problem = match found {
+        _ if has_lost_all => "the target has lost all earlier restore points".to_owned(),
         Ok(missing) if missing.is_empty() => return None,
         Ok(missing) => format!("the target has lost {}", node::count_of(missing.len(), "file")),
         Err(fault) => format!("{fault}, so no unused files are removed"),

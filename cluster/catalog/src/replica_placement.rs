@@ -327,7 +327,7 @@ impl<'a> Planner<'a> {
 
     /// Returns whether a node is nearly full, while another one is not.
     fn is_spared(&self, node: NodeId) -> bool {
-        self.lacks_room(node) && self.cluster.disk_level(node) == DiskLevel::NearlyFull
+        self.lacks_room(node) && self.cluster.disk_level(node) >= DiskLevel::NearlyFull
     }
 
     fn replicas_on(&self, node: NodeId) -> Counts {
@@ -402,9 +402,11 @@ impl<'a> Planner<'a> {
             return None;
         }
         // A lost node keeps its vote until another one can take it. Two live voters of three are safer than one of one.
-        let may_shrink = family.replication_factor.is_none()
-            && wanted.iter().any(|node| is_in(&self.cluster.nodes, *node, NodeState::Decommissioning));
-        let least = if may_shrink { count.max(1) } else { wanted.len() };
+        // But a node that is decommissioned takes along the replicas that nobody has asked for.
+        let may_shrink =
+            wanted.iter().any(|node| is_in(&self.cluster.nodes, *node, NodeState::Decommissioning));
+        let demanded = family.replication_factor.map_or(1, |_| asked);
+        let least = if may_shrink { count.max(demanded).min(wanted.len()) } else { wanted.len() };
         let target = self.fill(kept, count, |node| self.is_live(node));
         if target.len() >= least && target != wanted {
             return Some(target);
@@ -441,7 +443,7 @@ impl<'a> Planner<'a> {
     fn relieve(&self, family: &Family<'_>, partition: &ReplicaSet) -> Option<Vec<NodeId>> {
         let replicas = &partition.replicas;
         let must_give = |node: &NodeId| {
-            self.cluster.disk_level(*node) == DiskLevel::NearlyFull && !self.giving.contains(node)
+            self.cluster.disk_level(*node) >= DiskLevel::NearlyFull && !self.giving.contains(node)
         };
         let index =
             replicas.iter().position(must_give).filter(|_| !family.is_assigned && !partition.is_moving())?;
@@ -596,7 +598,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn two_replicas_get_a_third_as_soon_as_there_is_a_node_for_it() {
+    fn two_replicas_get_a_third_as_long_as_there_is_a_node_for_it() {
         let mut state = CatalogState::default();
         (0..2).for_each(|_| add_node(&mut state, 0));
         create(&mut state, 6, Some(2));
@@ -604,6 +606,11 @@ pub(crate) mod tests {
         add_node(&mut state, 0);
         settle(&mut state);
         assert_eq!(load(&state)[0], [6; 3]);
+
+        // The third replica must not keep its node from leaving.
+        state.nodes[0].state = NodeState::Decommissioning;
+        settle(&mut state);
+        assert_eq!(load(&state)[0], [6; 2]);
     }
 
     #[test]

@@ -221,7 +221,7 @@ impl Partitions {
             Event::Send(to, group, message) => self.messages.push((to, group, message)),
             Event::Damaged(group, runs) => self.on_damaged_runs(group, runs),
             Event::ReplaceFile(number) => self.files.request_replacement(number),
-            Event::MoveLeaders(completion) => completion.complete(self.move_leaders()),
+            Event::MoveLeaders(completion) => completion.complete(self.transfer_leaderships()),
             Event::FindFaults(completion) => completion.complete(Ok(self.find_faults())),
             Event::ListLeaders(completion) => {
                 let statuses = self.replicas.values().map(|own| own.replica.status());
@@ -372,15 +372,22 @@ impl Partitions {
     fn propose(&mut self, PendingEntry { group, epoch, entry, completion }: PendingEntry) {
         let [unsynced, uncommitted] =
             [&self.unsynced_bytes, &self.uncommitted_bytes].map(|pool| pool.reserve(entry.len()));
+        let cluster = self.context.published.cluster();
         let Some(partition) = self.touch(group).filter(|partition| partition.leading_epoch() == Some(epoch))
         else {
             return completion.complete(Err(not_leader()));
         };
-        if let Ok(Entry::Append { time_ms, header, .. }) = Entry::decode(&entry)
-            && !partition.log.lock().state.producers.has_room_for(header.producer_id, time_ms)
-        {
-            return completion
-                .complete(Err(Error::busy("the partition has too many active idempotent producers")));
+        match Entry::decode(&entry) {
+            Ok(Entry::Append { .. } | Entry::Deliver { .. }) if partition.replica.lacks_room(&cluster) => {
+                return completion.complete(Err(Error::busy(api::FULL_REPLICAS)));
+            }
+            Ok(Entry::Append { time_ms, header, .. })
+                if !partition.log.lock().state.producers.has_room_for(header.producer_id, time_ms) =>
+            {
+                return completion
+                    .complete(Err(Error::busy("the partition has too many active idempotent producers")));
+            }
+            _ => {}
         }
         partition.replica.propose_as_leader(entry, completion, uncommitted);
         self.reservations.push(Box::new(unsynced));

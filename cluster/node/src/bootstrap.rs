@@ -35,8 +35,8 @@ use runtime::Disk;
 use transport::{MessageHandler, Transport};
 
 use crate::{
-    FIRST_NODE, LOG_FOLDER, ManualNode, Node, context::NodeContext, event_loop::Event,
-    identity::incarnations, load_identity, raft_transport::IncomingFrames,
+    FIRST_NODE, ManualNode, Node, context::NodeContext, event_loop::Event, load_identity,
+    raft_transport::IncomingFrames, recovery::missing_files,
 };
 
 pub use crate::event_loop::NodeStatus;
@@ -66,7 +66,7 @@ impl BootstrapConfig {
         groups: impl IntoIterator<Item = GroupId>,
     ) -> Result<BootstrapConfig, Error> {
         let is_first_node = load_identity(disk)?.is_none_or(|identity| identity.node == FIRST_NODE);
-        let is_first_start = !incarnations::is_there(disk, LOG_FOLDER)?;
+        let is_first_start = !missing_files::has_log(disk)?;
         let created = groups.into_iter().filter(|_| is_first_start).chain([CATALOG_GROUP]);
         let initial_members =
             created.filter(|_| is_first_node).map(|group| (group, Members::of([FIRST_NODE])));
@@ -156,7 +156,7 @@ mod tests {
         assert_eq!(created(&disk), [CATALOG_GROUP, GroupId(1)]);
         crate::save_identity(&disk, identity(FIRST_NODE)).unwrap();
         assert_eq!(created(&disk), [CATALOG_GROUP, GroupId(1)], "the node has not started yet");
-        disk.make_folder(LOG_FOLDER).unwrap();
+        disk.make_folder(crate::LOG_FOLDER).unwrap();
         disk.create("log/00000001.seg", 10).unwrap();
         assert_eq!(created(&disk), [CATALOG_GROUP], "an earlier version may not know group 1");
         crate::save_identity(&disk, identity(NodeId(2))).unwrap();

@@ -61,7 +61,7 @@ pub(crate) struct NodeContext {
     pub(crate) serves_clients: AtomicBool,
     /// `true` once this node has ended its service of clients for good.
     pub(crate) is_drained: AtomicBool,
-    /// Time since boot before which this node does not ask for the leadership of ranges, because it has handed them over.
+    /// Time since boot before which this node does not ask for any leadership, because it has handed its leaders over.
     pub(crate) resigned_until: Mutex<Duration>,
     pub(crate) disk_room: RoomGauge,
     /// True while writes are rejected because the disk has no space for the memtables. The log may still have some.
@@ -102,6 +102,13 @@ impl NodeContext {
     /// Returns whether the disk has no room for more data, or for flushing the memtables.
     pub(crate) fn lacks_space(&self) -> bool {
         self.disk_room.get() < DiskRoom::ForData || self.is_flush_blocked.load(Ordering::Relaxed)
+    }
+
+    /// Returns `false` if the node is drained, has a full disk, or has recently handed over its leaders.
+    pub(crate) fn may_take_lead(&self) -> bool {
+        !self.is_drained.load(Ordering::Relaxed)
+            && !self.lacks_space()
+            && self.clock.time_since_boot() >= *self.resigned_until.lock()
     }
 
     /// Creates the state of a node. See [`TablesContext::new`] for `network`.

@@ -337,6 +337,7 @@ impl EventLoop {
         for id in self.driver.begin_tick() {
             let Some(group) = self.groups.get_mut(&id) else { continue };
             group.publish_cut_off(|node| cluster.is_live(node) && !is_given_up);
+            group.publish_lack_of_room(&cluster);
             self.driver.tick(group, |_| true);
         }
         catch_up_pool::tick(&mut self.groups, self.context.settings.catch_up_bytes(), &mut self.driver);
@@ -345,7 +346,7 @@ impl EventLoop {
         self.partitions.tick(NodeRole {
             leads_catalog: self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader),
             is_drained: self.context.is_drained.load(Ordering::Relaxed),
-            is_unfit: self.is_unfit_to_lead(&cluster),
+            may_take_lead: self.context.may_take_lead(),
         });
         self.advance_partitions();
         self.send();

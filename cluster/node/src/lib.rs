@@ -160,6 +160,9 @@ use crate::{
     wake_signal::MaintenanceResult,
 };
 
+/// Says that a node does not know yet whether it has all its chunks.
+pub const COMPARING_CHUNKS: &str = "this node is still comparing its chunks with the index of objects";
+
 /// A running node with its threads. Dropping this value stops the node.
 pub struct Node {
     node_core: NodeCore,
@@ -276,6 +279,33 @@ impl Node {
         if let Some(objects) = &self.node_core.objects {
             objects.run(expires).await;
         }
+    }
+
+    /// Fails unless all files that the node's state names are there. Waits for the disk.
+    ///
+    /// # Errors
+    /// `Busy` with [`COMPARING_CHUNKS`] if that is not known yet. Otherwise `Corrupt`.
+    pub fn check_completeness(&self) -> Result<(), Error> {
+        self.node_core.file_owners.check_completeness()?;
+        if self.has_all_chunks() {
+            return Ok(());
+        }
+        match self.shared().objects.iter().flat_map(|objects| objects.defective_chunks(1)).next() {
+            Some(chunk) => Err(Error::corrupt(format!("{} is missing or damaged", chunk.path()))),
+            None => Err(Error::busy(COMPARING_CHUNKS)),
+        }
+    }
+
+    /// Returns whether this node has compared its chunks with the index of objects, and lacks none.
+    pub fn has_all_chunks(&self) -> bool {
+        let cluster = self.shared().published.cluster();
+        self.shared().objects.iter().all(|objects| objects.incomplete_volumes(&cluster).is_empty())
+    }
+
+    /// Lets the chunks count for restore points before they are compared. The previous run of this process must have
+    /// [had them all](Node::has_all_chunks) at its end.
+    pub fn trust_chunks(&self) {
+        self.shared().objects.iter().for_each(|objects| objects.inherit_comparison());
     }
 
     /// Returns the folder with the chunks, if this node stores objects.

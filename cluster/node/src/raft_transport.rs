@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use api::{LiveNode, ReplicaSet, VersionRange};
+use api::{DiskLevel, LiveNode, ReplicaSet, VersionRange};
 use bytes::Bytes;
 use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
@@ -222,15 +222,15 @@ impl RaftTransport {
         groups: &BTreeMap<GroupId, RaftReplica>,
     ) -> Vec<NodeId> {
         self.ticks += 1;
+        // Until the leaders hear that this disk is full, their entries use up its last space.
+        if self.publish_disk_level(context) {
+            self.send_heartbeats(context, groups);
+        }
         if self.ticks.is_multiple_of(HEARTBEAT_TICKS) {
             // Writes to tables do not pass the event loop. But the other nodes must also recognise a disk that has lost
             // only such writes: this node would otherwise continue to count from old subtotals of counters.
             let tables_at = context.tables.tables_at.load(Ordering::Acquire);
             self.incarnation.log_durable = self.incarnation.log_durable.max(tables_at);
-            if context.published.cluster().version >= VersionRange::AFTER_FIRST_RELEASE {
-                let level = context.disk_gauge.poll(context.clock.time_since_boot(), &context.read_pool);
-                context.published.publish_disk_level(self.node, level);
-            }
             self.judge_disks(context, log);
             self.send_heartbeats(context, groups);
             let failed = self.outages.observe(&context.published.cluster(), context.clock.time_since_boot());
@@ -268,6 +268,20 @@ impl RaftTransport {
 
         let is_heard = |node| node == self.node || self.peers.is_heard(node, self.ticks);
         context.published.publish_slow_disks(self.sync_times.slow_nodes(is_heard));
+    }
+
+    /// Publishes how full the disk of this node is, as far as all nodes can decode it. Returns whether that has changed.
+    fn publish_disk_level(&self, context: &NodeContext) -> bool {
+        let cluster = context.published.cluster();
+        let level = if cluster.version >= VersionRange::AFTER_SECOND_RELEASE && context.lacks_space() {
+            DiskLevel::Full
+        } else if cluster.version >= VersionRange::AFTER_FIRST_RELEASE {
+            context.disk_gauge.poll(context.clock.time_since_boot(), &context.read_pool)
+        } else {
+            DiskLevel::Roomy
+        };
+        context.published.publish_disk_level(self.node, level);
+        level != cluster.disk_level(self.node)
     }
 
     /// Returns the number of ticks since the WAL last finished a sync, or 0 if no record waits for one.

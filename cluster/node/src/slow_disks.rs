@@ -10,8 +10,9 @@ use std::{
 
 use core_types::NodeId;
 
-/// Number of samples whose median is the typical time. So a disk is slow after 2.5 s, and a single slow sync is ignored.
-const SAMPLES: usize = 9;
+/// Number of samples whose median is the typical time. So a disk is slow after 4.5 s, and the slow syncs during a large
+/// flush are ignored.
+const SAMPLES: usize = 17;
 /// Time below which no disk is slow, in milliseconds. A busy spinning disk stays below it.
 const HARMLESS_MS: u32 = 50;
 /// Factor by which a slow disk needs longer than the disks of half of the nodes.
@@ -104,8 +105,8 @@ mod tests {
             waits_ms.iter().for_each(|wait_ms| times.sample(local, Duration::from_millis(*wait_ms)));
             times.typical_ms(local)
         };
-        assert_eq!(typical_after(&[500, 1_000, 1_500, 2_000]), 0);
-        assert_eq!(typical_after(&[2_500]), 500);
-        assert_eq!(typical_after(&[0; 5]), 0);
+        assert_eq!(typical_after(&[500, 1_000, 1_500, 2_000, 2_500, 3_000, 3_500, 4_000]), 0);
+        assert_eq!(typical_after(&[4_500]), 500);
+        assert_eq!(typical_after(&[0; 9]), 0);
     }
 }

@@ -41,7 +41,8 @@ impl StateMachinesHandle {
     ) {
         let needed_room = room_for(&proposal);
         let Proposal { entry, frees_memory, leader_only, .. } = proposal;
-        let admitted = self.context.tables.check_room(needed_room);
+        let admitted = self.check_room_of_replicas(group, needed_room);
+        let admitted = admitted.and_then(|()| self.context.tables.check_room(needed_room));
         match admitted.and_then(|()| self.admit(group, entry.len(), frees_memory)) {
             Ok(reservation) => {
                 self.context.post(Event::Propose { group, entry, leader_only, completion, reservation })
@@ -73,6 +74,16 @@ impl StateMachinesHandle {
 
     fn is_disk_full(&self) -> bool {
         self.context.disk_room.get() < DiskRoom::ForData
+    }
+
+    /// Refuses new data that would use up the last space of other nodes. The catalog is small, and the operator needs it
+    /// to add nodes.
+    fn check_room_of_replicas(&self, group: GroupId, needed_room: DiskRoom) -> Result<(), Error> {
+        let adds_data = needed_room >= DiskRoom::ForData && group != CATALOG_GROUP;
+        if adds_data && self.context.group(group)?.lacks_room.load(Ordering::Relaxed) {
+            return Err(Error::busy(api::FULL_REPLICAS));
+        }
+        Ok(())
     }
 
     fn admit(&self, group: GroupId, bytes: usize, frees_memory: bool) -> Result<MemoryReservation, Error> {

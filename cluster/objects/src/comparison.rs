@@ -16,6 +16,8 @@ const MAX_VANISHED: usize = 100;
 pub(crate) struct Comparison {
     /// The volumes that are not compared yet. `None` until the repairer has begun.
     remaining: Option<BTreeSet<u32>>,
+    /// `true` while the result of the previous run of this process stands for this comparison.
+    is_inherited: bool,
     steps: u64,
     vanished: Vec<ChunkId>,
 }
@@ -35,6 +37,12 @@ impl Comparison {
     /// Asks for another comparison, which adds to the findings of this one.
     pub(crate) fn repeat(&mut self) {
         self.remaining = None;
+        self.is_inherited = false;
+    }
+
+    /// Lets all volumes count as compared, until a repetition. The passes still run, and report what they miss.
+    pub(crate) fn inherit(&mut self) {
+        self.is_inherited = true;
     }
 
     /// Returns whether the repairer must begin new passes over all volumes.
@@ -66,11 +74,32 @@ impl Comparison {
     }
 
     pub(crate) fn has_compared(&self, volume: u32) -> bool {
-        self.remaining.as_ref().is_some_and(|remaining| !remaining.contains(&volume))
+        self.is_inherited || self.remaining.as_ref().is_some_and(|remaining| !remaining.contains(&volume))
     }
 
     pub(crate) fn progress(&self) -> ComparisonProgress {
-        let is_complete = self.remaining.as_ref().is_some_and(BTreeSet::is_empty);
+        let is_complete = self.is_inherited || self.remaining.as_ref().is_some_and(BTreeSet::is_empty);
         ComparisonProgress { is_complete, steps: self.steps, vanished: self.vanished.clone() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_inherited_result_stands_until_the_folder_is_in_doubt() {
+        let mut comparison = Comparison::default();
+        let is_trusted =
+            |comparison: &Comparison| [comparison.has_compared(0), comparison.progress().is_complete];
+        assert_eq!(is_trusted(&comparison), [false; 2]);
+
+        comparison.inherit();
+        assert!(comparison.is_due(), "the passes still run");
+        comparison.follow_passes([0].into(), true);
+        assert_eq!(is_trusted(&comparison), [true; 2]);
+
+        comparison.repeat();
+        assert_eq!(is_trusted(&comparison), [false; 2]);
     }
 }

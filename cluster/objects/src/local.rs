@@ -121,6 +121,11 @@ impl LocalObjects {
         *self.comparison() = Comparison::default();
     }
 
+    /// Lets the last comparison of the previous run of this process stand, which has found all chunks.
+    pub fn inherit_comparison(&self) {
+        self.comparison().inherit();
+    }
+
     /// Returns the progress of the comparison. There is nothing to compare until the cluster has volumes.
     pub fn comparison_progress(&self, cluster: &Cluster) -> ComparisonProgress {
         let progress = self.comparison().progress();

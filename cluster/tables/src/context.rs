@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use api::{Completion, IndexEntryBuilder};
+use api::{Completion, DiskLevel, IndexEntryBuilder};
 use catalog::PublishedCatalog;
 use core_types::{
     ColumnId, Error, Hlc, Lsn, MAX_TOKEN, MIN_TOKEN, MemoryPool, MemoryReservation, Mutation, NodeId,
@@ -474,6 +474,21 @@ impl TablesContext {
     pub(crate) fn check_room_for(&self, mutations: &[Mutation]) -> Result<(), Error> {
         let adds_data = mutations.iter().any(Mutation::adds_data);
         self.check_room(if adds_data { DiskRoom::ForData } else { DiskRoom::ForDeletions })
+    }
+
+    /// Fails as busy if the disks of half of the owners of a partition are full. Paxos acceptors store whatever their
+    /// proposer sends, so a conditional write would use up the space that they need for deletions.
+    pub(crate) fn check_room_of_owners(&self, table: TableId, token: Token) -> Result<(), Error> {
+        let cluster = self.published.cluster();
+        let lacks_room = |info: &TableInfo| {
+            let owners = &info.ring.range_of(token).owners;
+            2 * owners.iter().filter(|owner| cluster.disk_level(**owner) == DiskLevel::Full).count()
+                >= owners.len()
+        };
+        if cluster.disk_levels.is_empty() || !self.with_info(table, lacks_room)? {
+            return Ok(());
+        }
+        reject("disk", api::FULL_REPLICAS.into())
     }
 
     /// Fails as busy unless the disk has the room that a write needs. The writes to tables and to state machines all go

@@ -194,8 +194,12 @@ impl TablesHandle {
     fn admit_conditional(&self, permit: Permit, cas: &CasRequest) -> Result<MemoryReservation, Error> {
         permit.check(Action::Write, Resource::Table(cas.table))?;
         self.context.check_not_lost(cas.table, || token_range(&cas.key))?;
-        // Even a conditional deletion stores the state of its Paxos round.
-        self.context.check_room(DiskRoom::ForData)?;
+        if cas.only_deletes {
+            self.context.check_room(DiskRoom::ForDeletions)?;
+        } else {
+            self.context.check_room(DiskRoom::ForData)?;
+            self.context.check_room_of_owners(cas.table, token_of(&cas.key))?;
+        }
         let reservation = self.context.admit(ROUND_BYTES + cas.key.len())?;
         self.context.check_schema().map(|()| reservation)
     }

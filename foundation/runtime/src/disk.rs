@@ -96,6 +96,16 @@ impl Disk {
         Ok(Disk(Kind::Real(Arc::new(real::RootDirectory::open(root.into())?))))
     }
 
+    /// Works like [`Disk::real`], for a directory with a known name in a place where other users may write too.
+    ///
+    /// # Errors
+    /// If `root` is a link, or belongs to another user.
+    pub fn private(root: impl Into<PathBuf>) -> Result<Disk, DiskError> {
+        let root = real::RootDirectory::open(root.into())?;
+        root.make_private()?;
+        Ok(Disk(Kind::Real(Arc::new(root))))
+    }
+
     /// Opens the existing directory `root`.
     ///
     /// # Errors

@@ -144,25 +144,31 @@ fn end_with_parent(command: &mut Command) {
     }
 }
 
-/// Environment variable that [`restart`] sets.
+/// Environment variable in which [`restart`] passes its note.
 const RESTARTED: &str = "HOLDFAST_RESTARTED";
 
 /// Runs this program again, with the same arguments and the same process id. Returns only if that fails.
 ///
 /// The next run gets `secret` from [`restart_secret`]. It may have 4 KiB, and passes through a pipe that no other process has.
-pub fn restart(secret: &str) -> io::Error {
+/// It gets `note` from [`restart_note`].
+pub fn restart(secret: &str, note: &str) -> io::Error {
     use std::{io::Write, os::unix::process::CommandExt};
     let run = |program: &Path| -> io::Result<std::convert::Infallible> {
         let (reader, mut writer) = io::pipe()?;
         writer.write_all(secret.as_bytes())?;
         let mut arguments = std::env::args_os();
         let name = arguments.next().unwrap_or_default();
-        Err(Command::new(program).arg0(name).args(arguments).env(RESTARTED, "1").stdin(reader).exec())
+        Err(Command::new(program).arg0(name).args(arguments).env(RESTARTED, note).stdin(reader).exec())
     };
     // The path keeps the name of the process. But an upgrade may have removed the file.
     let _ = std::env::current_exe().and_then(|program| run(&program));
     let Err(error) = run(Path::new("/proc/self/exe"));
     error
+}
+
+/// Returns the note of the [`restart`] that has started this run of the program, or `None` for a first run.
+pub fn restart_note() -> Option<String> {
+    std::env::var(RESTARTED).ok()
 }
 
 /// Returns the secret of the [`restart`] that has started this run of the program, or `None` for a first run.

@@ -153,7 +153,7 @@ pub(super) fn absolute_url(url: &str) -> Result<String, ExitError> {
 /// command sees only the failures that they report.
 #[derive(Default)]
 struct BucketWait {
-    /// Time since boot of the first failure.
+    /// Time since boot of the first failure since the last success.
     began: Option<Duration>,
 }
 
@@ -220,6 +220,7 @@ fn start(options: &StartBackupArgs) -> Result<(), ExitError> {
             let advice = "the nodes keep trying; `holdfast status` shows whether they succeed";
             return Err(unanswered(format!("{}\nholdfast: {advice}", failures.join("\nholdfast: "))));
         }
+        wait = BucketWait::default();
         if let (Some(time_ms), complete_ms) = backup_problems::last_points_ms(&report)
             && report.nodes.values().any(|status| status.has_new_point)
         {

@@ -123,7 +123,8 @@ async fn restore_node(
     let origin = format!("node {node} of {:032x}", source.point.cluster);
     let download = EmptyDirectory::download(&disk, &origin, source.point.download(node, &disk));
     let directory = download.await.map_err(target_error)?;
-    source.prepare_node(node, &disk, cluster).await?;
+    let all_dirs = if source.nodes().len() == 1 { std::slice::from_ref(&disk) } else { &[] };
+    source.prepare_node(node, &disk, all_dirs, cluster).await?;
     Ok(directory.finish()?)
 }
 

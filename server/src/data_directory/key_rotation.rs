@@ -8,16 +8,17 @@
 
 use std::{
     sync::{
-        Arc,
+        Arc, OnceLock, Weak,
         atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
 };
 
 use core_types::Error;
+use node::Node;
 use protocol_common::Shutdown;
 use runtime::{
-    Clock, Disk, DiskError, DiskKeys,
+    Clock, Disk, DiskKeys,
     sync::{Mutex, MutexGuard},
     watch,
 };
@@ -41,8 +42,8 @@ pub(crate) struct KeyRotation {
     /// Index of the folder that the next step tries first. The last copied file was in this folder, and [`DiskKeys`]
     /// remembers the other outdated files there. It would have to search any other folder again.
     first_folder: AtomicUsize,
-    /// The chunks, which must stay unchanged while a restore point pins them.
-    chunks: std::sync::OnceLock<node::ChunkFolder>,
+    /// The node that owns the files, once it runs. This reference does not keep it from stopping.
+    node: OnceLock<Weak<Node>>,
 }
 
 #[derive(Default)]
@@ -75,7 +76,7 @@ impl KeyRotation {
             progress,
             rotations,
             first_folder: AtomicUsize::new(0),
-            chunks: Default::default(),
+            node: OnceLock::new(),
         })
     }
 
@@ -91,10 +92,8 @@ impl KeyRotation {
     }
 
     /// Encrypts outdated files until shutdown.
-    pub(crate) async fn run(self: Arc<Self>, chunks: Option<node::ChunkFolder>, mut shutdown: Shutdown) {
-        if let Some(chunks) = chunks {
-            self.chunks.get_or_init(|| chunks);
-        }
+    pub(crate) async fn run(self: Arc<Self>, node: Weak<Node>, mut shutdown: Shutdown) {
+        self.node.get_or_init(|| node);
         runtime::select! {
             () = shutdown.wait() => {}
             () = self.encrypt_outdated_files() => {}
@@ -158,7 +157,14 @@ impl KeyRotation {
     }
 
     /// Returns the number of outdated files, or `None` if it has copied one.
-    fn copy_or_count(&self, may_copy: bool) -> Result<Option<u64>, DiskError> {
+    fn copy_or_count(&self, may_copy: bool) -> Result<Option<u64>, Error> {
+        let node = self
+            .node
+            .get()
+            .map(|node| node.upgrade().ok_or_else(|| Error::busy("the node stops")))
+            .transpose()?;
+        // The chunks must stay unchanged while a restore point pins them.
+        let chunks = node.as_ref().and_then(|node| node.chunk_folder());
         let mut folders = Vec::new();
         if may_copy {
             folders = [FOLDERS.map(str::to_owned).to_vec(), backup::snapshot::folders(&self.disk)?].concat();
@@ -168,7 +174,7 @@ impl KeyRotation {
         let first = self.first_folder.load(Ordering::Relaxed);
         for index in (0..folders.len()).map(|index| (first + index) % folders.len()) {
             let (disk, folder) = (&self.disk, &folders[index]);
-            let copied = match self.chunks.get().filter(|_| folder == node::CHUNK_FOLDER) {
+            let copied = match chunks.as_ref().filter(|_| folder == node::CHUNK_FOLDER) {
                 Some(chunks) => self.keys.reencrypt_next_with(disk, folder, || chunks.lock_for_replacement()),
                 None => self.keys.reencrypt_next(disk, folder),
             };
@@ -183,8 +189,16 @@ impl KeyRotation {
             }
         }
         outcome?;
-        // This also removes the data keys that no file uses any more.
-        self.keys.finish_rotation(&self.disk).map(Some)
+
+        // This also removes the data keys that no file uses any more. A file that is missing may return and need one.
+        match self
+            .keys
+            .finish_rotation_if(&self.disk, || node.map_or(Ok(()), |node| node.check_completeness()))
+        {
+            // The node is still comparing its chunks, which is no fault. The last file counts until then.
+            Err(cause) if cause.message == node::COMPARING_CHUNKS => Ok(Some(1)),
+            finished => finished.map(Some),
+        }
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {

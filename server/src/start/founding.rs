@@ -1,6 +1,6 @@
 //! Keeps a node that has lost its disk from founding a second cluster.
 //!
-//! Without `--join`, a node with an empty directory founds a cluster. The first node of an existing cluster does the same
+//! A node with an empty directory founds a cluster, unless `--join` leads it to one. The first node of an existing cluster does the same
 //! if its disk is not mounted. Only the calls of its former peers tell the two cases apart. So a founder listens for such
 //! calls before it serves clients, and stops if one arrives.
 //!
@@ -9,14 +9,18 @@
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
+    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
-use node::Node;
+use node::{JoinRequest, Node};
 use runtime::Disk;
 use tokio::sync::SetOnce;
 
-use crate::exit::{ExitError, ExitReason};
+use crate::{
+    exit::{ExitError, ExitReason},
+    protocols::Protocol,
+};
 
 /// Time for which a founder waits for calls, on an address that other machines reach. It exceeds their longest pause.
 const NETWORK_WAIT: Duration = Duration::from_millis(2_500);
@@ -31,16 +35,28 @@ pub(crate) struct Founding {
     address: SocketAddr,
     /// Address of the first caller that has expected a member of its cluster here.
     caller: SetOnce<IpAddr>,
+    /// `true` once calls no longer stop the node.
+    is_settled: AtomicBool,
 }
 
 impl Founding {
     pub(super) fn at(address: SocketAddr) -> Founding {
-        Founding { address, caller: SetOnce::new() }
+        Founding { address, caller: SetOnce::new(), is_settled: AtomicBool::new(false) }
     }
 
     pub(super) fn on_foreign_member(&self, caller: SocketAddr) {
         // Only the first caller is named.
         let _ = self.caller.set(caller.ip());
+    }
+
+    /// Notes a request to join from a member of another cluster than `own_cluster`. Such a request gets through if the
+    /// certificates or their secret have outlasted the disk. Returns `true` if the request must not be rejected, because its sender would then
+    /// stop in place of this node.
+    pub(super) fn yields_to(&self, request: &JoinRequest, own_cluster: u128) -> bool {
+        let is_foreign = request.identity.is_some_and(|(cluster, _)| cluster != own_cluster);
+        let caller = request.addresses.get(Protocol::Node.name());
+        let caller = caller.filter(|_| is_foreign && !self.is_settled.load(Ordering::Relaxed));
+        caller.inspect(|caller| self.on_foreign_member((**caller).into())).is_some()
     }
 
     /// Waits until former peers must have called. On the default address it does not wait, because each store on a laptop
@@ -56,6 +72,7 @@ impl Founding {
     pub(super) async fn wait_for_older_cluster(&self, node: &Node, disk: &Disk) -> ExitError {
         let caller = runtime::time::timeout(DOUBT, self.caller.wait()).await;
         let Some(caller) = caller.filter(|_| node.store().catalog.cluster().nodes.len() <= 1) else {
+            self.is_settled.store(true, Ordering::Relaxed);
             return std::future::pending().await;
         };
 

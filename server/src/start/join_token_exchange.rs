@@ -19,6 +19,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use node::{JoinRequest, JoinResponse};
 use runtime::Clock;
 use tls::{CertificateAuthority, JoinToken};
 use transport::{HandshakeRejection, Hello, OneShotResponder, PeerAuthorizer};
@@ -62,6 +63,10 @@ impl PeerAuthorizer for JoinTokenAuthorizer {
         match &request[..] {
             _ if self.is_isolated.load(Ordering::Relaxed) => {}
             moved_peers::REQUEST => responder.send(self.location.clone()),
+            _ if self.founder_yields_to(&request) => {
+                let why = "that node has founded a second cluster in an empty directory".to_owned();
+                responder.send(JoinResponse::Retry(why).encode().into());
+            }
             _ => self.inner.on_request(request, responder),
         }
     }
@@ -82,6 +87,13 @@ impl PeerAuthorizer for JoinTokenAuthorizer {
 }
 
 impl JoinTokenAuthorizer {
+    fn founder_yields_to(&self, request: &[u8]) -> bool {
+        self.founding.as_ref().is_some_and(|founding| {
+            JoinRequest::decode(request)
+                .is_ok_and(|request| founding.yields_to(&request, self.hello().cluster))
+        })
+    }
+
     fn secret_for(&self, token: &JoinToken, now_s: u64) -> Result<[u8; 32], String> {
         let authority = self.authority.as_ref();
         let authority = authority.ok_or("this cluster uses certificates from files, and no join tokens")?;

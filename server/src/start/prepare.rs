@@ -178,6 +178,7 @@ pub(crate) async fn prepare(
     let bootstrap_config = match &mut peer_network {
         Some(peer_network) => {
             let node = open.iter().find(|open| open.protocol == Protocol::Node);
+            let is_new = node::load_identity(&disk)?.is_none();
             if let Some(OpenListener { listener, .. }) = node.filter(|_| !options.join.is_empty()) {
                 let may_create_cluster = matches!(token, Some(tls::JoinToken::Bootstrap { .. }));
                 peer_network
@@ -190,7 +191,9 @@ pub(crate) async fn prepare(
                     )
                     .await?;
             }
-            if node::load_identity(&disk)?.is_none() {
+            // With a token for a new cluster, a node may found one although it has `--join`.
+            if is_new && node::load_identity(&disk)?.is_none_or(|identity| identity.node == node::FIRST_NODE)
+            {
                 peer_network.founding = node.map(|node| Arc::new(Founding::at(node.address)));
             }
             peer_network.bootstrap_config(&disk, &groups())?

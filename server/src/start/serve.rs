@@ -191,7 +191,7 @@ fn start_services(
     tasks.spawn(until(tasks.shutdown(), async move { running_backups.service.run().await }));
     tasks.spawn(until(tasks.shutdown(), async move { running_node.run_objects(true).await }));
     if let Some(key_rotation) = parts.key_rotation.clone() {
-        tasks.spawn(key_rotation.run(node.chunk_folder(), tasks.shutdown()));
+        tasks.spawn(key_rotation.run(Arc::downgrade(node), tasks.shutdown()));
     }
     let (observed_node, observed_backups) = (node.clone(), backups.clone());
     let observe = Box::new(move || {

@@ -170,6 +170,14 @@ impl Bucket {
     /// # Errors
     /// See [`Bucket`].
     pub async fn list_after(&self, folder: &str, after: &str) -> Result<Vec<String>, Error> {
+        Ok(self.list_sizes(folder, after).await?.into_iter().map(|(name, _)| name).collect())
+    }
+
+    /// Works like [`Bucket::list_after`], and adds the size of each object in bytes.
+    ///
+    /// # Errors
+    /// See [`Bucket`].
+    pub async fn list_sizes(&self, folder: &str, after: &str) -> Result<Vec<(String, u64)>, Error> {
         let prefix = match folder {
             "" => self.location.prefix.clone(),
             _ => format!("{}/", self.key(folder)?),
@@ -193,14 +201,14 @@ impl Bucket {
             let page = self.send(folder, read_page).await?;
 
             // Web consoles store a folder as an empty object, whose key lacks the last `/` of the prefix here.
-            for name in page.result.objects.iter().filter_map(|it| it.location.as_ref().strip_prefix(&prefix))
-            {
+            for object in &page.result.objects {
+                let Some(name) = object.location.as_ref().strip_prefix(&prefix) else { continue };
                 bytes += size_of::<String>() + name.len();
-                names.push(name.to_owned());
+                names.push((name.to_owned(), object.size));
             }
             page_token = page.page_token.filter(|token| !token.is_empty());
             if page_token.is_none() {
-                names.retain(|name| after.is_empty() || name.as_str() > after);
+                names.retain(|(name, _)| after.is_empty() || name.as_str() > after);
                 names.sort_unstable();
                 return Ok(names);
             }

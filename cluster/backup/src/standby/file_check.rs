@@ -10,7 +10,7 @@ use core_types::{Error, ErrorKind, NodeId};
 use runtime::{Clock, Entropy};
 use serde::{Deserialize, Serialize};
 
-use super::{FOLDER, Stage, Standby};
+use super::{FOLDER, Stage, Standby, stopwatch::Stopwatch};
 use crate::history::split_fault;
 
 /// Time between two reads of the answers.
@@ -65,7 +65,7 @@ impl Standby {
         on_request();
 
         let mut last_seen = None;
-        let mut worked_at = clock.time_since_boot();
+        let mut silence = Stopwatch::start(clock);
         while let Some(seen @ (node, _)) = self.first_unchecked(&nodes).await? {
             // Another command may have begun a promotion meanwhile. The followers then no longer answer.
             if self.stage(&mut 1).await? != Stage::Open {
@@ -75,8 +75,8 @@ impl Standby {
             // The duration of a check depends on the size of the files. So the wait has no overall limit, and fails
             // only if a follower stops answering.
             if last_seen.replace(seen) != Some(seen) {
-                worked_at = clock.time_since_boot();
-            } else if clock.time_since_boot() - worked_at >= wait.max(SILENCE_MIN) {
+                silence = Stopwatch::start(clock);
+            } else if silence.read() >= wait.max(SILENCE_MIN) {
                 let failure = self.report_of(node).await?.and_then(|report| report.failure);
                 let why = failure.as_deref().unwrap_or("it does not run, or has an older version");
                 let why = format!(

@@ -22,6 +22,7 @@ use super::{
 };
 use crate::{
     empty_directory::check_empty,
+    file_list,
     history::split_fault,
     listing::{ListedPoint, is_ahead, list_points_after, read_part},
     mirror::Mirror,
@@ -332,7 +333,7 @@ impl Follower {
         (note.part, note.changed) = (part, BTreeSet::new());
         notes::save(disk, notes::FOLLOWER, note)?;
         self.report.point_ms = note.part.as_ref().map(|part| part.point.time_ms);
-        Ok(())
+        Ok(file_list::remove_copies(disk.below(), note.part.as_ref().map_or(&[], |part| &part.lists))?)
     }
 
     /// Goes to exactly the point of the promotion, and gives the node the identity of the new cluster.
@@ -382,7 +383,8 @@ impl Follower {
         }
         let promoted = PromotedNode { url: self.standby.target.url().to_owned(), locality, join };
         notes::save(&disk, notes::PROMOTED, &promoted)?;
-        // This file no longer counts, so a failure does no harm.
+        // These files no longer count, so a failure does no harm.
+        let _ = file_list::remove_copies(disk.below(), &[]);
         let _ = notes::remove(&disk, notes::FOLLOWER);
         Ok(())
     }
@@ -401,7 +403,7 @@ fn is_small(name: &str) -> bool {
 
 /// Returns the mirror of a directory after a restart.
 async fn mirror_of(note: &mut FollowerNote, standby: &Standby, disk: &Disk) -> Result<Mirror, Error> {
-    let mut mirror = Mirror::new(disk, note.node);
+    let mut mirror = Mirror::of_follower(disk, note.node);
     let Some(part) = &note.part else { return Ok(mirror) };
     let Ok(mut files) = split_fault(mirror.files_of(&standby.target, part).await)? else {
         // The lists of the point have expired, so the content of all files is unknown.

@@ -10,7 +10,10 @@ use core_types::{Error, ErrorKind, NodeId};
 use node::{FollowerReport, PointDescription};
 use runtime::{Clock, Entropy};
 
-use super::{AttemptEnd, Promotion, Stage, Standby, decision_path, fence_path, reachable::PieceProof};
+use super::{
+    AttemptEnd, Promotion, Stage, Standby, decision_path, fence_path, reachable::PieceProof,
+    stopwatch::Stopwatch,
+};
 use crate::{
     history::split_fault,
     listing::{ListedPoint, list_points, list_points_after, read_part},
@@ -228,8 +231,8 @@ impl Standby {
         wait: Duration,
         clock: &Clock,
     ) -> Result<Result<Candidate, String>, Error> {
-        let (end, mut after_ms, mut found): (_, _, Option<Candidate>) =
-            (clock.time_since_boot().saturating_add(wait), None, None);
+        let mut stopwatch = Stopwatch::start(clock);
+        let (mut after_ms, mut found): (_, Option<Candidate>) = (None, None);
         loop {
             found = match found {
                 None => self.find_final_point(attempt, &mut after_ms, clock).await?,
@@ -244,7 +247,7 @@ impl Standby {
                 Some(node) => format!("the follower of node {node} has not downloaded the last writes"),
                 None => "the primary has not uploaded its last writes".to_owned(),
             };
-            if clock.time_since_boot() >= end || self.get(&decision_path(attempt)).await?.is_some() {
+            if stopwatch.read() >= wait || self.get(&decision_path(attempt)).await?.is_some() {
                 return Ok(Err(obstacle));
             }
             runtime::time::sleep(POLL_INTERVAL).await;

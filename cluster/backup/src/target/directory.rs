@@ -133,6 +133,38 @@ impl Directory {
         Ok(names)
     }
 
+    /// Works like [`Directory::list`], and adds the sizes in bytes. Leaves out the files that vanish meanwhile.
+    pub(super) async fn list_sizes(&self, folder: &str) -> Result<Vec<(String, u64)>, Error> {
+        // Each operation has a time limit, and each file may need a round trip.
+        const FILES_PER_OPERATION: usize = 200;
+        let mut sizes = Vec::new();
+        for names in self.list(folder).await?.chunks(FILES_PER_OPERATION).map(<[String]>::to_vec) {
+            let measure = move |directory: &Directory, folder: &str| {
+                let size = |name: String| {
+                    Ok(directory.size_of(&format!("{folder}/{name}"))?.map(|size| (name, size)))
+                };
+                names
+                    .into_iter()
+                    .map(size)
+                    .filter_map(Result::transpose)
+                    .collect::<Result<Vec<_>, DiskError>>()
+            };
+            sizes.extend(self.run(folder, measure).await?);
+        }
+        Ok(sizes)
+    }
+
+    /// Returns the size of an object in bytes, or `None` if it is missing.
+    fn size_of(&self, name: &str) -> Result<Option<u64>, DiskError> {
+        for path in spread_path(name).as_deref().into_iter().chain([name]) {
+            match self.disk.open_to_read(path) {
+                Err(DiskError::NotFound { .. }) => {}
+                opened => return opened?.len().map(Some),
+            }
+        }
+        Ok(None)
+    }
+
     pub(super) async fn folders(&self) -> Result<Vec<String>, Error> {
         self.run("", |directory, _| directory.disk.folders()).await
     }

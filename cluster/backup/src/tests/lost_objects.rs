@@ -71,6 +71,21 @@ fn points_become_whole_again_after_a_rule_has_removed_their_old_objects() {
 }
 
 #[test]
+fn a_piece_that_was_cut_short_is_uploaded_again() {
+    let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
+    node.record(100);
+    let first_ms = node.back_up(&target);
+    let name = objects.list("node-1").unwrap().into_iter().find(|name| name.starts_with("tree.0")).unwrap();
+    objects.replace_atomically(&format!("node-1/{name}"), b"").unwrap();
+
+    assert_eq!(node.clean_up(&target).unwrap(), [name].into());
+    let point = node.capture();
+    now(node.uploader.get_mut().upload(&target, point, &|| {})).unwrap();
+    assert_eq!(node.clean_up(&target).unwrap(), BTreeSet::new());
+    assert_eq!(restore(&target, Some(first_ms)).unwrap().count(), 100);
+}
+
+#[test]
 fn only_the_cluster_of_the_parts_stores_a_lost_marker_again() {
     let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
     let cluster = node.node.identity().cluster;

@@ -407,6 +407,24 @@ fn a_forced_promotion_takes_the_newest_point_that_the_follower_can_reach() {
 }
 
 #[test]
+fn a_follower_that_has_all_files_is_promoted_although_the_target_has_lost_their_lists() {
+    let ((objects, target), disk) = (new_target(), Disk::in_memory());
+    let mut primary = Primary::start(false, target);
+    primary.back_up(100, None);
+    now(primary.follower(&disk).unwrap().advance()).unwrap();
+    let is_list = |name: &String| name.starts_with("LIST");
+    let lists = Vec::from_iter(objects.list("node-1").unwrap().into_iter().filter(is_list));
+    assert!(!lists.is_empty());
+    lists.iter().for_each(|name| objects.remove(&format!("node-1/{name}")).unwrap());
+
+    // The follower has restarted, so it has nothing in memory.
+    primary.promote(true).unwrap();
+    assert!(now(primary.follower(&disk).unwrap().advance()).unwrap());
+    assert_eq!(count_after_promotion(&disk), 100);
+    assert!(!disk.list(runtime::STANDBY_FOLDER).unwrap().iter().any(is_list));
+}
+
+#[test]
 fn a_follower_finds_a_promotion_after_the_target_has_lost_the_cancelled_attempts() {
     let (objects, target) = new_target();
     let mut primary = Primary::start(false, target);

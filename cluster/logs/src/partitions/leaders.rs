@@ -12,7 +12,6 @@ use api::{PartitionLeader, on_completion};
 use catalog::reconcile::CAUGHT_UP_ENTRIES;
 use core_types::{Error, GroupId, NodeId};
 use multi_raft::{replica::RaftReplica, wal_records::BOOTSTRAP_TERM};
-use wal::DiskRoom;
 
 use super::{
     Partition, Partitions,
@@ -24,11 +23,6 @@ use crate::{context::LedPartition, message::PartitionMessage, partition_log::Sha
 const PARTITIONS_PER_ROUND: usize = 200;
 /// Number of ticks after its start before a node asks for the leadership of partitions: five seconds.
 const START_TICKS: u64 = 100;
-/// Number of ticks for which a node does not ask for the leadership after it has given it away: five minutes.
-const RESIGNED_TICKS: u64 = 6000;
-/// Number of ticks for which a node does not ask for the leadership after its disk was full or slow: one minute. Such a
-/// condition often returns.
-const UNFIT_TICKS: u64 = 1200;
 /// Number of ticks for which the preferred replica of a new partition repeats its request for votes.
 const FIRST_ELECTION_TICKS: u64 = 10;
 
@@ -45,8 +39,6 @@ pub(super) struct Leadership {
 pub(super) struct Leaders {
     /// The last partition that was announced again.
     last_announced: Option<GroupId>,
-    /// Tick before which this node does not ask for any leadership.
-    resigned_until: u64,
     /// New partitions that this node should lead, each with the tick of its creation.
     first_elections: VecDeque<(u64, GroupId)>,
 }
@@ -170,16 +162,11 @@ impl Partitions {
         self.leaders.last_announced = groups.get(PARTITIONS_PER_ROUND - 1).copied();
         self.announce(&groups, self.live_nodes.iter().copied().collect());
         let cluster = self.context.published.cluster();
-        if role.is_unfit {
-            self.leaders.resigned_until = self.leaders.resigned_until.max(self.ticks + UNFIT_TICKS);
-        }
         let is_reached = cluster.local_node().is_some_and(api::NodeDescriptor::takes_partitions);
-        if role.is_unfit || role.is_drained || !is_reached {
+        if cluster.is_unfit_to_lead(cluster.local) || role.is_drained || !is_reached {
             // The next round tries again.
             let _ = self.transfer_leaderships();
-        } else if self.ticks >= self.leaders.resigned_until.max(START_TICKS)
-            && self.wal.room().get() >= DiskRoom::ForData
-        {
+        } else if self.ticks >= START_TICKS && role.may_take_lead {
             self.request_preferred_leaderships();
         }
     }
@@ -201,14 +188,8 @@ impl Partitions {
         }
     }
 
-    /// See [`LogsEvent::move_leaders`](crate::LogsEvent::move_leaders).
-    pub(super) fn move_leaders(&mut self) -> Result<bool, Error> {
-        self.leaders.resigned_until = self.ticks + RESIGNED_TICKS;
-        self.transfer_leaderships()
-    }
-
     /// Begins to transfer the leadership of all partitions with other voters. Returns whether there are such transfers.
-    fn transfer_leaderships(&mut self) -> Result<bool, Error> {
+    pub(super) fn transfer_leaderships(&mut self) -> Result<bool, Error> {
         let mut is_transferring = false;
         let mut lacks_successor = false;
         for (nth, group) in self.led_groups(Bound::Unbounded).enumerate().collect::<Vec<_>>() {
@@ -229,9 +210,8 @@ impl Partitions {
         let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();
         let mut suitable = self.other_voters(group);
         suitable.retain(|node| in_sync.contains(node) && serves(node));
-        // A node with a slow disk does not hand over to another such node, or the two would pass the leadership back
-        // and forth.
-        suitable.retain(|node| !(cluster.has_slow_disk(*node) && cluster.has_slow_disk(cluster.local)));
+        // Two unfit nodes would pass the leadership back and forth.
+        suitable.retain(|node| !(cluster.is_unfit_to_lead(*node) && cluster.is_unfit_to_lead(cluster.local)));
 
         let Some(partition) = self.replicas.get_mut(&group).filter(|_| !suitable.is_empty()) else {
             return false;

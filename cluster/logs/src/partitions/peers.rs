@@ -21,8 +21,8 @@ pub struct NodeRole {
     pub leads_catalog: bool,
     /// `true` if the node serves no clients any more, and so must lead no partitions.
     pub is_drained: bool,
-    /// `true` if the node's disk is full or slow, so that it must lead no partitions for a while.
-    pub is_unfit: bool,
+    /// `true` if the node may ask for the leadership of the partitions that prefer it.
+    pub may_take_lead: bool,
 }
 
 impl Partitions {

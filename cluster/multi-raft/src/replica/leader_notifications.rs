@@ -4,6 +4,7 @@
 //! log entries, they would make up most of the log. The leader passes a notification to its state machine at once, but
 //! sends the answer only after a later round of the read index protocol, which must end in the same term. So an answer
 //! proves that the replica really was the leader when it received the notification, even if it had been paused before.
+//! A state machine that [needs no such proof](api::StateMachine::confirms_notifications) has its answer sent at once.
 //! A lost notification is not sent again. Instead, the sender sends a new notification with the current facts.
 //!
 //! The answer may depend on the state, so the state must include all acknowledged entries. A leader that may not have
@@ -120,6 +121,9 @@ impl RaftReplica {
         self.unquiesce();
         let progress = if is_current {
             let answer = self.machine.on_notification(from, &note);
+            if !self.machine.confirms_notifications() {
+                return self.answer_notification(from, number, answer);
+            }
             NotificationProgress::Answered { term: self.core.raft.term, answer }
         } else {
             NotificationProgress::Received(note)
@@ -135,13 +139,18 @@ impl RaftReplica {
         match progress {
             NotificationProgress::Received(note) => self.accept_notification(from, number, note, true),
             NotificationProgress::Answered { term, answer } => {
-                let is_still_leader = self.is_leader() && self.core.raft.term == term;
-                if is_still_leader && from == self.node {
-                    self.leader_notifications.answered(number, answer);
-                } else if is_still_leader {
-                    self.messages.push((from, GroupMessage::NotificationAck { number, answer }));
+                if self.is_leader() && self.core.raft.term == term {
+                    self.answer_notification(from, number, answer);
                 }
             }
+        }
+    }
+
+    fn answer_notification(&mut self, to: NodeId, number: u64, answer: Bytes) {
+        if to == self.node {
+            self.leader_notifications.answered(number, answer);
+        } else {
+            self.messages.push((to, GroupMessage::NotificationAck { number, answer }));
         }
     }
 }

@@ -73,7 +73,8 @@ pub enum NodeFrame {
         lives: Vec<u64>,
         /// The sender's node time, if it is confirmed. Nodes of release 0.1.0 cannot decode it.
         confirmed_micros: Option<u64>,
-        /// Level of the sender's disk. Nodes of release 0.1.0 can decode only the lowest one.
+        /// Level of the sender's disk. Nodes of release 0.1.0 can decode only the lowest one, and those of 0.2.0 all
+        /// but the highest.
         disk_level: DiskLevel,
         /// Typical time of a sync of the sender's disk, in milliseconds. The value 0 is left out of the frame, because
         /// nodes of release 0.2.0 cannot decode this field.
@@ -571,7 +572,7 @@ pub(crate) mod tests {
                     oldest_batch: stalled.then_some(Hlc(numbers[4])),
                     lives: numbers.clone(),
                     confirmed_micros: stalled.then_some(numbers[3]),
-                    disk_level: DiskLevel::ALL[numbers[2] as usize % 3],
+                    disk_level: DiskLevel::ALL[numbers[2] as usize % DiskLevel::ALL.len()],
                     sync_ms: if stalled { numbers[1] as u32 } else { 0 },
                 },
                 NodeFrame::Rejected { start: numbers[4], life: numbers[5] },

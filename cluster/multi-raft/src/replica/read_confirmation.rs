@@ -137,15 +137,11 @@ impl RaftReplica {
     fn is_confirmed(&self, from: NodeId, request: &ReadRequest) -> bool {
         let has_answered =
             |voter: u64| self.read_confirmations.answered.get(&voter) >= Some(&request.first_probe);
-        let counts = |voter: &&u64| {
-            **voter == self.node.0 || (**voter == from.0 && request.is_of_term) || has_answered(**voter)
+        let counts = |voter: NodeId| {
+            voter == self.node || (voter == from && request.is_of_term) || has_answered(voter.0)
         };
-        let has_majority = |voters: &[u64]| 2 * voters.iter().filter(counts).count() > voters.len();
-
-        let members = &self.core.store().conf_state;
-        request.term == self.core.raft.term
-            && has_majority(&members.voters)
-            && (members.voters_outgoing.is_empty() || has_majority(&members.voters_outgoing))
+        debug_assert!(!self.core.store().conf_state.voters.is_empty(), "a leader knows the voters");
+        request.term == self.core.raft.term && self.has_majority(counts)
     }
 
     fn answer_read_request(&mut self, from: NodeId, request: ReadRequest) {

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 
-use api::RaftStatus;
+use api::{Cluster, DiskLevel, RaftStatus};
 use core_types::NodeId;
 
 use super::RaftReplica;
@@ -25,6 +25,8 @@ pub struct ReplicaShared {
     pub memory_bytes: AtomicUsize,
     /// Generation of the LSM tree that contains the state.
     pub generation: AtomicU64,
+    /// `true` while the group must refuse new data: see [`RaftReplica::lacks_room`].
+    pub lacks_room: AtomicBool,
     is_cut_off: AtomicBool,
     is_halted: AtomicBool,
     term: AtomicU64,
@@ -54,12 +56,29 @@ impl ReplicaShared {
 impl RaftReplica {
     /// Publishes [`RaftStatus::is_cut_off`]. A replica that knows no voters yet does not count as cut off.
     pub fn publish_cut_off(&self, is_alive: impl Fn(NodeId) -> bool) {
+        self.shared.is_cut_off.store(!self.has_majority(is_alive), Ordering::Relaxed);
+    }
+
+    /// Returns whether a new entry could be committed only with the help of a full disk. A follower stores whatever its
+    /// leader sends. So new data would use up the space that the group needs for deletions.
+    pub fn lacks_room(&self, cluster: &Cluster) -> bool {
+        let has_room = |node| cluster.disk_level(node) < DiskLevel::Full;
+        !cluster.disk_levels.is_empty()
+            && self.has_majority(|node| cluster.is_live(node))
+            && !self.has_majority(|node| cluster.is_live(node) && has_room(node))
+    }
+
+    /// Publishes [`ReplicaShared::lacks_room`].
+    pub fn publish_lack_of_room(&self, cluster: &Cluster) {
+        self.shared.lacks_room.store(self.lacks_room(cluster), Ordering::Relaxed);
+    }
+
+    /// Returns whether most voters count, or this replica knows no voters yet. A joint configuration needs both majorities.
+    pub(super) fn has_majority(&self, counts: impl Fn(NodeId) -> bool) -> bool {
         let members = &self.core.store().conf_state;
-        let is_cut_off = [&members.voters, &members.voters_outgoing].into_iter().any(|voters| {
-            !voters.is_empty()
-                && 2 * voters.iter().filter(|id| is_alive(NodeId(**id))).count() <= voters.len()
-        });
-        self.shared.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+        [&members.voters, &members.voters_outgoing].into_iter().all(|voters| {
+            voters.is_empty() || 2 * voters.iter().filter(|id| counts(NodeId(**id))).count() > voters.len()
+        })
     }
 
     /// Publishes the status in the Raft group, for [`ReplicaShared::raft_status`].

@@ -50,12 +50,12 @@ impl EventLoop {
         }
         let cluster = self.context.published.cluster();
         let is_round = self.ranges.moves.ticks.is_multiple_of(ROUND_TICKS);
-        if is_round && self.is_unfit_to_lead(&cluster) {
+        if is_round && cluster.is_unfit_to_lead(cluster.local) {
             self.resign(&cluster);
         }
         let is_staying = cluster.local_node().is_some_and(|node| node.state == NodeState::Active)
             && !self.context.is_drained.load(Ordering::Relaxed);
-        let may_lead = is_staying && is_willing(&self.context);
+        let may_lead = is_staying && self.context.may_take_lead();
         if may_lead && is_round {
             self.bring_leaders_home(&cluster);
         }
@@ -156,18 +156,11 @@ impl EventLoop {
     }
 }
 
-/// Returns `false` if the node is drained, has a full disk, or has just handed over its leaderships.
-fn is_willing(context: &NodeContext) -> bool {
-    !context.is_drained.load(Ordering::Relaxed)
-        && !context.lacks_space()
-        && context.clock.time_since_boot() >= *context.resigned_until.lock()
-}
-
 /// Asks for the leadership once the replica is current. A replica that lags would stop the writes while it catches up.
 fn request_leadership(context: &Arc<NodeContext>, replica: &mut RaftReplica, group: GroupId) {
     let context = context.clone();
     replica.barrier(on_completion(move |result: Result<(), Error>| {
-        if result.is_ok() && is_willing(&context) {
+        if result.is_ok() && context.may_take_lead() {
             let to = context.published.local;
             context.post(Event::TransferLeadership { group, to, completion: on_completion(drop) });
         }

@@ -3,38 +3,34 @@
 
 use std::time::Duration;
 
-use api::{Cluster, DiskLevel, on_completion};
+use api::{Cluster, on_completion};
 use core_types::NodeId;
 use multi_raft::replica::ReplicaStatus;
-use wal::DiskRoom;
 
 use super::EventLoop;
 
-/// Time for which a node does not take back the leadership of ranges after its disk was full or slow. Such a condition
-/// often returns.
+/// Time for which a node does not take back any leadership after its disk was full or slow. Such a condition often
+/// returns.
 const UNFIT_TIME: Duration = Duration::from_secs(60);
 
 impl EventLoop {
-    /// Returns whether this node would slow down the groups that it leads.
-    pub(super) fn is_unfit_to_lead(&self, cluster: &Cluster) -> bool {
-        // While all disks are nearly full, moving leaders would only interrupt the reads and the deletions.
-        let has_room = |node: &NodeId| cluster.disk_level(*node) < DiskLevel::NearlyFull;
-        let is_too_full = (self.context.lacks_space() && cluster.live_nodes.keys().any(has_room))
-            || self.context.disk_room.get() < DiskRoom::ForDeletions;
-        is_too_full || cluster.has_slow_disk(cluster.local)
-    }
-
-    /// Begins to transfer the leadership of each state machine and range that has another live voter whose disk is not
-    /// slow.
+    /// Begins to transfer the leadership of each state machine and range that has a better leader among its voters.
     pub(super) fn resign(&mut self, cluster: &Cluster) {
         let until = self.context.clock.time_since_boot() + UNFIT_TIME;
         let mut resigned_until = self.context.resigned_until.lock();
         *resigned_until = until.max(*resigned_until);
         drop(resigned_until);
 
-        let is_fit = |node| node != cluster.local && cluster.is_live(node) && !cluster.has_slow_disk(node);
         for (id, replica) in self.groups.iter_mut().filter(|(_, it)| it.is_leader() && !it.is_changing()) {
-            if let Some(successor) = choose_successor(&replica.status(), is_fit) {
+            // Two unfit nodes would pass the leadership back and forth. But any leader is better than one whose WAL
+            // takes no more records.
+            let is_stalled = self.driver.stalled().contains(id);
+            let is_better = |node| {
+                node != cluster.local
+                    && cluster.is_live(node)
+                    && (is_stalled || !cluster.is_unfit_to_lead(node))
+            };
+            if let Some(successor) = choose_successor(&replica.status(), is_better) {
                 replica.transfer_leadership(successor, on_completion(drop));
                 self.driver.touch(*id);
             }

@@ -51,7 +51,7 @@ pub(super) fn warnings(census: &Census) -> impl Iterator<Item = String> {
         let effect = match cluster.disk_level(*id) {
             DiskLevel::Roomy => return None,
             DiskLevel::High => "gets fewer new replicas",
-            DiskLevel::NearlyFull => "gives away the replicas that other nodes can take",
+            DiskLevel::NearlyFull | DiskLevel::Full => "gives away the replicas that other nodes can take",
         };
         Some(format!(
             "the disk of node {id} is {} % full, so this node {effect}",

@@ -14,7 +14,7 @@
 //! file, and the one for the remembered incarnation is different.
 
 use core_types::Error;
-use runtime::{Disk, DiskError};
+use runtime::Disk;
 
 use crate::identity::{self, damaged, field, unusable, with_checksum};
 
@@ -35,18 +35,8 @@ pub(crate) struct IncarnationHistory {
 
 /// Returns the earlier incarnations. Must be called before the log is opened. The directory must already have an
 /// identity.
-///
-/// # Errors
-/// `Corrupt` if this file is missing, although the node has run before.
 pub(crate) fn load_history(disk: &Disk) -> Result<IncarnationHistory, Error> {
     let Some(history) = identity::read(disk, FILE, parse)? else {
-        // The file is written before the log and the LSM trees are created. So if the log or a tree exists, the file
-        // must exist too.
-        if is_there(disk, "log")? || is_there(disk, "tree")? {
-            let missing =
-                format!("{}/{FILE} is missing, although the directory contains data", disk.describe());
-            return Err(Error::corrupt(missing));
-        }
         let history = IncarnationHistory::default();
         return disk.replace_atomically(FILE, print(&history).as_bytes()).map(|()| history).map_err(unusable);
     };
@@ -62,15 +52,6 @@ impl IncarnationHistory {
         self.lives.truncate(INCARNATIONS_MAX);
         disk.replace_atomically(FILE, print(&self).as_bytes()).map_err(unusable)?;
         Ok(self)
-    }
-}
-
-/// Returns whether a folder exists and contains files.
-pub(crate) fn is_there(disk: &Disk, folder: &str) -> Result<bool, Error> {
-    match disk.list(folder) {
-        Ok(names) => Ok(!names.is_empty()),
-        Err(DiskError::NotFound { .. }) => Ok(false),
-        Err(error) => Err(unusable(error)),
     }
 }
 
@@ -92,8 +73,6 @@ pub(crate) fn parse(bytes: &[u8]) -> Result<IncarnationHistory, Error> {
 
 #[cfg(test)]
 mod tests {
-    use core_types::ErrorKind;
-
     use super::*;
 
     fn record_incarnation(disk: &Disk, nonce: u64) -> Result<IncarnationHistory, Error> {
@@ -123,15 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_and_a_missing_file_are_detected() {
-        let disk = Disk::in_memory();
-        disk.make_folder("log").expect("enough space");
-        assert!(record_incarnation(&disk, 7).is_ok());
-        disk.create("log/00000001.seg", 10).expect("enough space");
-        assert!(record_incarnation(&disk, 8).is_ok());
-        disk.remove(FILE).expect("the file exists");
-        assert_eq!(record_incarnation(&disk, 9).map_err(|cause| cause.kind), Err(ErrorKind::Corrupt));
-
+    fn damage_is_detected() {
         let text = print(&IncarnationHistory { count: 5, lives: vec![1 << 60, 3] });
         for offset in 0..text.len() {
             let mut bytes = text.clone().into_bytes();

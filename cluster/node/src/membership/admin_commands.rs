@@ -29,7 +29,7 @@ const LIMIT: Duration = Duration::from_secs(10);
 const TRANSFER_LIMIT: Duration = Duration::from_millis(500);
 /// Maximum number of attempts to transfer the leadership of all groups that a node leads.
 const TRANSFERS_MAX: u32 = 10;
-/// Time for which a node that has handed over its leaders does not take back those of ranges.
+/// Time for which a node that has handed over its leaders does not take them back.
 const RESIGNATION: Duration = Duration::from_secs(300);
 
 /// A command of an operator.
@@ -144,6 +144,7 @@ impl Node {
     /// # Errors
     /// `Busy` if this node still leads such a group after several attempts.
     pub async fn move_leaders(&self) -> Result<(), Error> {
+        *self.shared().resigned_until.lock() = self.shared().clock.time_since_boot() + RESIGNATION;
         let partitions = self.move_partition_leaders().await;
         self.move_group_leaders().await.and(partitions)
     }
@@ -163,7 +164,6 @@ impl Node {
     }
 
     async fn move_group_leaders(&self) -> Result<(), Error> {
-        *self.shared().resigned_until.lock() = self.shared().clock.time_since_boot() + RESIGNATION;
         for _ in 0..TRANSFERS_MAX {
             let status = self.status().await?;
             let led = || {

@@ -15,26 +15,22 @@ use crate::{
 /// Returns the paths of the files that are missing although files that are written after them exist. A missing WAL is
 /// reported with the path of its folder.
 pub(crate) fn find(disk: &Disk) -> Result<Vec<&'static str>, Error> {
-    let has_file_in = |folder, ending| match disk.list(folder) {
-        Err(DiskError::NotFound { .. }) => Ok(false),
-        names => names.map(|names| names.iter().any(|name| name.ends_with(ending))).map_err(unusable),
-    };
     let exists = |name| match disk.below().open(name) {
         Err(DiskError::NotFound { .. }) => Ok(false),
         opened => opened.map(|_| true).map_err(unusable),
     };
 
     // There may be millions of chunks, so they are listed only if nothing else shows that the WAL must exist.
-    let has_log = has_file_in(LOG_FOLDER, ".seg")?;
+    let has_log = has_log(disk)?;
 
     // A young store has all its data in the WAL, so only the count of the starts reveals the loss of this WAL. The
     // count is raised only once the WAL exists.
     let starts = identity::read(disk, incarnations::FILE, incarnations::parse).ok().flatten();
     let needs_log = has_log
         || starts.is_some_and(|starts| starts.count > 0)
-        || has_file_in(TREE_FOLDER, ".tree")?
-        || has_file_in(BATCH_FOLDER, ".batches")?
-        || has_file_in(CHUNK_FOLDER, "")?;
+        || has_file_in(disk, TREE_FOLDER, ".tree")?
+        || has_file_in(disk, BATCH_FOLDER, ".batches")?
+        || has_file_in(disk, CHUNK_FOLDER, "")?;
     let has_manifest = exists(MANIFEST)?;
 
     let missing = [
@@ -53,4 +49,16 @@ pub(crate) fn reject(disk: &Disk) -> Result<(), Error> {
         "{}/{path} is missing, although the directory contains data",
         disk.describe()
     )))
+}
+
+/// Returns whether the directory has a segment of the WAL.
+pub(crate) fn has_log(disk: &Disk) -> Result<bool, Error> {
+    has_file_in(disk, LOG_FOLDER, ".seg")
+}
+
+fn has_file_in(disk: &Disk, folder: &str, ending: &str) -> Result<bool, Error> {
+    match disk.list(folder) {
+        Err(DiskError::NotFound { .. }) => Ok(false),
+        names => names.map(|names| names.iter().any(|name| name.ends_with(ending))).map_err(unusable),
+    }
 }

@@ -135,9 +135,7 @@ pub fn verify(disk: &Disk, report: &mut dyn FnMut(Finding)) -> Result<VerifyStat
     verify_stats.files += files + chunks;
     verify_stats.bytes += bytes + chunk_bytes;
 
-    let other_faults = verify_stats.faults;
     verify_named_chunks(disk, &mut verify_stats, report);
-    verify_stats.missing_chunks = verify_stats.faults - other_faults;
     Ok(verify_stats)
 }
 
@@ -152,6 +150,7 @@ fn verify_named_chunks(disk: &Disk, verify_stats: &mut VerifyStats, report: &mut
     let has_other_faults = verify_stats.faults > 0;
     let outcome = named_chunks::find_missing(disk, identity.node, &mut |chunk, object| {
         verify_stats.faults += 1;
+        verify_stats.missing_chunks += 1;
         let owner = Some(format!("object {object}"));
         report(Finding::Fault {
             file: chunk.path(),

@@ -107,6 +107,15 @@ fn a_start_without_a_whole_folder_fails_and_deletes_nothing() {
 }
 
 #[test]
+fn a_start_without_the_history_of_starts_fails() {
+    let (node, disk) = filled();
+    drop(node);
+    disk.remove("STARTS").unwrap();
+    let error = start(&disk).map(drop).unwrap_err();
+    assert!(error.kind == ErrorKind::Corrupt && error.message.contains("STARTS is missing"), "{error}");
+}
+
+#[test]
 fn a_start_with_an_outdated_manifest_or_wal_deletes_nothing() {
     for folder in [TREE_FOLDER, LOG_FOLDER] {
         let disk = Disk::in_memory();

@@ -233,6 +233,7 @@ pub(super) fn count_with(
         slices: vec![Slice::all()],
         now_seconds: NOW_SECONDS,
         condition: Box::new(decide),
+        only_deletes: false,
         serial: Consistency::Serial,
         commit: Consistency::One,
     };

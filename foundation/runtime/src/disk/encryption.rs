@@ -212,6 +212,16 @@ impl DiskKeys {
     /// Removes the data keys that no file uses, and forbids files that are not encrypted, if all files use the newest
     /// data key. Otherwise, returns the number of the other files.
     pub fn finish_rotation(&self, disk: &Disk) -> Result<u64, DiskError> {
+        self.finish_rotation_if(disk, || Ok(()))
+    }
+
+    /// Works like [`DiskKeys::finish_rotation`], but keeps the keys if `check` fails. The search cannot find files that
+    /// are away, for example on a device that is not mounted. So `check` must fail unless all files are there.
+    pub fn finish_rotation_if<E: From<DiskError>>(
+        &self,
+        disk: &Disk,
+        check: impl FnOnce() -> Result<(), E>,
+    ) -> Result<u64, E> {
         if self.key_ring().has_one_key() {
             return Ok(0);
         }
@@ -220,6 +230,7 @@ impl DiskKeys {
         if !outdated.is_empty() {
             return Ok(outdated.len() as u64);
         }
+        check()?;
         // A file that was renamed during the search may have been missed. Now, no name can change.
         let _names = self.lock_names();
         let outdated = self.outdated_files(files_of_disk(disk)?);

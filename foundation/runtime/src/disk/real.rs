@@ -119,6 +119,20 @@ impl RootDirectory {
         Ok(metadata.mode() & 0o7777)
     }
 
+    /// Takes all permissions on the directory away from other users. Fails unless this user owns it.
+    #[allow(unsafe_code, reason = "std does not know the id of the user")]
+    pub(super) fn make_private(&self) -> Result<(), DiskError> {
+        let shown = self.0.display().to_string();
+        let metadata =
+            fs::symlink_metadata(&self.0).map_err(|error| DiskError::from_io("inspect", &shown, &error))?;
+        // SAFETY: No memory is passed.
+        if !metadata.is_dir() || metadata.uid() != unsafe { libc::geteuid() } {
+            let why = "it is a link, or belongs to another user".to_owned();
+            return Err(DiskError::Failed { op: "use", path: shown, why });
+        }
+        self.set_folder_mode("", 0o700)
+    }
+
     pub(super) fn set_folder_mode(&self, folder: &str, mode: u32) -> Result<(), DiskError> {
         let (path, shown) = self.at(folder);
 

@@ -150,6 +150,7 @@ impl ConditionalWrite {
             slices: rows.into_iter().map(Slice::row).collect(),
             now_seconds,
             condition: partition.decide(evaluated, executor.entropy.id()),
+            only_deletes: statements.iter().all(|(write_plan, _)| write_plan.only_deletes()),
             serial,
             commit: request.consistency,
         };

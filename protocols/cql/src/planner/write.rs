@@ -60,6 +60,20 @@ pub(crate) enum WriteEffect {
 }
 
 impl WritePlan {
+    /// Returns true if the statement is a DELETE, of rows or of cells.
+    pub(crate) fn only_deletes(&self) -> bool {
+        use CellOperation::{Delete, DeleteElement, DeleteField};
+        match &self.effect {
+            WriteEffect::DeleteRows => true,
+            WriteEffect::Write { marker, cells } => {
+                !marker
+                    && cells
+                        .iter()
+                        .all(|cell| matches!(cell.operation, Delete | DeleteElement(_) | DeleteField(_)))
+            }
+        }
+    }
+
     /// Returns true if the statement has an IF clause.
     pub(crate) fn is_conditional(&self) -> bool {
         !matches!(self.write_condition, WriteCondition::None)

@@ -9,14 +9,15 @@ mod destination;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use api::{Keyspace, Schema, Store};
+use backup::EmptyDirectory;
 use core_types::ErrorKind;
 use cql::{KeyspaceDefinitions, KeyspaceStep, KeyspaceStepOutcome, RowPartScan};
-use runtime::{Clock, Disk, Entropy, process::StopSignals};
+use runtime::{Clock, Disk, process::StopSignals};
 
 use self::destination::Destination;
 use super::{merge::check_batches, source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
-    commands::{backup::target_error, common::node_args::NodeArgs},
+    commands::common::node_args::NodeArgs,
     exit::{ExitError, ExitReason, system, unusable},
     report::say,
 };
@@ -26,7 +27,7 @@ const READ_REPETITIONS: u32 = 150;
 /// Time after which a read is repeated, or the command asks again whether an index is ready.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Restores the keyspace `from` of a point under the name `to`. Keeps the files of the point in a new folder below
+/// Restores the keyspace `from` of a point under the name `to`. Keeps the files of the point in a folder below
 /// `work_dir` meanwhile. Must be called outside of an async runtime.
 pub(crate) fn restore_keyspace(
     source: &RestoreSource,
@@ -36,19 +37,23 @@ pub(crate) fn restore_keyspace(
     node_args: &NodeArgs,
 ) -> Result<(), ExitError> {
     let destination = Destination::check(node_args, to)?;
-    let folder = format!("holdfast-restore-{:016x}", Entropy::real().u64());
+    // A repeated command finds the files of an interrupted download under the same name.
+    let folder = format!("holdfast-restore-{:032x}-{to}", source.point.cluster);
     let (parent, path) = (Disk::real(work_dir).map_err(unusable)?, work_dir.join(&folder));
-    parent.make_folder(&folder).map_err(unusable)?;
+    let disk = Disk::private(&path).map_err(unusable)?;
+    let _lock = disk.lock().map_err(unusable)?;
     eprintln!("holdfast: the files of the restore point are in {} until the command ends", path.display());
     let copied = run_until_stopped(async {
-        TemporaryCluster::download(source, &path).await.map_err(target_error)?;
+        let _directory = TemporaryCluster::download(source, &disk, &path).await?;
         let cluster = TemporaryCluster::start(source, &path).await?;
         let original = find_keyspace(&cluster.store().catalog.schema(), from)?;
         copy(&cluster, &original, &destination).await?;
         Ok(original)
     });
     // After a stop signal, a node that was still starting may have created further files.
-    if let Err(error) = parent.remove_folder(&folder) {
+    if !EmptyDirectory::has_download(&disk)
+        && let Err(error) = parent.remove_folder(&folder)
+    {
         tracing::warn!("cannot remove the temporary files: {error}");
     }
     let original = copied.map_err(|error| destination.cancel(error))?;

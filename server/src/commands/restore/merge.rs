@@ -9,14 +9,12 @@ use std::path::Path;
 use api::{
     Action, Keyspace, Principal, RangeStore, ReplicationFactors, Resource, Schema, TopicChange, completion,
 };
-use backup::EmptyDirectory;
 use core_types::Error;
 use node::{AdminCommand, Members, has_majority_of_voters};
 use runtime::Disk;
 
 use super::{source::RestoreSource, temporary_cluster::TemporaryCluster};
 use crate::{
-    commands::backup::target_error,
     exit::{ExitError, ExitReason, unusable},
     protocols::groups,
     report::{self, say},
@@ -32,9 +30,7 @@ const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub(crate) async fn restore_as_one_node(source: &RestoreSource, data_dir: &Path) -> Result<(), ExitError> {
     let disk = Disk::real(data_dir).map_err(unusable)?;
     let _lock = disk.lock().map_err(unusable)?;
-    let origin = format!("the nodes {:?} of {:032x}", source.nodes(), source.point.cluster);
-    let download = EmptyDirectory::download(&disk, &origin, TemporaryCluster::download(source, data_dir));
-    let directory = download.await.map_err(target_error)?;
+    let directory = TemporaryCluster::download(source, &disk, data_dir).await?;
     let cluster = TemporaryCluster::start(source, data_dir).await?;
     check_majorities(&cluster).await?;
     let before = cluster.store().catalog.schema();

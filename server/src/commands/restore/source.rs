@@ -99,35 +99,48 @@ impl RestoreSource {
 
     /// Checks the downloaded files of a node in the directory `dir`, and makes the node a member of `cluster`. Returns
     /// a disk that decrypts the files in `dir`. The caller must lock `dir`, and empty it after an error.
+    ///
+    /// `all_dirs` has the directories of all nodes of the point, or is empty if other machines restore some of them.
     pub(crate) async fn prepare_node(
         &self,
         node: NodeId,
         dir: &Disk,
+        all_dirs: &[Disk],
         cluster: &NewCluster,
     ) -> Result<Disk, ExitError> {
         let disk = self.decrypted(dir, node)?;
-        self.check_files(node, &disk).await?;
+        self.check_files(node, &disk, all_dirs.to_vec()).await?;
         node::join_new_cluster(&disk, cluster, self.point.description().time_ms.saturating_mul(1_000))?;
         Ok(disk)
     }
 
     /// Checks the files' own checksums, as `holdfast verify` does. The checksums of the pieces cannot reveal damage
     /// that a file already had when the node uploaded it.
-    async fn check_files(&self, node: NodeId, disk: &Disk) -> Result<(), ExitError> {
-        // Missing chunks count as faults only if the point has a single node. In a complete point with several nodes,
-        // another node has each chunk that this one lacks.
-        let is_alone = self.nodes().len() == 1;
+    async fn check_files(&self, node: NodeId, disk: &Disk, all_dirs: Vec<Disk>) -> Result<(), ExitError> {
         let own = disk.clone();
         let verify = move || {
-            let mut lines = String::new();
-            let mut left = PRINTED_FAULTS_MAX;
-            let verified = node::verify(&own, &mut |finding| {
-                if left > 0 && matches!(finding, Finding::Fault { .. }) {
-                    lines += &format!("\n    {finding}");
-                    left -= 1;
+            // The node fetches a missing chunk after its start, if another node has it.
+            let may_fetch = |file: &str| {
+                let has = |dir: &Disk| dir.open(file).is_ok();
+                file.starts_with(node::CHUNK_FOLDER)
+                    && !has(own.below())
+                    && (all_dirs.is_empty() || all_dirs.iter().any(has))
+            };
+            let (mut lines, mut fetched) = (Vec::new(), 0);
+            let verified = node::verify(&own, &mut |finding| match &finding {
+                Finding::Fault { file, .. } if may_fetch(file) => fetched += 1,
+                Finding::Fault { .. } | Finding::Unchecked(_) if lines.len() < PRINTED_FAULTS_MAX => {
+                    lines.push(format!("\n    {finding}"));
                 }
+                _ => {}
             })?;
-            Ok((verified.faults - if is_alone { 0 } else { verified.missing_chunks }, lines))
+            if fetched > 0 && all_dirs.is_empty() {
+                eprintln!(
+                    "holdfast: node {node} lacks {fetched} chunks, and will fetch them from the other nodes. \
+                     `holdfast status` then names the objects whose chunks no node has"
+                );
+            }
+            Ok((verified.faults - fetched, lines.concat()))
         };
         let (faults, lines) = backup::on_disk(disk, verify).await?;
         if faults == 0 {

@@ -10,6 +10,7 @@ mod progress;
 use std::{collections::BTreeMap, net::Ipv4Addr, path::Path, sync::Arc, time::Duration};
 
 use api::{Locality, NodeState, Store};
+use backup::EmptyDirectory;
 use core_types::{Error, NodeId};
 use node::{AdvertisedAddresses, BootstrapConfig, NewCluster, Node};
 use protocol_common::{DataFolders, ProtocolSettings, ProtocolSetup, TlsPolicy};
@@ -19,6 +20,7 @@ use transport::Transport;
 use self::network::LocalNetwork;
 use super::source::RestoreSource;
 use crate::{
+    commands::backup::target_error,
     exit::{ExitError, ExitReason, unusable},
     protocols::{groups, state_machines_of},
     settings::ComponentSettings,
@@ -53,12 +55,21 @@ struct RunningNodes {
 pub(super) struct Tasks(Vec<JoinHandle<()>>);
 
 impl TemporaryCluster {
-    /// Downloads the files of the nodes into the folders `node-N` below `work_dir`.
-    pub(crate) async fn download(source: &RestoreSource, work_dir: &Path) -> Result<(), Error> {
-        for id in source.nodes() {
-            source.point.download(id, &Disk::real(work_dir.join(node_folders::name(id)))?).await?;
-        }
-        Ok(())
+    /// Downloads the files of the nodes into the folders `node-N` below `work_dir`, or continues an interrupted download.
+    /// `disk` is that directory, and must be locked.
+    pub(crate) async fn download(
+        source: &RestoreSource,
+        disk: &Disk,
+        work_dir: &Path,
+    ) -> Result<EmptyDirectory, ExitError> {
+        let origin = format!("the nodes {:?} of {:032x}", source.nodes(), source.point.cluster);
+        let download = async {
+            for id in source.nodes() {
+                source.point.download(id, &Disk::real(work_dir.join(node_folders::name(id)))?).await?;
+            }
+            Ok(())
+        };
+        EmptyDirectory::download(disk, &origin, download).await.map_err(target_error)
     }
 
     /// Starts the nodes that [`TemporaryCluster::download`] has put below `work_dir`, and waits until they can answer.
@@ -69,9 +80,10 @@ impl TemporaryCluster {
     ) -> Result<TemporaryCluster, ExitError> {
         let new_cluster = NewCluster { id: Entropy::real().uuid(), peers: BTreeMap::new() };
         let (mut disks, mut bytes) = (BTreeMap::new(), 0);
-        for id in source.nodes() {
-            let dir = Disk::real(work_dir.join(node_folders::name(id))).map_err(unusable)?;
-            let disk = source.prepare_node(id, &dir, &new_cluster).await?;
+        let dirs = source.nodes().into_iter().map(|id| Disk::real(work_dir.join(node_folders::name(id))));
+        let dirs: Vec<Disk> = dirs.collect::<Result<_, _>>().map_err(unusable)?;
+        for (id, dir) in source.nodes().into_iter().zip(&dirs) {
+            let disk = source.prepare_node(id, dir, &dirs, &new_cluster).await?;
             bytes += node_folders::stored_bytes(&disk).map_err(unusable)?;
             disks.insert(id, disk);
         }

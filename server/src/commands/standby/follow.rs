@@ -93,7 +93,7 @@ async fn run_follower(
         let outcome = match Box::pin(follower.advance()).await {
             Ok(true) => {
                 logging::notice("the standby is promoted, so this follower starts as a node");
-                return Err(data_directory::restart_with(master_key.as_ref()));
+                return Err(data_directory::restart_with(master_key.as_ref(), ""));
             }
             Ok(false) => follower.point_ms().map(Ok),
             Err(cause) => Some(Err(cause)),

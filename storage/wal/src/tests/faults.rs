@@ -211,6 +211,7 @@ fn every_fault_is_reported_and_no_acknowledged_record_is_lost() {
         r#"list on "log""#,
         r#"make-folder on "log""#,
         r#"open on "log/*.seg""#,
+        r#"open on "log/reserve""#,
         r#"read on "log/*.seg""#,
         r#"remove on "log/*.seg""#,
         r#"remove on "log/reserve""#,

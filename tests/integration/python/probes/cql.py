@@ -51,6 +51,7 @@ class Probe:
         execute("INSERT INTO probe.emptied (key, value) VALUES (1, %s)", (value[:100],))
         yield
         execute("DELETE FROM probe.emptied WHERE key = 1")
+        assert execute("DELETE FROM dropped.items WHERE key = %s IF EXISTS", (value[:99],)).was_applied
         for statement in "DROP KEYSPACE dropped", "DROP TABLE probe.dropped", "TRUNCATE probe.truncated":
             execute(statement)
 

@@ -62,10 +62,10 @@ home.execute(f"ALTER TABLE accounts SPLIT AT VALUES {', '.join(f'({key + 1})' fo
 stale.execute("SET holdfast.max_staleness = '1s'")
 failed = []
 for key in range(RANGES + 1):
-    failed += measure(f"SQL: write at home, range {key}", allowed(1, 5 if key else 3), lambda: pay(home, key))
+    failed += measure(f"SQL: write at home, range {key}", allowed(1, 3 if key else 2), lambda: pay(home, key))
 keys = itertools.cycle(range(RANGES + 1))
-failed += measure("SQL: write elsewhere, range 0", allowed(4, 5), lambda: pay(away))
-failed += measure("SQL: write elsewhere, range 3", allowed(4, 8), lambda: pay(away, 3))
+failed += measure("SQL: write elsewhere, range 0", 4, lambda: pay(away))
+failed += measure("SQL: write elsewhere, range 3", allowed(4, 6), lambda: pay(away, 3))
 failed += measure("SQL: read elsewhere", allowed(1, 2), lambda: balance(away, next(keys)))
 failed += measure("SQL: read elsewhere, with a staleness", 0, lambda: balance(stale, next(keys)), 200, 0.01)
 

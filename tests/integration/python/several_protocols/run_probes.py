@@ -154,6 +154,10 @@ class ProbeRunner:
         remainders = lambda: {number % 3 for number in range(first, len(self.sizes)) if number in self.acknowledged}
         soon("further writes are acknowledged", lambda: len(remainders()) == 3, limit_s)
 
+    def resume(self, outage_s):
+        """Works like `advance` after a failure, which may delay the three writes by `outage_s` altogether."""
+        self.advance(outage_s + 3 * statistics.median(self.latencies_s[-3:]))
+
     def write_unless_signed(self, size):
         """Writes an item while the clock of the server is far off. S3 refuses the time in its signatures then."""
         if self.protocol not in ("s3", "events"):

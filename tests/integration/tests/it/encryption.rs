@@ -12,7 +12,7 @@ use std::{
 use zookeeper::script::requests;
 
 use crate::harness::{
-    Server, ServerOptions, TestDir, eventually,
+    Server, ServerOptions, TestDir, eventually, http,
     probes::megabytes,
     raw_cql::RawCqlConnection,
     raw_zookeeper::{RawZooKeeperConnection, opcode},
@@ -264,6 +264,43 @@ fn a_data_key_is_removed_when_no_file_uses_it() {
     wait_until_encrypted(&server);
     assert_eq!(size(), one_key);
     check(&server, 0..62);
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn the_old_data_key_stays_while_a_file_is_away() {
+    let mut server = start_encrypted("encryption-away");
+    let object = "x".repeat(100_000);
+    for (path, body) in [("/bucket", ""), ("/bucket/key", &object[..])] {
+        let length = body.len().to_string();
+        let put = http::request_with_body(
+            server.address("s3"),
+            ("PUT", path),
+            &[("content-length", &length)],
+            body,
+        );
+        assert_eq!(put.unwrap().0, 200);
+    }
+
+    // The folder is an empty mount point while the key is rotated.
+    let (chunks, away) = (server.data().join("chunks"), server.scratch().join("away"));
+    server.kill();
+    fs::rename(&chunks, &away).unwrap();
+    fs::create_dir(&chunks).unwrap();
+    server.restart();
+    operate(&server, &["encryption", "rotate"]);
+    write(&server, 0..1);
+    eventually("the rotation waits for the chunk", LIMIT, || {
+        run(&server, &["encryption", "status"], &[]).1.contains("is missing or damaged").then_some(())
+    });
+
+    server.kill();
+    fs::remove_dir(&chunks).unwrap();
+    fs::rename(&away, &chunks).unwrap();
+    server.restart();
+    write(&server, 1..2);
+    wait_until_encrypted(&server);
+    assert_eq!(http::get(server.address("s3"), "/bucket/key").unwrap(), (200, object));
 }
 
 #[test]

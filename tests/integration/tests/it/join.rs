@@ -1,10 +1,10 @@
 //! Tests nodes that join a cluster with a token, and nodes that create a cluster together.
 
-use std::{fs, path::Path, process::Command, time::Duration};
+use std::{fs, net::SocketAddr, path::Path, process::Command, time::Duration};
 
 use crate::harness::{
     Program, Server, ServerOptions,
-    cluster::{LIMIT, tool},
+    cluster::{LIMIT, certificates, launch, tool},
     eventually, http,
     ports::free_address,
     server::binary,
@@ -104,6 +104,41 @@ fn the_first_node_founds_no_second_cluster_on_an_empty_disk() {
     first.add_flags(&["--join", &others[0].node().to_string(), "--token", &token]);
     first.restart();
     wait_until_healthy(&first, 3);
+}
+
+#[test]
+fn the_first_node_founds_no_second_cluster_if_all_nodes_name_only_it() {
+    let address = format!("127.0.0.2:{}", free_address().port());
+    let flags = ["--join", &address, "--token", &token(&["--new"]).0];
+    let mut first = ServerOptions::new("empty-named-first").listen("node", &address).flags(&flags).start();
+    let _second = ServerOptions::new("empty-named-second").flags(&flags).start();
+    wait_until_healthy(&first, 2);
+
+    first.kill();
+    fs::remove_dir_all(first.data()).unwrap();
+    let (code, said) = first.refused();
+    assert!(code == 65 && said.contains("expects a member of its own cluster"), "{said}");
+}
+
+#[test]
+fn with_certificates_from_files_a_late_peer_stops_the_first_node_on_an_empty_disk() {
+    let certificates = certificates("empty-certified");
+    let address = SocketAddr::from(([127, 0, 0, 2], free_address().port()));
+    let options = |name, join| launch(name, certificates.path(), "a", join);
+    let mut first = options("empty-certified-first", None).listen("node", &address.to_string()).start();
+    let mut second = options("empty-certified-second", Some(address)).start();
+    wait_until_healthy(&first, 2);
+    [&mut first, &mut second].into_iter().for_each(Server::kill);
+    fs::remove_dir_all(first.data()).unwrap();
+
+    first.restart();
+    second.begin_restart();
+    assert_eq!(first.wait_until_ended().code(), Some(65));
+    assert!(first.said().contains("expects a member of its own cluster"), "{}", first.said());
+    eventually("the peer goes on", LIMIT, || {
+        second.said().contains("has founded a second cluster").then_some(())
+    });
+    assert!(!second.said().contains("rejects this node"), "{}", second.said());
 }
 
 #[test]

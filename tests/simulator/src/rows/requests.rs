@@ -284,6 +284,7 @@ impl Rows {
                 slices: vec![Slice::all()],
                 now_seconds: now.seconds,
                 condition: self.registers.condition_of(&op, self.tables.rows),
+                only_deletes: false,
                 serial: Consistency::Serial,
                 commit: self.random_level(entropy).0,
             };

@@ -101,6 +101,10 @@ impl StateMachine for CheckedMachine {
         self.machine.on_notification(sender, note)
     }
 
+    fn confirms_notifications(&self) -> bool {
+        self.machine.confirms_notifications()
+    }
+
     fn on_node_lost(&mut self, node: NodeId) {
         self.machine.on_node_lost(node);
     }

@@ -81,6 +81,7 @@ pub(super) fn begin_creation(
         slices: vec![Slice::all()],
         now_seconds: NOW_SECONDS,
         condition: Box::new(condition),
+        only_deletes: false,
         serial,
         commit,
     };

@@ -84,6 +84,26 @@ fn backups_resume_after_the_bucket_was_down() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
+fn backups_begin_anew_in_a_bucket_that_has_lost_everything() {
+    let store = Server::start("backup-emptied-target");
+    let target = BackupTarget::at_node(&store);
+    let mut node = encryption::options("backup-emptied").environment(&target.environment).start();
+    encryption::write(&node, 0..10);
+    target.make_point(&node, &[&SCHEDULE[..], &["--keep", "48s"]].concat());
+
+    // The node is down meanwhile, so that no upload adds a part to the empty bucket.
+    node.kill();
+    let deletion = "/webhdfs/v1/backups/prod?op=DELETE&recursive=true";
+    assert_eq!(http::request(store.address("webhdfs"), "DELETE", deletion, &[]).unwrap().0, 200);
+    node.restart();
+    eventually("the node reports the loss", LIMIT, || {
+        node.said().contains("the target has lost all earlier restore points").then_some(())
+    });
+    check_resumed(node, &target, 10);
+}
+
+#[test]
 #[ignore = "cargo xtask test --long clients"]
 fn backups_resume_after_the_bucket_has_hung() {
     let Some(minio) = S3Server::minio() else { return };

@@ -105,6 +105,35 @@ fn a_dropped_keyspace_returns_under_another_name() {
     check_early(&backups.run(as_ann(&single), "spread", "other"), 69, "the HTTP API");
 }
 
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn the_interrupted_download_of_a_keyspace_is_continued() {
+    let backups = Backups { test_dir: TestDir::new("backup-keyspace-continued") };
+    let node = Server::start("backup-keyspace-continued");
+    BackupTarget::directory(backups.path("points").as_ref()).make_point(&node, &["--plaintext"]);
+    operate(&node, &["backup", "stop"]);
+
+    // The system kills the restore when it creates a file of more than 512 KiB, such as a segment of the WAL.
+    let mut command = Command::new("sh");
+    command.args(["-c", r#"ulimit -c 0 && ulimit -f 1024 && exec "$@""#, "sh"]).arg(binary());
+    command.args(["restore", &backups.path("points"), "--keyspace", "shop", "--as", "copy"]);
+    command.args(["--work-dir", &backups.path("work"), "--http", &node.http().to_string()]);
+    let killed = command.output().unwrap();
+    let folder = std::fs::read_dir(backups.path("work")).unwrap().next().unwrap().unwrap().path();
+    assert!(killed.status.code().is_none() && folder.join("DOWNLOADING").exists(), "{killed:?}");
+
+    // Somebody else could put a link in the place of the folder.
+    let moved = backups.test_dir.path().join("moved");
+    std::fs::rename(&folder, &moved).unwrap();
+    std::os::unix::fs::symlink(&moved, &folder).unwrap();
+    assert!(text(&command.output().unwrap()).contains("it is a link"));
+    std::fs::remove_file(&folder).unwrap();
+    std::fs::rename(&moved, &folder).unwrap();
+
+    // The repeated command takes over the folder, gets as far as the running point, and removes the folder.
+    check_exit(&backups.restore(&node, "shop", "copy"), 65, "the restore point has no keyspace shop");
+}
+
 /// Reads the restored keyspace with `cqlsh`, if somebody has added it to the Python environment.
 fn read_with_cqlsh(node: &Server) {
     let cqlsh = interpreter().unwrap().with_file_name("cqlsh");

@@ -7,7 +7,7 @@ use crate::{
         Program, Server, ServerOptions, TestDir,
         backups::{BackupTarget, check_exit, names_in},
         cluster::{Cluster, LIMIT, tool},
-        eventually,
+        eventually, http,
         server::binary,
         users::operate,
     },
@@ -18,6 +18,33 @@ const PROGRAM: &str = "backup/merge.py";
 
 fn wait_until_healthy(node: &Server) -> String {
     operate(node, &["status", "--wait", "60"])
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn a_merge_names_the_objects_whose_chunks_no_node_of_the_point_has() {
+    let scratch = TestDir::new("merge-chunks");
+    let target = BackupTarget::directory(&scratch.path().join("backup"));
+    let cluster = Cluster::start("merge-chunks", &["a", "b", "c"]);
+    let s3 = cluster.nodes[0].address("s3");
+    for (path, body) in [("/bucket", String::new()), ("/bucket/lost", "x".repeat(100_000))] {
+        let length = body.len().to_string();
+        assert_eq!(
+            http::request_with_body(s3, ("PUT", path), &[("content-length", &length)], &body).unwrap().0,
+            200
+        );
+    }
+    wait_until_healthy(&cluster.nodes[0]);
+    for node in &cluster.nodes {
+        let chunks = node.data().join("chunks");
+        names_in(&chunks).iter().for_each(|name| fs::remove_file(chunks.join(name)).unwrap());
+    }
+
+    // This point says that it is incomplete. One of release 0.2.0 would not, so the restore must find out for itself.
+    check_exit(&target.start(&cluster.nodes[0], &["--plaintext"]), 69, "incomplete");
+    drop(cluster);
+    let restored = target.restore(&scratch.path().join("data"), &["--accept-loss"]);
+    check_exit(&restored, 0, "(object bucket/lost): the file is missing");
 }
 
 #[test]

@@ -101,9 +101,7 @@ fn a_full_disk_takes_the_reads_and_deletions_of_new_clients() {
     probes.write_megabytes(0);
     probes.run(json!(["store_for_erasure", [SMALL, 100_000, 100_000]]));
 
-    // This file fills the disk as the node's own data would: only the space for deletions is left.
-    let free_bytes = http::metric(node.http(), "holdfast_disk_free_bytes") as usize;
-    fs::write(node.data_seen_from_outside().join("other"), vec![1; free_bytes - (10 << 20)]).unwrap();
+    leave_only_room_for_deletions(&node);
     await_problem(slice::from_ref(&node), "the disk of node 1 is full");
 
     probes.run(json!(["drop"]));
@@ -111,6 +109,43 @@ fn a_full_disk_takes_the_reads_and_deletions_of_new_clients() {
     probes.check();
     probes.run(json!(["delete_oldest", 2]));
     probes.check();
+}
+
+#[test]
+#[ignore = "cargo xtask test --long clusters"]
+fn a_node_with_room_does_not_use_up_the_last_space_of_a_full_majority() {
+    need_python!();
+    if !can_mount() {
+        return skip("a test cannot mount a disk: user namespaces are disabled");
+    }
+    let cluster = super::three_nodes("promise-full-majority", |options| {
+        with_short_histories(options).disk_of(400 << 20)
+    });
+    let mut probes = Probes::start(&selected_protocols(), &cluster.nodes, None);
+    // All clients use the node with room. With two addresses, the probe of CQL demands a quorum.
+    probes.connect([&cluster.nodes[0]; 2]);
+    probes.write_megabytes(0);
+    probes.run(json!(["store_for_erasure", [SMALL, 100_000, 100_000]]));
+    cluster.nodes[1..].iter().for_each(leave_only_room_for_deletions);
+    await_problem(&cluster.nodes, "the disk of node 2 is full");
+    await_problem(&cluster.nodes, "the disk of node 3 is full");
+
+    // The full disks could still store all these small writes.
+    probes.run(json!(["start", SMALL, 0.3]));
+    probes.run(json!(["await_refusal"]));
+    probes.stop_writing();
+
+    probes.run(json!(["drop"]));
+    probes.connect(&cluster.nodes);
+    probes.check();
+    probes.run(json!(["delete_oldest", 2]));
+    probes.check();
+}
+
+/// Adds a file that leaves less space than the node keeps for deletions, as its own data would.
+fn leave_only_room_for_deletions(node: &Server) {
+    let free_bytes = http::metric(node.http(), "holdfast_disk_free_bytes") as usize;
+    fs::write(node.data_seen_from_outside().join("other"), vec![1; free_bytes - (10 << 20)]).unwrap();
 }
 
 /// Returns the size of a node's SSTs.

@@ -28,11 +28,7 @@ fn plan(name: &str, regions: &str) -> Cluster {
     cluster
 }
 
-fn grow(cluster: &mut Cluster, regions: &str) {
-    grow_with(cluster, regions, &[]);
-}
-
-fn grow_with(cluster: &mut Cluster, regions: &str, flags: &[&str]) {
+fn grow(cluster: &mut Cluster, regions: &str, flags: &[&str]) {
     for region in regions.chars() {
         let locality = ["--locality", &format!("region={region}")];
         cluster.grow(|options| options.large_files().flags(&locality).flags(flags));
@@ -48,13 +44,26 @@ fn status(node: &Server) -> String {
 #[ignore = "cargo xtask test --long delays"]
 fn all_protocols_go_on_after_the_loss_of_each_region() {
     need_python!();
+    // Without leases, the three files of HDFS take nine seconds even while all regions are there.
+    lose_each_region(&[], |probes, limit| probes.run(json!(["resume", limit.as_secs_f64()])));
+}
+
+#[test]
+#[ignore = "cargo xtask test --long delays"]
+fn with_leases_all_protocols_finish_three_writes_soon_after_the_loss_of_each_region() {
+    need_python!();
+    lose_each_region(&["--set", "cluster.leases=true"], Probes::advance);
+}
+
+/// Kills each of three regions in turn. `await_writes` gets the limit for the recovery.
+fn lose_each_region(flags: &[&str], await_writes: fn(&mut Probes, Duration)) {
     let regions = "aaabbc";
     let mut cluster = plan("promise-regions", regions);
     // All data begins in one region.
-    grow(&mut cluster, &regions[..3]);
+    grow(&mut cluster, &regions[..3], flags);
     let mut probes = Probes::fill(&cluster.nodes);
     assert!(status(&cluster.nodes[0]).contains("it needs 3 regions, but has 1"));
-    grow(&mut cluster, &regions[3..]);
+    grow(&mut cluster, &regions[3..], flags);
     let found = status(&cluster.nodes[5]);
     assert!(found.contains("any zone") && found.contains("replace SimpleStrategy"), "{found}");
     probes.connect(&cluster.nodes);
@@ -66,7 +75,7 @@ fn all_protocols_go_on_after_the_loss_of_each_region() {
         probes.connect(cluster.nodes[lost.end..].iter().chain(&cluster.nodes[..lost.start]).take(2));
         probes.start_writing_slowly(SMALL);
         cluster.nodes[lost.clone()].iter_mut().for_each(Server::kill);
-        probes.advance(time_limit(RECOVERY_LIMIT));
+        await_writes(&mut probes, time_limit(RECOVERY_LIMIT));
         probes.stop_writing();
         probes.check();
         cluster.nodes[lost].iter_mut().for_each(Server::restart);
@@ -83,7 +92,7 @@ fn requests_need_few_round_trips_between_regions() {
 
 fn count_round_trips(has_leases: bool) {
     let mut cluster = plan("promise-home", "baac");
-    grow_with(&mut cluster, "baac", &["--set", &format!("cluster.leases={has_leases}")]);
+    grow(&mut cluster, "baac", &["--set", &format!("cluster.leases={has_leases}")]);
     let [away, home, ..] = &cluster.nodes[..] else { unreachable!() };
     let (is_set, answer) = tool(&["settings", "cluster.home_region=z2"], away.http());
     assert!(!is_set && answer.contains("the regions are: a, b, c"), "{answer}");
