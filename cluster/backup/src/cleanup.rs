@@ -49,14 +49,15 @@ pub(crate) async fn remove_unused_pieces(
 ) -> Result<BTreeSet<String>, Error> {
     let path_of = |name: &str| format!("{}/{name}", folder_of(node));
     let Some(uploader) = uploader else {
-        let search = PieceSearch::run(target, node, false).await?;
+        let search = PieceSearch::run(target, node, false, &mut BTreeSet::new()).await?;
         delete_all(target, search.unused().map(path_of).collect()).await?;
         return Ok(search.missing);
     };
 
     uploader.lock().await.begin_cleanup();
+    let mut damaged = BTreeSet::new();
     let remove = async {
-        let search = PieceSearch::run(target, node, true).await?;
+        let search = PieceSearch::run(target, node, true, &mut damaged).await?;
         for names in Vec::from_iter(search.unused()).chunks(REQUESTS_AT_ONCE) {
             let uploader = uploader.lock().await;
             let paths = names.iter().filter(|name| !uploader.needs(name)).map(|name| path_of(name)).collect();
@@ -65,7 +66,7 @@ pub(crate) async fn remove_unused_pieces(
         Ok(search.missing)
     };
     let removed = remove.await;
-    uploader.lock().await.end_cleanup(removed.clone().unwrap_or_default());
+    uploader.lock().await.end_cleanup(damaged);
     removed
 }
 
@@ -73,34 +74,38 @@ pub(crate) async fn remove_unused_pieces(
 struct PieceSearch<'a> {
     target: &'a Target,
     node: NodeId,
-    stored: BTreeMap<String, StoredPiece>,
-    /// The names of the needed pieces that the target lacks, or has with a wrong size.
+    /// The name of each stored piece, and whether a part names it.
+    stored: BTreeMap<String, bool>,
     missing: BTreeSet<String>,
     read_parts: BTreeSet<String>,
     read_lists: BTreeSet<FileList>,
 }
 
-struct StoredPiece {
-    size: u64,
-    /// `true` if a part names the piece.
-    is_used: bool,
-}
-
 impl<'a> PieceSearch<'a> {
-    async fn run(target: &'a Target, node: NodeId, has_part: bool) -> Result<PieceSearch<'a>, Error> {
+    /// Puts the names of the pieces with a wrong size into `damaged`, also if the search fails afterwards. They count as
+    /// missing.
+    async fn run(
+        target: &'a Target,
+        node: NodeId,
+        has_part: bool,
+        damaged: &mut BTreeSet<String>,
+    ) -> Result<PieceSearch<'a>, Error> {
         // A node uploads its pieces before its part. Listing the parts first thus ensures that the listing of the
         // pieces contains all that these parts need.
         let trust = Trust::default();
         let first = PointHistory::read(target, &trust).await?;
-        let mut sizes = target.list_sizes(&folder_of(node)).await?;
-        sizes.retain(|(name, _)| name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(name)));
+        let mut names = Vec::new();
+        for (name, size) in target.list_sizes(&folder_of(node)).await? {
+            if Piece::len_in_name(&name).is_some_and(|len| len != size) {
+                damaged.insert(name);
+            } else if name == PROBE || Piece::is_name(name.strip_suffix(".new").unwrap_or(&name)) {
+                names.push(name);
+            }
+        }
         let mut search = PieceSearch {
             target,
             node,
-            stored: sizes
-                .into_iter()
-                .map(|(name, size)| (name, StoredPiece { size, is_used: false }))
-                .collect(),
+            stored: names.into_iter().map(|name| (name, false)).collect(),
             missing: BTreeSet::new(),
             read_parts: BTreeSet::new(),
             read_lists: BTreeSet::new(),
@@ -164,18 +169,15 @@ impl<'a> PieceSearch<'a> {
 
     fn note_use(&mut self, pieces: impl Iterator<Item = Piece>) {
         for piece in pieces {
-            let size = self.stored.get_mut(&piece.name).map(|stored| {
-                stored.is_used = true;
-                stored.size
-            });
-            if size != Some(piece.len) {
-                self.missing.insert(piece.name);
+            match self.stored.get_mut(&piece.name) {
+                Some(is_used) => *is_used = true,
+                None => _ = self.missing.insert(piece.name),
             }
         }
     }
 
     fn unused(&self) -> impl Iterator<Item = &str> {
-        self.stored.iter().filter(|(_, stored)| !stored.is_used).map(|(name, _)| name.as_str())
+        self.stored.iter().filter(|(_, is_used)| !**is_used).map(|(name, _)| name.as_str())
     }
 }
 

@@ -47,8 +47,8 @@ pub struct Uploader {
     stored: Option<BTreeSet<String>>,
     /// During a cleanup, the names of the pieces that it must keep.
     spared: Option<BTreeSet<String>>,
-    /// The pieces that the last cleanup has missed, until a point has uploaded those that it needs.
-    lost: BTreeSet<String>,
+    /// The pieces in which the last cleanup has found a wrong size, until a point has uploaded those that it needs.
+    damaged: BTreeSet<String>,
     /// See [`Uploader::take_total_loss`].
     has_lost_all: bool,
     /// The value of [`Part::previous_ms`] for the next point.
@@ -93,7 +93,7 @@ impl Uploader {
             known: BTreeMap::new(),
             stored: None,
             spared: None,
-            lost: BTreeSet::new(),
+            damaged: BTreeSet::new(),
             has_lost_all: false,
             previous_ms: None,
             standby: None,
@@ -142,10 +142,10 @@ impl Uploader {
     }
 
     /// Ends a cleanup. The next point lists the pieces, so that one that somebody has deleted is uploaded again.
-    /// So are the `lost` pieces, even if the target lists their names.
-    pub(crate) fn end_cleanup(&mut self, lost: BTreeSet<String>) {
+    /// So are the `damaged` pieces, although the target lists their names.
+    pub(crate) fn end_cleanup(&mut self, damaged: BTreeSet<String>) {
         (self.spared, self.stored) = (None, None);
-        self.lost = lost;
+        self.damaged = damaged;
     }
 
     /// Uploads the missing pieces of a point, and then its part. Calls `on_file` after each file.
@@ -204,7 +204,7 @@ impl Uploader {
         if sealed.len() as u64 > PART_BYTES_MAX {
             return Err(Error::invalid("the files of this node are too large for a restore point"));
         }
-        self.lost.clear();
+        self.damaged.clear();
         let new_bytes = upload.new_bytes.into_inner();
         self.kept_bytes += new_bytes;
         self.uploaded_bytes += new_bytes + sealed.len() as u64;
@@ -227,7 +227,7 @@ impl Uploader {
                 split_fault(files_of_last_part(target, identity, &trust, &names).await)?.unwrap_or_default();
         }
         let listed = target.list(&folder_of(identity.node)).await?;
-        let stored = BTreeSet::from_iter(listed.into_iter().filter(|name| !self.lost.contains(name)));
+        let stored = BTreeSet::from_iter(listed.into_iter().filter(|name| !self.damaged.contains(name)));
         self.kept_bytes =
             stored.iter().filter_map(|name| Piece::len_in_name(name)).fold(0, u64::saturating_add);
         for known in self.known.values_mut() {

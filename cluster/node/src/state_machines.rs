@@ -39,11 +39,9 @@ impl StateMachinesHandle {
         proposal: Proposal,
         completion: Completion<Bytes>,
     ) {
-        let needed_room = room_for(&proposal);
-        let Proposal { entry, frees_memory, leader_only, .. } = proposal;
-        let admitted = self.check_room_of_replicas(group, needed_room);
-        let admitted = admitted.and_then(|()| self.context.tables.check_room(needed_room));
-        match admitted.and_then(|()| self.admit(group, entry.len(), frees_memory)) {
+        let admitted = self.admit(group, &proposal);
+        let Proposal { entry, leader_only, .. } = proposal;
+        match admitted {
             Ok(reservation) => {
                 self.context.post(Event::Propose { group, entry, leader_only, completion, reservation })
             }
@@ -76,18 +74,18 @@ impl StateMachinesHandle {
         self.context.disk_room.get() < DiskRoom::ForData
     }
 
-    /// Refuses new data that would use up the last space of other nodes. The catalog is small, and the operator needs it
-    /// to add nodes.
-    fn check_room_of_replicas(&self, group: GroupId, needed_room: DiskRoom) -> Result<(), Error> {
+    /// Checks that the disks and the memory have room for a proposal, and reserves its memory.
+    fn admit(&self, group: GroupId, proposal: &Proposal) -> Result<MemoryReservation, Error> {
+        let replica = self.context.group(group)?;
+        let (bytes, needed_room) = (proposal.entry.len(), room_for(proposal));
+
+        // New data must not use up the last space of other nodes. The catalog is small, and the operator needs it to add nodes.
         let adds_data = needed_room >= DiskRoom::ForData && group != CATALOG_GROUP;
-        if adds_data && self.context.group(group)?.lacks_room.load(Ordering::Relaxed) {
+        if adds_data && replica.lacks_room.load(Ordering::Relaxed) {
             return Err(Error::busy(api::FULL_REPLICAS));
         }
-        Ok(())
-    }
-
-    fn admit(&self, group: GroupId, bytes: usize, frees_memory: bool) -> Result<MemoryReservation, Error> {
-        if self.context.group(group)?.stalled.load(Ordering::Acquire) {
+        self.context.tables.check_room(needed_room)?;
+        if replica.stalled.load(Ordering::Acquire) {
             let for_a_moment = || Error::busy("the log has no space at the moment; try again later");
             return Err(if self.is_disk_full() { disk_full() } else { for_a_moment() });
         }
@@ -98,7 +96,7 @@ impl StateMachinesHandle {
                 "an entry of {bytes} bytes does not fit into a log record, which has at most {limit} bytes"
             )));
         }
-        self.context.state_shares.admit_entry(group, bytes, frees_memory)
+        self.context.state_shares.admit_entry(group, bytes, proposal.frees_memory)
     }
 }
 

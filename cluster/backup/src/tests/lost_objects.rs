@@ -72,17 +72,23 @@ fn points_become_whole_again_after_a_rule_has_removed_their_old_objects() {
 
 #[test]
 fn a_piece_that_was_cut_short_is_uploaded_again() {
-    let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
-    node.record(100);
-    let first_ms = node.back_up(&target);
-    let name = objects.list("node-1").unwrap().into_iter().find(|name| name.starts_with("tree.0")).unwrap();
-    objects.replace_atomically(&format!("node-1/{name}"), b"").unwrap();
+    for kind in ["tree.0", "LIST"] {
+        let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
+        node.record(100);
+        let first_ms = node.back_up(&target);
+        let name = objects.list("node-1").unwrap().into_iter().find(|name| name.starts_with(kind)).unwrap();
+        objects.replace_atomically(&format!("node-1/{name}"), b"").unwrap();
 
-    assert_eq!(node.clean_up(&target).unwrap(), [name].into());
-    let point = node.capture();
-    now(node.uploader.get_mut().upload(&target, point, &|| {})).unwrap();
-    assert_eq!(node.clean_up(&target).unwrap(), BTreeSet::new());
-    assert_eq!(restore(&target, Some(first_ms)).unwrap().count(), 100);
+        // Without a list, the cleanup cannot go on.
+        match node.clean_up(&target) {
+            Ok(missing) => assert_eq!(missing, [name].into()),
+            Err(fault) => assert!(kind == "LIST" && fault.message.contains(&name), "{fault}"),
+        }
+        let point = node.capture();
+        now(node.uploader.get_mut().upload(&target, point, &|| {})).unwrap();
+        assert_eq!(node.clean_up(&target).unwrap(), BTreeSet::new());
+        assert_eq!(restore(&target, Some(first_ms)).unwrap().count(), 100);
+    }
 }
 
 #[test]

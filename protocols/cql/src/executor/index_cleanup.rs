@@ -278,7 +278,7 @@ mod tests {
             };
             Mutation { table: TableId(1), key: Bytes::new(), changes: vec![change] }.adds_data()
         };
-        assert!(!adds_data(without(&copy, None).unwrap()) && adds_data(copy));
+        assert!(!adds_data(without(&copy, None).expect("the copy has an entry")) && adds_data(copy));
     }
 
     proptest! {
