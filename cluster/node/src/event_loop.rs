@@ -337,7 +337,7 @@ impl EventLoop {
         for id in self.driver.begin_tick() {
             let Some(group) = self.groups.get_mut(&id) else { continue };
             group.publish_cut_off(|node| cluster.is_live(node) && !is_given_up);
-            group.publish_lack_of_room(&cluster);
+            group.follow_disks(&cluster);
             self.driver.tick(group, |_| true);
         }
         catch_up_pool::tick(&mut self.groups, self.context.settings.catch_up_bytes(), &mut self.driver);

@@ -287,6 +287,8 @@ impl Node {
     /// `Busy` with [`COMPARING_CHUNKS`] if that is not known yet. Otherwise `Corrupt`.
     pub fn check_completeness(&self) -> Result<(), Error> {
         self.node_core.file_owners.check_completeness()?;
+        // The listing finds out whether another program has changed the folder since the last comparison.
+        self.chunk_folder().map(|folder| folder.pin().list()).transpose()?;
         if self.has_all_chunks() {
             return Ok(());
         }

@@ -200,7 +200,7 @@ impl RaftTransport {
             oldest_batch: context.tables.unfinished_batches.oldest_of(self.node),
             lives: self.lives.clone(),
             confirmed_micros: context.clock.confirmed_micros().filter(|_| has_only_new_nodes),
-            disk_level: cluster.disk_level(self.node),
+            disk_level: cluster.disk_level(self.node).min(highest_known_level(cluster.version)),
             sync_ms: self.sync_times.typical_ms(self.node),
         });
         self.put((to, MessageClass::Control), frame);
@@ -270,10 +270,10 @@ impl RaftTransport {
         context.published.publish_slow_disks(self.sync_times.slow_nodes(is_heard));
     }
 
-    /// Publishes how full the disk of this node is, as far as all nodes can decode it. Returns whether that has changed.
+    /// Publishes how full the disk of this node is. Returns whether that has changed.
     fn publish_disk_level(&self, context: &NodeContext) -> bool {
         let cluster = context.published.cluster();
-        let level = if cluster.version >= VersionRange::AFTER_SECOND_RELEASE && context.lacks_space() {
+        let level = if context.lacks_space() {
             DiskLevel::Full
         } else if cluster.version >= VersionRange::AFTER_FIRST_RELEASE {
             context.disk_gauge.poll(context.clock.time_since_boot(), &context.read_pool)
@@ -470,6 +470,15 @@ impl RaftTransport {
     /// Writes the incarnations again if their record is older than `floor`, so that the log can be truncated.
     pub(crate) fn rewrite_records_before(&mut self, floor: Lsn) {
         self.starts_changed |= self.starts_at < floor && self.peers.incarnations().next().is_some();
+    }
+}
+
+/// Returns the highest level of a disk that all nodes of a cluster with this version can decode.
+fn highest_known_level(version: u32) -> DiskLevel {
+    match version {
+        VersionRange::AFTER_SECOND_RELEASE.. => DiskLevel::Full,
+        VersionRange::AFTER_FIRST_RELEASE => DiskLevel::NearlyFull,
+        _ => DiskLevel::Roomy,
     }
 }
 

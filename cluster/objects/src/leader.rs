@@ -115,7 +115,7 @@ pub(crate) async fn collect_garbage(context: &Context) {
         let (removed, delay_us) =
             (context.removed_nodes(), context.local.settings.release_delay.as_micros() as u64);
         context.index.run_task(Freshness::Local, move |it| {
-            Ok(contents::release_due(it, it.now_us().saturating_sub(delay_us), &removed)?
+            Ok(contents::release_due(it, it.expiry_us.saturating_sub(delay_us), &removed)?
                 || copies::forget_nodes(it, &removed)?)
         })
     };

@@ -236,7 +236,10 @@ fn store_holders(transaction: &mut KvTransaction, key: &[u8], holders: &[Holder]
         [] => transaction.delete(key.to_vec()),
         _ => transaction.put(key.to_vec(), encode(&holders)?),
     }
-    .map_err(sql_error)
+    .map_err(sql_error)?;
+    // A job that frees a full disk may need a lock first. The number of locks is limited.
+    transaction.count_as_deletion();
+    Ok(())
 }
 
 impl Entry {

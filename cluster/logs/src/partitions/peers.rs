@@ -123,6 +123,7 @@ impl Partitions {
         let have_nodes_changed = self.follow_live_nodes();
         let local = self.local();
         let is_round = self.ticks.is_multiple_of(ROUND_TICKS);
+        let cluster = self.context.published.cluster();
         self.awake_leaders = 0;
         for group in self.driver.begin_tick() {
             let Some(partition) =
@@ -130,6 +131,7 @@ impl Partitions {
             else {
                 continue;
             };
+            partition.replica.follow_disks(&cluster);
             let is_live = |node| node == local || self.live_nodes.contains(&node);
             let is_awake = self.driver.tick(&mut partition.replica, is_live);
             self.awake_leaders += usize::from(is_awake && partition.replica.is_leader());

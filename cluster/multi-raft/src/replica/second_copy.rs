@@ -3,11 +3,12 @@
 //! Of two replicas, only one votes, because two voters would stop at the loss of either. Raft would then commit each
 //! entry with one copy. So the leader does not count its own copy until the learner has the entry too.
 //!
-//! If the learner fails, the leader goes on alone until the learner has caught up, as a leader of Kafka does without a
-//! follower that is out of sync. The learner cannot be elected, so this decision needs no agreement.
+//! If the learner fails or its disk is slow, the leader goes on alone until the learner has recovered, as a leader of
+//! Kafka does without a follower that is out of sync. The learner cannot be elected, so this decision needs no agreement.
 
 use std::collections::VecDeque;
 
+use api::Cluster;
 use core_types::NodeId;
 
 use super::RaftReplica;
@@ -21,6 +22,8 @@ const LAG_MAX: u64 = 100;
 pub(super) struct SecondCopy {
     /// `true` while the leader does not wait for the learner.
     is_given_up: bool,
+    /// `true` while the learner's disk is slow, and that of the leader is not.
+    is_slow: bool,
     /// Index of the learner's last entry at the last call of [`RaftReplica::follow_learner`].
     matched: u64,
     /// Number of ticks for which entries have waited without any progress of the learner.
@@ -83,9 +86,16 @@ impl RaftReplica {
         // learner would stall the writes again and again.
         if missing == 0 || has_advanced {
             self.second_copy.silent_ticks = 0;
-            self.second_copy.is_given_up &= missing > LAG_MAX;
+            self.second_copy.is_given_up &= missing > LAG_MAX || self.second_copy.is_slow;
         }
         self.report_copies();
+    }
+
+    /// Stops waiting for a learner whose disk is slow. The next tick releases the entries that wait for it.
+    pub(super) fn follow_disk_of_learner(&mut self, cluster: &Cluster) {
+        let is_slow = |(learner, _)| cluster.has_slow_disk(learner) && !cluster.has_slow_disk(self.node);
+        self.second_copy.is_slow = self.only_learner().is_some_and(is_slow);
+        self.second_copy.is_given_up |= self.second_copy.is_slow;
     }
 
     /// Stops waiting for a learner that has been silent for too long. Also releases the entries that have waited for a

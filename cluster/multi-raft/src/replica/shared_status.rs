@@ -68,8 +68,9 @@ impl RaftReplica {
             && !self.has_majority(|node| cluster.is_live(node) && has_room(node))
     }
 
-    /// Publishes [`ReplicaShared::lacks_room`].
-    pub fn publish_lack_of_room(&self, cluster: &Cluster) {
+    /// Publishes [`ReplicaShared::lacks_room`], and notes a slow learner. Must be called before each tick.
+    pub fn follow_disks(&mut self, cluster: &Cluster) {
+        self.follow_disk_of_learner(cluster);
         self.shared.lacks_room.store(self.lacks_room(cluster), Ordering::Relaxed);
     }
 

@@ -74,7 +74,10 @@ impl Heartbeat {
     }
 
     fn write(&self, transaction: &mut KvTransaction, key: &[u8], epoch: u64) -> SqlResult<()> {
-        transaction.put(key.to_vec(), encode(&Beat { epoch, time_ms: self.now_ms() })?).map_err(sql_error)
+        transaction.put(key.to_vec(), encode(&Beat { epoch, time_ms: self.now_ms() })?).map_err(sql_error)?;
+        // Otherwise a full disk would make this process seem dead, and take the locks from its sessions.
+        transaction.count_as_deletion();
+        Ok(())
     }
 
     /// Lets `transaction` commit only with a recent beat, and returns the epoch.

@@ -76,6 +76,8 @@ class Probe:
         self.execute("CREATE TABLE sampled AS SELECT n::text AS value FROM generate_series(1, 60) n")
         self.execute(f"INSERT INTO sampled VALUES ('{value[:100]}'); ANALYZE sampled")
         yield
+        # Tools for migrations take such a lock first.
+        self.execute("SELECT pg_advisory_xact_lock(1)")
         self.execute("DELETE FROM sampled WHERE length(value) > 2")
         self.execute("DROP DATABASE dropped")
         self.execute("DROP TABLE dropped; TRUNCATE truncated")

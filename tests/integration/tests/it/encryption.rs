@@ -282,12 +282,11 @@ fn the_old_data_key_stays_while_a_file_is_away() {
         assert_eq!(put.unwrap().0, 200);
     }
 
-    // The folder is an empty mount point while the key is rotated.
+    // The device of the folder goes away under the running node, and leaves an empty mount point.
+    operate(&server, &["check", "files"]);
     let (chunks, away) = (server.data().join("chunks"), server.scratch().join("away"));
-    server.kill();
     fs::rename(&chunks, &away).unwrap();
     fs::create_dir(&chunks).unwrap();
-    server.restart();
     operate(&server, &["encryption", "rotate"]);
     write(&server, 0..1);
     eventually("the rotation waits for the chunk", LIMIT, || {

@@ -59,6 +59,24 @@ fn a_learner_whose_disk_hangs_stops_the_writes_only_once() {
 }
 
 #[test]
+fn the_voter_does_not_wait_for_a_learner_while_its_disk_is_slow() {
+    let mut cluster = pair(5);
+    cluster.node(1).shared().published.publish_slow_disks(vec![NodeId(2)]);
+    for number in 1..=3 {
+        // The learner catches up after each entry, which must not make the voter wait for it again.
+        cluster.run_ticks(2);
+        let answer = cluster.propose(1, number);
+        while cluster.step(1, true) | cluster.step(2, false) {}
+        assert!(answer.result_now().is_ok(), "entry {number}");
+    }
+
+    cluster.node(1).shared().published.publish_slow_disks(Vec::new());
+    cluster.run_ticks(2);
+    cluster.tally(1, 4);
+    check_waits_for_learner(&mut cluster, 5);
+}
+
+#[test]
 fn a_voter_that_starts_without_its_learner_goes_on_alone() {
     let mut cluster = pair(4);
     (1..=2).for_each(|id| cluster.crash(id));

@@ -12,7 +12,7 @@ use super::three_nodes;
 use crate::{
     harness::{
         Server, ServerOptions, TestDir,
-        backups::BackupTarget,
+        backups::{BackupTarget, names_in},
         cluster::{LIMIT, await_health, await_problem},
         eventually, http,
         probes::{Probes, SMALL, selected_protocols},
@@ -130,9 +130,22 @@ fn a_single_node_keeps_its_data_while_its_clock_is_40_days_ahead() {
     need_python!();
     let mut node = ServerOptions::new("promise-clock").with_shifted_clock().flags(&FREQUENT_EXPIRY).start();
     let mut probes = Probes::fill(slice::from_ref(&node));
+    // A running download may still need the chunk of a deleted object.
+    let chunks = || names_in(&node.data().join("chunks"));
+    let object = "x".repeat(LARGER_THAN_INLINE);
+    for (method, path, body) in
+        [("PUT", "/gone", ""), ("PUT", "/gone/key", &object), ("DELETE", "/gone/key", "")]
+    {
+        let length = body.len().to_string();
+        let answer =
+            http::request_with_body(node.address("s3"), (method, path), &[("content-length", &length)], body);
+        assert!(answer.unwrap().0 < 300);
+    }
+    let before = chunks();
     node.shift_clock(40 * DAY_S);
     // Nothing shows that a search for expired data has found none.
     thread::sleep(Duration::from_secs(2));
+    assert_eq!(chunks(), before);
     node.kill();
     node.restart();
     probes.run(json!(["write_unless_signed", SMALL]));
