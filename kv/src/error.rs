@@ -25,6 +25,8 @@ pub enum KvError {
     TooLarge(String),
     /// The group cannot serve the request now. Nothing has changed.
     Unavailable(String),
+    /// Too many replicas have a full disk to store new data. Nothing has changed.
+    DiskFull,
     /// The commit may have taken effect, or may still do so.
     OutcomeUnknown(String),
     /// The store has failed.
@@ -40,6 +42,7 @@ impl fmt::Display for KvError {
             KvError::LockTimeout => "the wait for a lock has timed out",
             KvError::Cancelled => "the commit was cancelled",
             KvError::SnapshotTooOld => "the snapshot is older than the history",
+            KvError::DiskFull => api::FULL_REPLICAS,
             KvError::TooLarge(message) | KvError::Unavailable(message) | KvError::OutcomeUnknown(message) => {
                 message
             }
@@ -53,7 +56,13 @@ impl std::error::Error for KvError {}
 impl From<Error> for KvError {
     /// Converts the error of a request that has changed nothing.
     fn from(error: Error) -> KvError {
-        if is_temporary(&error) { KvError::Unavailable(error.message.into()) } else { KvError::Failed(error) }
+        if error.message == api::FULL_REPLICAS {
+            KvError::DiskFull
+        } else if is_temporary(&error) {
+            KvError::Unavailable(error.message.into())
+        } else {
+            KvError::Failed(error)
+        }
     }
 }
 

@@ -22,6 +22,7 @@ use crate::{
         transaction::IndexTransaction,
         uploads,
     },
+    release_clock::ReleaseClock,
 };
 
 /// Time between two steps of the moves.
@@ -111,12 +112,12 @@ fn plan(cluster: &Cluster) -> Option<CatalogCommand> {
 
 /// Releases deleted content, and forgets removed nodes, until it is dropped.
 pub(crate) async fn collect_garbage(context: &Context) {
+    let release_clock = Mutex::new(ReleaseClock::new(context.local.settings.release_delay));
     let step = || {
-        let (removed, delay_us) =
-            (context.removed_nodes(), context.local.settings.release_delay.as_micros() as u64);
+        let until_us = release_clock.lock().due_until_us(&context.host.clock);
+        let removed = context.removed_nodes();
         context.index.run_task(Freshness::Local, move |it| {
-            Ok(contents::release_due(it, it.expiry_us.saturating_sub(delay_us), &removed)?
-                || copies::forget_nodes(it, &removed)?)
+            Ok(contents::release_due(it, until_us, &removed)? || copies::forget_nodes(it, &removed)?)
         })
     };
     repeat(context, GARBAGE_INTERVAL, step).await;

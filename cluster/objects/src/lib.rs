@@ -43,6 +43,7 @@ mod policy;
 mod reader;
 mod records;
 mod registration;
+mod release_clock;
 mod repairer;
 mod settings;
 mod store;

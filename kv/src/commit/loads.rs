@@ -97,7 +97,7 @@ impl<'a> Committer<'a> {
             let entry = Entry::Load(Load {
                 transaction: self.attempt.transaction,
                 // Garbage collection compares this time with timestamps, which may be ahead of the clock.
-                time_us: node.clock.wall_micros().max(node.latest() + 1),
+                time_us: node.time_us().max(node.latest() + 1),
                 checked_at: self.checked_at.max(node.latest()),
                 prefix,
                 part: earlier.as_ref().map_or(0, |keys| keys.entries),

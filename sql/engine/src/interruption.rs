@@ -111,9 +111,7 @@ pub(crate) fn sql_error(error: KvError) -> SqlError {
             SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, "the outcome of the commit is unknown")
                 .with_detail(reason)
         }
-        KvError::Failed(cause) if cause.message == api::FULL_REPLICAS => {
-            SqlError::new(SqlState::DISK_FULL, cause.message)
-        }
+        KvError::DiskFull => SqlError::new(SqlState::DISK_FULL, error.to_string()),
         KvError::Failed(cause) => SqlError::new(SqlState::DATA_CORRUPTED, cause.to_string()),
         KvError::WouldBlock => SqlError::internal("a read would have to wait for the disk"),
     }

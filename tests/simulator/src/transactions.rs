@@ -290,7 +290,10 @@ impl<N: SimulatedNode> Simulation<N> {
             Err(Failure::Store(KvError::Conflict)) => CoveragePoint::Conflict,
             Err(Failure::Store(KvError::Deadlock)) => CoveragePoint::Deadlock,
             Err(Failure::Store(KvError::SnapshotTooOld)) => CoveragePoint::SnapshotTooOld,
-            Err(Failure::GaveUp | Failure::Store(KvError::Unavailable(_) | KvError::OutcomeUnknown(_))) => {
+            Err(
+                Failure::GaveUp
+                | Failure::Store(KvError::Unavailable(_) | KvError::DiskFull | KvError::OutcomeUnknown(_)),
+            ) => {
                 return;
             }
             Err(Failure::Store(KvError::Failed(_))) if !is_disk_intact => return,
