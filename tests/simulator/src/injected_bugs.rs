@@ -252,7 +252,9 @@ impl Bug {
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
         };
-        let has_leases = (Bug::LeaseOverPause..=Bug::VoteWhileSupporting).contains(&self);
+        // Only a reader that needs no confirmations is fast enough to overtake the timestamp of a commit.
+        let has_leases = (Bug::LeaseOverPause..=Bug::VoteWhileSupporting).contains(&self)
+            || self == Bug::MarkedAfterTimestamp;
         let random = Scenario { erases: false, jumps_far: true, has_leases, ..Scenario::of(seed, nodes) };
         let random = match self {
             // An election and a write must fit into the leader's pause, and a client must be patient enough to wait
