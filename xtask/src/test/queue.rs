@@ -25,9 +25,11 @@ const IDLE_CORES_MIN: f64 = 0.2;
 
 /// Each of these tests runs without others. Two saturate all cores themselves, and check that nodes still keep their timeouts.
 /// An upload of S3 passes each piece through several threads, so beside other tests it mostly waits for a core.
-pub(crate) const ALONE: [&str; 3] = [
+/// The test of a slow disk compares the latencies of two moments, so the load must be the same at both.
+pub(crate) const ALONE: [&str; 4] = [
     "it::isolation::the_costliest_requests_of_one_protocol_delay_no_other",
     "it::kafka::a_busy_producer_causes_no_election_and_ends_no_session",
+    "it::promises::partial_faults::clients_of_the_other_nodes_do_not_wait_for_a_slow_disk",
     "it::s3::large_objects_pass_with_and_without_tls_and_through_a_restore",
 ];
 
