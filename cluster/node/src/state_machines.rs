@@ -77,7 +77,8 @@ impl StateMachinesHandle {
     /// Checks that the disks and the memory have room for a proposal, and reserves its memory.
     fn admit(&self, group: GroupId, proposal: &Proposal) -> Result<MemoryReservation, Error> {
         let replica = self.context.group(group)?;
-        let (bytes, needed_room) = (proposal.entry.len(), room_for(proposal));
+        let bytes = proposal.entry.len();
+        let needed_room = room_for(proposal);
 
         // New data must not use up the last space of other nodes. The catalog is small, and the operator needs it to add nodes.
         let adds_data = needed_room >= DiskRoom::ForData && group != CATALOG_GROUP;
