@@ -70,8 +70,13 @@ impl Founding {
 
     /// Returns the reason to stop if a cluster expects its member at this address. No later start opens the directory then.
     pub(super) async fn wait_for_older_cluster(&self, node: &Node, disk: &Disk) -> ExitError {
-        let caller = runtime::time::timeout(DOUBT, self.caller.wait()).await;
-        let Some(caller) = caller.filter(|_| node.store().catalog.cluster().nodes.len() <= 1) else {
+        // The doubt ends as soon as a second node has joined, so that members of other clusters are rejected again.
+        let is_alone = || node.store().catalog.cluster().nodes.len() <= 1;
+        let wait = async {
+            while is_alone() && runtime::time::timeout(LOOPBACK_WAIT, self.caller.wait()).await.is_none() {}
+        };
+        runtime::time::timeout(DOUBT, wait).await;
+        let Some(caller) = self.caller.get().filter(|_| is_alone()) else {
             self.is_settled.store(true, Ordering::Relaxed);
             return std::future::pending().await;
         };
