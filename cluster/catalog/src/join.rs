@@ -81,6 +81,9 @@ pub enum JoinResponse {
         /// Id of the disk of the node that received the request.
         host_uuid: u128,
     },
+    /// The sender is a member of one cluster, and the receiver has founded another one in an empty directory. Either the
+    /// receiver has lost its disk, or the sender has a wrong address. Only the sender knows which is true.
+    FoundedAnother,
 }
 
 /// Decision about a [`JoinRequest`].
@@ -520,7 +523,7 @@ mod tests {
 
             let peers = peers.into_iter().map(|(id, ip, port)| (NodeId(id), SocketAddr::from((ip, port))));
             let welcome = JoinResponse::Accepted { cluster, node: NodeId(node), peers: peers.collect() };
-            for response in [welcome, JoinResponse::Removed(names.0.clone()), JoinResponse::Rejected(names.0), JoinResponse::Retry(names.1), JoinResponse::NotInCluster { host_uuid }] {
+            for response in [welcome, JoinResponse::Removed(names.0.clone()), JoinResponse::Rejected(names.0), JoinResponse::Retry(names.1), JoinResponse::NotInCluster { host_uuid }, JoinResponse::FoundedAnother] {
                 prop_assert_eq!(JoinResponse::decode(&response.encode()), Ok(response));
             }
         }

@@ -1,26 +1,22 @@
 //! Keeps a node that has lost its disk from founding a second cluster.
 //!
-//! A node with an empty directory founds a cluster, unless `--join` leads it to one. The first node of an existing cluster does the same
-//! if its disk is not mounted. Only the calls of its former peers tell the two cases apart. So a founder listens for such
-//! calls before it serves clients, and stops if one arrives.
+//! A node with an empty directory founds a cluster, unless `--join` leads it to one. The first node of an existing
+//! cluster does the same if its disk is not mounted. Only the calls of its former peers tell the two cases apart. So a
+//! founder listens for such calls before it serves clients, and stops if one arrives.
 //!
 //! The founder cannot check who calls, because it has lost the certificates too. A stranger must not be able to stop a
 //! node for good, so calls count only during the first minutes of a cluster, and only until a second node joins.
 
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
-use node::{JoinRequest, Node};
+use node::Node;
 use runtime::Disk;
 use tokio::sync::SetOnce;
 
-use crate::{
-    exit::{ExitError, ExitReason},
-    protocols::Protocol,
-};
+use crate::exit::{ExitError, ExitReason};
 
 /// Time for which a founder waits for calls, on an address that other machines reach. It exceeds their longest pause.
 const NETWORK_WAIT: Duration = Duration::from_millis(2_500);
@@ -35,28 +31,16 @@ pub(crate) struct Founding {
     address: SocketAddr,
     /// Address of the first caller that has expected a member of its cluster here.
     caller: SetOnce<IpAddr>,
-    /// `true` once calls no longer stop the node.
-    is_settled: AtomicBool,
 }
 
 impl Founding {
     pub(super) fn at(address: SocketAddr) -> Founding {
-        Founding { address, caller: SetOnce::new(), is_settled: AtomicBool::new(false) }
+        Founding { address, caller: SetOnce::new() }
     }
 
     pub(super) fn on_foreign_member(&self, caller: SocketAddr) {
         // Only the first caller is named.
         let _ = self.caller.set(caller.ip());
-    }
-
-    /// Notes a request to join from a member of another cluster than `own_cluster`. Such a request gets through if the
-    /// certificates or their secret have outlasted the disk. Returns `true` if the request must not be rejected, because its sender would then
-    /// stop in place of this node.
-    pub(super) fn yields_to(&self, request: &JoinRequest, own_cluster: u128) -> bool {
-        let is_foreign = request.identity.is_some_and(|(cluster, _)| cluster != own_cluster);
-        let caller = request.addresses.get(Protocol::Node.name());
-        let caller = caller.filter(|_| is_foreign && !self.is_settled.load(Ordering::Relaxed));
-        caller.inspect(|caller| self.on_foreign_member((**caller).into())).is_some()
     }
 
     /// Waits until former peers must have called. On the default address it does not wait, because each store on a laptop
@@ -70,14 +54,8 @@ impl Founding {
 
     /// Returns the reason to stop if a cluster expects its member at this address. No later start opens the directory then.
     pub(super) async fn wait_for_older_cluster(&self, node: &Node, disk: &Disk) -> ExitError {
-        // The doubt ends as soon as a second node has joined, so that members of other clusters are rejected again.
-        let is_alone = || node.store().catalog.cluster().nodes.len() <= 1;
-        let wait = async {
-            while is_alone() && runtime::time::timeout(LOOPBACK_WAIT, self.caller.wait()).await.is_none() {}
-        };
-        runtime::time::timeout(DOUBT, wait).await;
-        let Some(caller) = self.caller.get().filter(|_| is_alone()) else {
-            self.is_settled.store(true, Ordering::Relaxed);
+        let caller = runtime::time::timeout(DOUBT, self.caller.wait()).await;
+        let Some(caller) = caller.filter(|_| node.store().catalog.cluster().nodes.len() <= 1) else {
             return std::future::pending().await;
         };
 

@@ -295,6 +295,7 @@ impl JoinAttempt<'_> {
             for address in addresses {
                 self.join_request.now_us = self.clock.wall_micros();
                 let late_at = self.clock.time_since_boot() + LATE_ANSWER;
+                let is_former_peer = former_peers.values().any(|it| *it == address);
                 match send_join_request(address, &self.certificates, &self.join_request, answer_ms).await {
                     Ok(JoinResponse::Accepted { cluster, node, peers }) => {
                         return JoinOutcome::Accepted { cluster, node, peers };
@@ -310,10 +311,16 @@ impl JoinAttempt<'_> {
                     Ok(JoinResponse::Rejected(why)) => rejection = Some(join_rejected(address, &why)),
                     Ok(JoinResponse::Removed(why)) => rejection = Some(node_removed(address, &why)),
                     // That peer has lost its disk, and founded a cluster. It stops once this node runs and calls it.
-                    Err(RequestError::ForeignCluster(why))
-                        if former_peers.values().any(|it| *it == address) =>
-                    {
-                        unreachable = Some(why)
+                    Ok(JoinResponse::FoundedAnother) if is_former_peer => {
+                        unreachable = Some(format!("the peer at {address} has founded a second cluster"))
+                    }
+                    Err(RequestError::ForeignCluster(why)) if is_former_peer => unreachable = Some(why),
+                    Ok(JoinResponse::FoundedAnother) => {
+                        let cluster = self.join_request.identity.map_or(0, |(cluster, _)| cluster);
+                        let why = format!(
+                            "the data directory belongs to cluster {cluster:032x}, not to that node's"
+                        );
+                        rejection = Some(join_rejected(address, &why))
                     }
                     Err(RequestError::ForeignCluster(why)) => {
                         rejection = Some(ExitError::new(ExitReason::Data, why))

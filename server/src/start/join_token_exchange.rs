@@ -63,9 +63,8 @@ impl PeerAuthorizer for JoinTokenAuthorizer {
         match &request[..] {
             _ if self.is_isolated.load(Ordering::Relaxed) => {}
             moved_peers::REQUEST => responder.send(self.location.clone()),
-            _ if self.founder_yields_to(&request) => {
-                let why = "that node has founded a second cluster in an empty directory".to_owned();
-                responder.send(JoinResponse::Retry(why).encode().into());
+            _ if self.founding.is_some() && self.is_from_other_cluster(&request) => {
+                responder.send(JoinResponse::FoundedAnother.encode().into());
             }
             _ => self.inner.on_request(request, responder),
         }
@@ -87,11 +86,11 @@ impl PeerAuthorizer for JoinTokenAuthorizer {
 }
 
 impl JoinTokenAuthorizer {
-    fn founder_yields_to(&self, request: &[u8]) -> bool {
-        self.founding.as_ref().is_some_and(|founding| {
-            JoinRequest::decode(request)
-                .is_ok_and(|request| founding.yields_to(&request, self.hello().cluster))
-        })
+    /// Returns whether `request` is a join request from a member of another cluster. That member has a valid certificate
+    /// if both clusters use the same certificate files, or the same token for a new cluster.
+    fn is_from_other_cluster(&self, request: &[u8]) -> bool {
+        let identity = JoinRequest::decode(request).ok().and_then(|request| request.identity);
+        identity.is_some_and(|(cluster, _)| cluster != self.hello().cluster)
     }
 
     fn secret_for(&self, token: &JoinToken, now_s: u64) -> Result<[u8; 32], String> {

@@ -172,6 +172,9 @@ impl PeerNetwork {
                 Ok(JoinResponse::NotInCluster { .. }) => {
                     tracing::warn!("the node at {address} does not belong to a cluster")
                 }
+                Ok(JoinResponse::FoundedAnother) => {
+                    tracing::warn!("the peer at {address} has founded a second cluster")
+                }
                 Err(why) => tracing::info!("{why}"),
             }
         }

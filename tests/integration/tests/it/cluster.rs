@@ -282,6 +282,10 @@ fn a_node_that_may_not_join_reports_the_reason() {
     let misdirected = launch("join-misdirected", certificates.path(), "b", Some(other.node())).over(&data);
     let (code, output) = misdirected.refused();
     assert!(code == 65 && output.contains("belongs to cluster"), "{code}: {output}");
+    assert!(
+        tool(&["status", "--wait", "60"], other.http()).0,
+        "a wrong address must not stop the other cluster"
+    );
 
     let foreign_certificates = self::certificates("join-strangers");
     let foreign_node = launch("join-stranger", foreign_certificates.path(), "b", Some(first.node()));
