@@ -496,7 +496,7 @@ impl StateMachine for KvMachine {
         self.node.locks.on_notification(sender, note, self.node.latest())
     }
 
-    /// A replaced leader grants locks that mean nothing, but the checks and the fence of each commit cover that.
+    /// A deposed leader may still grant a lock. That is safe, because each commit is validated and fenced anyway.
     fn confirms_notifications(&self) -> bool {
         false
     }

@@ -50,8 +50,8 @@ use crate::{
     settings::Settings,
 };
 
-/// Tells the next run of a restarting process that no chunk is missing. Clients are locked out from a fence to the next
-/// complete restore point, which must not have to wait until millions of chunks are compared again.
+/// Tells the next run of a restarting process that no chunk is missing. A planned promotion locks clients out until
+/// the next complete restore point, which must not wait for another comparison of millions of chunks.
 const HAD_ALL_CHUNKS: &str = "had all chunks";
 
 /// Tells the operator what to do if a damaged or unreadable file prevents the start.

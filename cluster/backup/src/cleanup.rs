@@ -82,8 +82,8 @@ struct PieceSearch<'a> {
 }
 
 impl<'a> PieceSearch<'a> {
-    /// Puts the names of the pieces with a wrong size into `damaged`, also if the search fails afterwards. They count as
-    /// missing.
+    /// Finds the unused and the missing pieces of `node`. A piece with a wrong size counts as missing. Its name goes into
+    /// `damaged`, even if the search fails afterwards.
     async fn run(
         target: &'a Target,
         node: NodeId,

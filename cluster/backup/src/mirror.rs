@@ -67,8 +67,7 @@ impl Mirror {
     /// Returns all files of a part. Downloads only the lists that the previous call has not needed.
     pub(crate) async fn files_of(&mut self, target: &Target, part: &Part) -> Result<PartFiles, Error> {
         let new = part.lists.iter().filter(|list| !self.lists.contains_key(list));
-        let copies = self.keeps_lists.then(|| self.disk.clone());
-        let copies = copies.as_ref();
+        let copies = self.keeps_lists.then_some(&self.disk);
         let reads = Vec::from_iter(new.map(|list| async move {
             match copies {
                 Some(disk) => (list, list.read_and_keep(target, part.node, disk).await),

@@ -47,7 +47,7 @@ pub struct Uploader {
     stored: Option<BTreeSet<String>>,
     /// During a cleanup, the names of the pieces that it must keep.
     spared: Option<BTreeSet<String>>,
-    /// The pieces in which the last cleanup has found a wrong size, until a point has uploaded those that it needs.
+    /// Names of the pieces that had a wrong size in the last cleanup. The next successful upload empties this set.
     damaged: BTreeSet<String>,
     /// See [`Uploader::take_total_loss`].
     has_lost_all: bool,
@@ -142,7 +142,7 @@ impl Uploader {
     }
 
     /// Ends a cleanup. The next point lists the pieces, so that one that somebody has deleted is uploaded again.
-    /// So are the `damaged` pieces, although the target lists their names.
+    /// It also uploads the `damaged` pieces again, although the target lists their names.
     pub(crate) fn end_cleanup(&mut self, damaged: BTreeSet<String>) {
         (self.spared, self.stored) = (None, None);
         self.damaged = damaged;

@@ -402,7 +402,7 @@ impl<'a> Planner<'a> {
             return None;
         }
         // A lost node keeps its vote until another one can take it. Two live voters of three are safer than one of one.
-        // But a node that is decommissioned takes along the replicas that nobody has asked for.
+        // Only a decommission may shrink the set, and never below a replication factor that the user has set.
         let may_shrink =
             wanted.iter().any(|node| is_in(&self.cluster.nodes, *node, NodeState::Decommissioning));
         let demanded = family.replication_factor.map_or(1, |_| asked);

@@ -304,8 +304,8 @@ impl Node {
         self.shared().objects.iter().all(|objects| objects.incomplete_volumes(&cluster).is_empty())
     }
 
-    /// Lets the chunks count for restore points before they are compared. The previous run of this process must have
-    /// [had them all](Node::has_all_chunks) at its end.
+    /// Lets restore points rely on this node's chunks before it has compared them with the index of objects.
+    /// [`Node::has_all_chunks`] must have been true just before the process restarted.
     pub fn trust_chunks(&self) {
         self.shared().objects.iter().for_each(|objects| objects.inherit_comparison());
     }

@@ -9,8 +9,8 @@ pub fn has_majority_of_voters(group: &ReplicaStatus, is_present: &dyn Fn(NodeId)
     has_majority(&group.members.voters, is_present) && has_majority(&group.outgoing_voters, is_present)
 }
 
-/// Returns whether more than half of `replicas` are present, or `replicas` is empty. Each write that a majority has
-/// confirmed is then on a present replica.
+/// Returns whether more than half of `replicas` are present, or `replicas` is empty. Any two majorities overlap, so
+/// at least one present replica then has each committed write.
 pub(crate) fn has_majority<'a>(
     replicas: impl IntoIterator<Item = &'a NodeId>,
     is_present: &dyn Fn(NodeId) -> bool,

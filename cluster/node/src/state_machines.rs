@@ -80,7 +80,8 @@ impl StateMachinesHandle {
         let bytes = proposal.entry.len();
         let needed_room = room_for(proposal);
 
-        // New data must not use up the last space of other nodes. The catalog is small, and the operator needs it to add nodes.
+        // New data must not use up the last space of other nodes. The catalog is exempt, because it is small, and the
+        // operator needs it to add nodes.
         let adds_data = needed_room >= DiskRoom::ForData && group != CATALOG_GROUP;
         if adds_data && replica.lacks_room.load(Ordering::Relaxed) {
             return Err(Error::busy(api::FULL_REPLICAS));

@@ -16,7 +16,7 @@ const MAX_VANISHED: usize = 100;
 pub(crate) struct Comparison {
     /// The volumes that are not compared yet. `None` until the repairer has begun.
     remaining: Option<BTreeSet<u32>>,
-    /// `true` while the result of the previous run of this process stands for this comparison.
+    /// `true` while all volumes count as compared, because no chunk was missing just before the process restarted.
     is_inherited: bool,
     steps: u64,
     vanished: Vec<ChunkId>,
@@ -40,7 +40,7 @@ impl Comparison {
         self.is_inherited = false;
     }
 
-    /// Lets all volumes count as compared, until a repetition. The passes still run, and report what they miss.
+    /// Treats all volumes as compared until [`Comparison::repeat`]. The passes still run, and report missing chunks.
     pub(crate) fn inherit(&mut self) {
         self.is_inherited = true;
     }

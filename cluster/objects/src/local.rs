@@ -121,7 +121,7 @@ impl LocalObjects {
         *self.comparison() = Comparison::default();
     }
 
-    /// Lets the last comparison of the previous run of this process stand, which has found all chunks.
+    /// Treats all volumes as compared. The caller must know that no chunk was missing just before the process restarted.
     pub fn inherit_comparison(&self) {
         self.comparison().inherit();
     }

@@ -1,7 +1,7 @@
 //! Decides when the content of deleted objects has waited long enough for the downloads that may still read it.
 //!
-//! A jump of the clock to the future must not shorten this wait. But the time by which other data expires follows such a
-//! jump only after an hour, and a full disk would stay full for that long. So this clock follows after one wait.
+//! A jump of the clock to the future must not shorten this wait. [`Clock::expiry_micros`] ignores such a jump for an
+//! hour, but a full disk would stay full for that long. So this clock ignores a jump only for the length of the wait.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ pub(crate) struct ReleaseClock {
     delay: Duration,
     /// Distance by which the wall clock was ahead of [`Clock::expiry_micros`] at the last call, in microseconds.
     ahead_us: u64,
-    /// Time since boot at which the last jump is one wait old.
+    /// Time since boot until which the last jump is ignored: `delay` after it was noticed.
     follows_at: Duration,
 }
 

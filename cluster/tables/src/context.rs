@@ -476,7 +476,7 @@ impl TablesContext {
         self.check_room(if adds_data { DiskRoom::ForData } else { DiskRoom::ForDeletions })
     }
 
-    /// Fails as busy if the disks of half of the owners of a partition are full. Paxos acceptors store whatever their
+    /// Returns `Busy` if at least half of a partition's replicas have a full disk. Paxos acceptors store whatever their
     /// proposer sends, so a conditional write would use up the space that they need for deletions.
     pub(crate) fn check_room_of_owners(&self, table: TableId, token: Token) -> Result<(), Error> {
         let cluster = self.published.cluster();

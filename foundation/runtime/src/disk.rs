@@ -99,7 +99,7 @@ impl Disk {
     /// Works like [`Disk::real`], for a directory with a known name in a place where other users may write too.
     ///
     /// # Errors
-    /// If `root` is a link, or belongs to another user.
+    /// Fails if `root` is a symbolic link, or belongs to another user.
     pub fn private(root: impl Into<PathBuf>) -> Result<Disk, DiskError> {
         let root = real::RootDirectory::open(root.into())?;
         root.make_private()?;

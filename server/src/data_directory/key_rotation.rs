@@ -195,7 +195,7 @@ impl KeyRotation {
             .keys
             .finish_rotation_if(&self.disk, || node.map_or(Ok(()), |node| node.check_completeness()))
         {
-            // The node is still comparing its chunks, which is no fault. The last file counts until then.
+            // The node is still comparing its chunks, which is no fault. One outdated file keeps the rotation open.
             Err(cause) if cause.message == node::COMPARING_CHUNKS => Ok(Some(1)),
             finished => finished.map(Some),
         }

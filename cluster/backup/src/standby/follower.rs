@@ -383,7 +383,7 @@ impl Follower {
         }
         let promoted = PromotedNode { url: self.standby.target.url().to_owned(), locality, join };
         notes::save(&disk, notes::PROMOTED, &promoted)?;
-        // These files no longer count, so a failure does no harm.
+        // Nothing reads these files any more, so a failure to remove them does no harm.
         let _ = file_list::remove_copies(disk.below(), &[]);
         let _ = notes::remove(&disk, notes::FOLLOWER);
         Ok(())

@@ -11,7 +11,7 @@ const INTERVAL_MAX: Duration = Duration::from_secs(5);
 /// Time for which the pauses stay short after a sign of a promotion.
 const PROMOTION_TIME: Duration = Duration::from_secs(60);
 
-/// Predicts when the next point or the next step of a promotion appears. All times count from the boot.
+/// Predicts when the target gets the next restore point or the next step of a promotion. All times are since boot.
 #[derive(Default)]
 pub(super) struct Pacing {
     next_point_at: Duration,

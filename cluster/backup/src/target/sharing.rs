@@ -15,7 +15,7 @@ pub(crate) const PIECES_PREFIX: &str = "node-";
 const SETGID: u32 = 0o2000;
 const STICKY: u32 = 0o1000;
 
-/// Says which other users may use a directory. By default, none may.
+/// Says which other users of the machine may read and write a backup directory. By default, only its owner may.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Sharing {
     with_group: bool,

@@ -210,7 +210,7 @@ impl Partitions {
         let in_sync = self.context.leader(group).map(|leader| leader.in_sync).unwrap_or_default();
         let mut suitable = self.other_voters(group);
         suitable.retain(|node| in_sync.contains(node) && serves(node));
-        // Two unfit nodes would pass the leadership back and forth.
+        // Two nodes with slow or full disks would pass the leadership back and forth.
         suitable.retain(|node| !(cluster.is_unfit_to_lead(*node) && cluster.is_unfit_to_lead(cluster.local)));
 
         let Some(partition) = self.replicas.get_mut(&group).filter(|_| !suitable.is_empty()) else {

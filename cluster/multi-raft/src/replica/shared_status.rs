@@ -74,7 +74,8 @@ impl RaftReplica {
         self.shared.lacks_room.store(self.lacks_room(cluster), Ordering::Relaxed);
     }
 
-    /// Returns whether most voters count, or this replica knows no voters yet. A joint configuration needs both majorities.
+    /// Returns whether `counts` is true for a majority of the voters, or this replica knows no voters yet. A joint
+    /// configuration needs a majority of the old voters and of the new ones.
     pub(super) fn has_majority(&self, counts: impl Fn(NodeId) -> bool) -> bool {
         let members = &self.core.store().conf_state;
         [&members.voters, &members.voters_outgoing].into_iter().all(|voters| {

@@ -22,8 +22,8 @@ impl EventLoop {
         drop(resigned_until);
 
         for (id, replica) in self.groups.iter_mut().filter(|(_, it)| it.is_leader() && !it.is_changing()) {
-            // Two unfit nodes would pass the leadership back and forth. But any leader is better than one whose WAL
-            // takes no more records.
+            // Two nodes with slow or full disks would pass the leadership back and forth. But any leader is better than
+            // one whose WAL takes no more records.
             let is_stalled = self.driver.stalled().contains(id);
             let is_better = |node| {
                 node != cluster.local

@@ -34,7 +34,7 @@ pub struct PointDescription {
     /// The other members of the cluster.
     pub absent_nodes: Vec<NodeId>,
     /// Names the data that may lack acknowledged writes, because too many of its replicas are absent or damaged. The
-    /// point is *complete* if there is none.
+    /// restore point is *complete* if this list is empty.
     pub gaps: Vec<String>,
 }
 

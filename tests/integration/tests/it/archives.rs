@@ -96,11 +96,7 @@ fn the_index_of_the_first_release_migrates_and_splits_between_kills() {
     for (number, lifetime_ms) in (0..1_500).step_by(100).enumerate() {
         let path = format!("/kills{}", if number == 0 { String::new() } else { format!("/{number}") });
         let body = "x".repeat(if number == 0 { 0 } else { 16_000 });
-        let headers = [("content-length", &*body.len().to_string())];
-        assert_eq!(
-            http::request_with_body(node.address("s3"), ("PUT", &path), &headers, &body).unwrap().0,
-            200
-        );
+        assert_eq!(http::send(node.address("s3"), "PUT", &path, &body).unwrap(), 200);
         thread::sleep(Duration::from_millis(lifetime_ms));
         node.kill();
         node.restart();

@@ -272,14 +272,7 @@ fn the_old_data_key_stays_while_a_file_is_away() {
     let mut server = start_encrypted("encryption-away");
     let object = "x".repeat(100_000);
     for (path, body) in [("/bucket", ""), ("/bucket/key", &object[..])] {
-        let length = body.len().to_string();
-        let put = http::request_with_body(
-            server.address("s3"),
-            ("PUT", path),
-            &[("content-length", &length)],
-            body,
-        );
-        assert_eq!(put.unwrap().0, 200);
+        assert_eq!(http::send(server.address("s3"), "PUT", path, body).unwrap(), 200);
     }
 
     // The device of the folder goes away under the running node, and leaves an empty mount point.

@@ -130,7 +130,7 @@ fn the_interrupted_download_of_a_keyspace_is_continued() {
     std::fs::remove_file(&folder).unwrap();
     std::fs::rename(&moved, &folder).unwrap();
 
-    // The repeated command takes over the folder, gets as far as the running point, and removes the folder.
+    // The repeated command finishes the download, starts the restored node, and removes the folder.
     check_exit(&backups.restore(&node, "shop", "copy"), 65, "the restore point has no keyspace shop");
 }
 

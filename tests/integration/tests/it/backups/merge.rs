@@ -28,11 +28,7 @@ fn a_merge_names_the_objects_whose_chunks_no_node_of_the_point_has() {
     let cluster = Cluster::start("merge-chunks", &["a", "b", "c"]);
     let s3 = cluster.nodes[0].address("s3");
     for (path, body) in [("/bucket", String::new()), ("/bucket/lost", "x".repeat(100_000))] {
-        let length = body.len().to_string();
-        assert_eq!(
-            http::request_with_body(s3, ("PUT", path), &[("content-length", &length)], &body).unwrap().0,
-            200
-        );
+        assert_eq!(http::send(s3, "PUT", path, &body).unwrap(), 200);
     }
     wait_until_healthy(&cluster.nodes[0]);
     for node in &cluster.nodes {

@@ -33,6 +33,12 @@ pub(crate) fn post_json(address: SocketAddr, path: &str, json: &str) -> io::Resu
     request_with_body(address, ("POST", path), &headers, json)
 }
 
+/// Sends `body` with its length as the only additional header, and returns the status of the response.
+pub(crate) fn send(address: SocketAddr, method: &str, path: &str, body: &str) -> io::Result<u16> {
+    let headers = [("content-length", &*body.len().to_string())];
+    request_with_body(address, (method, path), &headers, body).map(|(status, _)| status)
+}
+
 /// Works like [`request`], with a body. `headers` must contain its length.
 pub(crate) fn request_with_body(
     address: SocketAddr,

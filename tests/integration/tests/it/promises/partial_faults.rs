@@ -136,10 +136,7 @@ fn a_single_node_keeps_its_data_while_its_clock_is_40_days_ahead() {
     for (method, path, body) in
         [("PUT", "/gone", ""), ("PUT", "/gone/key", &object), ("DELETE", "/gone/key", "")]
     {
-        let length = body.len().to_string();
-        let answer =
-            http::request_with_body(node.address("s3"), (method, path), &[("content-length", &length)], body);
-        assert!(answer.unwrap().0 < 300);
+        assert!(http::send(node.address("s3"), method, path, body).unwrap() < 300);
     }
     let before = chunks();
     node.shift_clock(40 * DAY_S);
