@@ -18,6 +18,11 @@ const FOLDER: &str = "sql-temporary";
 /// Pieces of a file begin at multiples of this size. An encrypted file can then be read while it grows.
 const ALIGNMENT_BYTES: usize = 16;
 
+/// Size of a user's temporary files from which they are written to the device while they grow.
+const UNWRITTEN_BYTES_MAX: usize = 64 << 20;
+/// Size of such a write.
+const WRITE_BACK_BYTES: u64 = 256 << 10;
+
 /// The folder in which a node creates its temporary files.
 pub(crate) struct TemporaryFolder {
     disk: Disk,
@@ -100,8 +105,19 @@ impl TemporaryFile {
         bytes.resize(padded, 0);
         // The quota counts the pages of a disk in memory.
         unmeasured(|| self.file.write_at(bytes, offset)).map_err(file_error)?;
+        self.write_back(offset, offset + padded as u64)?;
         bytes.clear();
         Ok(Extent { file: self.clone(), offset, length })
+    }
+
+    /// Writes large files to the device in small steps. Otherwise the system collects gigabytes, and writes them at once.
+    /// The syncs of all protocols would wait for that. Small files never need to reach the device.
+    fn write_back(&self, from: u64, to: u64) -> SqlResult<()> {
+        let [from, to] = [from, to].map(|offset| offset - offset % WRITE_BACK_BYTES);
+        if from == to || self.quota.used() < UNWRITTEN_BYTES_MAX {
+            return Ok(());
+        }
+        self.file.write_back(from, to - from).map_err(file_error)
     }
 
     /// Counts `bytes` more, and returns their offset.

@@ -53,3 +53,19 @@ fn large_results_stream_and_their_files_are_encrypted_and_gone_after_a_kill() {
     program.tell("end");
     program.finish();
 }
+
+#[test]
+#[ignore = "cargo xtask test --long clients"]
+fn a_large_sort_leaves_few_unwritten_pages_that_could_delay_syncs() {
+    need_python!();
+    let flags = ["--set", "postgresql.query_memory_bytes=16777216"];
+    let server = ServerOptions::new("postgresql-large-sort").flags(&flags).start();
+    Program::start(&server, "postgresql/large_sort.py", &[]).finish();
+    eventually("the temporary files are closed", LIMIT, || open_files(&server).is_empty().then_some(()));
+    assert!(http::metric(server.http(), "holdfast_sql_spilled_bytes_total") > 4e8);
+
+    // The system counts the pages that were still unwritten when their file was deleted.
+    let counters = fs::read_to_string(format!("/proc/{}/io", server.pid())).unwrap();
+    let unwritten = counters.lines().find_map(|line| line.strip_prefix("cancelled_write_bytes: ")).unwrap();
+    assert!(unwritten.parse::<u64>().unwrap() < 200 << 20, "{counters}");
+}
