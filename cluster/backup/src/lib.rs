@@ -66,4 +66,4 @@ pub use signature::Trust;
 pub use target::Target;
 pub use time_text::{format_duration, format_time, parse_duration, parse_time};
 pub use uploader::Uploader;
-pub use verify::{BackupFault, VerifiedBackup, verify};
+pub use verify::{BackupFault, VerifiedBackup, VerifyScope, verify};

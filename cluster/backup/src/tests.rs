@@ -26,13 +26,17 @@ use runtime::{BACKUP_FOLDER, Clock, Disk, DiskFault, DiskKeys, DiskOperation, En
 use tokio::sync::Mutex;
 
 use crate::{
-    EmptyDirectory, RestorePoint, Target, Trust, Uploader, cleanup, list_points, part::Part,
-    reject_unfinished_restore, signature::seal, snapshot, verify,
+    EmptyDirectory, RestorePoint, Target, Trust, Uploader, VerifiedBackup, VerifyScope, cleanup, list_points,
+    part::Part, reject_unfinished_restore, signature::seal, snapshot,
 };
 
 /// Returns the output of a future that uses only disks in memory.
 fn now<T>(future: impl Future<Output = T>) -> T {
     futures_util::FutureExt::now_or_never(future).unwrap()
+}
+
+async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Result<VerifiedBackup, Error> {
+    crate::verify(target, VerifyScope { at_ms, from_percent: 0 }, trust, |_| {}).await
 }
 
 /// Returns the disk with decryption, if it is encrypted or `encrypts` is set.
@@ -295,6 +299,30 @@ fn a_cleanup_spares_the_pieces_of_points_that_are_uploaded_meanwhile() {
     assert!(all.len() > first.len() && all.iter().all(|piece| uploader.needs(piece)));
     uploader.begin_cleanup();
     assert!(!first.iter().all(|piece| uploader.needs(piece)));
+}
+
+#[test]
+fn a_continued_check_reads_less_and_skips_no_fault() {
+    let (mut node, (objects, target)) = (TestNode::start(&Disk::in_memory()), new_target());
+    for _ in 0..4 {
+        node.record(100);
+        node.back_up(&target);
+    }
+    let check_from = |from_percent| {
+        let (scope, mut reached) = (VerifyScope { at_ms: None, from_percent }, from_percent);
+        let verified = now(crate::verify(&target, scope, &Trust::default(), |percent| reached = percent));
+        (verified.unwrap(), reached)
+    };
+    let (whole, last_percent) = check_from(0);
+    assert!((1..whole.bytes).contains(&check_from(last_percent).0.bytes));
+
+    for name in objects.list("node-1").unwrap().iter().map(|name| format!("node-1/{name}")) {
+        let good = objects.read(&name, 1 << 20).unwrap();
+        objects.remove(&name).unwrap();
+        let (first, reached) = check_from(0);
+        assert_eq!((first.faults.len(), &check_from(reached).0.faults), (1, &first.faults), "{name}");
+        objects.replace_atomically(&name, &good).unwrap();
+    }
 }
 
 #[test]

@@ -17,6 +17,15 @@ use crate::{
 /// Number of pieces that are downloaded at once.
 const PIECES_AT_ONCE: usize = 8;
 
+/// Selects what [`verify`] reads.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct VerifyScope {
+    /// Selects the point that a restore at this time would use. `None` selects all points.
+    pub at_ms: Option<u64>,
+    /// Skips the pieces that an interrupted run has found intact.
+    pub from_percent: u8,
+}
+
 /// Result of [`verify`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifiedBackup {
@@ -41,12 +50,18 @@ pub struct BackupFault {
     pub points_ms: (u64, u64),
 }
 
-/// Checks all uploaded points, or only the one that a restore at the time `at_ms` would use. Also reports the
-/// lost points, or only those that this restore would pass over.
+/// Checks the uploaded points in `scope`. Also reports the lost points, or only those that a restore of the selected
+/// point would pass over. Calls `on_intact` with each percentage from which a later run can continue.
 ///
 /// # Errors
 /// `NotFound` if there is no such point. Otherwise an error of the target.
-pub async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Result<VerifiedBackup, Error> {
+pub async fn verify(
+    target: &Target,
+    scope: VerifyScope,
+    trust: &Trust,
+    mut on_intact: impl FnMut(u8),
+) -> Result<VerifiedBackup, Error> {
+    let VerifyScope { at_ms, from_percent } = scope;
     let history = PointHistory::read(target, trust).await?;
     let (cluster, listed, chosen) =
         (history.cluster, &history.listed, history.choose(at_ms.unwrap_or(u64::MAX))?);
@@ -76,19 +91,34 @@ pub async fn verify(target: &Target, at_ms: Option<u64>, trust: &Trust) -> Resul
         let files = verified.note(read, points_ms)?.unwrap_or_default();
         pieces_of(&files).for_each(|piece| add_use(&mut pieces, (node, piece), points_ms));
     }
+
+    let mut pieces: Vec<_> =
+        pieces.into_iter().filter(|((_, piece), _)| percent_of(piece) >= from_percent).collect();
+    pieces.sort_by_key(|((_, piece), _)| percent_of(piece));
     let read = |((node, piece), points_ms): ((NodeId, Piece), _)| async move {
-        (piece.read(target, node).await, points_ms)
+        (piece.read(target, node).await, percent_of(&piece), points_ms)
     };
     let mut reads = stream::iter(pieces).map(read).buffered(PIECES_AT_ONCE);
-    while let Some((read, points_ms)) = reads.next().await {
+    while let Some((read, percent, points_ms)) = reads.next().await {
+        // The progress ends at the first fault, so that a run that continues finds it again.
+        if verified.faults.is_empty() {
+            on_intact(percent);
+        }
         verified.bytes += verified.note(read, points_ms)?.map_or(0, |bytes| bytes.len() as u64);
     }
+
     // Objects may be missing only because their points have expired meanwhile.
     let PointHistory { listed, lost_ms: mut kept_ms, .. } = PointHistory::read(target, trust).await?;
     kept_ms.extend(listed.iter().filter(|point| point.is_uploaded()).map(|point| point.time_ms));
     let is_needed = |(first, last): (u64, u64)| kept_ms.range(first..=last).next().is_some();
     verified.faults.retain(|fault| is_needed(fault.points_ms));
     Ok(verified)
+}
+
+/// Returns the place of a piece in the order of the reads, from 0 to 99. It depends only on the content, so it stays
+/// the same while points are added and removed.
+fn percent_of(piece: &Piece) -> u8 {
+    (piece.checksum % 100) as u8
 }
 
 /// Records that the points from the first to the last of these times need an object.

@@ -2,7 +2,9 @@
 
 use std::{future::Future, time::Duration};
 
-use backup::{BackupFault, ScheduleChange, Target, format_duration, format_time};
+use backup::{
+    BackupFault, ScheduleChange, Target, Trust, VerifiedBackup, VerifyScope, format_duration, format_time,
+};
 use clap::Subcommand;
 use core_types::{Error, ErrorKind};
 use runtime::Clock;
@@ -25,6 +27,8 @@ use crate::{
     units::size_text,
 };
 
+/// Shortest time between two lines about the progress of `verify`.
+const VERIFY_REPORT_INTERVAL: Duration = Duration::from_secs(10);
 /// Time between two checks whether the first point is uploaded.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Number of checks after which the progress is printed.
@@ -61,6 +65,9 @@ pub(crate) enum BackupCommand {
         /// Read only the last point that is not later than this time, such as 2026-12-22T07:00Z.
         #[arg(long, value_name = "TIME", value_parser = parse_time)]
         at: Option<u64>,
+        /// Continue an interrupted run, at the percentage that it has printed last.
+        #[arg(long, value_name = "PERCENT", default_value_t = 0, value_parser = clap::value_parser!(u8).range(..100))]
+        from: u8,
         #[command(flatten)]
         trust_args: TrustArgs,
     },
@@ -106,7 +113,9 @@ pub(crate) fn backup(command: &BackupCommand) -> Result<(), ExitError> {
             Ok(())
         }
         BackupCommand::List { url } => run(list(url))?.map_err(target_error),
-        BackupCommand::Verify { url, at, trust_args } => run(verify(url, *at, trust_args))?,
+        BackupCommand::Verify { url, at, from, trust_args } => {
+            run(verify(url, VerifyScope { at_ms: *at, from_percent: *from }, trust_args))?
+        }
     }
 }
 
@@ -257,10 +266,10 @@ async fn list(url: &str) -> Result<(), Error> {
     Ok(())
 }
 
-async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result<(), ExitError> {
+async fn verify(url: &str, scope: VerifyScope, trust_args: &TrustArgs) -> Result<(), ExitError> {
     let (_, _, trust) = backup_trust::read(trust_args).await?;
     let target = open_target(url).await.map_err(target_error)?;
-    let verified = backup::verify(&target, at_ms, &trust).await.map_err(target_error)?;
+    let verified = verify_with_progress(&target, scope, &trust).await.map_err(target_error)?;
     for BackupFault { reason, points_ms } in &verified.faults {
         match [points_ms.0, points_ms.1].map(format_time) {
             [first, last] if first == last => say!("{reason}; the restore point {first} needs it"),
@@ -270,6 +279,9 @@ async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result
     let (points, size, faults) = (verified.points, size_text(verified.bytes), verified.faults.len());
     report::record(json!({ "points": points, "bytes": verified.bytes, "faults": faults }));
     say!("read {points} restore points with {size}: {faults} files are damaged or missing");
+    if scope.from_percent > 0 {
+        say!("the first {} % of the files were skipped", scope.from_percent);
+    }
     verified.losses.iter().for_each(|loss| say!("{loss}"));
     if verified.unfinished > 0 {
         say!("{} more points are unfinished: their upload is running or has failed", verified.unfinished);
@@ -286,6 +298,31 @@ async fn verify(url: &str, at_ms: Option<u64>, trust_args: &TrustArgs) -> Result
         }
     };
     Err(ExitError::new(ExitReason::Data, why))
+}
+
+/// Checks the points, and prints where a later run can continue: now and then, and after an error.
+async fn verify_with_progress(
+    target: &Target,
+    scope: VerifyScope,
+    trust: &Trust,
+) -> Result<VerifiedBackup, Error> {
+    let report =
+        |percent: u8| eprintln!("holdfast: {percent} % are intact; `--from {percent}` continues here");
+    let clock = Clock::real();
+    let (mut reached, mut reported_at) = (scope.from_percent, clock.time_since_boot());
+    let verified = backup::verify(target, scope, trust, |percent| {
+        if percent > reached && clock.time_since_boot() > reported_at + VERIFY_REPORT_INTERVAL {
+            reported_at = clock.time_since_boot();
+            report(percent);
+        }
+        reached = percent;
+    })
+    .await;
+
+    if verified.is_err() && reached > 0 {
+        report(reached);
+    }
+    verified
 }
 
 pub(super) fn parse_time(text: &str) -> Result<u64, String> {

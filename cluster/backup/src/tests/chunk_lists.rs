@@ -7,7 +7,7 @@ use node::{CHUNK_FOLDER, FIRST_NODE, Settings};
 use runtime::Disk;
 
 use super::{TestNode, new_target, now};
-use crate::{RestorePoint, Trust, cleanup, list_points, verify};
+use crate::{RestorePoint, Trust, cleanup, list_points, tests::verify};
 
 const CHUNKS: u64 = 3_000;
 

@@ -8,7 +8,7 @@ use core_types::ErrorKind;
 use runtime::{Disk, Entropy};
 
 use super::{TestNode, new_target, now};
-use crate::{Target, Trust, verify};
+use crate::{Target, Trust, tests::verify};
 
 #[test]
 fn a_failed_read_is_no_damage() {

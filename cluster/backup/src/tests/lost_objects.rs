@@ -6,7 +6,7 @@ use core_types::{ErrorKind, NodeId};
 use runtime::Disk;
 
 use super::{TestNode, new_target, now, restore};
-use crate::{ListedPoint, Trust, index::IndexWriter, list_points, verify};
+use crate::{ListedPoint, Trust, index::IndexWriter, list_points, tests::verify};
 
 #[test]
 fn no_piece_is_removed_while_a_listing_lacks_a_point_of_the_index() {

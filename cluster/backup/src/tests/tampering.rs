@@ -12,7 +12,7 @@ use crate::{
     listing::path_of,
     part::Part,
     signature::seal,
-    verify,
+    tests::verify,
 };
 
 /// A target with made-up points of two nodes.

@@ -36,6 +36,7 @@ fn results_and_errors_are_one_json_object() {
         ("snapshot save first", 0, "/bytes"),
         ("backup start target --plaintext --every 1h", 0, "/point"),
         ("backup verify target", 0, "/faults"),
+        ("backup verify target --from 50", 0, "/faults"),
         ("restore target --data-dir restored", 0, "/point"),
         ("move-leaders", 0, "/messages/0"),
         ("user add ann", 65, "/error"),
