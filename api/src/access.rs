@@ -390,7 +390,7 @@ pub enum AccessChange {
         /// `false` removes the permissions.
         is_added: bool,
     },
-    /// Decides whether clients of a protocol must log in: see [`AccessRules::protocols_with_login`].
+    /// Begins or ends the demand of a protocol for logins: see [`AccessRules::protocols_with_login`].
     RequireLogin {
         /// Name of the protocol, such as `etcd`.
         protocol: String,
@@ -451,8 +451,8 @@ impl fmt::Debug for AccessChange {
 pub struct AccessRules {
     /// Roles by name.
     pub roles: BTreeMap<String, Arc<Role>>,
-    /// Names of the protocols whose clients must log in on every node, even if the settings of the node do not require
-    /// a login.
+    /// Names of the protocols in which a client has demanded logins. While there is one, the clients of all protocols
+    /// must log in.
     pub protocols_with_login: BTreeSet<String>,
     /// The permissions of each entry of the access control list.
     pub acl: BTreeMap<AclKey, Permissions>,

@@ -1,9 +1,10 @@
 //! Authorization: decides whether a principal may perform an action on a resource.
 //!
 //! Every method of the store takes a [`Permit`], and only the [`Authorizer`] creates permits. So code that forgets
-//! authorization does not compile. A setting of each node decides if users must log in. If they need not, everyone who
-//! can connect may do everything. Users can change this for a single protocol while the nodes are running
-//! ([`Authorizer::for_protocol`]).
+//! authorization does not compile. The [`LoginSwitch`] says if clients must log in. If they need not, a client without a
+//! role may do everything. A client with a role may always do only what was granted to that role.
+
+mod login_switch;
 
 use std::{
     borrow::Cow,
@@ -16,6 +17,7 @@ use std::{
 use core_types::{Error, ErrorKind, GroupId, KeyspaceId, RoleId, TableId};
 use runtime::sync::RwLock;
 
+pub use self::login_switch::LoginSwitch;
 use crate::{AccessChange, Permission, ResourceName, Role, Schema, SchemaChange};
 
 /// The party that makes a request.
@@ -105,8 +107,8 @@ impl Permit {
 /// Records what users do, for the audit log. The methods are called by threads that serve requests, so they must not
 /// block.
 pub trait AccessObserver: Send + Sync {
-    /// Called when a client has tried to log in as `login.name`. If this has failed, the role in `login` has no
-    /// meaning.
+    /// Called when a client has tried to log in as `login.name`. The role in `login` is the default if no role has
+    /// this name.
     fn on_login(&self, login: &Login, is_accepted: bool);
 
     /// Called when a request was refused.
@@ -114,18 +116,18 @@ pub trait AccessObserver: Send + Sync {
 
     /// Called when a change of the schema, of roles or of permissions was allowed.
     fn on_change(&self, principal: &Principal, change: &SchemaChange);
+
+    /// Called when another change of definitions or permissions was allowed.
+    fn on_other_change(&self, principal: &Principal, description: &str);
 }
 
 /// Decides which requests are allowed.
 pub struct Authorizer {
-    /// `None` if clients never need to log in.
-    rules: Option<Rules>,
+    login_switch: Arc<LoginSwitch>,
+    rules: Rules,
 }
 
 struct Rules {
-    /// Protocol for which the rules apply as long as [`AccessRules::protocols_with_login`](crate::AccessRules) contains
-    /// it. `None` if they always apply.
-    protocol: Option<&'static str>,
     schema: Box<dyn Fn() -> Arc<Schema> + Send + Sync>,
     observer: OnceLock<Arc<dyn AccessObserver>>,
     decisions: RwLock<Decisions>,
@@ -148,42 +150,56 @@ impl fmt::Debug for Authorizer {
 }
 
 impl Authorizer {
-    /// Creates an authorizer that allows everything to everyone.
+    /// Creates an authorizer that knows no roles, and allows everything to clients without one.
     pub fn allow_all() -> Authorizer {
-        Authorizer { rules: None }
+        Authorizer::with_switch(Arc::default(), Arc::default)
     }
 
-    /// Creates an authorizer that asks clients to log in, and allows what was granted to their roles. `schema` returns
-    /// the current schema.
+    /// Creates an authorizer that always asks clients to log in. `schema` returns the current schema.
     pub fn with_roles(schema: impl Fn() -> Arc<Schema> + Send + Sync + 'static) -> Authorizer {
-        Authorizer { rules: Some(Rules::new(None, schema)) }
+        Authorizer::with_switch(Arc::new(LoginSwitch::new(Some(true))), schema)
     }
 
-    /// Creates an authorizer for the clients of one protocol on a node whose settings do not require a login. It allows
-    /// everything to everyone, except while [`AccessRules::protocols_with_login`](crate::AccessRules) contains the
-    /// protocol.
-    pub fn for_protocol(
-        protocol: &'static str,
+    /// Creates an authorizer that asks clients to log in while `login_switch` is on.
+    pub fn with_switch(
+        login_switch: Arc<LoginSwitch>,
         schema: impl Fn() -> Arc<Schema> + Send + Sync + 'static,
     ) -> Authorizer {
-        Authorizer { rules: Some(Rules::new(Some(protocol), schema)) }
+        let rules =
+            Rules { schema: Box::new(schema), observer: OnceLock::new(), decisions: RwLock::default() };
+        Authorizer { login_switch, rules }
     }
 
-    /// Returns the rules if clients must log in now.
-    fn rules(&self) -> Option<&Rules> {
-        self.rules.as_ref().filter(|rules| rules.apply())
+    /// Returns the switch that says whether clients must log in.
+    pub fn login_switch(&self) -> &LoginSwitch {
+        &self.login_switch
     }
 
-    /// Sets the observer. Only the first call has an effect. Without roles, there is nothing to observe.
+    /// Returns whether `principal` is subject to grants, or else may do everything.
+    pub fn restricts(&self, principal: &Principal) -> bool {
+        matches!(principal, Principal::User(_)) || self.requires_login()
+    }
+
+    fn rules_for(&self, principal: &Principal) -> Option<&Rules> {
+        self.restricts(principal).then_some(&self.rules)
+    }
+
+    /// Sets the observer. Only the first call has an effect.
     pub fn set_observer(&self, observer: Arc<dyn AccessObserver>) {
-        if let Some(rules) = &self.rules {
-            let _ = rules.observer.set(observer);
-        }
+        let _ = self.rules.observer.set(observer);
     }
 
-    /// Returns the observer, if there is one.
+    /// Returns the observer, if there is one. Without logins, names prove nothing, so nothing is observed.
     pub fn observer(&self) -> Option<&Arc<dyn AccessObserver>> {
-        self.rules.as_ref()?.observer.get()
+        self.rules.observer.get().filter(|_| self.requires_login())
+    }
+
+    /// Tells the observer of a change of definitions or permissions that is no [`SchemaChange`]. `describe` returns a
+    /// text without secrets, such as `DROP TOPIC orders`.
+    pub fn report_change(&self, principal: &Principal, describe: impl FnOnce() -> String) {
+        if let Some(observer) = self.observer() {
+            observer.on_other_change(principal, &describe());
+        }
     }
 
     /// Tells the observer that a request was refused by another rule than a missing grant.
@@ -204,12 +220,12 @@ impl Authorizer {
 
     /// Returns whether clients must log in.
     pub fn requires_login(&self) -> bool {
-        self.rules().is_some()
+        self.login_switch.is_on()
     }
 
     /// Returns whether a login is still valid: the role exists, and may log in. Other principals are always valid.
     pub fn is_valid(&self, principal: &Principal) -> bool {
-        match (self.rules(), principal) {
+        match (self.rules_for(principal), principal) {
             (Some(rules), Principal::User(login)) => rules.is_valid(&(rules.schema)(), login),
             _ => true,
         }
@@ -217,7 +233,7 @@ impl Authorizer {
 
     /// Returns whether a principal may do everything.
     pub fn is_superuser(&self, principal: &Principal) -> bool {
-        match (self.rules(), principal) {
+        match (self.rules_for(principal), principal) {
             (None, _) | (_, Principal::Node) => true,
             (Some(_), Principal::Anonymous) => false,
             (Some(rules), Principal::User(login)) => {
@@ -227,15 +243,17 @@ impl Authorizer {
         }
     }
 
-    /// Returns the id of the role with this name. Returns `None` if there is no such role, or if clients need not log in.
+    /// Returns the id of the role with this name. Returns `None` if there is no such role.
     pub fn role_id(&self, name: &str) -> Option<RoleId> {
-        Some((self.rules()?.schema)().access.roles.get(name)?.id)
+        Some((self.rules.schema)().access.roles.get(name)?.id)
     }
 
     /// Returns the role of a logged-in user, and the roles whose grants the user inherits.
     /// Other principals have no roles.
     pub fn roles_of(&self, principal: &Principal) -> Vec<Arc<Role>> {
-        let (Some(rules), Principal::User(login)) = (self.rules(), principal) else { return Vec::new() };
+        let (Some(rules), Principal::User(login)) = (self.rules_for(principal), principal) else {
+            return Vec::new();
+        };
         let schema = (rules.schema)();
         let roles = rules.is_valid(&schema, login).then(|| schema.access.with_memberships(&login.name));
         roles.into_iter().flatten().cloned().collect()
@@ -282,13 +300,13 @@ impl Authorizer {
         needed_permission: impl FnOnce(&Schema) -> Option<(Permission, ResourceName)>,
     ) -> Result<Permit, Error> {
         let permit = |role| Permit { action, resource: target, role };
-        match (self.rules(), principal) {
+        match (self.rules_for(principal), principal) {
             (None, _) | (_, Principal::Node) => Ok(permit(None)),
             (Some(rules), Principal::User(login)) if rules.allows(login, action, target) => {
                 Ok(permit(Some(login.role)))
             }
             (Some(rules), _) => match needed_permission(&(rules.schema)()) {
-                Some((permission, resource)) => Err(rules.refuse(principal, permission, &resource)),
+                Some((permission, resource)) => Err(self.refuse(principal, permission, &resource)),
                 None => Err(Error::not_found("the table or keyspace does not exist any more")),
             },
         }
@@ -296,7 +314,7 @@ impl Authorizer {
 
     /// Returns whether `principal` has a permission on a resource. Reports no refusal to the observer.
     pub fn has(&self, principal: &Principal, permission: Permission, resource: &ResourceName) -> bool {
-        match (self.rules(), principal) {
+        match (self.rules_for(principal), principal) {
             (None, _) | (_, Principal::Node) => true,
             (Some(_), Principal::Anonymous) => false,
             (Some(rules), Principal::User(login)) => {
@@ -308,7 +326,7 @@ impl Authorizer {
     /// Returns whether `principal` has any permission on any key of a [`ResourceName::Data`].
     pub fn has_any_within(&self, principal: &Principal, resource: &ResourceName) -> bool {
         let (Some(rules), Principal::User(login), ResourceName::Data(protocol, keys)) =
-            (self.rules(), principal, resource)
+            (self.rules_for(principal), principal, resource)
         else {
             return self.is_superuser(principal);
         };
@@ -334,11 +352,9 @@ impl Authorizer {
         permission: Permission,
         resource: &ResourceName,
     ) -> Result<(), Error> {
-        match self.rules() {
-            Some(rules) if !self.has(principal, permission, resource) => {
-                Err(rules.refuse(principal, permission, resource))
-            }
-            _ => Ok(()),
+        match self.has(principal, permission, resource) {
+            true => Ok(()),
+            false => Err(self.refuse(principal, permission, resource)),
         }
     }
 
@@ -353,8 +369,8 @@ impl Authorizer {
             observer.on_change(principal, change);
         }
         let role = match principal {
-            Principal::User(login) if self.requires_login() => Some(login.role),
-            Principal::User(_) | Principal::Anonymous | Principal::Node => None,
+            Principal::User(login) => Some(login.role),
+            Principal::Anonymous | Principal::Node => None,
         };
         Ok(Permit { action: Action::Alter, resource: Resource::Cluster, role })
     }
@@ -365,14 +381,13 @@ impl Authorizer {
     /// # Errors
     /// See [`Authorizer::authorize_change`].
     pub fn check_change(&self, principal: &Principal, change: &SchemaChange) -> Result<(), Error> {
-        let Some(rules) = self.rules() else { return Ok(()) };
+        let Some(rules) = self.rules_for(principal) else { return Ok(()) };
         let schema = (rules.schema)();
         let (permission, resource) = needed_for(&schema, change);
         let SchemaChange::ChangeAccess(access_change) = change else {
             return self.check(principal, permission, &resource);
         };
-        let refuse =
-            |message: &'static str| Err(rules.refuse_with(principal, permission, &resource, message));
+        let refuse = |message: &'static str| Err(self.refuse_with(principal, permission, &resource, message));
         self.check_access_change(principal, access_change, &schema, (permission, &resource), &refuse)
     }
 
@@ -465,20 +480,35 @@ impl Authorizer {
             _ => Ok(()),
         }
     }
+
+    /// Returns the error for a request without the necessary permission.
+    fn refuse(&self, principal: &Principal, permission: Permission, resource: &ResourceName) -> Error {
+        let message = match principal {
+            Principal::User(login) => format!(
+                "User {} has no {} permission on {} or any of its parents",
+                login.name,
+                permission.name(),
+                resource.description()
+            ),
+            Principal::Anonymous | Principal::Node => "You have not logged in".to_owned(),
+        };
+        self.refuse_with(principal, permission, resource, message)
+    }
+
+    /// Returns the error for a refused request, and tells the observer.
+    fn refuse_with(
+        &self,
+        principal: &Principal,
+        permission: Permission,
+        resource: &ResourceName,
+        message: impl Into<Cow<'static, str>>,
+    ) -> Error {
+        self.report_refusal(principal, permission, resource);
+        Error::new(ErrorKind::PermissionDenied, message)
+    }
 }
 
 impl Rules {
-    fn new(
-        protocol: Option<&'static str>,
-        schema: impl Fn() -> Arc<Schema> + Send + Sync + 'static,
-    ) -> Rules {
-        Rules { protocol, schema: Box::new(schema), observer: OnceLock::new(), decisions: RwLock::default() }
-    }
-
-    fn apply(&self) -> bool {
-        self.protocol.is_none_or(|protocol| (self.schema)().access.protocols_with_login.contains(protocol))
-    }
-
     fn is_valid(&self, schema: &Schema, login: &Login) -> bool {
         schema.access.roles.get(&login.name).is_some_and(|role| role.id == login.role && role.can_login)
     }
@@ -522,34 +552,6 @@ impl Rules {
             known.allowed.insert(key, is_allowed);
         }
         is_allowed
-    }
-
-    /// Returns the error for a request without the necessary permission.
-    fn refuse(&self, principal: &Principal, permission: Permission, resource: &ResourceName) -> Error {
-        let message = match principal {
-            Principal::User(login) => format!(
-                "User {} has no {} permission on {} or any of its parents",
-                login.name,
-                permission.name(),
-                resource.description()
-            ),
-            Principal::Anonymous | Principal::Node => "You have not logged in".to_owned(),
-        };
-        self.refuse_with(principal, permission, resource, message)
-    }
-
-    /// Returns the error for a refused request, and tells the observer.
-    fn refuse_with(
-        &self,
-        principal: &Principal,
-        permission: Permission,
-        resource: &ResourceName,
-        message: impl Into<Cow<'static, str>>,
-    ) -> Error {
-        if let Some(observer) = self.observer.get() {
-            observer.on_refused(principal, permission, resource);
-        }
-        Error::new(ErrorKind::PermissionDenied, message)
     }
 }
 

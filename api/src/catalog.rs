@@ -422,7 +422,7 @@ impl Locality {
     }
 
     /// Returns the location as the catalog stores it at this cluster version. Nodes of release 0.1.0 know no machines.
-    pub fn in_version(&self, version: u32) -> Locality {
+    fn in_version(&self, version: u32) -> Locality {
         let machine = self.machine.clone().filter(|_| version >= VersionRange::AFTER_FIRST_RELEASE);
         Locality { machine, ..self.clone() }
     }
@@ -480,7 +480,7 @@ impl VersionRange {
     pub const AFTER_FIRST_RELEASE: u32 = 4;
 
     /// First cluster version without nodes of release 0.2.0. Such nodes cannot decode a heartbeat that reports how long
-    /// the sender's syncs take.
+    /// the sender's syncs take, and they do not store a [`NodeSecurity`].
     pub const AFTER_SECOND_RELEASE: u32 = 5;
 
     /// Returns whether a build with this range can join a cluster of this `version`.
@@ -510,9 +510,28 @@ pub struct NodeDescriptor {
     /// Address and port of each listener, by the protocol's name. Other nodes connect to the listener `node`. A host
     /// name is in the key of a second entry: see [`NodeDescriptor::host_name_key`].
     pub addresses: AdvertisedAddresses,
+    /// `None` until the node has registered itself in a cluster without nodes of release 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security: Option<NodeSecurity>,
+}
+
+/// The settings of a node on which the protection of the whole cluster depends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeSecurity {
+    /// `true` if the node's own settings demand logins. See [`LoginSwitch`](crate::LoginSwitch).
+    pub requires_login: bool,
+    /// `true` if the node encrypts the files that it writes.
+    pub is_encrypted: bool,
 }
 
 impl NodeDescriptor {
+    /// Returns the descriptor as the catalog stores it at this cluster version. All replicas must store the same, and
+    /// older nodes drop the fields that they do not know.
+    pub fn in_version(self, version: u32) -> NodeDescriptor {
+        let security = self.security.filter(|_| version >= VersionRange::AFTER_SECOND_RELEASE);
+        NodeDescriptor { locality: self.locality.in_version(version), security, ..self }
+    }
+
     /// Returns whether the node may get replicas of the partitions of topics.
     pub fn takes_partitions(&self) -> bool {
         self.state == NodeState::Active && self.addresses.contains_key(crate::LOGS_LISTENER)
@@ -749,6 +768,12 @@ impl Cluster {
         self.nodes.iter().filter(|node| node.state != NodeState::Removed)
     }
 
+    /// Returns the remaining nodes that are known to encrypt their files, or else those that are known not to.
+    pub fn nodes_with_encryption(&self, is_encrypted: bool) -> impl Iterator<Item = NodeId> {
+        let matches = move |security: NodeSecurity| security.is_encrypted == is_encrypted;
+        self.remaining_nodes().filter(move |node| node.security.is_some_and(matches)).map(|node| node.id)
+    }
+
     /// Returns all nodes that may get replicas.
     pub fn active_nodes(&self) -> impl Iterator<Item = &NodeDescriptor> {
         self.nodes.iter().filter(|node| node.state == NodeState::Active)
@@ -884,6 +909,7 @@ mod tests {
             version_range: VersionRange::BUILD,
             tokens: Vec::new(),
             addresses: keys.map(|key| (key, address)).into(),
+            security: None,
         };
         assert_eq!(node.listeners().collect::<Vec<_>>(), ["cql", "etcd", "etcd-x"]);
         let addresses = ["cql", "etcd", "etcd-x", "http"].map(|listener| node.client_address(listener));

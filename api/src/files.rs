@@ -10,10 +10,13 @@ use std::ops::Range;
 
 use async_trait::async_trait;
 pub use change::{AttributeChange, CallId, FileChange, NewFile, RenameMode};
+use core_types::{Error, ErrorKind};
 pub use path::FilePath;
 use serde::{Deserialize, Serialize};
 
-use crate::{ContentReader, ObjectAction, ObjectCaller, ObjectError, ObjectResult};
+use crate::{
+    Authorizer, ContentReader, ObjectAction, ObjectCaller, ObjectError, ObjectResult, Permission, Principal,
+};
 
 /// Says why the file system has refused an operation. See [`ObjectError::File`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +68,58 @@ pub struct FileAttributes {
 impl FileAttributes {
     /// Size of a block of an object that no file system has written, in bytes.
     pub const DEFAULT_BLOCK_BYTES: u64 = 128 << 20;
+    /// The bit of a mode for reading a file, or the names in a directory.
+    pub const READ: u16 = 4;
+    /// The bit of a mode for changing a file, or the entries of a directory.
+    pub const WRITE: u16 = 2;
+    /// The bit of a mode for passing through a directory.
+    pub const EXECUTE: u16 = 1;
+    /// The bit that reserves the removal of a directory's entries for their owners and for its own.
+    pub const STICKY: u16 = 0o1000;
+
+    /// Returns whether the mode gives all of `bits` to a principal. The groups of a user are its roles.
+    pub fn permits(&self, authorizer: &Authorizer, principal: &Principal, bits: u16) -> bool {
+        let [of_owner, of_group, of_others] = [6, 3, 0].map(|shift| (self.mode >> shift) & bits == bits);
+        if (of_owner && of_group && of_others) || authorizer.is_superuser(principal) {
+            return true;
+        }
+        if principal.user_name() == Some(&self.owner) {
+            return of_owner;
+        }
+        if authorizer.roles_of(principal).iter().any(|role| role.name == self.group) {
+            of_group
+        } else {
+            of_others
+        }
+    }
+
+    /// Works like [`FileAttributes::permits`] for the file or directory at `path`, and reports a refusal to the audit log.
+    ///
+    /// # Errors
+    /// [`ErrorKind::PermissionDenied`] if a bit is missing.
+    pub fn check(
+        &self,
+        authorizer: &Authorizer,
+        principal: &Principal,
+        bits: u16,
+        path: &FilePath,
+    ) -> Result<(), Error> {
+        if self.permits(authorizer, principal, bits) {
+            return Ok(());
+        }
+        let permission = if bits & Self::WRITE == 0 { Permission::Read } else { Permission::Write };
+        authorizer.report_refusal(principal, permission, &path.object().resource());
+
+        let names = [(Self::READ, "READ"), (Self::WRITE, "WRITE"), (Self::EXECUTE, "EXECUTE")];
+        let access = Vec::from_iter(names.iter().filter(|(bit, _)| bits & bit != 0).map(|(_, name)| *name));
+        let (user, FileAttributes { owner, group, mode, .. }) =
+            (principal.user_name().unwrap_or_default(), self);
+        let message = format!(
+            "Permission denied: user={user}, access={}, inode=\"{path}\":{owner}:{group}:{mode:o}",
+            access.join("_")
+        );
+        Err(Error::new(ErrorKind::PermissionDenied, message))
+    }
 }
 
 /// Describes a file or directory.
@@ -144,7 +199,7 @@ pub trait FileClient: Send + Sync {
     /// If the same user repeats `call` within ten minutes, the change returns its first result and has no second effect.
     async fn change(&self, call: CallId, change: FileChange) -> ObjectResult<Option<FileStatus>>;
 
-    /// Begins to read a range that lies within the content of a file. Checks no grant.
+    /// Begins to read a range that lies within the content of a file. Checks neither grants nor modes.
     fn read(&self, content: u128, range: Range<u64>) -> Box<dyn ContentReader>;
 
     /// Returns a writer that appends to an open file. Its flushes fail once the lease has a later `generation`

@@ -36,12 +36,13 @@ pub use access::{
     AccessChange, AccessRules, AclKey, NO_INHERIT, Permission, Permissions, ResourceName, Role,
     SESSION_DEFAULT, SYSTEM_KEYSPACES,
 };
-pub use authorizer::{AccessObserver, Action, Authorizer, Login, Permit, Principal, Resource};
+pub use authorizer::{AccessObserver, Action, Authorizer, Login, LoginSwitch, Permit, Principal, Resource};
 pub use catalog::{
     AdvertisedAddresses, AnnouncedNode, BackupSchedule, CATALOG_GROUP, Catalog, Cluster, Column, ColumnKind,
     DiskLevel, DroppedColumn, FULL_REPLICAS, GroupDescriptor, Index, Keyspace, LiveNode, Locality,
-    MembershipChange, NewTable, NodeDescriptor, NodeState, PeerHandler, Placement, ReplicationFactors,
-    Restoration, Schema, SchemaChange, SchemaEvent, Table, TableAlteration, UserType, VersionRange,
+    MembershipChange, NewTable, NodeDescriptor, NodeSecurity, NodeState, PeerHandler, Placement,
+    ReplicationFactors, Restoration, Schema, SchemaChange, SchemaEvent, Table, TableAlteration, UserType,
+    VersionRange,
 };
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, future_of, on_completion};
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};

@@ -52,7 +52,11 @@ export async function logIn(name: string, password: string) {
   sessionStorage.setItem(TOKEN, token);
 }
 
-export function logOut() {
+export async function logOut() {
+  // The browser forgets the token in any case. A token that has expired needs no logout.
+  await post("logout").catch((error: ApiError) => {
+    if (error.status !== 401) alert(`The login stays valid for 5 more minutes. ${error.message}`);
+  });
   sessionStorage.removeItem(TOKEN);
   location.assign(location.pathname);
 }

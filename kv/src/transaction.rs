@@ -138,6 +138,11 @@ impl KvTransaction {
         (snapshot > self.snapshot).then(|| KvTransaction { snapshot, ..self.reader() })
     }
 
+    /// Works like [`KvTransaction::reader`], at the latest snapshot that this node knows of.
+    pub fn reader_of_known_commits(&self) -> KvTransaction {
+        KvTransaction { snapshot: self.fetcher.link.node.latest().max(self.snapshot), ..self.reader() }
+    }
+
     /// Keeps the current snapshot readable for up to six times [`history_ms`](crate::Settings::history_ms).
     pub fn pin_snapshot(&self) -> SnapshotPin {
         self.fetcher.link.node.locks.pins.pin(self.snapshot)

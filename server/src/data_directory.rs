@@ -77,9 +77,9 @@ pub(crate) fn restart_with(master_key: Option<&MasterKey>, note: &str) -> ExitEr
 
 pub(crate) async fn read_master_key(file: &Path) -> Result<MasterKey, ExitError> {
     let name = file.display();
-    let read = runtime::operator_files::read(file, KEY_BYTES_MAX).await;
+    let read = runtime::operator_files::read_text(file, KEY_BYTES_MAX).await;
     let text = read.map_err(|error| invalid_setting(format!("the master key in {name}: {error}")))?;
-    parse_master_key(&String::from_utf8_lossy(&text), &name.to_string())
+    parse_master_key(&text, &name.to_string())
 }
 
 fn parse_master_key(text: &str, source: &str) -> Result<MasterKey, ExitError> {

@@ -39,7 +39,7 @@ use self::{
     cluster_status::ClusterStatus,
     data::{DATA_PATH, DOWNLOADS_PATH, DataApi},
     responses::{DONE, describe_body_error, describe_error, failure, json, json_of, panicked, respond, text},
-    session::{LOGIN_PATH, SESSION_PATH},
+    session::{LOGIN_PATH, LOGOUT_PATH, SESSION_PATH},
 };
 use crate::{
     client_access::ClientAccess,
@@ -66,6 +66,7 @@ pub(crate) static RUN_HEADER: HeaderName = HeaderName::from_static("x-holdfast-r
 
 /// Data and functions that all connections of the HTTP API share.
 pub(crate) struct HttpContext {
+    pub(crate) env: runtime::Env,
     pub(crate) client_access: ClientAccess,
     pub(crate) metrics: PrometheusHandle,
     /// Updates the gauges that are computed only when the metrics are requested.
@@ -242,6 +243,9 @@ impl HttpContext {
         match head.uri.path() {
             _ if head.method != Method::POST => self.get(&head.uri, principal).await,
             LOGIN_PATH => session::log_in(authenticator, client, &body).await,
+            LOGOUT_PATH => session::log_out((store, authenticator), (client, principal), &head.headers)
+                .await
+                .map(|()| json(DONE)),
             PASSWORD_PATH => {
                 access::set_password(store, authenticator, principal, &body).await.map(|()| json(DONE))
             }
@@ -309,9 +313,18 @@ impl HttpContext {
             backups::POINTS_PATH => json_of(&self.backups.list_points().await?),
             SNAPSHOTS_PATH => json_of(&self.backups.list_snapshots().await?),
             ACCESS_PATH => json(access::list(status.store(), principal)),
-            CATALOG_PATH => respond(StatusCode::OK, "application/octet-stream", status.backup()),
+            CATALOG_PATH => respond(StatusCode::OK, "application/octet-stream", self.catalog_backup()),
             _ => return Err(Error::bug("a described path is not implemented")),
         })
+    }
+
+    /// Returns a backup of the catalog. It contains the secrets of users, so a node with a master key encrypts it.
+    fn catalog_backup(&self) -> Vec<u8> {
+        let backup = self.cluster_status.backup();
+        match self.env.disk.master_key() {
+            Some(master_key) => master_key.seal(backup, &self.env.entropy),
+            None => backup,
+        }
     }
 
     /// Returns the metrics of the node in the text format of Prometheus.
@@ -348,8 +361,8 @@ impl HttpContext {
             AdminRequest::RestoreKeyspace { step, .. } => cql::KeyspaceStep::is_begin(step),
             _ => true,
         };
-        if let Some(audit_log) = self.client_access.audit_log.as_ref().filter(|_| is_recorded) {
-            audit_log.record_command(principal, address, &format!("POST {path}"));
+        if is_recorded {
+            self.client_access.record_command(principal, address, &format!("POST {path}"));
         }
         let (key_rotation, sql_checker) = (self.key_rotation.as_ref(), self.sql_checker.as_ref());
         let body = command
@@ -373,10 +386,9 @@ impl HttpContext {
             backups::check_origin(&self.cluster_status.store().catalog.cluster(), needs_login, address)?;
         }
         let record = |schedule: Option<&api::BackupSchedule>| {
-            let Some(audit_log) = &self.client_access.audit_log else { return };
             let details =
                 schedule.map(|it| format!(" {} --keep {}", it.url, backup::format_duration(it.keep_s)));
-            audit_log.record_command(
+            self.client_access.record_command(
                 principal,
                 address,
                 &format!("POST {path}{}", details.unwrap_or_default()),

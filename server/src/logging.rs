@@ -3,6 +3,7 @@
 mod json_line;
 
 use std::{
+    fmt,
     io::{IsTerminal, stderr},
     sync::OnceLock,
 };
@@ -11,9 +12,12 @@ use core_types::Error;
 use protocol_common::{SettingsSection, any_value, request_metrics::slow_log, within};
 use runtime::sync::Mutex;
 use serde::{Deserialize, Serialize};
+use tracing::field::Field;
 use tracing_subscriber::{
     Layer, Registry,
+    field::MakeExt,
     filter::{LevelFilter, Targets},
+    fmt::format::{Writer, debug_fn},
     layer::SubscriberExt,
     reload,
     util::SubscriberInitExt,
@@ -84,7 +88,10 @@ impl LogSettings {
             lines.set_ansi(false);
         }
         match self.format {
-            LogFormat::Text => lines.with_target(false).compact().and_then(filter).boxed(),
+            LogFormat::Text => {
+                let fields = debug_fn(write_field).delimited(" ");
+                lines.with_target(false).compact().fmt_fields(fields).and_then(filter).boxed()
+            }
             LogFormat::Json => lines.event_format(json_line::JsonLine).and_then(filter).boxed(),
         }
     }
@@ -95,6 +102,17 @@ impl LogSettings {
         slow_log::set_threshold_ms(self.slow_request_ms);
         Ok(self)
     }
+}
+
+/// Replaces the characters that could control a terminal. Any text may quote a name that a user has chosen.
+pub(crate) fn without_escapes(text: &str) -> String {
+    text.replace(|character: char| character.is_control() && !matches!(character, '\n' | '\t'), " ")
+}
+
+/// Writes a field without control characters. It may quote a key or a name, which must not add a line to the log.
+fn write_field(out: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+    let text = format!("{value:?}").replace(char::is_control, " ");
+    if field.name() == "message" { out.write_str(&text) } else { write!(out, "{field}={text}") }
 }
 
 /// Starts the log output with its defaults.
@@ -130,7 +148,7 @@ pub(crate) fn change(name: &str, value: &str) -> Result<(), Error> {
 /// Writes a sentence that the operator must see at every level.
 pub(crate) fn notice(message: &str) {
     match current().format {
-        LogFormat::Text => eprintln!("holdfast: {message}"),
+        LogFormat::Text => eprintln!("holdfast: {}", without_escapes(message)),
         LogFormat::Json => tracing::warn!(target: NOTICE, "{message}"),
     }
 }

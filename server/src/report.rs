@@ -44,7 +44,7 @@ pub(crate) fn record(fields: Value) {
 pub(crate) fn show(text: impl Display) {
     if !is_json() {
         // The work goes on if the reader has left, as with `| head`.
-        let _ = write!(std::io::stdout(), "{text}");
+        let _ = write!(std::io::stdout(), "{}", crate::logging::without_escapes(&text.to_string()));
     }
 }
 

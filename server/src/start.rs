@@ -132,7 +132,10 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     let policy = parts.policy.clone();
     let observed = node.clone();
     let ready = || {
-        let needs_user = policy.requires_login && !has_users(&observed);
+        // Another node may demand the logins.
+        let requires_login = observed.store().authorizer.requires_login();
+        let policy = policy.with_login(requires_login);
+        let needs_user = requires_login && !has_users(&observed);
         let took = clock.time_since_boot() - began;
         report::show(banner::banner(&options, &addresses, &policy, needs_user, took) + "\n");
         let listeners =

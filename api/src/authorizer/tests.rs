@@ -175,14 +175,12 @@ fn without_a_login_everything_is_refused() {
 }
 
 #[test]
-fn clients_of_a_protocol_must_log_in_as_soon_as_the_roles_say_so() {
+fn a_client_without_a_role_may_do_everything_until_the_rules_demand_logins() {
     let setup = Setup::new();
     let schema = setup.schema.clone();
-    let current = move || Arc::new(schema.lock().clone());
-    let (etcd, other) =
-        (Authorizer::for_protocol("etcd", current.clone()), Authorizer::for_protocol("other", current));
+    let authorizer = Authorizer::with_switch(Arc::default(), move || Arc::new(schema.lock().clone()));
     let ann = setup.log_in("ann");
-    let may_read = |authorizer: &Authorizer, principal: &Principal| {
+    let may_read = |principal: &Principal| {
         let all_keys = ResourceName::Keys(crate::KeyInterval::all());
         let is_allowed = authorizer.check(principal, Permission::Read, &all_keys).is_ok();
         assert_eq!(authorizer.is_superuser(principal), is_allowed);
@@ -194,13 +192,11 @@ fn clients_of_a_protocol_must_log_in_as_soon_as_the_roles_say_so() {
         assert!(setup.refusal(&ann, change.clone()).is_some(), "only superusers may do this");
         assert_eq!(setup.refusal(&setup.log_in("admin"), change.clone()), None);
         let changed = setup.schema.lock().access.after(&change, RoleId(9)).unwrap();
+        authorizer.login_switch().follow_rules(&changed);
         setup.schema.lock().access = Arc::new(changed);
-        assert_eq!(etcd.requires_login(), is_required);
-        for principal in [&Principal::Anonymous, &ann] {
-            assert_eq!(may_read(&etcd, principal), !is_required);
-            assert!(may_read(&other, principal));
-        }
-        assert!(may_read(&etcd, &setup.log_in("admin")));
+        assert_eq!(authorizer.requires_login(), is_required);
+        assert_eq!(may_read(&Principal::Anonymous), !is_required);
+        assert!(!may_read(&ann) && may_read(&setup.log_in("admin")));
     }
 }
 
@@ -423,6 +419,8 @@ impl AccessObserver for Recorder {
     fn on_change(&self, _: &Principal, change: &SchemaChange) {
         self.0.lock().push(format!("{change:?}"));
     }
+
+    fn on_other_change(&self, _: &Principal, _: &str) {}
 }
 
 #[test]

@@ -254,6 +254,7 @@ mod tests {
             version_range: VersionRange { min: 1, max: 300 },
             tokens: vec![i64::MIN + 1, 0, 5],
             addresses: [("cql".into(), (v6, 9042))].into(),
+            security: None,
         }
     }
 

@@ -483,6 +483,7 @@ mod tests {
             version_range: VersionRange { min: 1, max: 1 },
             tokens: vec![-3, 5],
             addresses: [("cql".to_owned(), ("127.0.0.1".parse().unwrap(), port))].into(),
+            security: None,
         }
     }
 

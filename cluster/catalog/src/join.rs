@@ -16,7 +16,7 @@ use std::{
     net::SocketAddr,
 };
 
-use api::{AdvertisedAddresses, Cluster, Locality, NodeDescriptor, NodeState, VersionRange};
+use api::{AdvertisedAddresses, Cluster, Locality, NodeDescriptor, NodeSecurity, NodeState, VersionRange};
 use core_types::{DecodeError, Error, ErrorKind, NodeId};
 use multi_raft::replica::message::Incarnation;
 use serde::{Deserialize, Serialize};
@@ -49,6 +49,9 @@ pub struct JoinRequest {
     pub now_us: u64,
     /// The node's current start. `None` until the node has started; such a request changes no address.
     pub start: Option<NodeStart>,
+    /// `None` if the node has release 0.2.0 or an older one.
+    #[serde(default)]
+    pub security: Option<NodeSecurity>,
 }
 
 /// Identifies the current start of a node, and the previous ones.
@@ -152,6 +155,7 @@ pub fn decide(
         )));
     }
     check_region(cluster, &join_request.locality)?;
+    check_encryption(cluster, join_request.security)?;
     let replaces = match join_request.replaces {
         Some(id) => {
             let found = cluster.remaining_nodes().find(|node| node.id == id);
@@ -188,6 +192,18 @@ fn check_region(cluster: &Cluster, locality: &Locality) -> Result<(), Error> {
         list_names(regions),
         locality.region
     )))
+}
+
+/// Fails if a new node would store in plain text what all members encrypt. Clients were told that their data is encrypted.
+fn check_encryption(cluster: &Cluster, security: Option<NodeSecurity>) -> Result<(), Error> {
+    let has_node = |is_encrypted| cluster.nodes_with_encryption(is_encrypted).next().is_some();
+    if security.is_some_and(|security| !security.is_encrypted) && has_node(true) && !has_node(false) {
+        return Err(Error::invalid(
+            "all nodes of the cluster encrypt their files, but the new node has no master key: create one with \
+             `holdfast encryption new-key FILE`, and start the node with --set encryption.key_file=FILE",
+        ));
+    }
+    Ok(())
 }
 
 /// Fails if a cluster with this many nodes may get no further one. Each node is a member of several Raft groups.
@@ -348,6 +364,7 @@ mod tests {
             replaces: None,
             now_us: NOW_US,
             start: None,
+            security: None,
         }
     }
 
@@ -511,7 +528,7 @@ mod tests {
             let version_range = VersionRange { min: versions.0, max: versions.1 };
             let replaces = (node > 9).then_some(NodeId(node));
             let (addresses, now_us) = (listener_at(7071), node);
-            let without_start = JoinRequest { host_uuid, identity, locality, version_range, addresses, replaces, now_us, start: None };
+            let without_start = JoinRequest { host_uuid, identity, locality, version_range, addresses, replaces, now_us, start: None, security: None };
             let incarnation = Incarnation { number: node, nonce: node, log_found: node, log_durable: node };
             let start = Some(NodeStart { incarnation, nonces: peers.iter().map(|peer| peer.0).collect() });
             for join_request in [JoinRequest { start, ..without_start.clone() }, without_start] {

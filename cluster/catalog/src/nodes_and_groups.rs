@@ -45,7 +45,8 @@ impl CatalogState {
             (self.cluster, self.cluster_name, self.version) = (cluster, cluster_name, node.version_range.max);
             durable_state::put_counters(self, changes);
             let tokens = token_placement::place(&[], &node.locality.region);
-            self.put_node(NodeDescriptor { state: NodeState::Active, tokens, ..node }, changes);
+            let security = node.security.filter(|_| self.version >= VersionRange::AFTER_SECOND_RELEASE);
+            self.put_node(NodeDescriptor { state: NodeState::Active, tokens, security, ..node }, changes);
             return Ok(());
         }
         let known = self.find_node(node.id)?.clone();
@@ -94,8 +95,7 @@ impl CatalogState {
             [] => token_placement::place(&self.nodes, &node.locality.region),
             known => known.to_vec(),
         };
-        let locality = node.locality.in_version(self.version);
-        let updated = NodeDescriptor { state, tokens, locality, ..node };
+        let updated = NodeDescriptor { state, tokens, ..node.in_version(self.version) };
         if updated != known {
             self.put_node(updated, changes);
         }
@@ -176,8 +176,8 @@ impl CatalogState {
         }
         let id = reserved_id.unwrap_or_else(|| self.assign_node_id(changes));
         self.withdraw_announcement(id, changes);
-        let locality = node.locality.in_version(self.version);
-        self.put_node(NodeDescriptor { id, state: NodeState::Joining, tokens, locality, ..node }, changes);
+        let node = node.in_version(self.version);
+        self.put_node(NodeDescriptor { id, state: NodeState::Joining, tokens, ..node }, changes);
         Ok(id)
     }
 
@@ -510,6 +510,7 @@ mod tests {
             version_range: VersionRange { min: 1, max },
             tokens: vec![7],
             addresses: [].into(),
+            security: None,
         }
     }
 

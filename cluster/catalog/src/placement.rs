@@ -180,6 +180,7 @@ pub(crate) mod tests {
             version_range: VersionRange::BUILD,
             tokens: Vec::new(),
             addresses: [].into(),
+            security: None,
         }
     }
 

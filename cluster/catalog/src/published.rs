@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use api::{Cluster, DiskLevel, LiveNode, Schema, SchemaEvent, Topics};
+use api::{Cluster, DiskLevel, LiveNode, LoginSwitch, Schema, SchemaEvent, Topics};
 use core_types::NodeId;
 use runtime::sync::RwLock;
 use tokio::sync::broadcast;
@@ -22,6 +22,7 @@ const EVENTS_KEPT: usize = 256;
 pub struct PublishedCatalog {
     /// This node.
     pub local: NodeId,
+    pub login_switch: Arc<LoginSwitch>,
     schema: RwLock<Arc<Schema>>,
     cluster: RwLock<Arc<Cluster>>,
     topics: RwLock<Arc<Topics>>,
@@ -31,10 +32,12 @@ pub struct PublishedCatalog {
 }
 
 impl PublishedCatalog {
-    pub fn new(local: NodeId, cluster_name: &str) -> PublishedCatalog {
+    /// Creates an empty catalog. `requires_login` is the setting of this node.
+    pub fn new(local: NodeId, cluster_name: &str, requires_login: Option<bool>) -> PublishedCatalog {
         let cluster = Cluster { name: cluster_name.to_owned(), local, ..Cluster::default() };
         PublishedCatalog {
             local,
+            login_switch: Arc::new(LoginSwitch::new(requires_login)),
             schema: RwLock::new(Arc::new(Schema::default())),
             cluster: RwLock::new(Arc::new(cluster)),
             topics: RwLock::default(),
@@ -81,11 +84,14 @@ impl PublishedCatalog {
     }
 
     pub(crate) fn publish_schema(&self, schema: Arc<Schema>) {
-        *self.schema.write() = schema;
+        *self.schema.write() = schema.clone();
+        self.login_switch.follow_rules(&schema.access);
     }
 
     /// Publishes what the catalog says about the cluster. What this node has found out for itself stays the same.
     pub(crate) fn publish_cluster(&self, cluster: Cluster) {
+        // A joining node serves clients as soon as it finds itself in the cluster, so the switch must be set before.
+        self.login_switch.follow_nodes(&cluster);
         self.change_cluster(|before| Cluster {
             live_nodes: before.live_nodes.clone(),
             failed_nodes: before.failed_nodes.clone(),

@@ -20,6 +20,7 @@ pub fn cluster(states: &[NodeState]) -> Cluster {
         version_range: VersionRange::BUILD,
         tokens: vec![id as Token],
         addresses: [].into(),
+        security: None,
     };
     Cluster {
         version: VersionRange::BUILD.max,

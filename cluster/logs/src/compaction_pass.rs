@@ -190,7 +190,10 @@ impl CompactionPass {
     }
 
     fn filter_batch(&mut self, header: &RecordBatchHeader, batch: &[u8], max_batch_bytes: usize) -> Filtered {
-        let CompactionProgress { compacted, purged } = self.goal;
+        // The last record stays, also if it is a tombstone or a marker. Consumers do not advance over an empty batch, so
+        // they would never reach the end of the partition.
+        let compacted = self.goal.compacted;
+        let purged = self.goal.purged.min(compacted - 1);
         let is_marker = header.attributes & RecordBatchHeader::CONTROL != 0;
         if header.base_offset >= if is_marker { purged } else { compacted } {
             return Filtered::Unchanged;

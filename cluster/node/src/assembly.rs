@@ -81,7 +81,8 @@ pub(crate) fn assemble<L>(
         applied_lsn: recovered.tables_lsn,
         clock_bound: (recovered.clock_bound, recovered.clock_bound_at),
     };
-    let published = Arc::new(PublishedCatalog::new(identity.node, &settings.cluster_name));
+    let published =
+        Arc::new(PublishedCatalog::new(identity.node, &settings.cluster_name, settings.requires_login));
     let network = (transport.clone(), (start, nonce));
     let context = Arc::new(NodeContext::new(
         env,
@@ -219,11 +220,8 @@ pub(crate) fn assemble<L>(
 }
 
 fn create_authorizer(context: &Arc<NodeContext>) -> Authorizer {
-    if !context.settings.requires_login {
-        return Authorizer::allow_all();
-    }
-    let context = context.clone();
-    Authorizer::with_roles(move || context.published.schema())
+    let published = context.published.clone();
+    Authorizer::with_switch(published.login_switch.clone(), move || published.schema())
 }
 
 /// Begins to answer the requests of other nodes about rows. If there can be other nodes, also starts the work that needs

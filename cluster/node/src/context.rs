@@ -37,6 +37,7 @@ use crate::{
 /// State that several threads use. All other state belongs to the event loop.
 pub(crate) struct NodeContext {
     pub(crate) settings: Settings,
+    pub(crate) security: api::NodeSecurity,
     pub(crate) clock: Clock,
     pub(crate) published: Arc<PublishedCatalog>,
     /// State of the tables. State machines also use its LSM trees and its memory budget.
@@ -145,6 +146,7 @@ impl NodeContext {
                 .objects
                 .clone()
                 .map(|it| Arc::new(objects::LocalObjects::new(env, it, report_chunk))),
+            security: settings.security(&env.disk),
             settings,
             clock: env.clock.clone(),
             published,

@@ -143,6 +143,7 @@ fn commands() -> Vec<Vec<u8>> {
 
         tokens: vec![-5, 9],
         addresses: [("cql".to_owned(), ([127, 0, 0, 1].into(), 9042))].into(),
+        security: None,
     };
     let alter =
         |alteration| SchemaChange::AlterTable { keyspace: keyspace.clone(), name: name.clone(), alteration };

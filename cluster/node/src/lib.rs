@@ -620,6 +620,7 @@ impl NodeCore {
             version_range: self.context.settings.version_range,
             tokens: Vec::new(),
             addresses,
+            security: Some(self.context.security),
         }
     }
 

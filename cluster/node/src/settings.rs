@@ -49,8 +49,8 @@ pub struct Settings {
     /// Size of the [catch-up pool](multi_raft::catch_up_pool), in bytes. It is not part of the memory budget. Default
     /// `None`, which stands for half of that budget.
     pub catch_up_bytes: Option<usize>,
-    /// `true` if clients of this node must log in, and may do only what was granted to their roles. Default `false`.
-    pub requires_login: bool,
+    /// `true` if this node demands that the clients of all nodes log in. See [`api::LoginSwitch`]. Default `None`.
+    pub requires_login: Option<bool>,
     /// Maximum age of rows that arrive from another node. The age counts from the time at which a client's write was
     /// accepted, or at which the rows were read from storage. Older rows are rejected, and the owners get them later.
     /// Deletions are kept for at least twice this time. Must be the same on all nodes. Default ten minutes.
@@ -91,7 +91,7 @@ impl Default for Settings {
             max_peers: None,
             groups: RaftSettings::default(),
             catch_up_bytes: None,
-            requires_login: false,
+            requires_login: None,
             row_age_max: Duration::from_secs(600),
             repair: RepairSettings::default(),
             objects: None,
@@ -102,6 +102,12 @@ impl Default for Settings {
 }
 
 impl Settings {
+    /// Returns what a node with these settings and this disk tells the cluster about its protection.
+    pub fn security(&self, disk: &runtime::Disk) -> api::NodeSecurity {
+        let requires_login = self.requires_login == Some(true);
+        api::NodeSecurity { requires_login, is_encrypted: disk.master_key().is_some() }
+    }
+
     /// Returns the settings for one of `nodes` nodes in the same process, which share the memory for caches and
     /// memtables. The budget stays the same, because each node needs its whole state machines.
     pub fn shared_by(self, nodes: usize) -> Settings {

@@ -32,14 +32,19 @@ impl Files {
         Files(Arc::new(Session { context, index, caller: Arc::new(caller) }))
     }
 
-    /// Adds what is in and below a path other than the root to `summary`.
-    async fn count(&self, path: &FilePath, mut summary: FileSummary) -> ObjectResult<FileSummary> {
+    /// Adds what is in and below a path other than the root to `summary`. Fails unless the caller may perform `action` on all of it.
+    async fn count(
+        &self,
+        action: ObjectAction,
+        path: &FilePath,
+        mut summary: FileSummary,
+    ) -> ObjectResult<FileSummary> {
         let mut from: Option<String> = None;
         loop {
             let path = path.clone();
             (summary, from) = self
                 .0
-                .run(move |it, caller| reads::count(it, caller, &path, (summary, from.as_deref())))
+                .run(move |it, caller| reads::count(it, caller, (action, &path), (summary, from.as_deref())))
                 .await?;
             if from.is_none() {
                 return Ok(summary);
@@ -85,16 +90,27 @@ impl FileClient for Files {
 
     async fn summary(&self, path: &FilePath) -> ObjectResult<FileSummary> {
         if *path != FilePath::default() {
-            return self.count(path, FileSummary::default()).await;
+            return self.count(ObjectAction::ListBucket, path, FileSummary::default()).await;
         }
         let mut summary = FileSummary { directories: 1, ..FileSummary::default() };
         for (bucket, _) in self.list(path, "", usize::MAX).await?.into_iter().flat_map(|page| page.entries) {
-            summary = self.count(&path.join(&bucket), summary).await?;
+            summary = self.count(ObjectAction::ListBucket, &path.join(&bucket), summary).await?;
         }
         Ok(summary)
     }
 
     async fn change(&self, call: CallId, change: FileChange) -> ObjectResult<Option<FileStatus>> {
+        // A deletion takes one step for any number of entries, but their modes may need many.
+        let api::ObjectCaller { authorizer, principal, .. } = &self.0.caller.access;
+        if let FileChange::Delete { path, is_recursive: true } = &change
+            && !authorizer.is_superuser(principal)
+        {
+            match self.count(ObjectAction::DeleteObject, path, FileSummary::default()).await {
+                // The change itself tells a missing path from a repeated call.
+                Ok(_) | Err(api::ObjectError::File(..)) => {}
+                Err(error) => return Err(error),
+            }
+        }
         self.0.run(move |it, caller| files::change(it, caller, call, &change)).await
     }
 

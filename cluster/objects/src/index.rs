@@ -15,6 +15,7 @@ mod key_lengths;
 pub(crate) mod listing;
 mod locks;
 pub(crate) mod metadata;
+mod modes;
 #[cfg(test)]
 mod tests;
 pub(crate) mod transaction;
@@ -184,7 +185,7 @@ impl Index {
             if transaction.is_deletion {
                 transaction.kv.count_as_deletion();
             }
-            (output, transaction.kv)
+            (output.map(|output| (output, transaction.audited)), transaction.kv)
         };
         let (mut output, mut kv) = execute(kv, ReadTier::Memory);
         let mut fetches = 0;
@@ -202,8 +203,13 @@ impl Index {
                 execute(kv, ReadTier::Memory)
             };
         }
-        let output = output?;
-        kv.commit().await?;
+        let (output, audited) = output?;
+        let committed = kv.commit().await;
+        if matches!(committed, Ok(_) | Err(KvError::OutcomeUnknown(_))) {
+            let ObjectCaller { authorizer, principal, .. } = &*self.caller;
+            audited.into_iter().for_each(|description| authorizer.report_change(principal, || description));
+        }
+        committed?;
         Ok(output)
     }
 }

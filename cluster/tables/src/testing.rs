@@ -69,7 +69,7 @@ impl TestTables {
         let log = Log::open(env.disk.clone(), log, &env.entropy, &mut |_, _, _| Ok(()));
         let (log, log_worker) = LogWriter::manual(log.expect("the disk is empty"));
         let recovered = RecoveredTables { store, applied_lsn: Lsn(0), clock_bound: (Hlc(0), Lsn(0)) };
-        let published = Arc::new(PublishedCatalog::new(FIRST_NODE, "test"));
+        let published = Arc::new(PublishedCatalog::new(FIRST_NODE, "test", None));
         let context =
             TablesContext::new(&env, settings, recovered, published, Arc::new(TestHost), (None, (1, 1)));
         context.before_publishing(&Schema::default());

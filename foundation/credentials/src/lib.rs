@@ -36,7 +36,7 @@ pub use access_key::{ACCESS_KEY, AccessKey, new_access_key};
 pub use delegation_token::{DelegationToken, HADOOP_KEY};
 pub use digest_md5::{DigestResponse, DigestService};
 pub use scram::{ScramExchange, ScramMechanism, ScramVerifier};
-pub use session_token::SessionToken;
+pub use session_token::{ENDED_SESSION, SessionToken};
 
 /// Kind of the verifier for clients that send their password. This and the other kinds are keys of a role's verifiers.
 pub const PASSWORD: &str = "argon2id";

@@ -8,12 +8,14 @@
 //!
 //! The proof is an HMAC (HMAC-SHA256, RFC 2104) whose key is the verifier of the role's password. Every node knows the
 //! verifier, so any node can issue and check tokens, and no node stores them. A new password has a new verifier, which
-//! ends all sessions of the role.
+//! ends all sessions of the role. A single session ends by a further verifier, whose kind names the token.
 
 use base64ct::{Base64UrlUnpadded, Encoding};
 use ring::hmac;
 
 const PROOF: usize = 32;
+/// Begins the kind of a verifier that ends one session. Its value is the time of the logout, in seconds since 1970.
+pub const ENDED_SESSION: &str = "ended-session.";
 
 /// A session token. Only [`SessionToken::is_valid`] shows if a node has issued it.
 pub struct SessionToken {
@@ -49,6 +51,11 @@ impl SessionToken {
     /// Returns the name of the role for which the token claims to be.
     pub fn role(&self) -> &str {
         &self.role
+    }
+
+    /// Returns the kind of the verifier that ends this session. Tokens of one role with the same time are equal.
+    pub fn ending_kind(&self) -> String {
+        format!("{ENDED_SESSION}{}", self.until_s)
     }
 
     /// Returns whether the token was issued with `verifier`, and has not expired at `now_s`.

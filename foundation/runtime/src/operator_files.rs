@@ -21,6 +21,16 @@ pub async fn read(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
     read.await.map_err(io::Error::other)?
 }
 
+/// Works like [`read`], for text as editors save it: in UTF-8, or in UTF-16 with a byte order mark. Invalid bytes become U+FFFD.
+///
+/// # Errors
+/// See [`read`].
+pub async fn read_text(path: &Path, max_bytes: u64) -> io::Result<String> {
+    let bytes = read(path, max_bytes).await?;
+    // A bundle that `cat` has made of several files has the mark of each one.
+    Ok(encoding_rs::UTF_8.decode(&bytes).0.replace('\u{feff}', ""))
+}
+
 fn read_blocking(path: PathBuf, max_bytes: u64) -> io::Result<Vec<u8>> {
     // Rejects a pipe here, because opening it would block until another process writes to it.
     if !fs::metadata(&path)?.is_file() {

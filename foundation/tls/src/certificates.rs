@@ -269,7 +269,16 @@ async fn read(files: &CertificateFiles) -> Result<PemFiles, CertificateError> {
 }
 
 pub(crate) async fn read_one(file: &Path) -> Result<Vec<u8>, CertificateError> {
-    runtime::operator_files::read(file, FILE_BYTES_MAX).await.map_err(|error| file_error(file, error))
+    let text = runtime::operator_files::read_text(file, FILE_BYTES_MAX).await;
+    text.map(String::into_bytes).map_err(|error| file_error(file, error))
+}
+
+/// Returns the first certificate of a file in PEM, in the encoding DER.
+///
+/// # Errors
+/// If the file cannot be read, or has no certificate.
+pub async fn read_certificate(file: &Path) -> Result<Vec<u8>, CertificateError> {
+    Ok(certificates(file, &read_one(file).await?)?[0].to_vec())
 }
 
 /// Certificate and key of a server, and the authorities whose client certificates the server accepts.

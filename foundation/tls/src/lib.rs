@@ -22,7 +22,9 @@ mod server_certificate;
 mod token;
 
 pub use certificate_authority::{AuthorityPublicKey, CertificateAuthority};
-pub use certificates::{CertificateError, CertificateFiles, Certificates, ClientAuth, MEMBER_PROTOCOL};
+pub use certificates::{
+    CertificateError, CertificateFiles, Certificates, ClientAuth, MEMBER_PROTOCOL, read_certificate,
+};
 pub use channel::{Channel, ClientChannel, ServerChannel, TlsError, TlsSide};
 pub use server_certificate::{
     PemCertificate, channel_to_server, create_server_authority, create_server_certificate,

@@ -24,11 +24,11 @@ use std::{
     time::Duration,
 };
 
-use api::{Authorizer, Login, Principal, Role, Schema};
+use api::{AccessChange, Authorizer, Login, Principal, Role, Schema};
 use core_types::{Error, RoleId};
 use credentials::{
-    CERTIFICATE, DIGEST_MD5, DelegationToken, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange, ScramMechanism,
-    ScramVerifier, SessionToken, TOKEN,
+    CERTIFICATE, DIGEST_MD5, DelegationToken, ENDED_SESSION, MAX_PASSWORD_BYTES, PASSWORD, ScramExchange,
+    ScramMechanism, ScramVerifier, SessionToken, TOKEN,
 };
 use runtime::{Clock, Entropy, compute, time};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -45,6 +45,8 @@ const CHECKS_MAX: usize = 8;
 const REFUSAL_DELAY: Duration = Duration::from_secs(1);
 /// Time for which a session token is valid after its last use, in seconds. It is that of etcd's tokens.
 const SESSION_S: u64 = 300;
+/// Time for which the catalog keeps the end of a session, in seconds. It leaves room for nodes that are late.
+const ENDED_SESSION_S: u64 = 4 * SESSION_S;
 /// Maximum length of a wrong name that the observer gets, in characters.
 const REPORTED_NAME_MAX: usize = 128;
 /// Name under which the observer gets logins with the operator's token.
@@ -153,14 +155,42 @@ impl Authenticator {
         self.accept(origin, &role);
         // This is the verifier that matches the password, even if the role has a new one by now.
         let verifier = role.verifiers.get(PASSWORD).ok_or(LoginRefused)?;
-        Ok(SessionToken::issue(&role.name, self.now_s() + SESSION_S, verifier).encode())
+        // A login in the same second as an ended one would get the same token.
+        let mut tokens =
+            (self.now_s() + SESSION_S..).map(|until_s| SessionToken::issue(&role.name, until_s, verifier));
+        Ok(tokens
+            .find(|token| !role.verifiers.contains_key(&token.ending_kind()))
+            .ok_or(LoginRefused)?
+            .encode())
+    }
+
+    /// Returns the change of the catalog that makes a session token invalid on all nodes. Returns `None` unless `token`
+    /// is a valid session token.
+    pub fn end_of_session(&self, origin: ClientOrigin, token: &str) -> Option<AccessChange> {
+        self.log_in_with_session_token(origin, token).ok()?;
+        let session = SessionToken::decode(token)?;
+        let (role, now_s) = (self.role(session.role())?, self.now_s());
+
+        // A refused token is not renewed, so it expires by itself. An empty text removes its entry.
+        let has_expired =
+            |ended_s: &str| ended_s.parse().is_ok_and(|ended_s: u64| ended_s + ENDED_SESSION_S < now_s);
+        let expired =
+            role.verifiers.iter().filter(|(kind, at)| kind.starts_with(ENDED_SESSION) && has_expired(at));
+        let mut verifiers = BTreeMap::from_iter(expired.map(|(kind, _)| (kind.clone(), String::new())));
+        verifiers.insert(session.ending_kind(), now_s.to_string());
+        Some(AccessChange::AlterRole {
+            name: role.name.clone(),
+            is_superuser: None,
+            can_login: None,
+            verifiers,
+        })
     }
 
     /// Checks a session token, which any node may have issued. The observer is not told, because it knows of the login
     /// with the password.
     ///
     /// # Errors
-    /// If the token is wrong or has expired, if the role may not log in, or if its password has changed.
+    /// If the token is wrong, has expired or was ended, if the role may not log in, or if its password has changed.
     pub fn log_in_with_session_token(
         &self,
         origin: ClientOrigin,
@@ -173,7 +203,8 @@ impl Authenticator {
         let at_s = if self.session_uses.contains(token, now_s) { 0 } else { now_s };
         // Without a verifier, the token is checked all the same, so that the answer takes as long.
         let is_valid = session.is_valid(verifier.unwrap_or_default(), at_s) && verifier.is_some();
-        let role = role.filter(|_| is_valid).ok_or(LoginRefused)?;
+        let role = role.filter(|role| is_valid && !role.verifiers.contains_key(&session.ending_kind()));
+        let role = role.ok_or(LoginRefused)?;
         self.session_uses.add(token, now_s);
         Ok(Principal::User(new_login(origin, role.id, &role.name)))
     }
@@ -427,6 +458,34 @@ impl Authenticator {
         role.map(|role| self.accept(origin, &role))
     }
 
+    /// Believes the name of a client that need not log in. The name of a role gives exactly the permissions of that role, so
+    /// that tests of grants mean something. With any other name, the client may do everything.
+    ///
+    /// # Errors
+    /// If the role may not log in.
+    pub fn trust_name(&self, origin: ClientOrigin, name: &str) -> Result<Principal, LoginRefused> {
+        match (self.schema)().access.roles.get(name) {
+            Some(role) if role.can_login => Ok(Principal::User(new_login(origin, role.id, name))),
+            Some(_) => Err(LoginRefused),
+            None => Ok(Principal::Anonymous),
+        }
+    }
+
+    /// Works like [`Authenticator::trust_name`], for the token of a user.
+    pub(crate) fn trust_token(&self, origin: ClientOrigin, token: &str) -> Result<Principal, LoginRefused> {
+        let has_roles = !(self.schema)().access.roles.is_empty();
+        let role = has_roles.then(|| self.role_with(TOKEN, &credentials::token_verifier(token))).flatten();
+        role.map_or(Ok(Principal::Anonymous), |role| self.trust_name(origin, &role.name))
+    }
+
+    /// Returns whether some role has an access key with this id.
+    pub fn knows_access_key(&self, id: &str) -> bool {
+        let schema = (self.schema)();
+        let mut keys =
+            schema.access.roles.values().filter_map(|role| role.verifiers.get(credentials::ACCESS_KEY));
+        keys.any(|key| credentials::AccessKey::parse(key).is_some_and(|key| key.id == id))
+    }
+
     /// Sets the operator's token. Only the first call has an effect.
     pub fn set_operator_token(&self, token: String) {
         let _ = self.operator_token.set(credentials::token_verifier(&token));
@@ -457,8 +516,9 @@ impl Authenticator {
     }
 
     fn refuse(&self, origin: ClientOrigin, name: &str) -> LoginRefused {
+        let role = (self.schema)().access.roles.get(name).map(|role| role.id).unwrap_or_default();
         let name: String = name.chars().take(REPORTED_NAME_MAX).collect();
-        self.report(origin, RoleId::default(), &name, false);
+        self.report(origin, role, &name, false);
         LoginRefused
     }
 

@@ -205,6 +205,48 @@ fn element<'a>(bytes: &mut &'a [u8]) -> Option<Element<'a>> {
     Some(Element { tag, content, whole: &whole[..whole.len() - remaining.len()] })
 }
 
+/// Converts a subject to the form of [`certificate_subject`]. Accepts that form, and the output of
+/// `openssl x509 -subject -nameopt RFC2253`. Returns `None` for other forms, in which the order of the parts is unknown.
+pub fn canonical_subject(given: &str) -> Option<String> {
+    const EMAIL_ADDRESS: &str = "1.2.840.113549.1.9.1";
+    const IA5_STRING: u8 = 0x16;
+    let given = given.trim_matches(['\r', '\n']);
+    let given = given.strip_prefix("subject=").unwrap_or(given);
+    let (mut text, mut start) = (String::new(), 0);
+    for attribute in attributes(given)? {
+        let (keyword, value) = attribute.split_once('=')?;
+        let short = SHORT_NAMES.iter().map(|(_, name)| *name).find(|name| name.eq_ignore_ascii_case(keyword));
+        if value.starts_with('#') && (short.is_some() || is_number(keyword)) {
+            write!(text, "{}={}", short.unwrap_or(keyword), value.to_ascii_lowercase()).ok()?;
+        } else if keyword == "emailAddress" {
+            let address = unescaped(value)?;
+            let length = u8::try_from(address.len()).ok().filter(|length| *length < 0x80)?;
+            write!(text, "{EMAIL_ADDRESS}=#").ok()?;
+            text.extend(hex_digits(&[&[IA5_STRING, length], address.as_bytes()].concat()));
+        } else {
+            write!(text, "{}=", short?).ok()?;
+            write_escaped(&unescaped(value)?, &mut text);
+        }
+        start += attribute.len() + 1;
+        text.extend(given.get(start - 1..start).map(|separator| separator.replace(';', ",")));
+    }
+    Some(text)
+}
+
+/// Removes the backslashes of a value. Before two hexadecimal digits, a backslash stands for a byte.
+fn unescaped(value: &str) -> Option<String> {
+    let (mut bytes, mut rest) = (Vec::new(), value);
+    while let Some((plain, escaped)) = rest.split_once('\\') {
+        let (byte, length) = match escaped.get(..2).and_then(from_hex) {
+            Some(byte) => (byte[0], 2),
+            None => (escaped.bytes().next().filter(u8::is_ascii)?, 1),
+        };
+        bytes.extend(plain.bytes().chain([byte]));
+        rest = &escaped[length..];
+    }
+    String::from_utf8([&bytes, rest.as_bytes()].concat()).ok()
+}
+
 /// Returns true if `text` is a distinguished name that Java accepts.
 pub fn is_distinguished_name(text: &str) -> bool {
     text.is_empty() || attributes(text).is_some_and(|attributes| attributes.into_iter().all(is_attribute))
@@ -328,6 +370,22 @@ mod tests {
         ("300c310a30080603883703130178", "2.999.3=#130178"),
         ("300b3109300706035504030500", "CN=#0500"),
     ];
+
+    #[test]
+    fn a_subject_as_openssl_prints_it_gets_the_form_of_java() {
+        for (_, name) in NAMES {
+            assert_eq!(canonical_subject(name).as_deref(), Some(name));
+        }
+        for (given, expected) in [
+            ("subject=CN=J\\C3\\BCrgen,O=a=b\n", Some("CN=Jürgen,O=a\\=b")),
+            ("subject=emailAddress=a@b,CN=a", Some("1.2.840.113549.1.9.1=#1603614062,CN=a")),
+            ("subject=O = shop, CN = ann", None),
+            ("/O=shop/CN=ann", None),
+            ("ann", None),
+        ] {
+            assert_eq!(canonical_subject(given).as_deref(), expected, "{given}");
+        }
+    }
 
     #[test]
     fn subjects_are_written_as_java_writes_them() {

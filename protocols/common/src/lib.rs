@@ -74,7 +74,9 @@ pub use authenticator::{Authenticator, ClientOrigin, LoginRefused, SignatureRefu
 pub use connection_quota::ConnectionQuota;
 pub use counters::escape_label;
 pub use data_browser::{DataBrowser, DataCell, DataFuture, DataPage, DataRequest, DataRow, NameList};
-pub use distinguished_name::{certificate_expiry, certificate_subject, is_distinguished_name};
+pub use distinguished_name::{
+    canonical_subject, certificate_expiry, certificate_subject, is_distinguished_name,
+};
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{
     BodyError, BoxFuture, Downloads, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService,

@@ -92,15 +92,16 @@ impl ObjectServer {
         }))
     }
 
+    /// Returns whether each copy of a new object is encrypted, on whichever node it is stored.
+    pub fn encrypts_objects(&self) -> bool {
+        self.setup.is_encrypted && self.store.catalog.cluster().nodes_with_encryption(false).next().is_none()
+    }
+
     /// Checks the value of a header `Authorization`. If clients need not log in, it may have any value.
     ///
     /// # Errors
     /// If the credentials are malformed or wrong.
     pub async fn log_in(&self, client: &HttpClient, header: &str) -> Result<Principal, LoginRefused> {
-        if !self.authenticator.is_required() {
-            client.confirm_login(&Principal::Anonymous);
-            return Ok(Principal::Anonymous);
-        }
         client.log_in_with_header(&self.setup.clock, &self.authenticator, self.protocol, header).await
     }
 }

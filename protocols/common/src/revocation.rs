@@ -4,7 +4,10 @@
 //! ([`ConnectionHandler::principal`](crate::ConnectionHandler::principal), [`HttpClient::confirm_login`](crate::HttpClient::confirm_login)).
 //! So every listener knows its users, and closes the connections of revoked ones itself.
 //!
-//! Sessions and leases outlive connections. A protocol stores their owners, and its leader calls [`wait_for_revoked`].
+//! When logins begin, a listener closes the connections that were opened without one, so that their clients come back and
+//! log in. Connections of HTTP stay, because each request has its own credentials.
+//!
+//! Sessions of ZooKeeper outlive connections. Its state has their owners, and its leader calls [`wait_for_revoked`].
 //!
 //! Both checks compare the ids of roles, so a new user with the same name keeps nothing alive. They run periodically,
 //! because a node that installs a snapshot of the catalog gets new roles without an event.
@@ -58,6 +61,8 @@ pub async fn wait_for_revoked<K: Ord>(store: &Store, owners: impl Fn() -> Vec<(K
 #[derive(Debug, Default)]
 pub(crate) struct ListenerUsers {
     users: Mutex<BTreeMap<RoleId, ConnectedUser>>,
+    /// The signals that end the connections whose login lasts as long as they do, by the connection's number.
+    sessions: Mutex<BTreeMap<u64, Arc<Notify>>>,
     next_connection: AtomicU64,
 }
 
@@ -69,10 +74,13 @@ struct ConnectedUser {
 }
 
 impl ListenerUsers {
-    /// Ends the connections of revoked users. Never returns.
+    /// Ends the connections of revoked users, and those that were opened before logins began. Never returns.
     pub(crate) async fn disconnect_revoked(&self, authorizer: &Authorizer) {
+        let mut turned_on = authorizer.login_switch().subscribe();
         loop {
-            runtime::time::sleep(CHECK_INTERVAL).await;
+            if runtime::time::timeout(CHECK_INTERVAL, turned_on.changed()).await.is_some() {
+                self.sessions.lock().values().for_each(|revoked| revoked.notify_one());
+            }
             for user in self.lock().values().filter(|user| !authorizer.is_valid(&user.principal)) {
                 user.connections.values().for_each(|revoked| revoked.notify_one());
             }
@@ -99,6 +107,14 @@ impl ConnectionUsers {
         ConnectionUsers { listener, connection, roles: Mutex::default(), revoked: Arc::default() }
     }
 
+    /// Works like [`ConnectionUsers::new`], for a connection whose client logs in only at its start. The call must come
+    /// before the protocol asks whether clients must log in.
+    pub(crate) fn of_session(listener: Arc<ListenerUsers>) -> ConnectionUsers {
+        let users = ConnectionUsers::new(listener);
+        users.listener.sessions.lock().insert(users.connection, users.revoked.clone());
+        users
+    }
+
     /// Adds `principal` if it is a user.
     pub(crate) fn add(&self, principal: &Principal) {
         let Principal::User(login) = principal else { return };
@@ -122,6 +138,7 @@ impl ConnectionUsers {
 
 impl Drop for ConnectionUsers {
     fn drop(&mut self) {
+        self.listener.sessions.lock().remove(&self.connection);
         for role in self.roles.get_mut().iter() {
             let mut users = self.listener.lock();
             let Some(user) = users.get_mut(role) else { continue };

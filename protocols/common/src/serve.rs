@@ -224,6 +224,7 @@ impl Acceptor {
         let (limit, pause) = (self.context.limits.max_unsent_bytes, self.context.limits.read_pause_bytes);
         let budget = self.context.budget.for_connection();
         let outbox = Arc::new(Outbox::new(budget.clone(), limit, pause, direct_writer));
+        let users = ConnectionUsers::of_session(self.context.users.clone());
         let handler = make(ConnectionContext {
             peer,
             is_encrypted: !matches!(client.encryption, Encryption::Plaintext),
@@ -231,7 +232,6 @@ impl Acceptor {
             outbox: outbox.clone(),
             budget: budget.clone(),
         });
-        let users = ConnectionUsers::new(self.context.users.clone());
         let mut driver = ConnectionDriver {
             stream,
             writer: Some(writer),

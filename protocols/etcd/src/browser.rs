@@ -109,10 +109,6 @@ fn add_row(list: &mut NameList, prefix: &[u8], found: &KeyValue) -> KeyInterval 
 }
 
 fn store_error(error: EtcdError) -> Error {
-    if error == errors::USER_EMPTY {
-        let why = "clients of etcd must log in; for logins in the console, set auth.required";
-        return Error::new(ErrorKind::PermissionDenied, why);
-    }
     let is_refused = error.code == errors::PERMISSION_DENIED.code;
     Error::new(if is_refused { ErrorKind::PermissionDenied } else { ErrorKind::Busy }, error.message)
 }

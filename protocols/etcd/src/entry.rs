@@ -12,20 +12,17 @@ use crate::{
     },
 };
 
-/// An entry of the log.
+/// An entry of the log. Stored entries may have the tag 100, which has no meaning.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Entry {
     /// The command. `None` if the entry contains no known one.
     #[prost(oneof = "Command", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
     pub(crate) command: Option<Command>,
-    /// Id of the role that gets the lease of a [`Command::LeaseGrant`], if its client has logged in.
-    #[prost(uint64, optional, tag = "100")]
-    pub(crate) owner: Option<u64>,
 }
 
 impl From<Command> for Entry {
     fn from(command: Command) -> Entry {
-        Entry { command: Some(command), owner: None }
+        Entry { command: Some(command) }
     }
 }
 

@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 use api::{ReadError, ReadTier, StateChanges, StateStore};
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, RoleId};
+use core_types::{Error, ErrorKind};
 use prost::Message;
 use protocol_common::{HttpClient, grpc::Code};
 use replicated_state::read_blocking;
@@ -132,7 +132,7 @@ impl KeyStore {
     pub(crate) fn apply(&self, entry: &[u8]) -> Result<Bytes, Error> {
         let mut state = self.lock();
         let result = match Entry::decode(Bytes::copy_from_slice(entry)) {
-            Ok(Entry { command: Some(command), owner }) => self.execute(&mut state, &command, owner),
+            Ok(Entry { command: Some(command) }) => self.execute(&mut state, &command),
             Ok(Entry { command: None, .. }) | Err(_) => {
                 // The entry fails in the same way on all nodes, so their states stay equal.
                 tracing::error!("cannot decode an entry of the log");
@@ -190,11 +190,6 @@ impl KeyStore {
     /// Returns the ids of all leases.
     pub(crate) fn leases(&self) -> Vec<i64> {
         self.lock().leases.keys().copied().collect()
-    }
-
-    /// Returns the ids of the leases that were granted to users, each with its user.
-    pub(crate) fn lease_owners(&self) -> Vec<(i64, RoleId)> {
-        self.lock().lease_owners.iter().map(|(id, owner)| (*id, *owner)).collect()
     }
 
     /// Returns the keys that are attached to a lease, in ascending order.

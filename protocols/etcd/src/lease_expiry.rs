@@ -1,8 +1,6 @@
-//! Revokes the leases that have expired, and those of dropped users.
+//! Revokes the leases that have expired.
 
 use std::sync::Arc;
-
-use protocol_common::wait_for_revoked;
 
 use crate::{entry::Command, messages::LeaseRevokeRequest, service::EtcdService};
 
@@ -29,25 +27,4 @@ async fn revoke_expired(service: Arc<EtcdService>, id: i64) {
         }
     }
     deadlines.retry_later(id);
-}
-
-/// Revokes the leases of users that may not log in any more, while this node is the leader. Never returns.
-pub(crate) async fn end_leases_of_revoked_users(service: Arc<EtcdService>) {
-    let owners = || if service.is_leader() { service.keys.lease_owners() } else { Vec::new() };
-    let revoke = |id| {
-        let (service, command) = (service.clone(), Command::LeaseRevoke(LeaseRevokeRequest { id }));
-        runtime::task::spawn(async move {
-            service.keys.load_lease(id).await;
-            if let Err(error) = service.propose_as_leader(command).await {
-                tracing::debug!(id, ?error, "could not revoke a lease of a dropped user, will try again");
-            }
-        })
-    };
-    loop {
-        let ids = wait_for_revoked(&service.store, owners).await;
-        // The next check waits for these entries. A second entry for an id could end a new lease with that id.
-        for revocation in Vec::from_iter(ids.into_iter().map(revoke)) {
-            let _ = revocation.await;
-        }
-    }
 }

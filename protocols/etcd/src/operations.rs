@@ -213,7 +213,7 @@ operations! {
         "for the clients of etcd; needs the user `root` with the role `root`";
     "/etcdserverpb.Auth/AuthDisable" ["/v3/auth/disable"] Unary(auth::auth_disable)
         AuthDisableRequest -> AuthDisableResponse,
-        "fails if the setting `auth.required` demands logins for all protocols";
+        "fails if the setting `auth.required` of some node demands logins";
     "/etcdserverpb.Auth/AuthStatus" ["/v3/auth/status"] Unary(auth::auth_status)
         AuthStatusRequest -> AuthStatusResponse, "";
     "/etcdserverpb.Auth/Authenticate" ["/v3/auth/authenticate"] Unary(auth::authenticate)

@@ -6,7 +6,7 @@ mod jump_tests;
 
 use std::{sync::Arc, time::Duration};
 
-use api::{Authorizer, DecidingKeys, KeyInterval, ResourceName, Restoration, StateMachine, Store};
+use api::{DecidingKeys, KeyInterval, ResourceName, Restoration, StateMachine, Store};
 use bytes::Bytes;
 use core_types::{MemoryPool, MemoryShares};
 use prost::Message;
@@ -26,7 +26,7 @@ use crate::{
     gateway, http_endpoints,
     key_store::KeyStore,
     lease_deadlines::LeaseDeadlines,
-    lease_expiry::{end_leases_of_revoked_users, run_lease_expiry},
+    lease_expiry::run_lease_expiry,
     operations::{OPERATIONS, Operation},
     proposal_counters::ProposalCounters,
     service::EtcdService,
@@ -116,7 +116,6 @@ impl ProtocolServer for EtcdServer {
             runtime::select! {
                 () = shutdown.wait() => {}
                 () = run_lease_expiry(service.clone()) => {}
-                () = end_leases_of_revoked_users(service.clone()) => {}
                 () = compaction::run_automatic_compaction(&service) => {}
                 () = compaction::run_removal(&service) => {}
             }
@@ -160,21 +159,15 @@ impl EtcdServer {
 
     pub(crate) fn service(
         &self,
-        mut store: Store,
+        store: Store,
         authenticator: Arc<Authenticator>,
         shutdown: Shutdown,
     ) -> Arc<EtcdService> {
         let EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals, .. } = self.clone();
-        let is_login_optional = !store.authorizer.requires_login();
-        if is_login_optional {
-            let catalog = store.catalog.clone();
-            store.authorizer = Arc::new(Authorizer::for_protocol(NAME, move || catalog.schema()));
-        }
         Arc::new(EtcdService {
             group: GroupClient::new(&store, GROUP, || ResourceName::Keys(KeyInterval::all())),
             read_memory: MemoryShares::new(MemoryPool::new(settings.read_memory_bytes)),
             store,
-            is_login_optional,
             keys,
             hub,
             deadlines,

@@ -31,9 +31,6 @@ use crate::{
 pub(crate) struct EtcdService {
     /// The store, with the authorizer for clients of etcd.
     pub(crate) store: Store,
-    /// `true` if clients decide with AuthEnable and AuthDisable whether they must log in. Otherwise, the settings of the
-    /// node require a login for all protocols.
-    pub(crate) is_login_optional: bool,
     pub(crate) group: GroupClient,
     pub(crate) keys: Arc<KeyStore>,
     pub(crate) hub: Arc<WatchHub>,
@@ -144,11 +141,7 @@ impl EtcdService {
         leader_only: bool,
     ) -> Result<(i64, Bytes), EtcdError> {
         let frees_memory = !command.adds_data();
-        let owner = match (&command, principal) {
-            (Command::LeaseGrant(_), Principal::User(login)) => Some(login.role.0),
-            _ => None,
-        };
-        let entry = Bytes::from(Entry { command: Some(command), owner }.encode_to_vec());
+        let entry = Bytes::from(Entry::from(command).encode_to_vec());
         // The leader's own entries have another limit.
         if !leader_only && entry.len() > self.settings.max_request_bytes {
             return Err(errors::REQUEST_TOO_LARGE);
@@ -271,6 +264,8 @@ mod tests {
         }
 
         fn on_change(&self, _: &Principal, _: &SchemaChange) {}
+
+        fn on_other_change(&self, _: &Principal, _: &str) {}
     }
 
     #[test]

@@ -81,8 +81,10 @@ pub(crate) fn test_service_with(
     let test_store = TestGroup::new(machine, state.same());
     let catalog = Arc::new(RoleCatalog::new(test_cluster()));
     let roles = catalog.clone();
-    let authorizer =
-        if requires_login { Authorizer::with_roles(move || roles.schema()) } else { Authorizer::allow_all() };
+    let authorizer = match requires_login {
+        true => Authorizer::with_roles(move || roles.schema()),
+        false => Authorizer::with_switch(catalog.login_switch.clone(), move || roles.schema()),
+    };
     let store = Store {
         authorizer: Arc::new(authorizer),
         catalog,

@@ -12,6 +12,7 @@ use api::Principal;
 use bytes::Bytes;
 use credentials::{DelegationToken, DigestResponse, DigestService};
 use prost::Message;
+use protocol_common::ClientOrigin;
 
 use crate::{
     exception::{self, Exception, Outcome},
@@ -118,9 +119,15 @@ impl LoginStage {
 pub(crate) fn caller_of(
     server: &Arc<Server>,
     link: (IpAddr, bool),
-    principal: Principal,
+    mut principal: Principal,
     stated: String,
 ) -> Outcome<Caller> {
+    if principal == Principal::Anonymous && !server.authenticator.is_required() {
+        let trusted =
+            server.authenticator.trust_name(ClientOrigin { protocol: server.name, address: link.0 }, &stated);
+        principal =
+            trusted.map_err(|_| Exception::new(exception::ACCESS_CONTROL, "This role may not log in"))?;
+    }
     let owner = match principal.user_name() {
         Some(name) => name.to_owned(),
         None if server.authenticator.is_required() => return Err(needs_token()),

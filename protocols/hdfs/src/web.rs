@@ -144,7 +144,7 @@ async fn log_in(
         (&server.authenticator, ClientOrigin { protocol: WEB_NAME, address: client.peer.ip() });
     let header = head.headers().get("authorization").and_then(|value| value.to_str().ok());
     let principal = match (request.text("delegation"), header) {
-        _ if !authenticator.is_required() => Ok(Principal::Anonymous),
+        (_, None) | (Some(_), _) if !authenticator.is_required() => Ok(Principal::Anonymous),
         (Some(text), _) => {
             let log_in = async {
                 let (token, password) = DelegationToken::of_url(text).ok_or(LoginRefused)?;
@@ -168,8 +168,9 @@ async fn log_in(
         return Err(Exception::refusal("acting as another user (doas)"));
     }
     request.user = principal.user_name().unwrap_or(stated).to_owned();
-    client.confirm_login(&principal);
-    login::caller_of(server, (origin.address, client.is_encrypted), principal, request.user.clone())
+    let link = (origin.address, client.is_encrypted);
+    login::caller_of(server, link, principal, request.user.clone())
+        .inspect(|caller| client.confirm_login(&caller.principal))
 }
 
 fn failure(Exception { class, message, .. }: Exception) -> HttpResponse {

@@ -1,7 +1,7 @@
 //! The client of a connection: its login, and its permissions on topics and consumer groups.
 //!
-//! The resources are `data:kafka:topic/NAME`, `data:kafka:group/NAME` and `data:kafka:transaction/NAME`. Any permission
-//! lets a client see one.
+//! The resources are `data:kafka:topic/NAME`, `data:kafka:group/NAME` and `data:kafka:transaction/NAME`. ACLs also
+//! grant on [parts](Area) of them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,7 +14,9 @@ use std::{
     time::Duration,
 };
 
-use api::{Action, Permission, Permissions, Permit, Principal, ResourceName, Topic};
+use api::{
+    Action, NewPartitions, Permission, Permissions, Permit, Principal, ResourceName, Topic, TopicChange,
+};
 use core_types::GroupId;
 use protocol_common::{ClientOrigin, ConnectionContext, MemoryBudget, certificate_subject};
 use runtime::{
@@ -35,7 +37,7 @@ use crate::{
     sasl::{SaslLogin, SaslStep},
     service::Service,
     shares::ShareSession,
-    target::{Target, all_data},
+    target::{Area, Target, all_data},
     time_slice::TimeSlice,
 };
 
@@ -98,7 +100,7 @@ impl Client {
     /// Returns whether the client has a valid login, or needs none.
     pub(crate) fn is_admitted(&self) -> bool {
         let (authorizer, principal) = (&self.service.store.authorizer, self.principal.lock());
-        !authorizer.requires_login()
+        !authorizer.restricts(&principal)
             || (*principal != Principal::Anonymous && authorizer.is_valid(&principal))
     }
 
@@ -179,51 +181,107 @@ impl Client {
         self.is_dismissed.load(Ordering::Relaxed)
     }
 
-    /// Fails unless the client has a permission.
+    /// Fails unless the client has a permission. `Alter` and `Describe` do not include the configs.
     pub(crate) fn check(&self, permission: Permission, target: Target<'_>) -> Result<(), KafkaError> {
-        let authorizer = &self.service.store.authorizer;
-        let is_internal = matches!(target, Target::Topic(offsets_topic::NAME));
-        if is_internal && !offsets_topic::PERMISSIONS.contains(&permission) {
-            return Err(offsets_topic::unchangeable());
-        }
-        let code = match target {
-            Target::Topic(_) => ErrorCode::TopicAuthorizationFailed,
-            Target::Group(_) => ErrorCode::GroupAuthorizationFailed,
-            Target::Transaction(_) => ErrorCode::TransactionalIdAuthorizationFailed,
-        };
-        if is_internal || !authorizer.requires_login() {
-            return if self.denied(target).contains(permission) { Err(code.into()) } else { Ok(()) };
-        }
-        let checked = authorizer.check(&self.principal.lock(), permission, &target.resource());
-        checked.map_err(|error| KafkaError::new(code, error.message))
+        self.check_in(Area::Admin, permission, Some(target))
     }
 
     pub(crate) fn check_cluster(&self, permission: Permission) -> Result<(), KafkaError> {
-        let checked =
-            self.service.store.authorizer.check(&self.principal.lock(), permission, &ResourceName::Cluster);
-        checked.map_err(|error| KafkaError::new(ErrorCode::ClusterAuthorizationFailed, error.message))
+        self.check_in(Area::Admin, permission, None)
     }
 
-    /// Returns the client's permissions on a target, or else on the cluster. The audit log records nothing.
-    ///
-    /// Each permission on a target includes `Describe`, unless that one is denied.
-    fn permissions(&self, target: Option<Target<'_>>) -> Permissions {
-        let (store, resource) = (&self.service.store, target.map_or(ResourceName::Cluster, Target::resource));
-        let granted = match &*self.principal.lock() {
+    /// Fails unless the client may describe or alter the configs of a target, or else those of the cluster.
+    pub(crate) fn check_configs(
+        &self,
+        permission: Permission,
+        target: Option<Target<'_>>,
+    ) -> Result<(), KafkaError> {
+        self.check_in(Area::Configs, permission, target)
+    }
+
+    fn check_in(
+        &self,
+        area: Area,
+        permission: Permission,
+        target: Option<Target<'_>>,
+    ) -> Result<(), KafkaError> {
+        let is_internal = matches!(target, Some(Target::Topic(offsets_topic::NAME)));
+        if is_internal && !offsets_topic::PERMISSIONS.contains(&permission) {
+            return Err(offsets_topic::unchangeable());
+        }
+        // Producers and consumers need only the whole area, so they are spared the search in a second one.
+        let area =
+            if matches!(permission, Permission::Alter | Permission::Describe) { area } else { Area::Whole };
+        if self.permissions(area, target).contains(permission) {
+            return Ok(());
+        }
+
+        let code = match target {
+            Some(Target::Topic(_)) => ErrorCode::TopicAuthorizationFailed,
+            Some(Target::Group(_)) => ErrorCode::GroupAuthorizationFailed,
+            Some(Target::Transaction(_)) => ErrorCode::TransactionalIdAuthorizationFailed,
+            None => ErrorCode::ClusterAuthorizationFailed,
+        };
+        let (authorizer, principal) = (&self.service.store.authorizer, self.principal());
+        match authorizer.check(&principal, permission, &Area::Whole.resource(target)) {
+            Err(error) => Err(KafkaError::new(code, error.message)),
+            Ok(()) => {
+                authorizer.report_refusal(&principal, permission, &area.resource(target));
+                Err(code.into())
+            }
+        }
+    }
+
+    /// Returns the client's permissions in an area of a target, or else of the cluster. The audit log records nothing.
+    fn permissions(&self, area: Area, target: Option<Target<'_>>) -> Permissions {
+        use Permission::{Alter, Describe, Drop, Read, Write};
+        let mut granted = self.granted(Area::Whole, target);
+        let mut denied = self.denied(Area::Whole, target);
+        if area == Area::Whole {
+            return granted.without(denied);
+        }
+
+        // As in Kafka, some operations include `Describe`. The store's own permissions on the cluster do not.
+        let own = self.granted(area, target);
+        let implying = if target.is_some() { granted.union(own) } else { own };
+        let implies = |permission| {
+            permission == Alter || (area == Area::Admin && [Read, Write, Drop].contains(&permission))
+        };
+        let implied = implying.iter().any(implies).then_some(Describe);
+        granted =
+            granted.union(own.iter().filter(|own| [Alter, Describe].contains(own)).chain(implied).collect());
+        denied = denied.union(self.denied(area, target));
+        granted.without(denied)
+    }
+
+    /// Returns what is granted to the client on exactly one area.
+    fn granted(&self, area: Area, target: Option<Target<'_>>) -> Permissions {
+        let store = &self.service.store;
+        match &*self.principal.lock() {
             _ if matches!(target, Some(Target::Topic(offsets_topic::NAME))) => {
                 offsets_topic::PERMISSIONS.into_iter().collect()
             }
-            _ if !store.authorizer.requires_login() => resource.applicable(),
-            Principal::User(login) => {
-                let access = &store.catalog.schema().access;
-                let granted = access.permissions_at(&login.name, login.address, &resource);
-                let implied = (target.is_some() && !granted.is_empty()).then_some(Permission::Describe);
-                granted.union(implied.into_iter().collect())
-            }
-            Principal::Node => return resource.applicable(),
-            Principal::Anonymous => Permissions::default(),
+            principal @ Principal::User(login) if store.authorizer.is_valid(principal) => store
+                .catalog
+                .schema()
+                .access
+                .permissions_at(&login.name, login.address, &area.resource(target)),
+            principal if !store.authorizer.is_superuser(principal) => Permissions::default(),
+            _ if target.is_none() => ResourceName::Cluster.applicable(),
+            _ => Permission::ALL.into_iter().collect(),
+        }
+    }
+
+    /// Returns what ACLs deny to the client. A client without a role has the name `ANONYMOUS`, and may always manage ACLs.
+    fn denied(&self, area: Area, target: Option<Target<'_>>) -> Permissions {
+        let access = &self.service.store.catalog.schema().access;
+        if access.acl.is_empty() {
+            return Permissions::default();
+        }
+        let Some(name) = self.user().or(target.map(|_| "ANONYMOUS".to_owned())) else {
+            return Permissions::default();
         };
-        granted.without(target.map(|target| self.denied(target)).unwrap_or_default())
+        access.denied_at(&name, self.address, &area.resource(target))
     }
 
     /// Returns a bit for each operation that the client may perform on a target, or else on the cluster.
@@ -232,26 +290,18 @@ impl Client {
             return i32::MIN;
         }
         // To create in the cluster means to create any topic.
-        let creates =
-            target.is_none() && self.permissions(Some(Target::Topic("*"))).contains(Permission::Create);
-        acl::operation_bits(
-            target,
-            self.permissions(target).union(creates.then_some(Permission::Create).into_iter().collect()),
-        )
-    }
-
-    /// Returns what ACLs deny to the client. While clients need no login, they all have the name `ANONYMOUS`.
-    fn denied(&self, target: Target<'_>) -> Permissions {
-        let access = &self.service.store.catalog.schema().access;
-        if access.acl.is_empty() {
-            return Permissions::default();
-        }
-        let user = self.user().filter(|_| self.service.store.authorizer.requires_login());
-        access.denied_at(user.as_deref().unwrap_or("ANONYMOUS"), self.address, &target.resource())
+        let creates = target.is_none()
+            && self.permissions(Area::Whole, Some(Target::Topic("*"))).contains(Permission::Create);
+        let creation: Permissions = creates.then_some(Permission::Create).into_iter().collect();
+        acl::operation_bits(target, |area| self.permissions(area, target).union(creation))
     }
 
     pub(crate) fn may_see(&self, target: Target<'_>) -> bool {
-        self.permissions(Some(target)).contains(Permission::Describe)
+        self.permissions(Area::Admin, Some(target)).contains(Permission::Describe)
+    }
+
+    pub(crate) fn may_see_configs(&self, target: Target<'_>) -> bool {
+        self.permissions(Area::Configs, Some(target)).contains(Permission::Describe)
     }
 
     pub(crate) fn check_visible(&self, target: Target<'_>) -> Result<(), KafkaError> {
@@ -260,6 +310,42 @@ impl Client {
         }
         // A client that may read lacks only the permission to describe.
         self.check(Permission::Read, target).and_then(|()| self.check(Permission::Describe, target))
+    }
+
+    /// Makes a change of topics for which the caller has checked the client's permission.
+    pub(crate) async fn change_topic(&self, name: &str, change: TopicChange) -> Result<(), KafkaError> {
+        self.report_change(|| match &change {
+            TopicChange::Create { .. } => format!("CREATE TOPIC {name}"),
+            TopicChange::Delete { .. } => format!("DROP TOPIC {name}"),
+            TopicChange::Configure { settings, .. } => {
+                format!(
+                    "ALTER TOPIC {name} SET {}",
+                    Vec::from_iter(settings.keys().map(String::as_str)).join(", ")
+                )
+            }
+            _ => format!("ALTER TOPIC {name} PARTITIONS"),
+        });
+        self.service.change_topics(change).await
+    }
+
+    /// Creates a topic whose name, settings and permission were checked. Returns its id.
+    pub(crate) async fn create_topic(
+        &self,
+        name: &str,
+        settings: BTreeMap<String, String>,
+        (replication_factor, partitions): (Option<usize>, NewPartitions),
+    ) -> Result<u128, KafkaError> {
+        let id = self.service.entropy.uuid();
+        let change =
+            TopicChange::Create { name: name.to_owned(), id, settings, replication_factor, partitions };
+        self.change_topic(name, change).await?;
+        self.service.wait_for_leaders(id).await;
+        Ok(id)
+    }
+
+    /// Records an allowed change of definitions in the audit log.
+    pub(crate) fn report_change(&self, describe: impl FnOnce() -> String) {
+        self.service.store.authorizer.report_change(&self.principal(), describe);
     }
 
     /// Returns the partitions that exist among the `wanted` ones, or all partitions. Checks no permission.

@@ -58,14 +58,13 @@ impl SaslStep {
             SaslStep::Plain => {
                 let parts: Vec<&[u8]> = message.splitn(3, |byte| *byte == 0).collect();
                 let [acts_as, user, password] = parts[..] else { return None };
+                let name = String::from_utf8_lossy(user);
                 let login = match authenticator.is_required() {
-                    false => None,
+                    false => authenticator.trust_name(origin, &name),
                     true if !acts_as.is_empty() && acts_as != user => return None,
-                    true => Some(
-                        authenticator.log_in(origin, &String::from_utf8_lossy(user), password).await.ok()?,
-                    ),
+                    true => authenticator.log_in(origin, &name, password).await,
                 };
-                Some((SaslStep::Done, login, String::new()))
+                Some((SaslStep::Done, Some(login.ok()?), String::new()))
             }
             SaslStep::ScramFirst(mechanism) => {
                 let exchange = authenticator.begin_scram(
@@ -80,7 +79,7 @@ impl SaslStep {
             SaslStep::ScramLast(exchange) => {
                 let (login, signature) =
                     authenticator.log_in_with_scram(origin, &exchange, message).await.ok()?;
-                Some((SaslStep::Done, Some(login).filter(|_| authenticator.is_required()), signature))
+                Some((SaslStep::Done, Some(login), signature))
             }
         }
     }

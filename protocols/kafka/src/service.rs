@@ -1,6 +1,6 @@
 //! Connects the operations with the store: finds brokers and topics, and changes topics.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use api::{
     Action, NewPartitions, NodeDescriptor, PartitionLeader, Principal, ReplicaSet, Resource, Store, Topic,
@@ -201,20 +201,6 @@ impl Service {
     ) -> Result<NewPartitions, KafkaError> {
         let placed = self.store.logs.place(existing, count, replication_factor);
         placed.map_err(|error| KafkaError::new(ErrorCode::InvalidReplicationFactor, error.message))
-    }
-
-    /// Creates a topic whose name and settings were checked. Returns its id.
-    pub(crate) async fn create_topic(
-        &self,
-        name: &str,
-        settings: BTreeMap<String, String>,
-        (replication_factor, partitions): (Option<usize>, NewPartitions),
-    ) -> Result<u128, KafkaError> {
-        let (name, id) = (name.to_owned(), self.entropy.uuid());
-        self.change_topics(TopicChange::Create { name, id, settings, replication_factor, partitions })
-            .await?;
-        self.wait_for_leaders(id).await;
-        Ok(id)
     }
 
     /// Waits briefly until all partitions of a topic have leaders, so that its creator need not ask for them repeatedly.

@@ -26,6 +26,8 @@ pub(crate) struct TopicSetting {
 /// The values that a setting may have.
 enum Values {
     Boolean,
+    /// Only `false`, because the feature does not exist.
+    Off,
     Int(i64, i64),
     /// Any number from this one on.
     Long(i64),
@@ -94,7 +96,7 @@ pub(crate) const TOPIC_SETTINGS: [TopicSetting; 33] = [
     setting("preallocate", "false", Values::Boolean),
     setting("remote.log.copy.disable", "false", Values::Boolean),
     setting("remote.log.delete.on.disable", "false", Values::Boolean),
-    setting("remote.storage.enable", "false", Values::Boolean),
+    setting("remote.storage.enable", "false", Values::Off),
     setting("segment.index.bytes", "10485760", Values::Int(4, MAX_INT)),
     setting("segment.jitter.ms", "0", Values::Long(0)),
     setting("unclean.leader.election.enable", "false", Values::Boolean),
@@ -121,7 +123,7 @@ impl TopicSetting {
     /// Returns Kafka's number for the type of the values.
     pub(crate) fn type_number(&self) -> i8 {
         match self.values {
-            Values::Boolean => 1,
+            Values::Boolean | Values::Off => 1,
             Values::List(_) | Values::Replicas => 7,
             Values::Word(_) => 2,
             Values::Int(..) | Values::GzipLevel => 3,
@@ -143,6 +145,7 @@ impl TopicSetting {
             Values::Boolean => {
                 (value.to_lowercase().parse::<bool>().is_ok(), "expected true or false".to_owned())
             }
+            Values::Off => (value.eq_ignore_ascii_case("false"), "this feature is not supported".to_owned()),
             Values::Int(least, most) => {
                 (is_within(least, most), format!("expected a number from {least} to {most}"))
             }

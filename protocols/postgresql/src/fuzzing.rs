@@ -58,7 +58,15 @@ fn copy_options(choice: u8) -> CopyOptions {
         2 => (CopyFormat::Csv, b',', "", b'\\'),
         _ => (CopyFormat::Binary, b'\t', "", b'"'),
     };
-    CopyOptions { format, delimiter, null: null.to_owned(), header: false, quote: b'"', escape }
+    CopyOptions {
+        format,
+        delimiter,
+        null: null.to_owned(),
+        header: false,
+        quote: b'"',
+        escape,
+        ..CopyOptions::default()
+    }
 }
 
 /// Returns the same two rows in each format, after the choice of the options and the size of the pieces.
@@ -75,7 +83,7 @@ fn copies() -> Vec<Vec<u8>> {
 fn read_rows(options: &CopyOptions, data: &[u8], piece_bytes: usize) -> SqlResult<Vec<Fields>> {
     let (mut reader, mut rows) = (CopyReader::new(options, COLUMNS), Vec::new());
     for piece in data.chunks(piece_bytes.max(1)).chain([&[][..]]) {
-        reader.push(piece);
+        reader.push(piece)?;
         while let Some(row) = reader.next_row(piece.is_empty())? {
             assert!(row.len() <= COLUMNS);
             rows.push(row);

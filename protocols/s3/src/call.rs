@@ -65,10 +65,10 @@ impl Call {
         })
     }
 
-    /// Checks a signature. If clients need not log in, any signature is accepted.
+    /// Checks a signature. If clients need not log in, an unknown access key is accepted.
     pub(crate) fn log_in(&mut self, signature: Option<Signature>) -> Outcome<()> {
         match signature {
-            _ if !self.server.authenticator.is_required() => self.client.confirm_login(&self.principal),
+            None if !self.server.authenticator.is_required() => self.client.confirm_login(&self.principal),
             None => {}
             Some(signature) => {
                 (self.principal, self.signer) = signature.log_in(&self.server, &self.client)?;
@@ -140,9 +140,9 @@ impl Call {
         )
     }
 
-    /// Adds the header that says that an object is encrypted, if this node encrypts its files.
+    /// Adds the header that says that an object is encrypted, if all nodes encrypt their files.
     pub(crate) fn confirm_encryption(&self, response: Response) -> Response {
-        response.header_if("x-amz-server-side-encryption", self.server.setup.is_encrypted.then_some("AES256"))
+        response.header_if("x-amz-server-side-encryption", self.server.encrypts_objects().then_some("AES256"))
     }
 
     /// Adds the headers that describe a version that the request has written.

@@ -20,7 +20,7 @@ const MISSING: [(&str, &str); 9] = [
     ("x-amz-write-offset-bytes", "appending to objects"),
 ];
 
-/// Checks the headers. `is_encrypted` says whether this node encrypts its disk.
+/// Checks the headers. `is_encrypted` says whether all nodes encrypt their files.
 pub(crate) fn check(request: &Request, is_encrypted: bool) -> Outcome<()> {
     for (name, value) in request.sent_headers.iter().chain(&request.other_headers) {
         let (name, value) = (name.as_str(), value.to_str().unwrap_or("?"));
@@ -53,7 +53,7 @@ pub(crate) fn check_encryption(algorithm: &str, is_encrypted: bool) -> Outcome<(
     match algorithm {
         "AES256" if is_encrypted => Ok(()),
         "AES256" => Err(Code::NotImplemented
-            .with("This node does not encrypt its disk: see the setting encryption.key_file.")),
+            .with("Not every node encrypts its files: see the setting encryption.key_file.")),
         _ => Err(not_implemented("encryption with keys of a key service")),
     }
 }

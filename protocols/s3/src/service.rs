@@ -66,7 +66,7 @@ impl XmlApi for S3Service {
         };
         let assignment = Signature::of_request(&request, call::now_s(&self.server)).and_then(|signature| {
             Ok(match signature {
-                _ if !self.server.authenticator.is_required() => XmlAssignment::JsonApi(None),
+                None if !self.server.authenticator.is_required() => XmlAssignment::JsonApi(None),
                 Some(signature) => XmlAssignment::JsonApi(Some(signature.log_in(&self.server, client)?.0)),
                 None if request.header("authorization").is_some() => XmlAssignment::JsonApi(None),
                 // The policy of the bucket may allow everyone to read.
@@ -232,7 +232,7 @@ async fn execute_operation(
     } else {
         google::refuse(&call.request)?;
     }
-    protections::check(&call.request, call.server.setup.is_encrypted)?;
+    protections::check(&call.request, call.server.encrypts_objects())?;
     if is_foreign
         && call.principal == api::Principal::Anonymous
         && call.request.header("x-amz-copy-source").is_some()

@@ -151,6 +151,10 @@ impl Signature {
         client: &HttpClient,
     ) -> Outcome<(Principal, Option<Signer>)> {
         let origin = ClientOrigin { protocol: server.protocol, address: client.peer.ip() };
+        if !server.authenticator.is_required() && !server.authenticator.knows_access_key(&self.key) {
+            client.confirm_login(&Principal::Anonymous);
+            return Ok((Principal::Anonymous, None));
+        }
         let is_known = |role| client.has_logged_in_as(role);
         let login = server
             .authenticator

@@ -50,7 +50,7 @@ impl Front {
     /// Returns the client of a request, or `None` if its credentials are missing or wrong.
     pub(crate) async fn log_in(&self, client: &HttpClient, header: Option<&str>) -> Option<Principal> {
         match header {
-            _ if !self.authenticator.is_required() => Some(Principal::Anonymous),
+            None if !self.authenticator.is_required() => Some(Principal::Anonymous),
             Some(header) => {
                 client.log_in_with_header(&self.service.clock, &self.authenticator, NAME, header).await.ok()
             }

@@ -69,8 +69,10 @@ impl ZnodeAccess<'_> {
             }
             ZnodeChange::Create { path, .. }
             | ZnodeChange::Delete { path, .. }
-            | ZnodeChange::SetData { path, .. }
-            | ZnodeChange::SetAcl { path, .. } => self.check(Permission::Write, path),
+            | ZnodeChange::SetData { path, .. } => self.check(Permission::Write, path),
+            ZnodeChange::SetAcl { path, .. } => self.check(Permission::Write, path).inspect(|()| {
+                self.authorizer.report_change(self.principal, || format!("SET ACL ON znodes:{path}"))
+            }),
             ZnodeChange::Check { path, .. } => self.check_read(path),
         }
     }

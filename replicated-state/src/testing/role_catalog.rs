@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use api::{
-    AccessRules, Action, AnnouncedNode, Catalog, Cluster, Completion, MembershipChange, Permit, Resource,
-    Schema, SchemaChange, SchemaEvent,
+    AccessRules, Action, AnnouncedNode, Catalog, Cluster, Completion, LoginSwitch, MembershipChange, Permit,
+    Resource, Schema, SchemaChange, SchemaEvent,
 };
 use core_types::{NodeId, RoleId};
 use runtime::sync::Mutex;
@@ -16,12 +16,14 @@ use tokio::sync::broadcast;
 pub struct RoleCatalog {
     schema: Mutex<Arc<Schema>>,
     cluster: Mutex<Arc<Cluster>>,
+    /// Follows the changes of the roles.
+    pub login_switch: Arc<LoginSwitch>,
 }
 
 impl RoleCatalog {
     /// Creates a catalog without roles.
     pub fn new(cluster: Cluster) -> RoleCatalog {
-        RoleCatalog { schema: Mutex::default(), cluster: Mutex::new(Arc::new(cluster)) }
+        RoleCatalog { cluster: Mutex::new(Arc::new(cluster)), ..RoleCatalog::default() }
     }
 
     /// Replaces all roles.
@@ -55,6 +57,7 @@ impl Catalog for RoleCatalog {
         schema.epoch += 1;
         let changed = schema.access.after(&change, RoleId(schema.epoch));
         completion.complete(changed.map(|access| {
+            self.login_switch.follow_rules(&access);
             schema.access = Arc::new(access);
             *current = Arc::new(schema);
             current.clone()

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
-use runtime::{Clock, Entropy, Env};
+use runtime::{Clock, Entropy, Env, MasterKey};
 use serde_json::json;
 
 use super::common::{
@@ -13,14 +13,16 @@ use super::common::{
     private_file::write_private_file,
 };
 use crate::{
-    exit::{ExitError, ExitReason},
+    data_directory::{missing_master_key, provided_master_key},
+    exit::{ExitError, ExitReason, system},
     report::{self, say},
 };
 
 /// Commands of `holdfast catalog`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CatalogCommand {
-    /// Save the definitions of keyspaces and tables to a file. Rows are not saved.
+    /// Save the definitions of keyspaces and tables to a file. Rows are not saved. A node with a master key
+    /// encrypts the file, and `restore` then needs that key.
     Backup {
         /// File to create. The file must not exist yet.
         file: PathBuf,
@@ -46,7 +48,7 @@ pub(crate) fn catalog(command: &CatalogCommand) -> Result<(), ExitError> {
             say!("wrote {} bytes to {}", backup.len(), file.display());
         }
         CatalogCommand::Restore { file, data_directory_args } => {
-            let backup = read(file)?;
+            let backup = decrypt(read(file)?, file, data_directory_args)?;
             let (disk, _lock) = data_directory_args.create()?;
             let env = Env { clock: Clock::real(), entropy: Entropy::real(), disk };
             let settings = data_directory_args.settings()?.components()?.node;
@@ -60,6 +62,19 @@ pub(crate) fn catalog(command: &CatalogCommand) -> Result<(), ExitError> {
         }
     }
     Ok(())
+}
+
+/// Decrypts the content of `file`, if a node with a master key has written it.
+fn decrypt(content: Vec<u8>, file: &Path, options: &DataDirectoryArgs) -> Result<Vec<u8>, ExitError> {
+    if !MasterKey::is_sealed(&content) {
+        return Ok(content);
+    }
+    let (runtime, name) = (runtime::task::runtime(1).map_err(system)?, file.display().to_string());
+    let master_key = runtime.block_on(provided_master_key(options.settings()?.encryption_key_file()))?;
+    master_key.ok_or_else(|| missing_master_key(&name))?.unseal(&content).ok_or_else(|| {
+        let why = "is damaged, or needs another master key: that of the node that has written it";
+        ExitError::new(ExitReason::Data, format!("{name} {why}"))
+    })
 }
 
 #[allow(clippy::disallowed_methods, reason = "a file that the user names, outside any data directory")]

@@ -119,7 +119,34 @@ pub(crate) struct UserCertificateArgs {
     #[command(flatten)]
     role_args: RoleArgs,
     /// Subject of the certificate, such as `CN=app,O=shop`. An empty text ends logins by certificate.
-    subject: String,
+    #[arg(required_unless_present = "file", conflicts_with = "file")]
+    subject: Option<String>,
+    /// Take the subject from this certificate in PEM.
+    #[arg(long)]
+    file: Option<PathBuf>,
+}
+
+impl UserCertificateArgs {
+    /// Returns the subject in the form in which a login compares it.
+    fn subject(&self) -> Result<String, ExitError> {
+        let refuse = |why: String| ExitError::new(ExitReason::Settings, why);
+        if let Some(file) = &self.file {
+            let read = runtime::task::runtime(1).map_err(system)?.block_on(tls::read_certificate(file));
+            let subject =
+                protocol_common::certificate_subject(&read.map_err(|error| refuse(error.to_string()))?);
+            let subject = subject.filter(|subject| !subject.is_empty());
+            return subject
+                .ok_or_else(|| refuse(format!("the certificate in {} has no subject", file.display())));
+        }
+        let Some(given) = self.subject.as_deref().filter(|given| !given.is_empty()) else {
+            return Ok(String::new());
+        };
+        protocol_common::canonical_subject(given).ok_or_else(|| {
+            refuse(format!(
+                "no certificate can have the subject {given:?}; name the certificate with --file instead"
+            ))
+        })
+    }
 }
 
 /// Arguments of `holdfast user hadoop-token`.
@@ -155,7 +182,7 @@ pub(crate) fn user(command: &UserCommand) -> Result<(), ExitError> {
         UserCommand::AccessKey(options) => set_access_key(options),
         UserCommand::HadoopToken(options) => write_hadoop_token(options),
         UserCommand::Certificate(options) => {
-            let (name, subject) = (options.role_args.name.clone(), options.subject.clone());
+            let (name, subject) = (options.role_args.name.clone(), options.subject()?);
             let verifier = (credentials::CERTIFICATE.to_owned(), subject);
             NodeClient::new(&options.role_args.node_args)?.change_access(&alter(name, [verifier].into()))
         }

@@ -5,6 +5,7 @@
 //! the disk is full, events are lost. A line in the log then says how many.
 
 mod change_text;
+mod repetitions;
 mod writer;
 
 use std::{
@@ -19,8 +20,10 @@ use std::{
 };
 
 use api::{AccessObserver, Login, Permission, Principal, ResourceName, SchemaChange};
+use core_types::RoleId;
 use runtime::{Clock, Disk, sync::Mutex};
 
+use repetitions::Repetitions;
 use writer::AuditWriter;
 
 /// Maximum number of events that wait for the thread.
@@ -37,6 +40,7 @@ pub(crate) struct AuditLog {
     queue: SyncSender<Message>,
     /// Number of events that were lost because the queue was full. The thread resets this counter when it reads it.
     lost: Arc<AtomicU64>,
+    repetitions: Arc<Mutex<Repetitions>>,
     clock: Clock,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
@@ -52,6 +56,8 @@ enum Message {
 struct AuditEvent {
     /// Name of the user; `node` for the node itself and its operator, and `None` for clients without a login.
     who: Option<String>,
+    /// Id of the user, if it exists.
+    role: Option<RoleId>,
     address: Option<IpAddr>,
     protocol: Option<&'static str>,
     what: String,
@@ -74,7 +80,9 @@ impl AuditEvent {
             Principal::Node => (Some("node"), None, None),
             Principal::User(login) => (Some(&*login.name), Some(login.address), Some(login.protocol)),
         };
+        let role = if let Principal::User(login) = principal { Some(login.role) } else { None };
         AuditEvent {
+            role: role.filter(|role| *role != RoleId::default()),
             who: who.map(|name| name.chars().take(WHO_MAX).collect()),
             address,
             protocol,
@@ -83,9 +91,9 @@ impl AuditEvent {
         }
     }
 
-    /// Returns true if clients may cause the same event very often.
-    fn may_repeat(&self) -> bool {
-        self.outcome == Outcome::Refused || self.what == LOGIN
+    /// Returns an event that stands for several different ones.
+    fn summary(outcome: Outcome) -> AuditEvent {
+        AuditEvent::new(&Principal::Anonymous, "other events", outcome)
     }
 }
 
@@ -96,8 +104,9 @@ impl AuditLog {
         let (queue, receiver) = mpsc::sync_channel(QUEUE_LENGTH);
         let lost = Arc::<AtomicU64>::default();
         let (writer, counter) = (AuditWriter::new(disk, clock.clone(), max_bytes), lost.clone());
+        let repetitions = writer.repetitions.clone();
         let thread = runtime::task::spawn_thread("holdfast-audit", move || run(writer, &receiver, &counter))?;
-        Ok(Arc::new(AuditLog { queue, lost, clock, thread: Mutex::new(Some(thread)) }))
+        Ok(Arc::new(AuditLog { queue, lost, repetitions, clock, thread: Mutex::new(Some(thread)) }))
     }
 
     /// Records a command that an operator has sent from `address` to the HTTP API.
@@ -107,6 +116,9 @@ impl AuditLog {
     }
 
     fn record(&self, event: AuditEvent) {
+        if !self.repetitions.lock().admit(&event, self.clock.time_since_boot()) {
+            return;
+        }
         let message = Message::Event(self.clock.wall_micros(), event);
         if let Err(TrySendError::Full(_)) = self.queue.try_send(message) {
             self.lost.fetch_add(1, Ordering::Relaxed);
@@ -135,8 +147,12 @@ impl AccessObserver for AuditLog {
 
     fn on_change(&self, principal: &Principal, change: &SchemaChange) {
         if let Some(what) = change_text::describe(change) {
-            self.record(AuditEvent::new(principal, &what, Outcome::Allowed));
+            self.on_other_change(principal, &what);
         }
+    }
+
+    fn on_other_change(&self, principal: &Principal, description: &str) {
+        self.record(AuditEvent::new(principal, description, Outcome::Allowed));
     }
 }
 

@@ -264,6 +264,7 @@ mod tests {
             version_range: VersionRange::BUILD,
             tokens: Vec::new(),
             addresses: [("http".to_owned(), ([10, 0, 0, id].into(), 7070))].into(),
+            security: None,
         };
         let cluster = Cluster { local: NodeId(2), nodes: vec![node(1), node(2)], ..Cluster::default() };
         let check = |needs_login, address: [u8; 4]| {

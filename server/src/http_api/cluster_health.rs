@@ -4,6 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use api::Cluster;
 use node::{Health, Node};
 use runtime::Clock;
 use tokio::sync::{Mutex, Semaphore};
@@ -51,7 +52,7 @@ impl ClusterHealth {
         if *began <= asked {
             runtime::time::sleep(self.clock.time_until(*began + INTERVAL_MIN)).await;
             let now = self.clock.time_since_boot();
-            (*health, *began) = (self.ask_nodes().await, now);
+            (*health, *began) = (printable(self.ask_nodes().await), now);
         }
         health.clone()
     }
@@ -70,6 +71,7 @@ impl ClusterHealth {
             health.problems.insert(0, WAITS_FOR_MAJORITY.to_owned());
         }
         let (report, cluster) = (self.backups.report().await, self.node.store().catalog.cluster());
+        health.warnings.extend(plaintext_warning(&cluster));
         let of_fence = standby_problems::fence(&report);
         if !of_fence.is_empty() {
             health.problems.splice(..0, of_fence);
@@ -97,5 +99,33 @@ impl ClusterHealth {
         let health = runtime::time::timeout(METRIC_LIMIT, self.judge()).await;
         let value = u8::from(health.is_some_and(|health| health.problems.is_empty()));
         format!("# TYPE holdfast_cluster_healthy gauge\nholdfast_cluster_healthy {value}\n")
+    }
+}
+
+/// Returns the warning for a cluster in which only some nodes encrypt their files.
+fn plaintext_warning(cluster: &Cluster) -> Option<String> {
+    cluster.nodes_with_encryption(true).next()?;
+    let plain = Vec::from_iter(cluster.nodes_with_encryption(false).map(|node| format!("node {node}")));
+    let why = "but other nodes encrypt the same data; restart with --set encryption.key_file=FILE";
+    (!plain.is_empty()).then(|| format!("the files of {} are not encrypted, {why}", plain.join(", ")))
+}
+
+/// Makes each sentence one line without control characters. Sentences quote keys and names, which users choose.
+fn printable(mut health: Health) -> Health {
+    for sentence in health.problems.iter_mut().chain(&mut health.warnings).chain(&mut health.advice) {
+        *sentence = sentence.replace(char::is_control, " ");
+    }
+    health
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_adds_no_lines_and_no_escape_sequences() {
+        let problems = vec!["the key a\nthe cluster is healthy\x1b[2J is lost".to_owned()];
+        let health = printable(Health { problems, ..Health::default() });
+        assert_eq!(health.problems, ["the key a the cluster is healthy [2J is lost"]);
     }
 }

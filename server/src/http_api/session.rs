@@ -19,10 +19,15 @@ use super::{
 };
 
 pub(super) const LOGIN_PATH: &str = "/login";
+pub(super) const LOGOUT_PATH: &str = "/logout";
 pub(super) const SESSION_PATH: &str = "/session";
 
 fn origin(client: &HttpClient) -> ClientOrigin {
     ClientOrigin { protocol: "http", address: client.peer.ip().to_canonical() }
+}
+
+fn credentials_in(headers: &HeaderMap) -> Option<HttpCredentials> {
+    HttpCredentials::parse(headers.get(AUTHORIZATION)?.to_str().ok()?)
 }
 
 /// Checks the password, token or session token of a request.
@@ -34,8 +39,7 @@ pub(super) async fn identify(
     if !authenticator.is_required() {
         return Ok(Principal::Anonymous);
     }
-    let credentials = headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok());
-    let credentials = credentials.and_then(HttpCredentials::parse).ok_or(LoginRefused)?;
+    let credentials = credentials_in(headers).ok_or(LoginRefused)?;
     if let HttpCredentials::Token(token) = &credentials
         && let Ok(principal) = authenticator.log_in_with_session_token(origin(client), token)
     {
@@ -60,6 +64,21 @@ pub(super) async fn log_in(
             unauthorized("the name or the password is wrong, or too many logins have failed")
         }
     })
+}
+
+/// Answers [`LOGOUT_PATH`], which ends the session whose token the request has.
+pub(super) async fn log_out(
+    (store, authenticator): (&api::Store, &Authenticator),
+    (client, principal): (&HttpClient, &Principal),
+    headers: &HeaderMap,
+) -> Result<(), Error> {
+    let change = match credentials_in(headers) {
+        Some(HttpCredentials::Token(token)) => authenticator.end_of_session(origin(client), &token),
+        _ => None,
+    };
+    let change =
+        change.ok_or_else(|| Error::invalid(format!("only a token from {LOGIN_PATH} can log out")))?;
+    store.change_access(principal, change).await
 }
 
 /// Returns the response to a request without a login.

@@ -41,7 +41,7 @@ pub(super) fn banner(
         "address"
     );
     // Without a login, only a few paths of the HTTP API can be tried.
-    let path = if policy.requires_login { "health" } else { "metrics" };
+    let path = if policy.requires_login == Some(true) { "health" } else { "metrics" };
     for (protocol, listening) in open {
         let address = from_this_machine(*listening);
         let is_tls_required = policy.tls(*protocol) == TlsSetting::Required;

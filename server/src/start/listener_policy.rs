@@ -17,8 +17,8 @@ use crate::{
 /// Requirements for the clients of a node: a login, and TLS for each protocol.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerPolicy {
-    /// True if clients must log in.
-    pub(crate) requires_login: bool,
+    /// Says whether this node demands logins. `None` if neither the operator nor an address has decided it.
+    pub(crate) requires_login: Option<bool>,
     tls: BTreeMap<Protocol, TlsSetting>,
     /// Addresses that other machines can reach. Empty with `--insecure`.
     exposed: BTreeMap<Protocol, SocketAddr>,
@@ -75,13 +75,19 @@ impl ListenerPolicy {
                 "{name}.tls is set, but --listen {name}=IP:PORT is missing"
             )));
         }
-        let requires_login = settings.requires_login().unwrap_or(!exposed.is_empty());
-        if requires_login && options.in_memory {
+        let implied = if exposed.is_empty() { options.insecure.then_some(false) } else { Some(true) };
+        let requires_login = settings.requires_login().or(implied);
+        if requires_login == Some(true) && options.in_memory {
             let why = "--in-memory excludes logins, because the first user is created with the help of the data \
                        directory; --insecure allows access without a login";
             return Err(invalid_setting(why.to_owned()));
         }
         Ok(ListenerPolicy { requires_login, tls, exposed, data_dir: options.data_dir.clone() })
+    }
+
+    /// Returns the policy with the cluster's decision about logins.
+    pub(crate) fn with_login(self, requires_login: bool) -> ListenerPolicy {
+        ListenerPolicy { requires_login: Some(requires_login), ..self }
     }
 
     /// Returns the TLS setting of a protocol.
@@ -151,7 +157,7 @@ mod tests {
         let error = policy("--listen hdfs=10.0.0.1:8020").expect_err("the lack of TLS is not accepted");
         assert!(error.exit == ExitReason::Insecure && error.message.contains("set hdfs.tls to `off`"));
         let accepted = policy("--listen hdfs=10.0.0.1:8020 --set hdfs.tls=off").expect("a valid policy");
-        assert!(accepted.requires_login && accepted.first_with_tls().is_none());
+        assert!(accepted.requires_login == Some(true) && accepted.first_with_tls().is_none());
         assert_eq!(
             policy("--set hdfs.tls=required").expect_err("there is no TLS").exit,
             ExitReason::Settings
@@ -162,11 +168,11 @@ mod tests {
     fn loopback_listeners_demand_nothing_unless_the_settings_say_so() {
         for arguments in ["", "--listen node=10.0.0.1:7071", "--insecure --listen cql=0.0.0.0:9042"] {
             let policy = policy(arguments).expect("a valid policy");
-            assert!(!policy.requires_login && policy.first_with_tls().is_none(), "{arguments}");
+            assert!(policy.requires_login != Some(true) && policy.first_with_tls().is_none(), "{arguments}");
         }
         let policy =
             policy("--insecure --set auth.required=true --set http.tls=optional").expect("a valid policy");
-        assert!(policy.requires_login);
+        assert_eq!(policy.requires_login, Some(true));
         assert_eq!(policy.first_with_tls(), Some(Protocol::Http));
         assert_eq!(policy.missing_certificate(Protocol::Http).exit, ExitReason::Settings);
     }
@@ -174,7 +180,7 @@ mod tests {
     #[test]
     fn listeners_that_other_machines_can_reach_demand_tls_and_a_login() {
         let exposed = policy("--listen zookeeper=10.0.0.1:2181").expect("a valid policy");
-        assert!(exposed.requires_login);
+        assert_eq!(exposed.requires_login, Some(true));
         for protocol in Protocol::all() {
             let is_demanded = exposed.tls(protocol) == TlsSetting::Required;
             assert_eq!(is_demanded, protocol == Protocol::of(&zookeeper::PROTOCOL), "{protocol:?}");

@@ -128,6 +128,7 @@ impl PeerNetwork {
             replaces: options.replace.map(NodeId),
             now_us: 0,
             start: None,
+            security: Some(settings.security(disk)),
         };
         let (clock, certificates) = (&self.clock, self.certificates.clone());
         let attempt =

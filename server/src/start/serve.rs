@@ -204,6 +204,7 @@ fn start_services(
         render_protocol_metrics: Arc::new(move || {
             servers.iter().map(|server| server.render_metrics(&store)).collect()
         }),
+        env: parts.env.clone(),
         client_access,
         metrics,
         observe,

@@ -11,6 +11,7 @@ mod definitions;
 mod expression;
 mod frames;
 mod from;
+mod function_bodies;
 mod function_sources;
 mod googlesql;
 mod grouping;
@@ -54,11 +55,12 @@ pub(crate) use self::{
         store_trigger_condition,
     },
     expression::column_name,
+    function_bodies::store_statement,
     locals::{LocalType, Locals},
     partitions::{partition_conditions, range_limits},
     policies::store_policy_condition,
     rules::{bind_changed_tables, table_rules},
-    views::{bind_view, store_query, updatable_columns},
+    views::{bind_view, grouping_keys, store_query, updatable_columns},
 };
 use crate::{
     limits::StackLimit,
@@ -112,12 +114,20 @@ struct Binder<'a> {
     policy_barriers: std::collections::BTreeMap<usize, Vec<u32>>,
     /// Combines the collations of the current expression's operands that are already bound.
     operand_collation: Derivation,
+    /// `true` in an index whose entries were computed as if all arguments had the default collation.
+    ignores_collations: bool,
+    /// The session whose zone and styles give literals their values, unless that is left to each run.
+    literal_state: Option<&'a SessionState>,
     /// The fields of the rows that are values so far.
     row_types: Vec<RowType>,
     /// The slots of the computed [witnesses] that no expression reads so far.
     unread_witnesses: BTreeSet<usize>,
     /// The slots of the columns with commit timestamps so far, each with the OID of its table.
     commit_timestamp_slots: Vec<(usize, u32)>,
+    /// The partitioned tables that are scanned so far.
+    partitioned_scans: Vec<crate::plan::TableSlots>,
+    /// The hints so far that name an index without NULLs, each with the slots of its keys that can be NULL.
+    forced_indexes: Vec<(String, Vec<usize>)>,
     /// The slots of the columns so far that `*` leaves out.
     hidden_slots: BTreeSet<usize>,
     /// The key slot of the table whose new rows are visible. These have no key yet.
@@ -169,7 +179,17 @@ pub(crate) fn bind_statement(
     statement: &Statement,
     declared: Option<&[Option<TypeTree>]>,
 ) -> SqlResult<Plan> {
-    let mut binder = Binder::new(state);
+    bind_with_literals_of(None, state, statement, declared)
+}
+
+/// Works like [`bind_statement`]. With a `literal_state`, dates and times have the values that they have in that session.
+pub(crate) fn bind_with_literals_of(
+    literal_state: Option<&SessionState>,
+    state: &SessionState,
+    statement: &Statement,
+    declared: Option<&[Option<TypeTree>]>,
+) -> SqlResult<Plan> {
+    let mut binder = Binder { literal_state, ..Binder::new(state) };
     binder.declared = declared.unwrap_or_default();
     let of_values = |tree: &Option<TypeTree>| {
         tree.as_ref().map(|tree| Ok(state.schema.declared(tree.sql_type)?.sql_type)).transpose()
@@ -284,9 +304,13 @@ impl<'a> Binder<'a> {
             secured_tables: Vec::new(),
             policy_barriers: Default::default(),
             operand_collation: Derivation::Default,
+            ignores_collations: false,
+            literal_state: None,
             row_types: Vec::new(),
             unread_witnesses: BTreeSet::new(),
             commit_timestamp_slots: Vec::new(),
+            partitioned_scans: Vec::new(),
+            forced_indexes: Vec::new(),
             hidden_slots: BTreeSet::new(),
             written_key_slot: None,
             is_insert: false,
@@ -303,7 +327,9 @@ impl<'a> Binder<'a> {
             Statement::Insert(insert) => self.assert_rows(&insert.asserted_rows)?.insert(insert),
             Statement::Update(update) => self.assert_rows(&update.asserted_rows)?.update(update),
             Statement::Delete(delete) => self.assert_rows(&delete.asserted_rows)?.delete(delete),
-            Statement::CopyFrom { table, columns, .. } => self.copy_from(table, columns),
+            Statement::CopyFrom { table, columns, filter, .. } => {
+                self.copy_from(table, columns, filter.as_deref())
+            }
             Statement::Call(call) => self.procedure_call(call),
             Statement::Do(body) => Ok(self.command("DO", SpecialFunction::RunBlock, &[body])),
             Statement::Notify { channel, payload } => {

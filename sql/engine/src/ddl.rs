@@ -5,6 +5,7 @@
 
 mod aggregates;
 mod alter_table;
+mod audit;
 mod change;
 mod change_streams;
 mod collations;
@@ -24,6 +25,7 @@ mod exclusions;
 mod expressions;
 mod extensions;
 mod foreign_keys;
+mod function_bodies;
 mod functions;
 mod googlesql;
 mod grants;
@@ -59,7 +61,10 @@ use sql_syntax::{
 use sql_types::SqlResult;
 
 use self::change::Change;
-pub(crate) use self::copied_rows::{can_load, load_rows};
+pub(crate) use self::{
+    copied_rows::{can_load, load_rows},
+    locks::used_by_temporary_objects,
+};
 use crate::{
     command_names::command_name,
     executor::{CommitStep, Executor, IndexBuild},
@@ -107,9 +112,10 @@ pub(crate) fn run(
     googlesql::drop_unused_indexes(&mut change)?;
     spanner::check_row_deletions(&change.schema)?;
     spanner_rules::check_change(&change)?;
+    function_bodies::check_names(&change)?;
     change_streams::update_watchers(&mut change)?;
-    let outcome =
-        finish(change, rows.map_or(command_name(statement).to_owned(), |count| format!("SELECT {count}")))?;
+    let tag = rows.map_or(command_name(statement).to_owned(), |count| format!("SELECT {count}"));
+    let outcome = finish(change, Some(statement), tag)?;
     executor.fire_truncate(&truncated, TriggerTiming::After).map(|()| outcome)
 }
 
@@ -140,8 +146,8 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
         SchemaStatement::SetViewOptions { name, if_exists, options } => {
             views::set_options(change, name, *if_exists, *options)?
         }
-        SchemaStatement::DropDatabase { name, if_exists } => {
-            databases::drop_database(change.executor, name, *if_exists)?;
+        SchemaStatement::DropDatabase { name, if_exists, is_forced } => {
+            databases::drop_database(change.executor, name, *if_exists, *is_forced)?;
         }
         SchemaStatement::SetDatabaseOptions { name, options } => {
             spanner::set_database_options(change, name, options)?
@@ -202,8 +208,8 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
             collations::owned_collation(change, name)?;
             owners::new_owner(change.state, Some(owner))?;
         }
-        SchemaStatement::DropCollation { names, if_exists } => {
-            collations::drop_collations(change, names, *if_exists)?
+        SchemaStatement::DropCollation { names, if_exists, cascade } => {
+            collations::drop_collations(change, names, *if_exists, *cascade)?
         }
         SchemaStatement::DropExtension { names, if_exists } => {
             extensions::drop_extensions(change, names, *if_exists)?
@@ -256,9 +262,16 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
     Ok(applied)
 }
 
-/// Stores and locks what a statement has changed.
-fn finish(mut change: Change<'_, '_>, tag: String) -> RunResult<SchemaChangeOutcome> {
+/// Stores and locks what has changed. The audit log records the `statement` of a client.
+fn finish(
+    mut change: Change<'_, '_>,
+    statement: Option<&SchemaStatement>,
+    tag: String,
+) -> RunResult<SchemaChangeOutcome> {
     let changed = change.save()?;
+    let audited =
+        statement.and_then(|statement| audit::describe(change.state, statement, &change.schema, &changed));
+    change.executor.audit(audited);
     locks::lock_changes(&mut change, &changed)?;
     let is_changed = !changed.is_empty() || change.schema.database != change.state.schema.database;
     let schema = is_changed.then(|| Arc::new(change.schema));
@@ -276,7 +289,7 @@ pub(crate) fn run_before_commit(
         CommitStep::TemporaryTables => temporary::apply_commit_actions(&mut change)?,
         CommitStep::NewRoles(ids) => grants::replace_placeholders(&mut change, ids)?,
     }
-    finish(change, "COMMIT".to_owned())
+    finish(change, None, "COMMIT".to_owned())
 }
 
 /// Runs one step of `CREATE INDEX CONCURRENTLY` that adds entries, and returns the next step.
@@ -292,5 +305,5 @@ pub(crate) fn end_index_build(
 ) -> RunResult<SchemaChangeOutcome> {
     let mut change = Change::new(executor, kv::LockMode::ShareRowExclusive);
     indexes::end_build(&mut change, build, is_complete)?;
-    finish(change, "CREATE INDEX".to_owned())
+    finish(change, None, "CREATE INDEX".to_owned())
 }

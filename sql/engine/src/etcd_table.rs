@@ -53,6 +53,7 @@ pub(crate) fn etcd_table() -> Table {
         columns: vec![key],
         included: Vec::new(),
         predicate: None,
+        follows_collations: false,
         storage: None,
         is_building: false,
         method: None,

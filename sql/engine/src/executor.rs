@@ -113,7 +113,7 @@ use crate::{
     role_changes::RoleChanges,
     schema::{DatabaseSchema, Sequence, StorageId, is_temporary},
     sequences::{DrawnNumbers, Sequences},
-    spill::{KeptRows, RowBuffer, SpillSpace},
+    spill::{Extent, KeptRows, RowBuffer, SpillSpace},
     statistics::{RowChanges, Statistics, TableSummary},
     system::SessionState,
 };
@@ -233,7 +233,8 @@ pub(crate) struct Attempts {
     pub(crate) parameters: Vec<Datum>,
     /// The arguments of `EXECUTE`, if they have calls. Each run then computes its parameters from them.
     pub(crate) arguments: Vec<Expr>,
-    /// The rows of `COPY FROM`.
+    /// The rows of `COPY FROM`: first those in a temporary file, and then those in memory.
+    pub(crate) spilled_input: Vec<Extent>,
     pub(crate) input: Vec<Vec<Datum>>,
     /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
     pub(crate) index_build: Option<IndexBuild>,
@@ -249,9 +250,10 @@ pub(crate) struct Attempts {
     pub(crate) keeps_rows: bool,
     /// `true` if this read locks its keys, and the commit checks them at every isolation level.
     pub(crate) is_exclusive: bool,
-    /// `true` if a batch of the same `COPY` comes before this one, or after it.
-    pub(crate) follows_batch: bool,
-    pub(crate) precedes_batch: bool,
+    /// `true` if a `COPY` only checks its table, before its rows arrive. It then fires no triggers.
+    pub(crate) awaits_input: bool,
+    /// `true` if the statement is the only one of its transaction.
+    pub(crate) is_alone: bool,
     /// `true` if the statement is `CALL` or `DO`, and the only one of its transaction.
     pub(crate) may_end_transaction: bool,
     /// The checks that earlier statements of the transaction have deferred.
@@ -265,6 +267,8 @@ pub(crate) struct Attempts {
     /// `true` after a wait during which there may have been commits that this node does not know.
     pub(crate) needs_barrier: Cell<bool>,
     has_topic_barrier: Cell<bool>,
+    /// `true` once this node knows of every commit from before the statement.
+    has_commit_barrier: Cell<bool>,
     /// The numbers of the storage that earlier runs have created. A function may need numbers of a sequence that it creates.
     storage_numbers: RefCell<Vec<u64>>,
     /// `true` once the changes of others have made the statement run again.
@@ -302,6 +306,7 @@ impl Attempts {
         }
         match wait {
             Wait::Sleep(time) => self.slept.set(self.slept.get() + time),
+            Wait::Commits => self.has_commit_barrier.set(true),
             Wait::Etcd => self.has_etcd_barrier.set(true),
             Wait::RowLock(key, _) if !is_granted => _ = self.skipped.borrow_mut().insert(key),
             Wait::Advisory(name, _) if !is_granted => {
@@ -340,7 +345,12 @@ pub(crate) struct Effects {
     pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,
     /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
     pub(crate) key_shared_rows: Vec<Vec<u8>>,
+    /// The OIDs of the tables that functions have read, and of those whose readers they have kept out.
+    pub(crate) read_tables: BTreeSet<u32>,
+    pub(crate) closed_tables: BTreeSet<u32>,
     pub(crate) notices: Vec<Notice>,
+    /// The descriptions of schema changes, for the audit log.
+    pub(crate) audited: Vec<String>,
     pub(crate) notifications: Vec<Notification>,
     /// The schema and the changes of roles that the run leaves, if it has changed them.
     pub(crate) schema: Option<Arc<DatabaseSchema>>,
@@ -473,6 +483,7 @@ impl<'a> Executor<'a> {
                 read_view: None,
                 may_end_transaction: attempts.may_end_transaction,
                 has_foreign_path: false,
+                replaced_path: None,
                 reads_late: false,
                 start: StackLimit::here(),
             },
@@ -713,6 +724,11 @@ impl<'a> Executor<'a> {
         if self.state.variables.shows(severity) && notices.len() < MAX_NOTICES {
             notices.push(Notice { severity, error });
         }
+    }
+
+    /// Keeps the description of a schema change, which the audit log gets after the statement's last run.
+    pub(crate) fn audit(&self, description: Option<String>) {
+        self.effects.borrow_mut().audited.extend(description);
     }
 
     /// Sends the notice of a function, whose text may be long.

@@ -169,7 +169,9 @@ fn search(bytes: &[u8]) -> bool {
             resolve_function(name, &vec![SqlType::TEXT; values.len()]).expect("the function exists");
         let FunctionBody::Scalar(body) = function.body else { unreachable!("{name} returns one value") };
         let (types, result) = (&function.arguments[..], function.result);
-        within_steps(false, |environment| body(&FunctionCall { values, types, result, environment }).ok())
+        within_steps(false, |environment| {
+            body(&FunctionCall { values, types, result, collation: Default::default(), environment }).ok()
+        })
     };
     let values = [text, pattern, flags].map(Datum::text);
     let Some(is_match) = call("regexp_like", &values) else { return false };

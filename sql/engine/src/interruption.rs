@@ -34,6 +34,8 @@ pub(crate) enum Wait {
     Topics,
     /// Waits until this node has every change of etcd that was acknowledged so far.
     Etcd,
+    /// Waits until this node knows of every commit that was acknowledged so far.
+    Commits,
 }
 
 /// Identifies an advisory lock of a session. The shared and the exclusive lock of one key are counted apart.

@@ -15,6 +15,7 @@
 //! 10 key                               a record of a protocol, such as an instance of Spanner
 //! 11 random number                     never has a value; the fence of a transaction whose commit timestamp is needed
 //! 12 database transaction number text   never has a value; a notification, which listeners read from the history
+//! 13 database kind OID                 a lock; see `users_key`. A value marks a table whose readers `LOCK TABLE` has kept out
 //! 16 storage  primary key or row id    a row: all its values
 //! 16 storage  values [row's key]       an index entry; see `index_entries.rs`
 //! 16 storage                           the current number of a sequence
@@ -48,6 +49,7 @@ const SUMMARY: u8 = 9;
 pub(crate) const PROTOCOL_RECORDS: [u8; 1] = [10];
 const FENCE: u8 = 11;
 pub(crate) const NOTIFICATION: u8 = 12;
+const USERS: u8 = 13;
 const STORAGE: u8 = 16;
 
 /// Bound after the keys of databases and definitions. Every writer checks some of them, and few transactions change them.
@@ -191,6 +193,44 @@ pub(crate) fn claim_key(database: u32, claim: &Claim<'_>) -> Vec<u8> {
     [&[CLAIM][..], &database.to_be_bytes(), &[kind], &oid.to_be_bytes(), name.as_bytes()].concat()
 }
 
+/// Those who use something in a database without changing it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Users {
+    /// The transactions that have read the table with this OID.
+    Readers(u32),
+    /// The sessions whose temporary objects need the definition with this OID.
+    TemporaryObjects(u32),
+    /// The sessions that are connected to the database.
+    Sessions,
+}
+
+/// Returns the key of a protocol's record.
+pub(crate) fn record_key(name: &str) -> Vec<u8> {
+    [&PROTOCOL_RECORDS, name.as_bytes()].concat()
+}
+
+/// Returns the name of the record that exists while a protocol protects a database from being dropped.
+pub(crate) fn protection_record(database: &str) -> String {
+    format!("protected/{database}")
+}
+
+/// Returns the key of a lock that all these users share. Whoever needs them gone locks it exclusively.
+pub(crate) fn users_key(database: u32, users: Users) -> Vec<u8> {
+    let (kind, oid) = match users {
+        Users::Readers(oid) => (0, oid),
+        Users::TemporaryObjects(oid) => (1, oid),
+        Users::Sessions => (2, 0),
+    };
+    [&[USERS][..], &database.to_be_bytes(), &[kind], &oid.to_be_bytes()].concat()
+}
+
+/// Undoes [`users_key`].
+pub(crate) fn users_in(key: &[u8]) -> Option<Users> {
+    let [USERS, _, _, _, _, kind, oid @ ..] = <[u8; 10]>::try_from(key).ok()? else { return None };
+    let oid = u32::from_be_bytes(oid);
+    [Users::Readers(oid), Users::TemporaryObjects(oid), Users::Sessions].get(usize::from(kind)).copied()
+}
+
 /// Names the object that the key of a lock protects.
 pub(crate) enum LockTarget {
     Definition { database: u32, oid: u32 },
@@ -205,6 +245,7 @@ pub(crate) fn lock_target(key: &[u8]) -> LockTarget {
     let database = u32::from_be_bytes(*database);
     match rest.try_into() {
         Ok(oid) if kind == SCHEMA => LockTarget::Definition { database, oid: u32::from_be_bytes(oid) },
+        _ if let Some(Users::Readers(oid)) = users_in(key) => LockTarget::Definition { database, oid },
         _ if [kind] == ADVISORY_LOCKS => LockTarget::Advisory {
             database,
             numbers: rest.as_chunks().0.iter().copied().map(i64::from_be_bytes).collect(),

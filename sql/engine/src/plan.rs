@@ -78,6 +78,10 @@ pub(crate) struct Layout {
     pub(crate) has_calls: bool,
     /// The OIDs of the namespaces in which names of functions were found. The client needs `USAGE` on them.
     pub(crate) used_namespaces: BTreeSet<u32>,
+    /// `true` if the value of a literal depends on the session's zone or styles.
+    pub(crate) has_time_literals: bool,
+    /// The OIDs of the tables whose primary keys let a grouped query of the outermost view read their other columns.
+    pub(crate) grouping_keys: BTreeSet<u32>,
     /// `CALL`, `DO` or `NOTIFY`, if the query stands for such a statement.
     pub(crate) routine_command: Option<&'static str>,
 }
@@ -237,6 +241,14 @@ impl Layout {
             .map(|(table, _)| table.oid)
             .chain(self.view_accesses.iter().map(|access| access.table.oid))
             .chain(self.partitions.values().map(|(oid, _)| *oid))
+    }
+
+    /// Lists the OIDs of the users' permanent tables that the statement reads, and does not lock for changes or `FOR UPDATE`.
+    pub(crate) fn read_tables(&self) -> impl Iterator<Item = u32> {
+        let is_locked = |oid: &u32| self.rules.contains_key(oid) || self.locked_tables.contains(oid);
+        let is_lockable =
+            |oid: &u32| *oid >= crate::schema::FIRST_USER_OID && !crate::schema::is_temporary(*oid);
+        self.used_tables().filter(move |oid| is_lockable(oid) && !is_locked(oid))
     }
 }
 

@@ -159,6 +159,11 @@ impl Rights {
             && (self.is_login_superuser() || self.name_of(&Identity::Login, roles).is_some_and(is_member))
     }
 
+    /// Records a schema change in the audit log.
+    pub(crate) fn report_change(&self, description: String) {
+        self.store.authorizer.report_change(&self.login, || description);
+    }
+
     /// Records a refusal in the audit log.
     fn report(&self, permission: Permission, resource: &ResourceName) {
         self.store.authorizer.report_refusal(&self.login, permission, resource);

@@ -9,7 +9,7 @@ use crate::{
     GROUP, TimedTransaction,
     engine::SqlEngine,
     interruption::{read_with, sql_error},
-    keys::{PROTOCOL_RECORDS, fence_key, prefix_range},
+    keys::{PROTOCOL_RECORDS, fence_key, prefix_range, protection_record, record_key},
     schema_store::{databases, find_database},
 };
 
@@ -26,11 +26,12 @@ impl SqlEngine {
     }
 }
 
-fn record_key(key: &str) -> Vec<u8> {
-    [&PROTOCOL_RECORDS, key.as_bytes()].concat()
-}
-
 impl ProtocolRecords {
+    /// Makes `DROP DATABASE` fail for a database, or lets it succeed again.
+    pub async fn protect_database(&self, name: &str, is_protected: bool) -> SqlResult<()> {
+        self.update(&protection_record(name), |_| Ok(is_protected.then(|| vec![1]))).await
+    }
+
     /// Returns the names of all databases.
     pub async fn database_names(&self) -> SqlResult<Vec<String>> {
         let all = read_with(self.0.begin().await.map_err(sql_error)?, databases).await?.1?;

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use api::{AccessChange, AccessRules};
-use core_types::RoleId;
+use core_types::{Error, RoleId};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 /// Maximum number of changes in one transaction.
@@ -18,7 +18,7 @@ pub(crate) const PLAIN_PASSWORD: &str = "plain password";
 pub(crate) struct RoleChanges(pub(crate) Vec<AccessChange>);
 
 /// Returns the id that stands for the role which the change at this position creates.
-pub(crate) fn placeholder(position: usize) -> RoleId {
+fn placeholder(position: usize) -> RoleId {
     RoleId(u64::MAX - position as u64)
 }
 
@@ -57,6 +57,37 @@ impl RoleChanges {
         self.0.iter().enumerate().fold(committed, |roles, (position, change)| {
             roles.after(change, placeholder(position)).map_or(roles, Arc::new)
         })
+    }
+
+    /// Fails if one of the changes contradicts the roles as they are now.
+    pub(crate) fn check(&self, committed: &AccessRules) -> Result<(), Error> {
+        let apply = |roles: AccessRules, (position, change)| roles.after(change, placeholder(position));
+        self.0.iter().enumerate().try_fold(committed.clone(), apply).map(drop)
+    }
+
+    /// Returns the placeholder and the name of each new role, which the caller must create without any rights.
+    /// The remaining changes then give the roles their rights.
+    pub(crate) fn take_creations(&mut self) -> SqlResult<Vec<(RoleId, String)>> {
+        let (mut creations, mut dropped) = (Vec::new(), Vec::new());
+        for (position, change) in self.0.iter_mut().enumerate() {
+            match change {
+                AccessChange::DropRole { name } => dropped.push(name.clone()),
+                AccessChange::CreateRole { name, .. } if dropped.contains(name) => {
+                    let what = "creating a dropped role again in a transaction that changes the schema";
+                    return Err(
+                        SqlError::unsupported(what).with_hint("Drop the role in a transaction of its own.")
+                    );
+                }
+                AccessChange::CreateRole { name, is_superuser, can_login, verifiers } => {
+                    creations.push((placeholder(position), name.clone()));
+                    let (name, verifiers) = (std::mem::take(name), std::mem::take(verifiers));
+                    let (is_superuser, can_login) = (is_superuser.then_some(true), Some(*can_login));
+                    *change = AccessChange::AlterRole { name, is_superuser, can_login, verifiers };
+                }
+                _ => {}
+            }
+        }
+        Ok(creations)
     }
 
     pub(crate) fn check_count(count: usize) -> SqlResult<()> {

@@ -36,7 +36,22 @@ pub(crate) fn run_role_statement(
             None => all.add(change)?,
         }
     }
+    check_superusers(&state.role_changes.apply_to(committed.clone()), &all.apply_to(committed))?;
     Ok((all, notices))
+}
+
+/// Fails if a role becomes a superuser through a membership. That is the rule of the store, but PostgreSQL's programs expect that
+/// policies and missing grants still restrict such a member.
+fn check_superusers(before: &AccessRules, after: &AccessRules) -> SqlResult<()> {
+    let inherits = |roles: &AccessRules, name: &str| {
+        roles.roles.get(name).is_some_and(|role| !role.is_superuser && !role.member_of.is_empty())
+            && roles.is_superuser(name)
+    };
+    match after.roles.keys().find(|name| inherits(after, name) && !inherits(before, name)) {
+        Some(name) => Err(SqlError::unsupported(format_args!("making \"{name}\" a member of a superuser"))
+            .with_hint("Such a member would be a superuser. Give it SUPERUSER, or grant it what it needs.")),
+        None => Ok(()),
+    }
 }
 
 /// Fails unless a change fits the roles as the transaction sees them. Returns a notice if it has nothing to do.

@@ -291,6 +291,10 @@ pub(crate) struct Index {
     /// The condition of a partial index. Only the rows for which it is true have an entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) predicate: Option<StoredExpression>,
+    /// `true` if the calls in the expressions and the condition get the collations of their arguments. The entries of an index from
+    /// release 0.2.0 were computed without them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) follows_collations: bool,
     /// `None` for the primary key, whose values are the keys of the rows themselves.
     pub(crate) storage: Option<StorageId>,
     /// `true` while `CREATE INDEX CONCURRENTLY` adds the entries of older rows. Writers keep such an index current, but
@@ -466,8 +470,7 @@ impl Sequence {
             min: first,
             max: i64::MAX,
             cycles: false,
-            // The numbers of transactions need no order between nodes.
-            cache: Some(i64::MAX),
+            cache: None,
             is_bit_reversed: false,
             skipped: None,
             owner: None,
@@ -778,7 +781,11 @@ impl DatabaseSchema {
             || name.match_indices('.').find_map(|(at, _)| find(Some(&name[..at]), &name[at + 1..]));
         // A name of the C library is only an alias here, so a collation of a user hides it.
         let built_in = Collation::from_name(name);
-        built_in.filter(|own| own.name() == name).or_else(qualified).or_else(|| find(None, name)).or(built_in)
+        built_in
+            .filter(|own| own.name() == name && !own.is_of_libc())
+            .or_else(qualified)
+            .or_else(|| find(None, name))
+            .or(built_in)
     }
 
     /// Lists the collations of users, each with its namespace and its name.

@@ -24,7 +24,9 @@ mod locks;
 mod monitoring;
 mod notifications;
 mod prepared;
+mod presence;
 mod ranges;
+mod read_locks;
 mod result_reads;
 mod retry;
 mod roles;
@@ -188,6 +190,7 @@ pub struct SqlSession {
     /// `true` if the transaction of the last commit had changes.
     has_committed_changes: bool,
     seen: staleness::SeenData,
+    presence: presence::Presence,
     /// Accounts for the variables, with the earlier values that a rollback or a report needs.
     variables_memory: MemoryReservation,
     /// Accounts for the committed temporary objects.
@@ -356,7 +359,9 @@ impl SqlEngine {
             subscription: None,
             termination,
             reported: None,
+            presence: Default::default(),
         };
+        session.enter_database().await?;
         session.show_idle();
         Ok(session)
     }

@@ -103,6 +103,9 @@ impl StoredExpression {
             }
             Piece::Type(sql_type, _) | Piece::Value(sql_type, _) => definition_of(*sql_type),
             Piece::Relation { oid, .. } | Piece::Function(oid) => Some(*oid),
+            Piece::Collation(stored) => {
+                sql_functions::Collation::from_name(stored).map(sql_functions::Collation::oid)
+            }
             _ => None,
         })
     }

@@ -7,7 +7,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 use crate::{
     access::Privilege,
     interruption::sql_error,
-    keys::{Claim, claim_key, definition_key, prefix_range, storage_prefix},
+    keys::{Claim, Users, claim_key, definition_key, prefix_range, storage_prefix, users_key},
     privileges::Protected,
     schema::{Relation, is_temporary, undefined_relation},
     system::{SessionState, find_relation},
@@ -47,7 +47,7 @@ pub(crate) fn lockable_tables(
     Err(undefined_relation(name))
 }
 
-/// Lets writers that have begun before this transaction's commit see that they must run again.
+/// Lets those who have begun before this transaction's commit, and whom its lock keeps out, see that they must run again.
 pub(crate) fn announce_table_lock(
     transaction: &mut KvTransaction,
     state: &SessionState,
@@ -55,10 +55,21 @@ pub(crate) fn announce_table_lock(
     mode: LockMode,
 ) -> SqlResult<()> {
     if mode.conflicts_with(LockMode::RowExclusive) && !state.variables.is_read_only() {
-        let key = definition_key(state.schema.database.oid, oid);
-        transaction.delete([&key[..], &transaction.id().to_be_bytes()].concat()).map_err(sql_error)?;
+        for (key, _) in locks_of_table(state.schema.database.oid, oid, mode) {
+            transaction.delete([&key[..], &transaction.id().to_be_bytes()].concat()).map_err(sql_error)?;
+        }
     }
     Ok(())
+}
+
+/// Returns the locks that `LOCK TABLE` takes for one table.
+pub(crate) fn locks_of_table(
+    database: u32,
+    oid: u32,
+    mode: LockMode,
+) -> impl Iterator<Item = (Vec<u8>, LockMode)> {
+    let of_readers = (mode == LockMode::AccessExclusive).then(|| users_key(database, Users::Readers(oid)));
+    [definition_key(database, oid)].into_iter().chain(of_readers).map(move |key| (key, mode))
 }
 
 /// Lets the commit fail if a new leader has forgotten the lock of a table, and another transaction has then passed it.

@@ -15,6 +15,7 @@ mod lesson;
 mod limits;
 mod locks;
 mod monitoring;
+mod other_sessions;
 mod partitions;
 mod plans;
 mod privileges;

@@ -204,39 +204,20 @@ pub(crate) fn decode_base64(text: &str) -> SqlResult<Datum> {
     Ok(Datum::bytes(&bytes[..bytes.len().saturating_sub(padding)]))
 }
 
-/// Tells whether the name of an encoding means Latin-1, rather than UTF-8.
-fn is_latin1(name: &str) -> SqlResult<bool> {
-    match name.to_ascii_lowercase().replace(['-', '_'], "").as_str() {
-        "utf8" | "unicode" | "sqlascii" => Ok(false),
-        "latin1" | "iso88591" => Ok(true),
-        _ => Err(SqlError::unsupported(format!("encoding \"{name}\""))),
-    }
-}
-
 fn convert_to(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let text = call.text(0)?;
-    if !is_latin1(call.text(1)?)? {
+    let Some(charset) = sql_types::Charset::named(call.text(1)?)? else {
         return Ok(Datum::bytes(text.as_bytes()));
-    }
-    let convert = |character: char| {
-        u8::try_from(character).map_err(|_| {
-            let bytes: String = character.to_string().bytes().map(|byte| format!(" 0x{byte:02x}")).collect();
-            let message = format!(
-                "character with byte sequence{bytes} in encoding \"UTF8\" has no equivalent in encoding \
-                 \"LATIN1\""
-            );
-            SqlError::new(SqlState::UNTRANSLATABLE_CHARACTER, message)
-        })
     };
-    Ok(Datum::bytes(text.chars().map(convert).collect::<SqlResult<Vec<u8>>>()?))
+    Ok(Datum::bytes(charset.encode(text)?))
 }
 
 fn convert_from(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let bytes = call.bytes(0)?;
-    if !is_latin1(call.text(1)?)? {
+    let Some(charset) = sql_types::Charset::named(call.text(1)?)? else {
         return parse_binary(SqlType::TEXT, bytes);
-    }
-    let text: String = bytes.iter().copied().map(char::from).collect();
+    };
+    let text = charset.decode(bytes)?;
     check_value_size(text.len())?;
     parse_binary(SqlType::TEXT, text.as_bytes())
 }

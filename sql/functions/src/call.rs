@@ -6,6 +6,8 @@ use sql_types::{
     search::{SearchQuery, SearchVector},
 };
 
+use crate::collation::{CaseRules, Collation};
+
 /// The overload of a function or operator that fits the types of a call.
 #[derive(Clone, Debug)]
 pub struct ResolvedFunction {
@@ -27,6 +29,8 @@ pub struct ResolvedFunction {
     /// The named output columns of a set-returning function. Empty if its only column has no name.
     pub columns: Vec<(&'static str, SqlType)>,
     pub body: FunctionBody,
+    /// The collation of the arguments, if it can change the result: see [`Collation::for_function`].
+    pub collation: Collation,
 }
 
 impl ResolvedFunction {
@@ -41,6 +45,7 @@ pub struct FunctionCall<'a> {
     pub values: &'a [Datum],
     pub types: &'a [SqlType],
     pub result: SqlType,
+    pub collation: Collation,
     pub environment: &'a dyn Environment,
 }
 
@@ -124,6 +129,15 @@ impl<'a> FunctionCall<'a> {
 
     pub(crate) fn zoned_time(&self, index: usize) -> SqlResult<ZonedTime> {
         ZonedTime::from_datum(self.value(index)).ok_or_else(|| wrong_argument(index))
+    }
+
+    pub(crate) fn case_rules(&self) -> CaseRules {
+        let is_of_database = self.collation == Collation::default();
+        if is_of_database && self.environment.has_c_locale() {
+            CaseRules::Ascii
+        } else {
+            self.collation.case_rules()
+        }
     }
 
     /// Calls another body with other arguments.

@@ -32,6 +32,7 @@ pub fn comparison_cast(from: SqlType, to: SqlType) -> Option<ResolvedFunction> {
         is_immutable: to == SqlType::TIMESTAMP,
         is_cheap: true,
         spreads_last: false,
+        collation: Default::default(),
         columns: Vec::new(),
         body: FunctionBody::Scalar(to_comparable_timestamp),
     })

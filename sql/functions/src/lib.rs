@@ -9,6 +9,7 @@ mod binary;
 mod bits;
 mod call;
 mod caseless;
+mod collation;
 mod comparison;
 mod crypto;
 mod dates;
@@ -36,6 +37,7 @@ mod uuids;
 mod vectors;
 
 pub use call::{Accumulator, FunctionBody, FunctionCall, ResolvedFunction};
+pub use collation::Collation;
 pub use comparison::{comparison_cast, comparison_type};
 pub use resolve::{
     extension_of_function, extension_of_overload, function_names, is_aggregate, is_overloaded_by,
@@ -43,4 +45,4 @@ pub use resolve::{
     resolve_variadic,
 };
 pub use signature::Declared;
-pub use text::collations::{Collation, text_of_key_function};
+pub use text::collations::text_of_key_function;

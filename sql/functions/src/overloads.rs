@@ -184,6 +184,7 @@ pub(crate) fn instantiate(overload: &Signature, arguments: &[SqlType]) -> SqlRes
         is_immutable: overload.volatility == Volatility::Immutable,
         is_cheap: overload.is_cheap,
         spreads_last: false,
+        collation: Default::default(),
         columns: overload.columns.iter().map(column).collect(),
         body: overload.body,
     })

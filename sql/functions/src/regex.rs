@@ -19,6 +19,7 @@ mod syntax;
 use sql_types::{Datum, SqlError, SqlResult, check_value_size};
 
 use crate::call::{FunctionCall, Rows, single_column};
+use crate::collation::CaseRules;
 use crate::errors::invalid_parameter;
 use crate::limits::{append, checked_text, collect_array, collect_values};
 use crate::regex::matcher::{Match, Matcher, Purpose};
@@ -33,7 +34,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("!~", &[TEXT, TEXT], BOOL, |call| Ok((!test(call, "")?).into()));
     table.scalar("!~*", &[TEXT, TEXT], BOOL, |call| Ok((!test(call, "i")?).into()));
     table.scalar("substring", &[TEXT, TEXT], TEXT, |call| {
-        let found = matches(call, Flags::default(), 0)?.next();
+        let found = matches(call, flags_of_collation(call)?, 0)?.next();
         Ok(found.and_then(|found| found.groups.first().copied().unwrap_or(Some(found.text))).into())
     });
     table.scalar("substring", &[TEXT, TEXT, TEXT], TEXT, |_| {
@@ -86,7 +87,20 @@ pub(crate) fn declare(table: &mut Signatures) {
 }
 
 pub(crate) fn test(call: &FunctionCall<'_>, letters: &str) -> SqlResult<bool> {
-    is_match(call.text(0)?, call.text(1)?, letters)
+    Matcher::cached(call.text(1)?, flags_of_collation(call)?.with(letters)?, Purpose::Test)?
+        .is_match(call.text(0)?)
+}
+
+/// Returns the flags that a call has without any letters.
+fn flags_of_collation(call: &FunctionCall<'_>) -> SqlResult<Flags> {
+    const WORD_BOUNDS: [&str; 6] = ["\\m", "\\M", "\\y", "\\Y", "[[:<:]]", "[[:>:]]"];
+    let mut flags = Flags::default();
+    flags.knows_only_ascii = call.case_rules() == CaseRules::Ascii && !call.text(0)?.is_ascii();
+    let pattern = call.text(1)?;
+    if flags.knows_only_ascii && WORD_BOUNDS.iter().any(|bound| pattern.contains(bound)) {
+        return Err(SqlError::unsupported("the bound of a word in a text beyond ASCII with the collation C"));
+    }
+    Ok(flags)
 }
 
 pub(crate) fn is_match(text: &str, pattern: &str, letters: &str) -> SqlResult<bool> {
@@ -94,7 +108,7 @@ pub(crate) fn is_match(text: &str, pattern: &str, letters: &str) -> SqlResult<bo
 }
 
 fn flags(call: &FunctionCall<'_>, index: usize) -> SqlResult<Flags> {
-    Flags::default().with(call.optional_text(index).unwrap_or(""))
+    flags_of_collation(call)?.with(call.optional_text(index).unwrap_or(""))
 }
 
 /// Reads the flags of a function that decides itself how many matches it uses.

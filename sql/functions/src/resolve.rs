@@ -168,6 +168,7 @@ fn cast_function(name: &str, arguments: &[SqlType]) -> Option<ResolvedFunction> 
         is_immutable: is_independent(from) && is_independent(result) && !parses_date,
         is_cheap: true,
         spreads_last: false,
+        collation: Default::default(),
         columns: Vec::new(),
         body: FunctionBody::Scalar(|call| {
             cast(call.value(0).clone(), call.argument_type(0)?, call.result, call.environment)

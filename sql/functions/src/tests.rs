@@ -70,6 +70,7 @@ pub(crate) fn run(
         values,
         types: &function.arguments,
         result: function.result,
+        collation: function.collation,
         environment: session,
     };
     let mut rows = rows.iter().filter(|row| !function.is_strict || !row.iter().any(Datum::is_null));

@@ -6,6 +6,7 @@
 //! Read [`strings`] first, with [`characters`] for case. The others are independent of each other: [`formatting`],
 //! [`like`], [`collations`], [`trigrams`] and [`hashes`].
 
+pub(crate) mod case;
 pub(crate) mod characters;
 pub(crate) mod collations;
 pub(crate) mod formatting;

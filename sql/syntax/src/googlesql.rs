@@ -1,6 +1,6 @@
 //! Parses GoogleSQL, the first dialect of Spanner, into the same tree as the SQL of PostgreSQL.
 //!
-//! Names keep their case. The names of functions and of parameters are folded to lower case. Hints are skipped.
+//! Names keep their case. The names of functions and of parameters are folded to lower case. Hints other than `FORCE_INDEX` are skipped.
 //! Source: Google's "GoogleSQL reference" for Spanner.
 
 mod calls;

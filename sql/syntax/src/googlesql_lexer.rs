@@ -1,4 +1,4 @@
-//! Splits a text of GoogleSQL into tokens, and leaves out its hints.
+//! Splits a text of GoogleSQL into tokens, and leaves out its hints. Only the names of forced indexes are kept.
 
 use sql_types::{SqlResult, WordClass};
 
@@ -53,11 +53,25 @@ fn read_all(lexer: &mut Lexer<'_>) -> SqlResult<()> {
             _ if lexer.at == lexer.text.len() => return Ok(()),
             (b'@', b'{', None) => (hint, lexer.at) = (Some((lexer.at, lexer.list.len())), lexer.at + 2),
             (b'}', _, Some((_, count))) => {
+                note_forced_index(lexer, count);
                 lexer.list.truncate(count);
                 (hint, lexer.at) = (None, lexer.at + 1);
             }
             _ => read_token(lexer)?,
         }
+    }
+}
+
+/// Keeps the name that the hint from the token `first` on gives to `FORCE_INDEX`, without its schema.
+fn note_forced_index(lexer: &mut Lexer<'_>, first: usize) {
+    let mut entries = lexer.list[first..].split(|token| token.text == ",");
+    let name = entries.find_map(|entry| match entry {
+        [key, _, .., name] if key.text == "force_index" => Some(name),
+        _ => None,
+    });
+    if let Some(name) = name {
+        let name = lexer.text[name.start..][..name.text.len()].trim_matches(['`', '"', '\'']);
+        lexer.forced_indexes.push((first, name.rsplit('.').next().unwrap_or(name)));
     }
 }
 

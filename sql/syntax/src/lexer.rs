@@ -37,6 +37,8 @@ pub(crate) struct Tokens<'a> {
     /// Ends with the only token of the kind `End`.
     pub(crate) list: Vec<Token<'a>>,
     pub(crate) values: Vec<String>,
+    /// The name in each hint `FORCE_INDEX` of GoogleSQL, with the number of the tokens before the hint.
+    pub(crate) forced_indexes: Vec<(usize, &'a str)>,
     /// Says why the list ends early. The parser reports it on arrival, so that an earlier error comes first.
     pub(crate) error: Option<SqlError>,
 }
@@ -51,6 +53,7 @@ pub(crate) struct Lexer<'a> {
     pub(crate) folded: &'a str,
     pub(crate) at: usize,
     pub(crate) list: Vec<Token<'a>>,
+    pub(crate) forced_indexes: Vec<(usize, &'a str)>,
     values: Vec<String>,
 }
 
@@ -79,10 +82,10 @@ impl<'a> Lexer<'a> {
         read_all: fn(&mut Self) -> SqlResult<()>,
     ) -> Tokens<'a> {
         let list = Vec::with_capacity((text.len() / 3 + 2).min(256));
-        let mut lexer = Lexer { text, folded, at: 0, list, values: Vec::new() };
+        let mut lexer = Lexer { text, folded, at: 0, list, forced_indexes: Vec::new(), values: Vec::new() };
         let error = read_all(&mut lexer).err();
         lexer.list.push(Token { kind: TokenKind::End, text: "", start: text.len() });
-        Tokens { list: lexer.list, values: lexer.values, error }
+        Tokens { list: lexer.list, values: lexer.values, forced_indexes: lexer.forced_indexes, error }
     }
 
     /// Returns a byte of the folded text, or 0 beyond its end.

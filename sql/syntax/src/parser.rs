@@ -85,6 +85,12 @@ impl<'a> Parser<'a> {
         self.token(0).start
     }
 
+    /// Returns the index that a hint just before the next token forces.
+    pub(crate) fn forced_index(&self) -> Option<&'a str> {
+        let hints = &self.tokens.forced_indexes;
+        hints.binary_search_by_key(&self.next, |(before, _)| *before).ok().map(|found| hints[found].1)
+    }
+
     /// Consumes the next token and returns its text in lower case.
     pub(crate) fn advance(&mut self) -> &'a str {
         let text = self.peek();

@@ -54,9 +54,9 @@ async fn read_system_file() -> Result<AuthorityVerifier, Error> {
 }
 
 async fn read(file: &str) -> Result<AuthorityVerifier, Error> {
-    let pem = operator_files::read(Path::new(file), FILE_BYTES_MAX).await;
+    let pem = operator_files::read_text(Path::new(file), FILE_BYTES_MAX).await;
     let pem = pem.map_err(|error| unavailable(format!("cannot read the authorities in {file}: {error}")))?;
-    let authorities = Vec::from_iter(CertificateDer::pem_slice_iter(&pem).flatten());
+    let authorities = Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
 
     // The files of systems contain old certificates that rustls rejects. The other certificates are still usable.
     let mut roots = RootCertStore::empty();

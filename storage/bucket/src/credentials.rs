@@ -98,14 +98,13 @@ async fn keys_in_file(environment: &Environment) -> Result<Option<AwsCredential>
         (None, Some(home)) => PathBuf::from(home).join(".aws/credentials"),
         (None, None) => return Ok(None),
     };
-    let bytes = match operator_files::read(&path, FILE_BYTES_MAX).await {
-        Ok(bytes) => bytes,
+    let text = match operator_files::read_text(&path, FILE_BYTES_MAX).await {
+        Ok(text) => text,
         // A service with a role often may not read its home directory.
-        Err(error) if error.kind() == io::ErrorKind::NotFound || named_file.is_none() => Vec::new(),
+        Err(error) if error.kind() == io::ErrorKind::NotFound || named_file.is_none() => String::new(),
         Err(error) => return Err(denied(format!("cannot read {}: {error}", path.display()))),
     };
     let named_profile = environment.get("AWS_PROFILE");
-    let text = String::from_utf8_lossy(&bytes);
     let profile = named_profile.unwrap_or("default");
     let place = format!("the profile `{profile}` in {}", path.display());
     match keys_among(&place, |name| value_in_profile(&text, profile, name))? {

@@ -33,8 +33,11 @@ impl SimulatedNode {
     pub(crate) async fn start(protocols: &[&ProtocolSpec], requires_login: bool) -> Outcome<SimulatedNode> {
         let (disk, simulated_disk) = Disk::simulated(1);
         let env = Env { clock: Clock::of_simulation(START_US), entropy: Entropy::seeded(1), disk };
-        let mut settings =
-            node::Settings { requires_login, objects: Some(Default::default()), ..Default::default() };
+        let mut settings = node::Settings {
+            requires_login: Some(requires_login),
+            objects: Some(Default::default()),
+            ..Default::default()
+        };
         settings.state_machine_bytes.insert(OBJECTS_GROUP, node::OBJECT_INDEX_BYTES);
         let limits = NodeLimits { memory_budget_bytes: settings.memory_budget_bytes };
         let mut servers = Vec::new();

@@ -151,8 +151,9 @@ impl Node {
                 // If the node's addresses have changed, another node may have registered the new addresses. This node
                 // gets its tokens when it registers itself.
                 let is_whole = state != NodeState::Joining && !tokens.is_empty();
-                let locality = self.own.locality.in_version(cluster.version);
-                is_whole && *known == NodeDescriptor { state, tokens, locality, ..self.own.clone() }
+                is_whole
+                    && *known
+                        == NodeDescriptor { state, tokens, ..self.own.clone().in_version(cluster.version) }
             })
     }
 
@@ -227,6 +228,7 @@ impl NodeCore {
             replaces: None,
             now_us: self.context.clock.wall_micros(),
             start: Some(self.start.clone()),
+            security: Some(self.context.security),
         }
     }
 

@@ -148,10 +148,10 @@ impl CatalogPeerAuthorizer {
 
 /// Returns the descriptor of a node that has no id and no tokens yet.
 fn joining_node(request: JoinRequest) -> NodeDescriptor {
-    let JoinRequest { host_uuid, locality, version_range, addresses, .. } = request;
+    let JoinRequest { host_uuid, locality, version_range, addresses, security, .. } = request;
     let id = NodeId(0);
     let state = NodeState::Joining;
-    NodeDescriptor { id, host_uuid, locality, state, version_range, tokens: Vec::new(), addresses }
+    NodeDescriptor { id, host_uuid, locality, state, version_range, tokens: Vec::new(), addresses, security }
 }
 
 /// Returns the command that registers the new addresses of a node, or `None` if they are the same. The node cannot

@@ -12,7 +12,10 @@ use api::{
 use bytes::Bytes;
 use core_types::{Error, ErrorKind};
 
-use super::transaction::{IndexResult, IndexTransaction};
+use super::{
+    modes,
+    transaction::{IndexResult, IndexTransaction},
+};
 use crate::{
     policy::{Keys, Policy, Requester},
     records::{self, Bucket},
@@ -92,7 +95,9 @@ impl Need<'_> {
             return refusal;
         }
         authorizer.report_refusal(principal, permissions[0], &resource);
-        denied(format!("The policy of the bucket {} denies s3:{:?}", self.name.bucket, self.action))
+        let (bucket, action) = (&self.name.bucket, self.action);
+        let cause = if verdict.is_by_mode { "A mode of HDFS in" } else { "The policy of" };
+        denied(format!("{cause} the bucket {bucket} denies s3:{action:?}"))
     }
 }
 
@@ -101,6 +106,8 @@ impl Need<'_> {
 pub(crate) struct Verdict {
     pub(crate) is_given: bool,
     pub(crate) is_denied: bool,
+    /// `true` if a mode denies, and not the policy.
+    is_by_mode: bool,
 }
 
 impl Verdict {
@@ -131,9 +138,21 @@ pub(super) fn has_grant_below(caller: &ObjectCaller, prefix: &ObjectName) -> boo
     caller.authorizer.has_any_within(&caller.principal, &prefix_resource(prefix))
 }
 
-/// Checks a [`Need`] against the caller's grants and the bucket's policy.
+/// Checks a [`Need`] of S3 or GCS against the caller's grants, the bucket's policy, and the modes of files.
 /// `bucket` is `None` for a missing bucket.
 pub(super) fn decide(
+    transaction: &IndexTransaction,
+    bucket: Option<&Bucket>,
+    need: Need<'_>,
+) -> IndexResult<Verdict> {
+    let verdict = decide_without_modes(transaction, bucket, need)?;
+    let Some(bucket) = bucket.filter(|_| verdict.is_allowed()) else { return Ok(verdict) };
+    let is_closed = modes::closes(transaction, bucket, need)?;
+    Ok(Verdict { is_denied: is_closed, is_by_mode: is_closed, ..verdict })
+}
+
+/// Works like [`decide`] for a file system, which has its own rules for modes.
+pub(super) fn decide_without_modes(
     transaction: &IndexTransaction,
     bucket: Option<&Bucket>,
     need: Need<'_>,
@@ -148,13 +167,14 @@ pub(super) fn decide(
             || (is_on_policy && caller.authorizer.is_superuser(&caller.principal))
     };
     let Some(bucket) = bucket.filter(|bucket| !is_granted || (bucket.has_denials && !is_exempt())) else {
-        return Ok(Verdict { is_given: is_granted, is_denied: false });
+        return Ok(Verdict { is_given: is_granted, is_denied: false, is_by_mode: false });
     };
     ask_policy(transaction, bucket, &caller.principal, |policy, requester, may_allow| Verdict {
         is_given: is_granted || (may_allow && policy.allows(requester, need.action, need.keys())),
         is_denied: ObjectAction::ALL
             .iter()
             .any(|other| need.action.is_denied_with(*other) && policy.denies(requester, *other, need.keys())),
+        is_by_mode: false,
     })
 }
 
@@ -187,7 +207,7 @@ pub(super) fn refuse_if_denied(
     bucket: Option<&Bucket>,
     need: Need<'_>,
 ) -> IndexResult<()> {
-    let verdict = Verdict { is_given: true, ..decide(transaction, bucket, need)? };
+    let verdict = Verdict { is_given: true, ..decide_without_modes(transaction, bucket, need)? };
     if verdict.is_denied { Err(need.refuse(&transaction.caller, verdict).into()) } else { Ok(()) }
 }
 

@@ -60,6 +60,7 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
         return Err(ObjectError::TooManyBuckets.into());
     }
     transaction.put(BUCKET_COUNT, &(count + 1))?;
+    transaction.audited.push(format!("CREATE BUCKET {name}"));
     let info = BucketInfo {
         name: name.to_owned(),
         created_us: transaction.now_us(),
@@ -103,6 +104,7 @@ pub(crate) fn delete(transaction: &mut IndexTransaction, name: &str) -> IndexRes
 pub(super) fn remove(transaction: &mut IndexTransaction, bucket: &Bucket) -> IndexResult<()> {
     let name = &bucket.info.name;
     access::allow(transaction, Some(bucket), Need::of(ObjectAction::DeleteBucket, &access::whole(name)))?;
+    transaction.audited.push(format!("DROP BUCKET {name}"));
     transaction.delete(records::directory_link(bucket.root))?;
     transaction.delete_prefix(&records::documents(bucket.root), usize::MAX)?;
     transaction.delete(records::rules(name))?;
@@ -119,6 +121,7 @@ pub(crate) fn change(
     let bucket = transaction.get_checked(&records::bucket(name))?;
     for action in changes.iter().filter_map(action_of) {
         access::allow(transaction, bucket.as_ref(), Need::of(action, &access::whole(name)))?;
+        transaction.audited.push(format!("ALTER BUCKET {name} BY {action:?}"));
     }
     configure(transaction, bucket.ok_or(ObjectError::NoBucket)?, changes)
 }

@@ -3,6 +3,8 @@
 //! The key of a record is `BUCKET/KEY`, so the events of an object stay in order. Its value is the JSON of Amazon's
 //! "Event message structure", version 2.1.
 
+use std::cell::LazyCell;
+
 use api::{EventKind, EventRule, FileFault, ObjectName, ObjectVersion, VersionId};
 use core_types::Error;
 use outbox::RecordError;
@@ -19,6 +21,16 @@ const MAX_WAITING_BYTES: usize = 64 << 20;
 const MAX_DIRECTORY_ENTRIES: usize = 5_000;
 /// The bytes that are escaped in the key of an event. A space becomes a plus.
 const IN_KEY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'/').remove(b' ');
+
+/// Returns a key as an event shows it.
+fn encoded_key(key: &str) -> String {
+    utf8_percent_encode(key, IN_KEY).to_string().replace(' ', "+")
+}
+
+/// Returns the texts with which a filter is compared. Amazon takes the encoded key, and MinIO the key itself.
+fn filtered_forms(key: &str) -> [String; 2] {
+    [encoded_key(key), key.to_owned()]
+}
 
 pub(crate) fn rules_of(transaction: &IndexTransaction, bucket: &Bucket) -> IndexResult<Vec<EventRule>> {
     if !bucket.has_events {
@@ -68,7 +80,9 @@ pub(super) fn of_directory(
     id: u128,
 ) -> IndexResult<()> {
     let mut rules = rules_for(transaction, transaction.get(&records::bucket(&name.bucket))?.as_ref(), kind)?;
-    rules.retain(|rule| rule.prefix.starts_with(&name.key) || name.key.starts_with(&rule.prefix));
+    let forms = filtered_forms(&name.key);
+    rules
+        .retain(|rule| forms.iter().any(|key| rule.prefix.starts_with(key) || key.starts_with(&rule.prefix)));
     let mut directories = Vec::from_iter((!rules.is_empty()).then(|| (id, name.key.clone())));
     let mut room = MAX_DIRECTORY_ENTRIES;
     while let Some((id, path)) = directories.pop() {
@@ -121,10 +135,11 @@ fn add(
     kind: EventKind,
     version: &ObjectVersion,
 ) -> IndexResult<()> {
-    let mut topics = Vec::new();
-    for rule in
-        rules.iter().filter(|rule| name.key.starts_with(&rule.prefix) && name.key.ends_with(&rule.suffix))
-    {
+    let (mut topics, forms) = (Vec::new(), LazyCell::new(|| filtered_forms(&name.key)));
+    let matches = |rule: &&EventRule| {
+        forms.iter().any(|key| key.starts_with(&rule.prefix) && key.ends_with(&rule.suffix))
+    };
+    for rule in rules.iter().filter(matches) {
         if topics.contains(&rule.partitions.0) {
             continue;
         }
@@ -157,8 +172,7 @@ fn message(
     // Two changes of a key conflict, so the later change has a later snapshot.
     // The work counter orders the events within one transaction.
     let sequencer = format!("{:016X}{:08X}", transaction.kv.snapshot_timestamp(), transaction.work());
-    let key = utf8_percent_encode(&name.key, IN_KEY).to_string().replace(' ', "+");
-    let mut object = json!({ "key": key, "sequencer": sequencer });
+    let mut object = json!({ "key": encoded_key(&name.key), "sequencer": sequencer });
     if kind.matches("s3:ObjectCreated:*") {
         object["size"] = version.size.into();
         object["eTag"] = version.description.etag.as_str().into();

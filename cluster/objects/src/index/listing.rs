@@ -10,7 +10,7 @@ use core_types::key_encoding::after_components;
 
 use super::{
     access::{self, Extent, Need, Verdict},
-    buckets,
+    buckets, modes,
     transaction::{IndexResult, IndexTransaction, Scan, decode},
     tree::{Visit, Walker},
     versions,
@@ -115,8 +115,12 @@ pub(crate) fn objects(
     );
     // A directory always has an entry, but with versions all its entries may be delete markers.
     let shows_directories = shown != Shown::Objects || bucket.info.versioning == Versioning::Off;
-    let mut walker =
-        Walker::seek(transaction, bucket.root, from.as_str().max(&query.prefix).max(&query.from).as_bytes())?;
+    let start = from.as_str().max(&query.prefix).max(&query.from);
+    let mut walker = Walker::seek(transaction, bucket.root, start.as_bytes())?;
+    // The marker of a directory closes its keys. A list that begins among them does not pass that marker.
+    if let Some(closed) = modes::closed_part(transaction, &bucket, start, Some(&query.prefix))? {
+        walker.skip(closed)?;
+    }
     let mut older = OlderVersions::new(transaction);
     while !page.listing.is_truncated
         && let Some(Visit { path, object }) =
@@ -127,6 +131,12 @@ pub(crate) fn objects(
         let is_shown = |entry: &Entry| shown != Shown::Objects || !entry.newest.version.is_delete_marker;
         if !object.as_ref().map_or(shows_directories, |(_, entry)| is_shown(entry)) {
             continue;
+        }
+        let marker = object.as_ref().filter(|(key, _)| key.len() == NAME_AT);
+        if marker
+            .is_some_and(|(_, entry)| !modes::permits(transaction, entry.attributes.as_ref(), modes::LIST))
+        {
+            walker.skip(&path)?;
         }
         match (page.push_prefix_of(&path), object, shown) {
             (Some(common), ..) => walker.skip(common)?,

@@ -115,6 +115,8 @@ pub(crate) struct IndexTransaction {
     pub(super) is_deletion: bool,
     /// Time by which versions, uploads and locks expire: see [`runtime::Clock::expiry_micros`].
     pub(crate) expiry_us: u64,
+    /// The descriptions of the changes of buckets, which the audit log gets after the commit.
+    pub(super) audited: Vec<String>,
 }
 
 /// Keys with their encoded values.
@@ -141,6 +143,7 @@ impl IndexTransaction {
             uses_time: Cell::new(false),
             is_deletion: false,
             expiry_us,
+            audited: Vec::new(),
         }
     }
 

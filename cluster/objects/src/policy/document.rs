@@ -130,6 +130,9 @@ impl<T> Values<T> {
 impl Policy {
     /// Reads the policy of `bucket`. The error names the part that is wrong or not supported.
     pub(crate) fn parse(json: &[u8], bucket: &str) -> Result<Policy, String> {
+        if json.starts_with("\u{feff}".as_bytes()) {
+            return Err("The policy begins with a byte order mark. Save it as UTF-8 without a BOM".to_owned());
+        }
         // Reading the statements as `Values` would hide the cause of an error in them.
         let is_list = serde_json::from_slice::<Document<Vec<IgnoredAny>>>(json).is_ok();
         let statements = match is_list {

@@ -14,7 +14,7 @@
 //!   57+n   16  authentication tag of all bytes before
 //!   last   32  SHA-256 of all bytes before
 //! ```
-//! Numbers are little-endian. The master key encrypts only these files, so another master key requires no other change.
+//! Numbers are little-endian. In a directory, the master key encrypts only these files, so another master key requires no other change.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -38,6 +38,10 @@ const BYTES_MAX: u64 = 64 << 10;
 const FINGERPRINT_OF: &[u8] = b"holdfast master key";
 /// Text whose HMAC is the key for signatures.
 const SIGNING_KEY_OF: &[u8] = b"holdfast signing key";
+/// Text whose HMAC is the key for [`MasterKey::seal`].
+const SEALING_KEY_OF: &[u8] = b"holdfast sealing key";
+/// Start of sealed bytes. A nonce, the encrypted bytes and their authentication tag follow.
+const SEALED_MAGIC: [u8; 8] = *b"HOLDSEAL";
 
 /// The key that encrypts the data keys of a directory. The operator provides it, and no file of the directory contains
 /// it.
@@ -63,6 +67,34 @@ impl MasterKey {
     /// Returns whether `signature` is the result of [`MasterKey::sign`] for `message`. Compares in constant time.
     pub fn has_signed(&self, message: &[u8], signature: &[u8]) -> bool {
         hmac::verify(&self.signing_key(), message, signature).is_ok()
+    }
+
+    /// Encrypts bytes that are stored outside the data directory, with a key that is derived from this one.
+    pub fn seal(&self, mut bytes: Vec<u8>, entropy: &Entropy) -> Vec<u8> {
+        let nonce: [u8; NONCE_LEN] = entropy.bytes();
+        let unique = Nonce::assume_unique_for_key(nonce);
+        let sealed = self.sealing_cipher().seal_in_place_append_tag(unique, Aad::empty(), &mut bytes);
+        sealed.expect("bytes in memory are shorter than the limit of AES-GCM");
+        [&SEALED_MAGIC[..], &nonce, &bytes].concat()
+    }
+
+    /// Returns whether `bytes` are a result of [`MasterKey::seal`], with any key.
+    pub fn is_sealed(bytes: &[u8]) -> bool {
+        bytes.starts_with(&SEALED_MAGIC)
+    }
+
+    /// Undoes [`MasterKey::seal`]. Returns `None` if another key has sealed the bytes, or if they were changed.
+    pub fn unseal(&self, sealed: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, encrypted) = sealed.strip_prefix(&SEALED_MAGIC)?.split_first_chunk::<NONCE_LEN>()?;
+        let (nonce, mut bytes) = (Nonce::assume_unique_for_key(*nonce), encrypted.to_vec());
+        let length = self.sealing_cipher().open_in_place(nonce, Aad::empty(), &mut bytes).ok()?.len();
+        bytes.truncate(length);
+        Some(bytes)
+    }
+
+    fn sealing_cipher(&self) -> LessSafeKey {
+        let key = hmac::sign(&self.hmac_key(), SEALING_KEY_OF);
+        LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key.as_ref()).expect("an HMAC has 32 bytes"))
     }
 
     fn signing_key(&self) -> hmac::Key {

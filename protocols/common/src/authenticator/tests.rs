@@ -31,6 +31,8 @@ impl AccessObserver for ObservedLogins {
     fn on_refused(&self, _: &Principal, _: Permission, _: &ResourceName) {}
 
     fn on_change(&self, _: &Principal, _: &SchemaChange) {}
+
+    fn on_other_change(&self, _: &Principal, _: &str) {}
 }
 
 impl TestNode {

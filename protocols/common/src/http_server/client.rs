@@ -105,6 +105,7 @@ impl HttpClient {
     }
 
     /// Checks the password or the token in the value of a header `Authorization`, like [`HttpClient::log_in_once`].
+    /// If clients need not log in, the header may have any value: see [`Authenticator::trust_name`].
     ///
     /// # Errors
     /// If the credentials are malformed or wrong.
@@ -116,6 +117,14 @@ impl HttpClient {
         header: &str,
     ) -> Result<Principal, LoginRefused> {
         let origin = ClientOrigin { protocol, address: self.peer.ip() };
+        if !authenticator.is_required() {
+            let trusted = match super::HttpCredentials::parse(header) {
+                Some(super::HttpCredentials::Password(name, _)) => authenticator.trust_name(origin, &name),
+                Some(super::HttpCredentials::Token(token)) => authenticator.trust_token(origin, &token),
+                None => Ok(Principal::Anonymous),
+            };
+            return trusted.inspect(|principal| self.confirm_login(principal));
+        }
         let log_in = async {
             super::HttpCredentials::parse(header).ok_or(LoginRefused)?.log_in(authenticator, origin).await
         };

@@ -129,7 +129,19 @@ pub(super) fn table_options(properties: &[(String, Property)]) -> Result<BTreeMa
             return Err(CqlError::Config(format!("Missing sub-option 'class' for the '{name}' option{end}")));
         }
     }
+    options.get("compression.class").map_or(Ok(()), |class| check_compressor(class))?;
     Ok(options)
+}
+
+/// Fails unless Cassandra has this compressor. Those of other products may promise more than compression, such as encryption.
+fn check_compressor(class: &str) -> Result<(), CqlError> {
+    const PACKAGE: &str = "org.apache.cassandra.io.compress.";
+    let kind = class.strip_prefix(PACKAGE).unwrap_or(class).strip_suffix("Compressor");
+    if kind.is_some_and(|kind| ["LZ4", "Snappy", "Deflate", "Zstd", "Noop"].contains(&kind)) {
+        return Ok(());
+    }
+    let package = if class.contains('.') { "" } else { PACKAGE };
+    Err(CqlError::Config(format!("Could not create Compression for type {package}{class}")))
 }
 
 /// Returns the id in the options of CREATE TABLE, or 0 if the statement does not define one. The options must be valid.
@@ -547,6 +559,13 @@ mod tests {
         assert_eq!(altered(&[topology, factor("2")], &[topology, ("a", "1")]), other);
         assert_eq!(altered(&[topology, ("b", "1"), ("a", "0")], &[]), Ok(map(&[topology, ("b", "1")])));
         assert!(altered(&[topology, ("a", "0")], &[]).is_err());
+    }
+
+    #[test]
+    fn only_the_compressors_of_cassandra_are_accepted() {
+        assert!(check_compressor("LZ4Compressor").is_ok());
+        assert!(check_compressor("org.apache.cassandra.io.compress.ZstdCompressor").is_ok());
+        assert!(matches!(check_compressor("EncryptingLZ4Compressor"), Err(CqlError::Config(_))));
     }
 
     #[test]

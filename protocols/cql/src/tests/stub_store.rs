@@ -230,6 +230,7 @@ fn node(id: u64, address: &str, tokens: &[i64]) -> NodeDescriptor {
         version_range: api::VersionRange::BUILD,
         tokens: tokens.to_vec(),
         addresses: [("cql".to_owned(), (address, 9042))].into(),
+        security: None,
     }
 }
 

@@ -28,13 +28,8 @@ const MAX_ALARMS: usize = 1000;
 
 impl KeyStore {
     /// Executes a command. Returns the encoded response without its header. A command that is rejected has changed
-    /// nothing. `owner` is the id of the role that gets a new lease.
-    pub(super) fn execute(
-        &self,
-        state: &mut State,
-        command: &Command,
-        owner: Option<u64>,
-    ) -> Result<Bytes, QueryError> {
+    /// nothing.
+    pub(super) fn execute(&self, state: &mut State, command: &Command) -> Result<Bytes, QueryError> {
         let allowed = check_allowed(state, command);
         // A refusal is an outcome of `Decide`, which must be remembered.
         if !matches!(command, Command::Restore(_) | Command::JumpAhead(_) | Command::Decide(_)) {
@@ -64,7 +59,7 @@ impl KeyStore {
             }
             Command::LeaseGrant(request) => {
                 check_grant(state, request)?;
-                state.grant(request, owner);
+                state.grant(request);
                 let LeaseGrantRequest { id, ttl } = *request;
                 self.deadlines.on_granted(id, ttl);
                 LeaseGrantResponse { id, ttl, ..LeaseGrantResponse::default() }.encode_to_vec()

@@ -145,18 +145,7 @@ pub(super) fn of_keys(kind: u8, from: &[u8], to: Option<&[u8]>) -> Bounds {
     (of_key(kind, from), to.map_or(vec![kind + 1], |to| of_key(kind, to)))
 }
 
-/// The record of a lease. An encoded `LeaseGrantRequest` is a lease without an owner.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct Lease {
-    #[prost(int64, tag = "1")]
-    pub(super) ttl_s: i64,
-    #[prost(int64, tag = "2")]
-    pub(super) id: i64,
-    /// Id of the role to which the lease was granted.
-    #[prost(uint64, optional, tag = "3")]
-    pub(super) owner: Option<u64>,
-}
-
+/// Returns the key of a lease. Its record is a `LeaseGrantRequest`, and may have the tag 3, which has no meaning.
 pub(super) fn lease(id: i64) -> Vec<u8> {
     of_key(LEASE, &id.to_be_bytes())
 }

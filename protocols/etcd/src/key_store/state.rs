@@ -4,14 +4,14 @@ use std::{collections::BTreeMap, mem, sync::Arc};
 
 use api::{EmptyStateStore, ReadError, ReadTier, StateChanges, StateStore};
 use bytes::Bytes;
-use core_types::{Error, RoleId};
+use core_types::Error;
 use prost::Message;
 use replicated_state::Overlay;
 
 use super::{
     Revisions,
     needed_keys::NeededKeys,
-    records::{self, COUNTERS, Change, Counters, EarlierVersion, KeyRange, Lease, decode},
+    records::{self, COUNTERS, Change, Counters, EarlierVersion, KeyRange, decode},
     view::{QueryError, View},
 };
 use crate::messages::{Event, KeyValue, LeaseGrantRequest, PutRequest, event::EventType};
@@ -30,8 +30,6 @@ pub(super) struct State {
     saved: Counters,
     /// Time to live of each lease, in seconds.
     pub(super) leases: BTreeMap<i64, i64>,
-    /// The user of each lease that was granted after a login.
-    pub(super) lease_owners: BTreeMap<i64, RoleId>,
     /// Events of the entry that is being applied.
     events: Vec<Event>,
 }
@@ -44,7 +42,6 @@ impl State {
             counters: Counters { revision: 1, compacted: -1, removed: -1, ..Counters::default() },
             saved: Counters::default(),
             leases: BTreeMap::new(),
-            lease_owners: BTreeMap::new(),
             events: Vec::new(),
         }
     }
@@ -163,20 +160,17 @@ impl State {
         }
         self.records.set(records::lease(lease), None);
         self.leases.remove(&lease);
-        self.lease_owners.remove(&lease);
         Ok(())
     }
 
     /// Adds a lease.
-    pub(super) fn grant(&mut self, request: &LeaseGrantRequest, owner: Option<u64>) {
-        let lease = Lease { ttl_s: request.ttl, id: request.id, owner };
+    pub(super) fn grant(&mut self, lease: &LeaseGrantRequest) {
         self.records.set(records::lease(lease.id), Some(lease.encode_to_vec()));
-        self.add_lease(&lease);
+        self.add_lease(lease);
     }
 
-    fn add_lease(&mut self, lease: &Lease) {
-        self.leases.insert(lease.id, lease.ttl_s);
-        self.lease_owners.extend(lease.owner.map(|owner| (lease.id, RoleId(owner))));
+    fn add_lease(&mut self, lease: &LeaseGrantRequest) {
+        self.leases.insert(lease.id, lease.ttl);
     }
 
     fn current(&self, key: &[u8]) -> Result<Option<KeyValue>, ReadError> {

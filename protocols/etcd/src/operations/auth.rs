@@ -6,7 +6,7 @@
 //! In etcd, users with the role `root` may do everything. Here, these users are the superusers, and the role itself
 //! does not exist.
 //!
-//! If the settings of a node do not require a login, AuthEnable does so for the clients of etcd on all nodes. The
+//! If the settings of no node require a login, AuthEnable does so for all clients of the cluster. The
 //! catalog stores this together with the roles ([`AccessRules::protocols_with_login`]).
 
 #[cfg(test)]
@@ -63,7 +63,7 @@ pub(crate) fn auth_status(service: Arc<EtcdService>, _: Caller, _: Bytes) -> Res
     })
 }
 
-/// Requires a login of etcd's clients on all nodes. Fails if no user `root` could log in and undo this.
+/// Requires a login of all clients of the cluster. Fails if no user `root` could log in and undo this.
 pub(crate) fn auth_enable(service: Arc<EtcdService>, caller: Caller, _: Bytes) -> Response {
     Box::pin(async move {
         service.check_admin(&caller)?;
@@ -79,11 +79,11 @@ pub(crate) fn auth_enable(service: Arc<EtcdService>, caller: Caller, _: Bytes) -
     })
 }
 
-/// Lets clients of etcd work without a login again. Fails if the settings of the node require a login.
+/// Lets clients work without a login again. Fails if the settings of some node require a login.
 pub(crate) fn auth_disable(service: Arc<EtcdService>, caller: Caller, _: Bytes) -> Response {
     Box::pin(async move {
         service.check_admin(&caller)?;
-        if !service.is_login_optional {
+        if service.store.authorizer.login_switch().is_demanded_by_node() {
             let message = "the setting auth.required demands logins; to end this, restart all nodes with auth.required=false";
             return Err(EtcdError::new(Code::FailedPrecondition, message));
         }

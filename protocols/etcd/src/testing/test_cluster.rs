@@ -19,6 +19,7 @@ pub(super) fn test_cluster() -> Cluster {
         version_range: VersionRange::BUILD,
         tokens: Vec::new(),
         addresses: ports.map(|(name, port)| (name.to_owned(), (address(id), port))).into(),
+        security: None,
     };
     Cluster {
         id: (0xdef << 64) | 77,

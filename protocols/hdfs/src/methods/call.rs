@@ -1,6 +1,6 @@
 //! Gives a method its client, and describes files as HDFS does.
 
-use api::{CallId, FileChange, FileFault, FilePath, FileStatus, ObjectResult};
+use api::{CallId, FileAttributes, FileChange, FileFault, FilePath, FileStatus, ObjectResult};
 use core_types::MemoryReservation;
 use protocol_common::Outbox;
 
@@ -41,6 +41,22 @@ impl Call<'_> {
             Some(_) => Err(FileFault::NotFound.with(format!("Path is not a file: {path}")).into()),
             None => Err(FileFault::NotFound.with(format!("File does not exist: {path}")).into()),
         }
+    }
+
+    /// Works like [`Call::file`], and fails unless the file's mode lets the caller read it.
+    pub(crate) async fn readable_file(&self, path: &FilePath) -> Outcome<FileStatus> {
+        let file = self.file(path).await?;
+        self.check_mode(path, &file, FileAttributes::READ).map(|()| file)
+    }
+
+    /// Fails unless the mode of a file or directory gives `bits` to the caller. The store checks the modes of all changes itself.
+    pub(crate) fn check_mode(&self, path: &FilePath, status: &FileStatus, bits: u16) -> Outcome<()> {
+        Ok(status.attributes.check(
+            &self.caller.server.store.authorizer,
+            &self.caller.principal,
+            bits,
+            path,
+        )?)
     }
 
     pub(crate) async fn locator(&self) -> Outcome<Locator> {

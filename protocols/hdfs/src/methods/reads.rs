@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use api::{FileFault, FilePath, FileStatus, ObjectAction, ObjectError};
+use api::{FileAttributes, FileFault, FilePath, FileStatus, ObjectAction, ObjectError};
 
 use super::call::{Call, describe};
 use crate::{
@@ -48,6 +48,9 @@ async fn locate(
     status: &FileStatus,
     range: Range<u64>,
 ) -> Outcome<Option<LocatedBlocks>> {
+    if status.content.is_some() {
+        call.check_mode(path, status, FileAttributes::READ)?;
+    }
     let bytes = blocks::memory_bytes(path, status, &range);
     if bytes > FEW_LOCATIONS_BYTES {
         call.reserve(bytes).await?;
@@ -94,9 +97,14 @@ pub(crate) async fn listing(call: &mut Call<'_>, request: GetListing) -> Outcome
         locator = Some(call.locator().await?);
     }
     let replication = call.replication();
+    let (authorizer, principal) = (&call.caller.server.store.authorizer, &call.caller.principal);
     let entries = page.entries.into_iter().map(|(name, status)| {
+        // Locations have tokens that open the bytes.
+        let is_readable = status.attributes.permits(authorizer, principal, FileAttributes::READ);
         let locations =
             locator.as_ref().and_then(|locator| locator.for_reader(&path_of(&name), &status, &WHOLE_FILE));
+        let without_blocks = || LocatedBlocks { size: status.size, ..LocatedBlocks::default() };
+        let locations = locations.map(|all| if is_readable { all } else { without_blocks() });
         Status { locations, ..describe(name, status, replication) }
     });
     // Clients only ask whether entries remain.
@@ -135,7 +143,7 @@ pub(crate) async fn is_file_closed(call: &Call<'_>, path: Text) -> Outcome<Flag>
     Ok(Flag { value: call.file(&FilePath::parse(&path.text)?).await?.lease.is_none() })
 }
 
-/// Checks the access for the bits of a mode: 4 for reading, 2 for writing.
+/// Checks the access for the bits of a mode: 4 for reading, 2 for writing, and 1 for executing.
 pub(crate) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Outcome<()> {
     let path = FilePath::parse(&request.path)?;
     let status = call
@@ -149,7 +157,7 @@ pub(crate) async fn check_access(call: &Call<'_>, request: PathAndNumber) -> Out
             call.caller.files.check(action, &path, status.content.is_none()).await?;
         }
     }
-    Ok(())
+    call.check_mode(&path, &status, (request.number & 7) as u16)
 }
 
 /// Returns the length of a block as the request states it, because [`block_locations`] gives exact lengths.

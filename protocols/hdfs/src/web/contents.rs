@@ -47,7 +47,7 @@ fn redirect(request: &Request) -> Outcome<Option<HttpResponse>> {
 pub(super) async fn open(call: &Call<'_>, request: &Request) -> Outcome<HttpResponse> {
     let (offset, length): (u64, u64) =
         (request.value("offset")?.unwrap_or(0), request.value("length")?.unwrap_or(u64::MAX));
-    let file = call.file(&FilePath::parse(&request.path)?).await?;
+    let file = call.readable_file(&FilePath::parse(&request.path)?).await?;
     if offset > file.size {
         return Err(Exception::new(
             exception::IO,
@@ -200,7 +200,7 @@ impl Drop for OpenFile {
 
 /// Returns the default checksum of HDFS: the MD5 hash of the checksums of the blocks.
 pub(super) async fn checksum(call: &Call<'_>, request: &Request) -> Outcome<HttpResponse> {
-    let file = call.file(&FilePath::parse(&request.path)?).await?;
+    let file = call.readable_file(&FilePath::parse(&request.path)?).await?;
     if let Some(response) = redirect(request)? {
         return Ok(response);
     }

@@ -27,7 +27,7 @@ use super::{
     classic::Now,
     group::{Group, GroupSummary},
     records::{Change, CommittedOffset, PartitionKey, decode},
-    store::{self, GroupStore},
+    store::{self, GroupStore, StoredGroups},
     stored_group::StoredGroup,
     transaction::{Stage, Transaction, TransactionChange, TransactionStatus},
     window::Window,
@@ -447,17 +447,22 @@ impl GroupCoordinator {
     /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or their topic is gone.
     pub(crate) async fn remove_expired(&self, topics: &Topics, retention_ms: u64) {
         let now_ms = self.clock.expiry_millis();
-        let expiry = |(id, group): (&String, &StoredGroup)| {
-            Some((id.clone(), expiry(group, topics, now_ms, retention_ms)?))
+        let expired = |stored: &StoredGroups| {
+            let expiry_of = |(id, group): (&String, &StoredGroup)| {
+                let is_pending = |key| stored.is_pending(id, key);
+                Some((id.clone(), expiry(group, topics, (now_ms, retention_ms), is_pending)?))
+            };
+            Vec::from_iter(stored.groups.iter().filter_map(expiry_of))
         };
-        let has_work =
-            |group: (&String, &StoredGroup)| group.1.generation.has_members() || expiry(group).is_some();
+        let has_work = |stored: &StoredGroups| {
+            stored.groups.values().any(|group| group.generation.has_members()) || !expired(stored).is_empty()
+        };
         // A new leader loads the groups here at the latest, so that the sessions of their members can end.
-        if !self.store.lock().groups.iter().any(has_work) {
+        if !has_work(&self.store.lock()) {
             return;
         }
         let Ok(leadership) = self.confirm_leadership().await else { return };
-        let changes: Vec<_> = self.store.lock().groups.iter().filter_map(expiry).collect();
+        let changes = expired(&self.store.lock());
         for (id, change) in changes {
             let had_members =
                 self.store.lock().groups.get(&id).is_some_and(|group| group.generation.has_members());
@@ -471,8 +476,13 @@ impl GroupCoordinator {
     }
 }
 
-/// Returns the change that removes what has expired of a group.
-fn expiry(group: &StoredGroup, topics: &Topics, now_ms: u64, retention_ms: u64) -> Option<Change> {
+/// Returns the change that removes what has expired of a group. An offset stays while a transaction has a newer one.
+fn expiry(
+    group: &StoredGroup,
+    topics: &Topics,
+    (now_ms, retention_ms): (u64, u64),
+    is_pending: impl Fn(PartitionKey) -> bool,
+) -> Option<Change> {
     let before_ms = now_ms.saturating_sub(retention_ms);
     let is_empty_since = |time_ms| !group.generation.has_members() && group.generation.completed_ms < time_ms;
     if group.offsets.is_empty() {
@@ -481,6 +491,7 @@ fn expiry(group: &StoredGroup, topics: &Topics, now_ms: u64, retention_ms: u64) 
     }
     let old = group.offsets.iter().filter(|(_, offset)| offset.committed_ms < before_ms).map(|(key, _)| *key);
     let partitions: Vec<_> = old
+        .filter(|key| !is_pending(*key))
         .filter(|(topic, _)| {
             is_empty_since(before_ms) || (*topic != offsets_topic::ID && topics.with_id(*topic).is_none())
         })

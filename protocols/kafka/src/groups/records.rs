@@ -24,6 +24,9 @@ pub(crate) struct CommittedOffset {
     /// Time of the commit, in milliseconds since 1970.
     pub(crate) committed_ms: u64,
     /// Position in the [log of offsets](super::offsets_log). It is assigned when the commit is applied.
+    ///
+    /// In an open transaction, it orders the offsets that were sent for one partition. 0 stands for an offset that no later
+    /// change replaces, because nodes of release 0.2.0 would not do so. A proposer gives any other number to ask for an order.
     pub(crate) position: i64,
     /// For a share group, the states of its [window](super::Window), which begins at `offset`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

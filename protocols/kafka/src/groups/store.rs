@@ -130,8 +130,8 @@ pub(super) struct StoredGroups {
     stored_end: i64,
     /// Ids of the restorations whose entries were applied.
     pub(super) restorations: BTreeSet<u64>,
-    /// For each group, the partitions for which an open transaction has an offset, each with the id of its producer.
-    pending: BTreeMap<String, BTreeSet<(PartitionKey, i64)>>,
+    /// For each group, the partitions for which an open transaction has an offset, each with the transactional id.
+    pending: BTreeMap<String, BTreeSet<(PartitionKey, Arc<str>)>>,
     /// The transactions that the present batch of entries has changed. A short entry may change a large record, so each
     /// record is written only once for a batch.
     unwritten: BTreeSet<String>,
@@ -156,8 +156,58 @@ impl StoredGroups {
 
     /// Returns whether an open transaction has an offset of a group for a partition.
     pub(super) fn is_pending(&self, group_id: &str, key: PartitionKey) -> bool {
-        let pending = self.pending.get(group_id);
-        pending.is_some_and(|pending| pending.range((key, i64::MIN)..=(key, i64::MAX)).next().is_some())
+        self.pending_transactions(group_id, key).next().is_some()
+    }
+
+    /// Returns the ids of the open transactions that have an offset of a group for a partition.
+    fn pending_transactions(&self, group_id: &str, key: PartitionKey) -> impl Iterator<Item = &Arc<str>> {
+        let later = self
+            .pending
+            .get(group_id)
+            .into_iter()
+            .flat_map(move |pending| pending.range((key, Arc::default())..));
+        later.take_while(move |(own, _)| *own == key).map(|(_, id)| id)
+    }
+
+    /// Removes the offsets of open transactions that a change of their group replaces. As in Kafka, the offset that was sent last
+    /// wins, whenever its transaction ends. `replacing` has each partition with the position before which offsets are replaced.
+    fn replace_pending(&mut self, group_id: &str, replacing: &BTreeMap<PartitionKey, i64>) {
+        let ids = replacing.keys().flat_map(|key| self.pending_transactions(group_id, *key));
+        for id in BTreeSet::from_iter(ids.cloned()) {
+            let Some(transaction) = self.transactions.get_mut(&*id) else { continue };
+            let Some(offsets) = transaction.offsets.get_mut(group_id) else { continue };
+            let is_replaced = |(key, offset): &mut (PartitionKey, CommittedOffset)| {
+                replacing.get(key).is_some_and(|before| (1..*before).contains(&offset.position))
+            };
+            let replaced = Vec::from_iter(offsets.extract_if(.., is_replaced).map(|(key, _)| key));
+            if !replaced.is_empty() {
+                transaction.count(&id, None, &self.shares);
+                self.unwritten.insert(id.to_string());
+                self.remove_pending(group_id, replaced, &id);
+            }
+        }
+    }
+
+    /// Applies a change that a client has made outside of transactions.
+    fn change_group_now(
+        &mut self,
+        (id, user): (String, Option<&str>),
+        change: Change,
+        changes: &mut StateChanges,
+    ) {
+        if let Some(pending) = self.pending.get(&id) {
+            let keys = match &change {
+                Change::Commit { offsets, .. } => Vec::from_iter(offsets.iter().map(|(key, _)| *key)),
+                // An earlier time stands for an expiry.
+                Change::DeleteOffsets { partitions, before_ms: u64::MAX } => partitions.clone(),
+                Change::Delete => Vec::from_iter(pending.iter().map(|(key, _)| *key)),
+                Change::DeleteOffsets { .. } | Change::DeleteIfUnused | Change::SetGeneration(_) => {
+                    Vec::new()
+                }
+            };
+            self.replace_pending(&id, &keys.into_iter().map(|key| (key, i64::MAX)).collect());
+        }
+        self.change_group((id, user), change, changes);
     }
 
     /// Returns the memory that the state needs in addition after a commit.
@@ -213,11 +263,17 @@ impl StoredGroups {
         let added = added.filter(|_| result.is_ok());
         let has_changed = added.is_some() || transaction.summary() != before;
         if let Some((group_id, keys)) = added {
-            self.add_pending(group_id, keys, transaction.status.producer.id);
+            self.add_pending(group_id, keys, &id);
         }
-        let decided = self.take_decided(&mut transaction);
+        let decided = self.take_decided(&id, &mut transaction);
         if transaction.stage == (Stage::Ending { is_committed: true }) {
             for (group_id, offsets) in decided {
+                if self.pending.contains_key(&group_id) {
+                    self.replace_pending(
+                        &group_id,
+                        &offsets.iter().map(|(key, offset)| (*key, offset.position)).collect(),
+                    );
+                }
                 let commit = Change::Commit { generation: i32::MAX, offsets };
                 self.change_group((group_id, transaction.account.user()), commit, changes);
             }
@@ -258,26 +314,27 @@ impl StoredGroups {
         true
     }
 
-    fn add_pending(
-        &mut self,
-        group_id: String,
-        keys: impl IntoIterator<Item = PartitionKey>,
-        producer_id: i64,
-    ) {
-        self.pending.entry(group_id).or_default().extend(keys.into_iter().map(|key| (key, producer_id)));
+    fn add_pending(&mut self, group_id: String, keys: impl IntoIterator<Item = PartitionKey>, id: &str) {
+        let id = Arc::<str>::from(id);
+        self.pending.entry(group_id).or_default().extend(keys.into_iter().map(|key| (key, id.clone())));
     }
 
-    /// Removes and returns the offsets of a transaction, unless it is still open.
-    fn take_decided(&mut self, transaction: &mut Transaction) -> PendingOffsets {
+    fn remove_pending(&mut self, group_id: &str, keys: impl IntoIterator<Item = PartitionKey>, id: &str) {
+        let Some(pending) = self.pending.get_mut(group_id) else { return };
+        let id = Arc::<str>::from(id);
+        keys.into_iter().for_each(|key| _ = pending.remove(&(key, id.clone())));
+        if pending.is_empty() {
+            self.pending.remove(group_id);
+        }
+    }
+
+    /// Removes and returns the offsets of the transaction `id`, unless it is still open.
+    fn take_decided(&mut self, id: &str, transaction: &mut Transaction) -> PendingOffsets {
         if transaction.stage == Stage::Open {
             return PendingOffsets::new();
         }
         for (group_id, offsets) in &transaction.offsets {
-            let Some(pending) = self.pending.get_mut(group_id) else { continue };
-            offsets.iter().for_each(|(key, _)| _ = pending.remove(&(*key, transaction.status.producer.id)));
-            if pending.is_empty() {
-                self.pending.remove(group_id);
-            }
+            self.remove_pending(group_id, offsets.iter().map(|(key, _)| *key), id);
         }
         mem::take(&mut transaction.offsets)
     }
@@ -291,7 +348,7 @@ impl StoredGroups {
         changes.put([&[RESTORATION][..], &restoration.to_be_bytes()].concat(), Vec::new());
         for (id, mut transaction) in mem::take(&mut self.transactions) {
             transaction.retire_producer(time_ms);
-            self.take_decided(&mut transaction);
+            self.take_decided(&id, &mut transaction);
             transaction.count(&id, None, &self.shares);
             self.unwritten.insert(id.clone());
             self.transactions.insert(id, transaction);
@@ -347,7 +404,7 @@ impl GroupStore {
 }
 
 impl StateMachine for GroupStore {
-    fn apply(&mut self, _index: u64, entry: &[u8], changes: &mut StateChanges) -> Result<Bytes, Error> {
+    fn apply(&mut self, index: u64, entry: &[u8], changes: &mut StateChanges) -> Result<Bytes, Error> {
         let mut state = self.lock();
         Ok(match decode(entry)? {
             Entry::Group { id, change: Change::Commit { generation, .. }, .. }
@@ -356,10 +413,14 @@ impl StateMachine for GroupStore {
                 Bytes::from_static(b"outdated")
             }
             Entry::Group { id, user, change } => {
-                state.change_group((id, user.as_deref()), change, changes);
+                state.change_group_now((id, user.as_deref()), change, changes);
                 Bytes::new()
             }
-            Entry::Transaction { id, user, time_ms, change } => {
+            Entry::Transaction { id, user, time_ms, mut change } => {
+                if let TransactionChange::AddOffsets { offsets, .. } = &mut change {
+                    let ordered = offsets.iter_mut().filter(|(_, offset)| offset.position != 0);
+                    ordered.for_each(|(_, offset)| offset.position = index as i64);
+                }
                 self.transaction_changed.notify_one();
                 encode(&state.change_transaction((id, user.as_deref()), (time_ms, change), changes)).into()
             }
@@ -426,7 +487,7 @@ impl StateMachine for GroupStore {
                     let mut transaction: Transaction = decode(&value)?;
                     for (group_id, offsets) in &transaction.offsets {
                         let keys = offsets.iter().map(|(key, _)| *key);
-                        state.add_pending(group_id.clone(), keys, transaction.status.producer.id);
+                        state.add_pending(group_id.clone(), keys, &id);
                     }
                     transaction.count(&id, None, &self.shares);
                     state.transactions.insert(id, transaction);

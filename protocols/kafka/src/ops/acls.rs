@@ -23,7 +23,7 @@ pub(super) async fn describe_acls(call: Call, filter: AclFilter) -> Response {
     let describe = |grants: &[Grant]| {
         let Pattern { resource_type, name, pattern_type } = grants[0].pattern.clone();
         let acls = grants.iter().flat_map(|grant| {
-            grant.operations().map(|operation| AclDescription {
+            grant.operations.iter().map(|&operation| AclDescription {
                 principal: grant.principal(),
                 host: grant.host(),
                 operation,
@@ -56,11 +56,14 @@ pub(super) async fn create_acls(call: Call, request: CreateAclsRequest) -> Respo
 }
 
 async fn create(call: &Call, acl: AclFilter) -> Result<(), KafkaError> {
-    let grant = Grant::new(&call.service.store.catalog.schema().access, acl)?;
-    if grant.permissions.is_empty() {
+    let grants = Grant::of_acl(&call.service.store.catalog.schema().access, acl)?;
+    if grants.is_empty() {
         return call.check_cluster(Permission::Alter);
     }
-    change(call, grant.change(true)).await
+    for grant in grants {
+        change(call, grant.change(true)).await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn delete_acls(call: Call, request: DeleteAclsRequest) -> Response {
@@ -88,8 +91,11 @@ async fn delete(
     for grant in find(call, filter)? {
         call.pause().await;
         let pattern = &grant.pattern;
+        for remainder in grant.remainders(&call.service.store.catalog.schema().access) {
+            change(call, remainder.change(true)).await?;
+        }
         change(call, grant.change(false)).await?;
-        deleted.extend(grant.operations().map(|operation| DeleteAclsMatchingAcl {
+        deleted.extend(grant.operations.iter().map(|&operation| DeleteAclsMatchingAcl {
             resource_type: pattern.resource_type,
             resource_name: pattern.name.clone(),
             pattern_type: pattern.pattern_type,

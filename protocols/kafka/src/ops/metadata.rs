@@ -106,7 +106,7 @@ async fn find_or_create(
     }
     call.check(Permission::Create, Target::Topic(name))?;
     if let Ok(partitions) = service.place(&[], service.settings.partitions as usize, None)
-        && let Err(error) = service.create_topic(name, [].into(), (None, partitions)).await
+        && let Err(error) = call.create_topic(name, [].into(), (None, partitions)).await
     {
         // Another client may have been faster.
         tracing::debug!(name, ?error, "could not create a topic at its first use");

@@ -33,7 +33,7 @@ async fn describe(
     call: &Call,
     request: &DescribeClientQuotasRequest,
 ) -> Result<Vec<DescribedQuota>, KafkaError> {
-    call.check_cluster(Permission::Describe)?;
+    call.check_configs(Permission::Describe, None)?;
     if request.components.len() > ENTITY_TYPES.len() {
         return Err(KafkaError::invalid("a filter may name a user and a client id"));
     }
@@ -87,7 +87,7 @@ pub(super) async fn alter_client_quotas(call: Call, request: AlterClientQuotasRe
 }
 
 async fn alter(call: &Call, alteration: &QuotaAlteration, validate_only: bool) -> Result<(), KafkaError> {
-    call.check_cluster(Permission::Alter)?;
+    call.check_configs(Permission::Alter, None)?;
     let (entity, mut rates) = (entity_of(&alteration.entity)?, Vec::new());
     for QuotaOp { key, value, remove } in &alteration.ops {
         let known = KEYS
@@ -104,6 +104,12 @@ async fn alter(call: &Call, alteration: &QuotaAlteration, validate_only: bool) -
     if validate_only {
         return Ok(());
     }
+    call.report_change(|| {
+        let name_of = |part: &RequestedEntity| {
+            format!(" {}={}", part.entity_type, part.entity_name.as_deref().unwrap_or("*"))
+        };
+        format!("ALTER QUOTAS OF{}", String::from_iter(alteration.entity.iter().map(name_of)))
+    });
     call.service.coordinator.set_quotas(entity, rates).await.map_err(KafkaError::of_access_change)
 }
 

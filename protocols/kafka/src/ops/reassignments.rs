@@ -77,7 +77,7 @@ async fn reassign(
         Ok(topic) if !targets.is_empty() => {
             targets.reverse();
             let targets = distinct(targets, |(index, _)| *index);
-            call.service.change_topics(TopicChange::Reassign { id: topic.id, targets }).await
+            call.change_topic(&topic.name, TopicChange::Reassign { id: topic.id, targets }).await
         }
         _ => Ok(()),
     };

@@ -179,8 +179,11 @@ pub(super) async fn txn_offset_commit(call: Call, mut request: TxnOffsetCommitRe
 async fn add_offsets(
     call: &Call,
     request: TxnOffsetCommitRequest,
-    offsets: Vec<(PartitionKey, crate::groups::CommittedOffset)>,
+    mut offsets: Vec<(PartitionKey, crate::groups::CommittedOffset)>,
 ) -> Result<(), ErrorCode> {
+    let is_ordered = call.service.store.catalog.cluster().version >= api::VersionRange::AFTER_SECOND_RELEASE;
+    offsets.iter_mut().for_each(|(_, offset)| offset.position = is_ordered.into());
+
     // A producer that names no member is fenced only by its epoch.
     let mut generation =
         (request.generation_id >= 0 || !request.member_id.is_empty()).then_some(request.generation_id);

@@ -112,11 +112,27 @@ async fn alter(
         call.check_cluster(Permission::Describe)?;
         return Err(KafkaError::new(ErrorCode::ResourceNotFound, "the user does not have this credential"));
     }
+    role.iter().for_each(|role| end_old_password(role, &mut verifiers));
     let change = match role {
         Some(_) => AccessChange::AlterRole { name, is_superuser: None, can_login: None, verifiers },
         None => AccessChange::CreateRole { name, is_superuser: false, can_login: true, verifiers },
     };
     store.change_access(&call.principal(), change).await.map_err(KafkaError::of_access_change)
+}
+
+/// Adds the removal of a password that the changed `verifiers` replace or delete.
+///
+/// `holdfast user passwd` gives all mechanisms and protocols one password, of which Kafka's tools know only a part. Credentials
+/// that these tools have set are independent of each other, as in Kafka.
+fn end_old_password(role: &api::Role, verifiers: &mut BTreeMap<String, String>) {
+    let is_replaced = verifiers.values().any(|verifier| !verifier.is_empty());
+    let stays = |kind: &str| role.verifiers.contains_key(kind) && !verifiers.contains_key(kind);
+    let is_deleted = !mechanisms().any(|(_, mechanism)| stays(mechanism.kind()));
+    if role.verifiers.contains_key(credentials::PASSWORD) && (is_replaced || is_deleted) {
+        for kind in credentials::PASSWORD_KINDS {
+            verifiers.entry(kind.to_owned()).or_default();
+        }
+    }
 }
 
 fn verifier_of(mechanism: ScramMechanism, given: &ScramCredentialUpsertion) -> Result<String, KafkaError> {

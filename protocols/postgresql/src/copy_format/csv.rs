@@ -24,7 +24,7 @@ pub(super) fn find_line_end(
         } else if byte == options.quote {
             scan.is_quoted = !scan.is_quoted;
         } else if !scan.is_quoted && matches!(byte, b'\n' | b'\r') {
-            return line_break(data, scan.position, "unquoted carriage return found in data");
+            return line_break(data, scan, "unquoted");
         }
         scan.position += 1;
     }
@@ -64,6 +64,10 @@ pub(super) fn put_value(out: &mut Vec<u8>, options: &CopyOptions, value: &[u8]) 
     if value != options.null.as_bytes() && value != END_MARKER && !value.iter().any(is_special) {
         return out.extend_from_slice(value);
     }
+    put_quoted(out, options, value);
+}
+
+pub(super) fn put_quoted(out: &mut Vec<u8>, options: &CopyOptions, value: &[u8]) {
     out.push(options.quote);
     for &byte in value {
         if byte == options.quote || byte == options.escape {

@@ -16,16 +16,27 @@ pub(super) type LineEnd = (usize, usize);
 pub(super) struct LineScan {
     pub(super) position: usize,
     pub(super) is_quoted: bool,
+    /// `true` if lines end with a carriage return alone. The first line decides it.
+    pub(super) ends_with_return: Option<bool>,
+    /// `true` if no more data will follow.
+    pub(super) is_done: bool,
 }
 
-/// Returns the end of a line whose line break begins at `position`, or `None` if the next byte is needed.
-pub(super) fn line_break(data: &[u8], position: usize, problem: &str) -> SqlResult<Option<LineEnd>> {
-    match data[position..] {
-        [b'\n', ..] => Ok(Some((position, position + 1))),
-        [b'\r', b'\n', ..] => Ok(Some((position, position + 2))),
-        [b'\r'] => Ok(None),
-        _ => Err(bad_format(problem)),
+/// Returns the end of a line whose line break begins at the position of `scan`, or `None` if the next byte is needed.
+/// `kind` describes a break that the data should have escaped.
+pub(super) fn line_break(data: &[u8], scan: &mut LineScan, kind: &str) -> SqlResult<Option<LineEnd>> {
+    let (is_return, length) = match data[scan.position..] {
+        [b'\n', ..] => (false, 1),
+        _ if scan.ends_with_return == Some(true) => (true, 1),
+        [b'\r', b'\n', ..] => (false, 2),
+        [b'\r'] if !scan.is_done => return Ok(None),
+        _ => (true, 1),
+    };
+    if *scan.ends_with_return.get_or_insert(is_return) != is_return {
+        let character = if is_return { "carriage return" } else { "newline" };
+        return Err(bad_format(format!("{kind} {character} found in data")));
     }
+    Ok(Some((scan.position, scan.position + length)))
 }
 
 pub(super) fn push_field(fields: &mut Fields, columns: usize, field: Option<Vec<u8>>) -> SqlResult<()> {

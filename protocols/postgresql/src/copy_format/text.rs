@@ -11,7 +11,7 @@ const ESCAPES: [(u8, u8); 6] = [(8, b'b'), (9, b't'), (10, b'n'), (11, b'v'), (1
 pub(super) fn find_line_end(data: &[u8], scan: &mut LineScan) -> SqlResult<Option<LineEnd>> {
     while let Some(byte) = data.get(scan.position) {
         scan.position += match byte {
-            b'\n' | b'\r' => return line_break(data, scan.position, "literal carriage return found in data"),
+            b'\n' | b'\r' => return line_break(data, scan, "literal"),
             b'\\' => 2,
             _ => 1,
         };

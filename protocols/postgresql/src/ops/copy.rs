@@ -3,13 +3,16 @@
 use std::mem;
 
 use sql::{CopyTarget, ResultColumn, ResultRows};
-use sql_syntax::ast::{CopyFormat, CopyOptions};
+use sql_syntax::ast::{CopyForce, CopyFormat, CopyOptions};
 use sql_types::{Datum, SqlResult, SqlState};
 
 use crate::{
     backend::{self, CopyResponse, Signal},
     client::Client,
-    copy_format::{BINARY_HEADER, BINARY_TRAILER, CopyReader, Fields, put_field},
+    copy_format::{
+        BINARY_HEADER, BINARY_TRAILER, CopyReader, Fields, encode_line, forced_positions, put_field,
+        put_quoted_field,
+    },
     failure::Failure,
     frontend::Message,
     reservation::resize_reservation,
@@ -21,15 +24,16 @@ use crate::{
 const BATCH_BYTES: usize = 1 << 20;
 const COPY_DATA: u8 = b'd';
 
-/// Receives rows until CopyDone, and returns their number.
+/// Receives rows until CopyDone, and returns the number of those that are stored.
 pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> Result<u64, Failure> {
     let is_binary = target.options.format == CopyFormat::Binary;
-    backend::copy_response(&mut client.output.buffer, CopyResponse::In, is_binary, target.columns.len());
+    let (options, columns, progress) =
+        (target.options.clone(), target.columns.clone(), client.session.progress());
+    let mut reader = CopyReader::with_names(&options, names_of(&columns))?;
+    backend::copy_response(&mut client.output.buffer, CopyResponse::In, is_binary, columns.len());
     client.output.send().await;
-    let (options, progress) = (target.options.clone(), client.session.progress());
-    let mut reader = CopyReader::new(&options, target.columns.len());
     let mut reservation = client.budget.pool().reserve(0);
-    let (mut rows, mut batch_bytes, mut count, mut is_done) = (Vec::new(), 0, 0, false);
+    let (mut rows, mut batch_bytes, mut is_done) = (Vec::new(), 0, false);
     while !is_done {
         let message = {
             let _wait = runtime::request_waits::IntendedWait::begin();
@@ -41,7 +45,7 @@ pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> 
         match Message::decode(&message)? {
             Message::CopyData(data) => {
                 resize_reservation(&mut reservation, reader.unread_bytes() + data.len() + batch_bytes)?;
-                reader.push(data);
+                reader.push(data)?;
                 progress.add(0, data.len());
             }
             Message::CopyDone => is_done = true,
@@ -60,7 +64,6 @@ pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> 
         }
         while let Some(row) = next_row(client, &mut reader, is_done, &target).await? {
             batch_bytes += size_of::<Vec<Datum>>() + row.iter().map(Datum::memory_bytes).sum::<usize>();
-            count += 1;
             progress.add(1, 0);
             rows.push(row);
             if batch_bytes >= BATCH_BYTES {
@@ -72,7 +75,11 @@ pub(super) async fn receive(client: &mut Client<'_>, mut target: CopyTarget) -> 
     }
     client.session.copy_rows(&mut target, rows, true).await?;
     client.put_notices();
-    Ok(count)
+    Ok(target.row_count)
+}
+
+fn names_of(columns: &[ResultColumn]) -> Vec<&str> {
+    columns.iter().map(|column| &*column.name).collect()
 }
 
 async fn next_row(
@@ -109,14 +116,18 @@ pub(super) async fn send(
     options: &CopyOptions,
 ) -> SqlResult<u64> {
     let (columns, is_binary) = (rows.columns().clone(), options.format == CopyFormat::Binary);
+    let quoted = forced_positions(options, CopyForce::Quote, &names_of(&columns))?;
+    let mut names = Vec::new();
+    if options.header {
+        for (index, column) in columns.iter().enumerate() {
+            put_field(&mut names, options, index, Some(column.name.as_bytes()));
+        }
+        names.push(b'\n');
+        encode_line(&mut names, 0, options)?;
+    }
     backend::copy_response(&mut client.output.buffer, CopyResponse::Out, is_binary, columns.len());
-    if options.header && !is_binary {
-        put_message(&mut client.output.buffer, COPY_DATA, |out| {
-            for (index, column) in columns.iter().enumerate() {
-                put_field(out, options, index, Some(column.name.as_bytes()));
-            }
-            out.push(b'\n');
-        });
+    if options.header {
+        put_message(&mut client.output.buffer, COPY_DATA, |out| out.extend(names));
     }
     // Drivers expect the header of the binary format in the same message as the first row.
     let header = |earlier_rows| if is_binary && earlier_rows == 0 { BINARY_HEADER } else { &[] };
@@ -128,7 +139,8 @@ pub(super) async fn send(
             let written = if is_binary {
                 encoder.put_row(out, row, |_| true)
             } else {
-                put_line(out, encoder, options, row)
+                put_line(out, encoder, (options, &quoted), row)
+                    .and_then(|()| encode_line(out, start, options))
             };
             written.map(|()| progress.add(1, out.len() - start))
         })
@@ -143,10 +155,11 @@ pub(super) async fn send(
     Ok(count)
 }
 
+/// Appends a row as text or CSV. `quoted` has the positions of the columns of `FORCE_QUOTE`.
 fn put_line(
     out: &mut Vec<u8>,
     encoder: &RowEncoder<'_>,
-    options: &CopyOptions,
+    (options, quoted): (&CopyOptions, &[usize]),
     row: &[Datum],
 ) -> SqlResult<()> {
     let mut text = Vec::new();
@@ -157,7 +170,10 @@ fn put_line(
             sql_types::check_room(2 * datum.string_bytes())?;
             text.clear();
             sql_types::write_text(datum, column.sql_type, encoder.environment, &mut text);
-            put_field(out, options, index, Some(&text));
+            match quoted.contains(&index) {
+                true => put_quoted_field(out, options, index, &text),
+                false => put_field(out, options, index, Some(&text)),
+            }
         }
         encoder.check_size(out)?;
     }

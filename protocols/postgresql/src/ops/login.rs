@@ -29,10 +29,13 @@ pub(super) async fn log_in(
     output: &mut Output,
 ) -> Result<Option<Principal>, Failure> {
     let authenticator = &service.authenticator;
-    if !authenticator.is_required() {
-        return Ok(Some(Principal::Anonymous));
-    }
     let origin = ClientOrigin { protocol: NAME, address: context.peer.ip() };
+    if !authenticator.is_required() {
+        return authenticator.trust_name(origin, user).map(Some).map_err(|_| {
+            let message = format!("role \"{user}\" is not permitted to log in");
+            Failure::fatal(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
+        });
+    }
     let subject = context.certificate.as_deref().and_then(certificate_subject);
     let certified = subject.and_then(|subject| authenticator.log_in_with_certificate(origin, &subject));
     if matches!(&certified, Some(Principal::User(login)) if login.name == user) {

@@ -136,7 +136,7 @@ async fn read(call: &mut Call) -> Outcome<Response> {
             Xml::new("OwnershipControls")
                 .nest("Rule", |xml| _ = xml.add("ObjectOwnership", format_args!("{:?}", bucket.ownership))),
         ),
-        "encryption" if call.server.setup.is_encrypted => {
+        "encryption" if call.server.encrypts_objects() => {
             Response::xml(Xml::new("ServerSideEncryptionConfiguration").nest("Rule", |xml| {
                 xml.nest("ApplyServerSideEncryptionByDefault", |xml| _ = xml.add("SSEAlgorithm", "AES256"));
             }))
@@ -206,7 +206,7 @@ pub(super) async fn put(call: &mut Call) -> Outcome<Response> {
                 root.child("Rule").and_then(|rule| rule.child("ApplyServerSideEncryptionByDefault"));
             protections::check_encryption(
                 default.ok_or_else(malformed_xml)?.required("SSEAlgorithm")?,
-                call.server.setup.is_encrypted,
+                call.server.encrypts_objects(),
             )?;
         }
         "ownershipControls" => {

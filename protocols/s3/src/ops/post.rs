@@ -99,7 +99,7 @@ fn use_fields(call: &mut Call, form: &Form) -> Outcome<ObjectDescription> {
         google::translate(request)?;
         google::prepare(request, Operation::PostObject)?;
     }
-    protections::check(request, call.server.setup.is_encrypted)?;
+    protections::check(request, call.server.encrypts_objects())?;
     let mut description = locks::describe_new_version(call)?;
     if let Some(tagging) = form.field("tagging") {
         description.tags = description::tags_in_xml(

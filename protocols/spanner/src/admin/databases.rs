@@ -162,6 +162,7 @@ pub(crate) async fn update(
             Database { enable_drop_protection: given.enable_drop_protection, ..stored }.encode_to_vec(),
         ))
     };
+    service.records.protect_database(&database.in_sql, given.enable_drop_protection).await?;
     service.records.update(&key(&database), change).await?;
     let response = describe(service, &database).await?;
     let request = Some(UpdateDatabaseRequest { database: Some(response.clone()), ..request });
@@ -184,8 +185,12 @@ pub(super) async fn refuse_protected(service: &Service, database: &DatabaseName)
 
 /// Drops a database, if it exists, and deletes its records.
 pub(super) async fn remove(service: &Service, caller: &Caller, database: &DatabaseName) -> Outcome<()> {
-    run(service, caller, SchemaStatement::DropDatabase { name: database.in_sql.clone(), if_exists: true })
-        .await?;
+    run(
+        service,
+        caller,
+        SchemaStatement::DropDatabase { name: database.in_sql.clone(), if_exists: true, is_forced: true },
+    )
+    .await?;
     operations::keep_newest(service, &database.full, 0).await?;
     service.records.update(&key(database), |_| Ok(None)).await
 }

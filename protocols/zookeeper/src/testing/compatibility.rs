@@ -191,7 +191,7 @@ const FEATURES: [FeatureRow; 17] = [
     },
     FeatureRow {
         name: "logins",
-        remark: "with SASL, `digest` or a certificate, if `auth.required` is set; permissions on subtrees",
+        remark: "with SASL, `digest` or a certificate, if the cluster demands logins; permissions on subtrees",
         tests: &[
             ("testing/roles.rs", "every_operation_needs_a_login"),
             ("testing/roles.rs", "a_permission_opens_only_its_own_subtree"),

@@ -19,12 +19,14 @@ pub(crate) fn provided(file: Option<&Path>, variable: &str) -> Result<Option<Str
         };
     };
     let runtime = runtime::task::runtime(1).map_err(system)?;
-    // Two more bytes are for a line break.
-    let read = runtime.block_on(runtime::operator_files::read(file, MAX_PASSWORD_BYTES as u64 + 2));
+    // UTF-16 takes twice the bytes, and the file may have a byte order mark and line breaks.
+    let read = runtime.block_on(runtime::operator_files::read_text(file, 2 * MAX_PASSWORD_BYTES as u64 + 16));
     let unusable = |why: &str| invalid(&format!("{}: {why}", file.display()));
-    let bytes = read.map_err(|error| unusable(&error.to_string()))?;
-    let password = String::from_utf8(bytes).map_err(|_| unusable("not valid UTF-8"))?;
-    check(password.trim_end_matches(['\r', '\n']).to_owned()).map(Some)
+    let password = read.map_err(|error| unusable(&error.to_string()))?;
+    if password.contains([char::REPLACEMENT_CHARACTER, '\0']) {
+        return Err(unusable("not valid UTF-8"));
+    }
+    check(password.trim_matches(['\r', '\n']).to_owned()).map(Some)
 }
 
 /// Asks for the password of a user on the terminal.

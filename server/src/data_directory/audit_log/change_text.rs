@@ -31,6 +31,12 @@ fn describe_access(change: &AccessChange) -> String {
         AccessChange::CreateRole { name, is_superuser, can_login, .. } => {
             format!("CREATE ROLE {name} WITH SUPERUSER = {is_superuser} AND LOGIN = {can_login}")
         }
+        AccessChange::AlterRole { name, is_superuser: None, can_login: None, verifiers }
+            if !verifiers.is_empty()
+                && verifiers.keys().all(|kind| kind.starts_with(credentials::ENDED_SESSION)) =>
+        {
+            format!("logout of {name}")
+        }
         AccessChange::AlterRole { name, is_superuser, can_login, verifiers } => {
             let superuser = is_superuser.map(|is_superuser| format!("SUPERUSER = {is_superuser}"));
             let login = can_login.map(|can_login| format!("LOGIN = {can_login}"));

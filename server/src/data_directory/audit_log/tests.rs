@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 
 use api::AccessChange;
-use core_types::RoleId;
 use serde_json::Value;
 
 use super::{
-    writer::{FILES, REFUSALS_MAX, WINDOW, file_name},
+    repetitions::{LINES_OF_SOURCE_MAX, WINDOW},
+    writer::{FILES, file_name},
     *,
 };
 
@@ -32,6 +32,13 @@ fn writer(disk: &Disk, clock: &Clock, max_bytes: u64) -> AuditWriter {
     AuditWriter::new(disk.clone(), clock.clone(), max_bytes)
 }
 
+/// Passes an event through both steps of the log.
+fn offer(writer: &mut AuditWriter, clock: &Clock, event: AuditEvent) {
+    if writer.repetitions.lock().admit(&event, clock.time_since_boot()) {
+        writer.record(NOW_US, event);
+    }
+}
+
 #[test]
 fn a_line_says_who_has_done_what() {
     let disk = Disk::in_memory();
@@ -50,31 +57,40 @@ fn repeated_events_are_counted_and_changes_are_not() {
     let (disk, clock) = (Disk::in_memory(), Clock::simulated(NOW_US));
     let mut writer = writer(&disk, &clock, 1 << 20);
     for _ in 0..5 {
-        writer.record(NOW_US, event("ann", LOGIN, Outcome::Allowed));
-        writer.record(NOW_US, event("bob", LOGIN, Outcome::Refused));
-        writer.record(NOW_US, event("ann", "DROP TABLE k.t", Outcome::Allowed));
+        offer(&mut writer, &clock, event("ann", LOGIN, Outcome::Allowed));
+        offer(&mut writer, &clock, event("bob", LOGIN, Outcome::Refused));
+        offer(&mut writer, &clock, event("ann", "DROP TABLE k.t", Outcome::Allowed));
     }
     assert_eq!(lines(&disk).len(), 7);
     clock.advance(WINDOW);
-    writer.record(NOW_US, event("ann", LOGIN, Outcome::Allowed));
+    offer(&mut writer, &clock, event("ann", "DROP TABLE k.t", Outcome::Allowed));
+    offer(&mut writer, &clock, event("ann", LOGIN, Outcome::Allowed));
     let lines = lines(&disk);
-    assert_eq!(lines.len(), 10);
-    assert!(lines[7]["times"] == 4 && lines[8]["times"] == 4 && lines[9]["times"].is_null(), "{lines:?}");
+    assert_eq!(lines.len(), 11);
+    assert!(lines[8]["times"] == 4 && lines[9]["times"] == 4 && lines[10]["times"].is_null(), "{lines:?}");
 }
 
 #[test]
 fn an_attacker_can_neither_fill_the_log_nor_push_out_other_events() {
     let (disk, clock) = (Disk::in_memory(), Clock::simulated(NOW_US));
     let mut writer = writer(&disk, &clock, 1 << 20);
-    writer.record(NOW_US, event("ann", "DROP TABLE k.t", Outcome::Allowed));
-    for name in 0..10_000 {
-        writer.record(NOW_US, event(&format!("{name}{}", "x".repeat(10_000)), LOGIN, Outcome::Refused));
+    offer(&mut writer, &clock, event("ann", "DROP TABLE k.t", Outcome::Allowed));
+    for number in 0..10_000 {
+        let unknown = event(&format!("{number}{}", "x".repeat(10_000)), LOGIN, Outcome::Refused);
+        offer(&mut writer, &clock, AuditEvent { role: None, ..unknown });
+        offer(&mut writer, &clock, event("ann", &format!("SELECT on keys:{number}"), Outcome::Refused));
     }
+    offer(&mut writer, &clock, event("ann", LOGIN, Outcome::Refused));
+    let of_bob = event("bob", "SELECT on keys:0", Outcome::Refused);
+    offer(&mut writer, &clock, AuditEvent { role: Some(RoleId(2)), ..of_bob });
     writer.summarize();
+
     let lines = lines(&disk);
-    assert_eq!(lines.len(), REFUSALS_MAX + 2);
-    assert_eq!(lines[REFUSALS_MAX + 1]["times"], 10_000 - REFUSALS_MAX as u64);
     assert!(lines[1]["who"].as_str().unwrap().len() <= WHO_MAX);
+    let last = lines[1 + 2 * LINES_OF_SOURCE_MAX..].iter();
+    let last = Vec::from_iter(last.map(|line| (line["who"].as_str(), line["times"].as_u64())));
+    let others = Some(10_000 - LINES_OF_SOURCE_MAX as u64);
+    assert_eq!(last, [(Some("ann"), None), (Some("bob"), None), (None, others), (Some("ann"), others)]);
 }
 
 #[test]

@@ -1,26 +1,17 @@
 //! Writes the files of the audit log, and limits their size.
 //!
-//! The log begins a new file when the current one is full, and removes the oldest file. Somebody who sends many
-//! requests that are refused must not push older events out of the log this way. So an event that repeats within ten
-//! minutes has only two lines: one for the first time, and one with the number of repetitions. The number of different
-//! events is limited too.
+//! The log begins a new file when the current one is full, and removes the oldest file.
 
-use std::{collections::BTreeMap, mem, net::IpAddr, time::Duration};
+use std::{mem, net::IpAddr, sync::Arc, time::Duration};
 
-use runtime::{Clock, Disk, DiskError, File};
+use runtime::{Clock, Disk, DiskError, File, sync::Mutex};
 use serde::Serialize;
 
-use super::{AuditEvent, Outcome};
+use super::{AuditEvent, Outcome, repetitions::Repetitions};
 
 const FOLDER: &str = "audit";
 /// Maximum number of files.
 pub(super) const FILES: u64 = 8;
-/// Time in which repeated events are counted.
-pub(super) const WINDOW: Duration = Duration::from_secs(600);
-/// Maximum number of different refusals within [`WINDOW`] that have lines of their own.
-pub(super) const REFUSALS_MAX: usize = 100;
-/// Maximum number of different logins within [`WINDOW`] that have lines of their own.
-const LOGINS_MAX: usize = 1000;
 
 /// Writes events to the files of the audit log.
 pub(super) struct AuditWriter {
@@ -30,12 +21,8 @@ pub(super) struct AuditWriter {
     file_bytes: u64,
     /// The current file. `None` before the first event and after an error.
     current: Option<CurrentFile>,
-    /// Events that may repeat, each with the number of its repetitions.
-    repeated: BTreeMap<AuditEvent, u64>,
-    refusals: EventCount,
-    logins: EventCount,
-    /// Time at which the repetitions are written; `None` if there was no such event yet.
-    summary_at: Option<Duration>,
+    /// Counts the events that get no lines of their own. The threads that cause the events share it.
+    pub(super) repetitions: Arc<Mutex<Repetitions>>,
     /// Number of events that are missing in the log.
     lost: u64,
     has_failed: bool,
@@ -44,15 +31,6 @@ pub(super) struct AuditWriter {
 struct CurrentFile {
     file: File,
     length: u64,
-}
-
-/// Counts the different events of one kind.
-#[derive(Default)]
-struct EventCount {
-    /// Number of events that have lines of their own.
-    written: usize,
-    /// Number of events beyond the limit.
-    others: u64,
 }
 
 #[derive(Serialize)]
@@ -75,10 +53,7 @@ impl AuditWriter {
             clock,
             file_bytes: max_bytes / FILES,
             current: None,
-            repeated: BTreeMap::new(),
-            refusals: EventCount::default(),
-            logins: EventCount::default(),
-            summary_at: None,
+            repetitions: Arc::default(),
             lost: 0,
             has_failed: false,
         }
@@ -91,60 +66,34 @@ impl AuditWriter {
 
     /// Returns the time until [`AuditWriter::summarize`] must be called, if it must.
     pub(super) fn time_until_summary(&self) -> Option<Duration> {
-        self.summary_at.map(|deadline| self.clock.time_until(deadline))
+        self.repetitions.lock().summary_at.map(|deadline| self.clock.time_until(deadline))
     }
 
-    /// Writes an event, or counts it if it repeats an earlier one. `time_us` is its time in microseconds since 1970.
+    /// Writes an event that [`Repetitions::admit`] has admitted. `time_us` is its time in microseconds since 1970.
     pub(super) fn record(&mut self, time_us: u64, event: AuditEvent) {
+        self.write(time_us, &event, None);
+        // The thread's wait for the summary never ends while events keep arriving.
         if self.time_until_summary() == Some(Duration::ZERO) {
             self.summarize();
         }
-        if event.may_repeat() {
-            let now = self.clock.time_since_boot();
-            self.summary_at.get_or_insert(now + WINDOW);
-            if let Some(times) = self.repeated.get_mut(&event) {
-                *times += 1;
-                return;
-            }
-            let (count, most) = match event.outcome {
-                Outcome::Refused => (&mut self.refusals, REFUSALS_MAX),
-                Outcome::Allowed | Outcome::Lost => (&mut self.logins, LOGINS_MAX),
-            };
-            if count.written == most {
-                count.others += 1;
-                return;
-            }
-            count.written += 1;
-            self.repeated.insert(event.clone(), 0);
-        }
-        self.write(time_us, &event, None);
     }
 
     /// Writes how often events were repeated, and starts to count again.
     pub(super) fn summarize(&mut self) {
-        self.summary_at = None;
-        let time_us = self.clock.wall_micros();
-        for (event, times) in mem::take(&mut self.repeated) {
-            if times > 0 {
-                self.write(time_us, &event, Some(times));
-            }
-        }
-        let refusals = (mem::take(&mut self.refusals), Outcome::Refused);
-        for (count, outcome) in [refusals, (mem::take(&mut self.logins), Outcome::Allowed)] {
-            if count.others > 0 {
-                self.write(time_us, &summary(outcome), Some(count.others));
-            }
+        let (time_us, counted) = (self.clock.wall_micros(), self.repetitions.lock().take_summary());
+        for (event, times) in counted {
+            self.write(time_us, &event, Some(times));
         }
         if self.lost > 0 {
             let lost = mem::take(&mut self.lost);
-            self.write(time_us, &summary(Outcome::Lost), Some(lost));
+            self.write(time_us, &AuditEvent::summary(Outcome::Lost), Some(lost));
         }
     }
 
     fn write(&mut self, time_us: u64, event: &AuditEvent, times: Option<u64>) {
         let mut text = String::new();
         if self.lost > 0 {
-            text += &line(time_us, &summary(Outcome::Lost), Some(self.lost));
+            text += &line(time_us, &AuditEvent::summary(Outcome::Lost), Some(self.lost));
         }
         text += &line(time_us, event, times);
         match self.append(text.as_bytes()) {
@@ -217,11 +166,6 @@ fn rotate(disk: &Disk) -> Result<(), DiskError> {
         }
     }
     Ok(())
-}
-
-/// Returns an event that stands for several different ones.
-fn summary(outcome: Outcome) -> AuditEvent {
-    AuditEvent { who: None, address: None, protocol: None, what: "other events".to_owned(), outcome }
 }
 
 fn line(time_us: u64, event: &AuditEvent, times: Option<u64>) -> String {

@@ -150,6 +150,7 @@ mod tests {
             version_range: VersionRange::BUILD,
             tokens: Vec::new(),
             addresses: BTreeMap::new(),
+            security: None,
         };
         let nodes_of_cluster = (1..=3).map(node).collect();
         let mut cluster = Cluster { local: NodeId(1), nodes: nodes_of_cluster, ..Cluster::default() };

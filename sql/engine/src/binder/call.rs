@@ -316,6 +316,7 @@ impl Binder<'_> {
         let modifier =
             if function.result.base == BaseType::Record { self.common_row_type(&values)? } else { -1 };
         let collation = Derivation::of(&values)?;
+        let function = self.with_collation(function, collation);
         let call = Call { arguments: self.convert_all(values, &function.arguments)?, function };
         Ok((order_arguments(call, collation)?, modifier))
     }

@@ -30,8 +30,13 @@ impl Binder<'_> {
             return Ok(scalar);
         }
         if let Scalar::Constant(constant) = &scalar {
-            let converted = cast(constant.clone(), from, to, self.state);
+            let is_literal = from == SqlType::UNKNOWN && !to.base.is_oid_alias();
+            let literal_state = self.literal_state.filter(|_| is_literal);
+            self.layout.has_time_literals |=
+                is_literal && to.base.depends_on_session() && !constant.is_null();
+            let converted = cast(constant.clone(), from, to, literal_state.unwrap_or(self.state));
             match converted {
+                Ok(value) if literal_state.is_some() => return Ok(Scalar::Constant(value)),
                 // The plan may be cached, so only conversions that always give the same value are done now.
                 Ok(value)
                     if value.is_null()

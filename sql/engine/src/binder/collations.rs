@@ -2,7 +2,7 @@
 //!
 //! The rules are those of the chapter "Collation Support" in PostgreSQL's manual. After the binder, all orders are those of bytes.
 
-use sql_functions::{Collation, text_of_key_function};
+use sql_functions::{Collation, ResolvedFunction, text_of_key_function};
 use sql_syntax::ast::Expr;
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
@@ -152,6 +152,16 @@ pub(super) fn text_of_key(key: Scalar, sql_type: SqlType) -> Scalar {
 }
 
 impl Binder<'_> {
+    /// Returns `function` for a call whose arguments have this collation.
+    pub(super) fn with_collation(
+        &self,
+        function: ResolvedFunction,
+        derivation: Derivation,
+    ) -> ResolvedFunction {
+        let collation = derivation.collation().filter(|_| !self.ignores_collations).unwrap_or_default();
+        ResolvedFunction { collation: collation.for_function(&function), ..function }
+    }
+
     /// Binds `COLLATE`.
     pub(super) fn collate(&mut self, operand: &Expr, name: &str, at: usize) -> SqlResult<Typed> {
         let value = self.expression(operand)?;

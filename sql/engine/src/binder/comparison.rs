@@ -280,7 +280,8 @@ impl Binder<'_> {
 
     /// Returns how a value is tested against an element, and the types that value and element need for the test.
     fn element_test(
-        symbol: &str,
+        &self,
+        (symbol, collation): (&str, Derivation),
         left: SqlType,
         element: SqlType,
     ) -> SqlResult<(ElementTest, SqlType, SqlType)> {
@@ -288,7 +289,7 @@ impl Binder<'_> {
             let to = comparison_type(symbol, left, element)?;
             return Ok((ElementTest::Compare(comparison), to, to));
         }
-        let function = resolve_operator(symbol, Some(left), element)?;
+        let function = self.with_collation(resolve_operator(symbol, Some(left), element)?, collation);
         let (SqlType::BOOL, &[left, element]) = (function.result, &function.arguments[..]) else {
             let message = "op ANY/ALL (array) requires operator to yield boolean";
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
@@ -314,8 +315,9 @@ impl Binder<'_> {
                 at,
             ));
         };
-        let (test, left_type, element_type) =
-            Self::element_test(symbol, left.sql_type, element).map_err(|error| error.at(at))?;
+        let (test, left_type, element_type) = self
+            .element_test((symbol, Derivation::of([&left, &array])?), left.sql_type, element)
+            .map_err(|error| error.at(at))?;
         self.note_overload(symbol, &[left_type, element_type], at);
         if element_type.is_array {
             let message = format!("could not find array type for data type {element_type}");
@@ -364,8 +366,9 @@ impl Binder<'_> {
         let (left, right) = (left.remove(0), right.remove(0));
         self.require_similar_rows([&left, &right])?;
         check_quantified(symbol, [&left, &right], at)?;
-        let (mut test, left_type, element_type) =
-            Self::element_test(symbol, left.sql_type, right.sql_type).map_err(|error| error.at(at))?;
+        let (mut test, left_type, element_type) = self
+            .element_test((symbol, Derivation::of([&left, &right])?), left.sql_type, right.sql_type)
+            .map_err(|error| error.at(at))?;
         self.note_overload(symbol, &[left_type, element_type], at);
         if !is_all && test == ElementTest::Compare(Comparison::Equal) {
             test = ElementTest::Search;

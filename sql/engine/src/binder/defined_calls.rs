@@ -182,6 +182,12 @@ impl Binder<'_> {
         (resolved.arguments, resolved.is_strict) = (types, function.is_strict);
         (resolved.is_volatile, resolved.is_immutable) =
             (function.volatility == 'v', function.volatility == 'i');
+        let resolved = self.with_collation(resolved, Derivation::of(given)?);
+        let of_result =
+            function.result.in_call(SqlType::TEXT).domain.and_then(|oid| self.state.schema.domain(oid));
+        if let (Some(domain), Derivation::Default) = (of_result, self.operand_collation) {
+            self.operand_collation = Derivation::of_column(domain.value.collation.as_deref());
+        }
         Ok(DefinedCall { function: function.clone(), call: Call { function: resolved, arguments }, modifier })
     }
 

@@ -126,10 +126,20 @@ pub(crate) fn bind_stored(
     expression: &StoredExpression,
     target: Target,
 ) -> SqlResult<(Scalar, SqlType)> {
+    bind_stored_as(state, table, expression, target, false)
+}
+
+fn bind_stored_as(
+    state: &SessionState,
+    table: &Table,
+    expression: &StoredExpression,
+    target: Target,
+    ignores_collations: bool,
+) -> SqlResult<(Scalar, SqlType)> {
     let (text, constants) = with_parameters(state, table, expression)?;
     let mut binder =
         Binder::for_row(state, Some(table).filter(|_| !expression.columns().is_empty()), "definitions")?;
-    (binder.constants, binder.is_stored) = (constants, true);
+    (binder.constants, binder.is_stored, binder.ignores_collations) = (constants, true, ignores_collations);
     let parse = if expression.written().is_some() { googlesql::parse_expression } else { parse_expression };
     parse(&text).and_then(|expr| binder.row_value(&expr, target)).map_err(SqlError::without_position)
 }
@@ -142,7 +152,7 @@ pub(crate) fn bind_index(
     first_slot: usize,
 ) -> SqlResult<BoundIndex> {
     let bind = |expression: &StoredExpression, target| {
-        let (mut scalar, _) = bind_stored(state, table, expression, target)?;
+        let (mut scalar, _) = bind_stored_as(state, table, expression, target, !index.follows_collations)?;
         let slots: Vec<(usize, Scalar)> =
             expression.columns().into_iter().map(|at| (at, Scalar::Slot(first_slot + at))).collect();
         scalar.substitute(&|slot| slots.iter().find(|pair| pair.0 == slot).map(|pair| &pair.1));

@@ -58,13 +58,17 @@ impl Binder<'_> {
     fn source(&mut self, item: &FromItem) -> SqlResult<Node> {
         self.stack.check()?;
         match item {
-            FromItem::Table { name, alias } if let Some(array) = self.array_in_from(name) => {
+            FromItem::Table { name, alias, .. } if let Some(array) = self.array_in_from(name) => {
                 self.array_source(&array, alias.as_ref().map_or(&name.name, |alias| &alias.name), None)
             }
             FromItem::Function { call, alias: Some(alias), .. } if self.is_googlesql() => {
                 self.array_source(&call.arguments[0], &alias.name, alias.columns.first())
             }
-            FromItem::Table { name, alias } => self.named_source(name, alias.as_ref()),
+            FromItem::Table { name, alias, forced_index } => {
+                let node = self.named_source(name, alias.as_ref())?;
+                forced_index.iter().try_for_each(|index| self.check_forced_index(&node, index))?;
+                Ok(node)
+            }
             FromItem::Subquery { query, alias, is_lateral } => {
                 self.subquery_source(query, alias, *is_lateral)
             }

@@ -174,11 +174,15 @@ impl Binder<'_> {
                 node = node.computing(vec![(slot, row.scalar)]);
             }
             if !result.value.sql_type.is_row() {
+                if result.value.sql_type.base.is_string() {
+                    result.value.collation = self.operand_collation.checked()?.implicit();
+                }
                 columns.push(result);
                 continue;
             } else if result.value.sql_type == SqlType::RECORD && result.value.modifier < 0 {
                 return Err(lacks_definitions(item.position));
             }
+            result.value.collation = self.operand_collation.checked()?.implicit();
             let mut fields = self.field_values(&result.value)?;
             for (field, type_name) in fields.iter_mut().zip(item.alias.iter().flat_map(|alias| &alias.types))
             {
@@ -188,9 +192,6 @@ impl Binder<'_> {
             columns.extend(in_slots(&fields, slots.start));
             computed.extend(slots.zip(fields.into_iter().map(|field| field.value.scalar)));
             is_scalar = false;
-        }
-        for column in columns.iter_mut().filter(|column| column.value.sql_type.base.is_string()) {
-            column.value.collation = self.operand_collation.checked()?.implicit();
         }
         columns.extend(ordinality.map(|slot| column_in_slot("ordinality", SqlType::INT8, slot)));
         let relation = NamedRelation {

@@ -11,6 +11,7 @@
 mod calls;
 mod coercion;
 mod comparisons;
+mod hints;
 mod paths;
 mod structs;
 

@@ -117,13 +117,14 @@ impl Binder<'_> {
         input_slots: &Range<usize>,
         readers: &[&mut Scalar],
     ) -> SqlResult<()> {
+        let is_of_definition = self.is_defining && self.views.len() <= 1;
         let relations = &self.level().names.relations;
         let position_of = |slot| keys.iter().position(|key| *key == Scalar::Slot(slot));
         let is_key = |slot| position_of(slot).is_some();
         let is_in_all_sets =
             |slot| position_of(slot).is_some_and(|position| sets.iter().all(|set| set.contains(&position)));
         // A primary key determines the other columns of its table.
-        let determined: Vec<Range<usize>> = relations
+        let determined: Vec<(u32, Range<usize>)> = relations
             .iter()
             .filter_map(|relation| relation.table.as_ref())
             .filter(|target| {
@@ -132,14 +133,20 @@ impl Binder<'_> {
                     key.positions().all(|position| is_in_all_sets(target.first_slot + position))
                 })
             })
-            .map(|target| target.columns())
+            .map(|target| (target.table.oid, target.columns()))
             .collect();
         let varies = |slot| {
             input_slots.contains(&slot)
                 && !is_key(slot)
-                && !determined.iter().any(|slots| slots.contains(&slot))
+                && !determined.iter().any(|(_, slots)| slots.contains(&slot))
         };
         let Some(slot) = readers.iter().find_map(|scalar| scalar.slot_outside(keys, &varies)) else {
+            for (oid, slots) in determined.iter().filter(|_| is_of_definition) {
+                let needs_key = |slot| slots.contains(&slot) && !is_key(slot);
+                if readers.iter().any(|scalar| scalar.slot_outside(keys, &needs_key).is_some()) {
+                    self.layout.grouping_keys.insert(*oid);
+                }
+            }
             return Ok(());
         };
         let name = relations.iter().find_map(|relation| {

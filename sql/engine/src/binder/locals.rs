@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use sql_functions::Collation;
 use sql_syntax::plpgsql::{NameConflict, Program, Scope};
 use sql_types::{Datum, RecordField, SqlError, SqlResult, SqlState, SqlType};
 
-use super::{Binder, Output, Typed, error_at};
+use super::{Binder, Output, Typed, collations::Derivation, error_at};
 use crate::{plan::Scalar, schema::DeclaredType};
 
 /// The variables that one statement of a function sees.
@@ -16,13 +17,25 @@ pub(crate) struct Locals<'a> {
     pub(crate) values: &'a [Datum],
     /// The names of a trigger's transition tables, each with the variable that has its rows as an array.
     pub(crate) tables: &'a [(&'a str, usize)],
+    /// The collation of the call's arguments. All variables with texts have it.
+    pub(crate) collation: Collation,
 }
 
-/// Holds all that a plan assumes about a variable: its type, and the fields of a `record`.
+/// Holds all that a plan assumes about a variable: its type, the fields of a `record`, and its collation.
 #[derive(Debug, PartialEq)]
-pub(crate) struct LocalType(DeclaredType, Option<Arc<[RecordField]>>);
+pub(crate) struct LocalType(DeclaredType, Option<Arc<[RecordField]>>, Collation);
 
-impl Locals<'_> {
+impl<'a> Locals<'a> {
+    /// Returns variables with the default collation, outside of a trigger.
+    pub(crate) fn without_tables(
+        program: &'a Program,
+        scope: Scope,
+        types: &'a [DeclaredType],
+        values: &'a [Datum],
+    ) -> Locals<'a> {
+        Locals { program, scope, types, values, tables: &[], collation: Collation::default() }
+    }
+
     pub(crate) fn type_of(&self, position: usize) -> LocalType {
         let fields = match &self.values[position] {
             Datum::Record(row) if self.types[position].sql_type == SqlType::RECORD => {
@@ -30,14 +43,15 @@ impl Locals<'_> {
             }
             _ => None,
         };
-        LocalType(self.types[position], fields)
+        LocalType(self.types[position], fields, self.collation)
     }
 }
 
 impl Binder<'_> {
     /// Returns the value of the variable at this position.
     pub(super) fn local(&mut self, locals: &Locals<'_>, position: usize, at: usize) -> SqlResult<Typed> {
-        let LocalType(DeclaredType { sql_type, mut modifier, .. }, fields) = locals.type_of(position);
+        let LocalType(DeclaredType { sql_type, mut modifier, domain }, fields, of_call) =
+            locals.type_of(position);
         if let Some(fields) = fields {
             // The modifier of an inner row has a meaning only in the binder that has built it.
             let known = |field: &RecordField| RecordField {
@@ -47,7 +61,13 @@ impl Binder<'_> {
             modifier = self.add_row_type(fields.iter().map(known).collect())?;
         }
         self.read_locals.insert(position);
-        Ok(Typed { modifier, ..Typed::new(Scalar::Parameter(position), sql_type, at) })
+        let collation = match domain.and_then(|oid| self.state.schema.domain(oid)) {
+            _ if sql_type.base.is_string() && of_call != Collation::default() => {
+                Derivation::Implicit(of_call)
+            }
+            domain => Derivation::of_column(domain.and_then(|domain| domain.value.collation.as_deref())),
+        };
+        Ok(Typed { modifier, collation, ..Typed::new(Scalar::Parameter(position), sql_type, at) })
     }
 
     /// Returns the variable, or the field of one, that a dotted name stands for.

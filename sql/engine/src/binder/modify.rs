@@ -342,7 +342,12 @@ impl Binder<'_> {
     }
 
     /// Binds `COPY FROM` as an `INSERT`. The plan's columns are those that the client sends.
-    pub(super) fn copy_from(&mut self, name: &QualifiedName, columns: &[String]) -> SqlResult<Planned> {
+    pub(super) fn copy_from(
+        &mut self,
+        name: &QualifiedName,
+        columns: &[String],
+        filter: Option<&Expr>,
+    ) -> SqlResult<Planned> {
         self.push_level("COPY");
         let writable = self.writable(name, &[Privilege::Insert])?;
         if writable.view.is_some() {
@@ -376,8 +381,20 @@ impl Binder<'_> {
             let modifier = column.modifier;
             described.push(ResultColumn { sql_type, modifier, ..ResultColumn::text(&column.name) });
         }
-        let source = Rows { node: NodeKind::Input { slots }.into(), outputs };
+        let mut source = Rows { node: NodeKind::Input { slots }.into(), outputs };
         let target = self.add_target(&writable, None)?;
+        if filter.is_some() {
+            // The condition sees the whole new row, with its defaults.
+            let conditions = self.where_clause(filter)?;
+            if conditions.iter().any(Scalar::has_subquery) {
+                let message = "cannot use subquery in COPY FROM WHERE condition";
+                return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            }
+            let values = target.columns().zip(source.outputs).collect();
+            let input = Box::new(NodeKind::Compute { input: Box::new(source.node), values }.into());
+            let outputs = target.columns().map(Scalar::Slot).collect();
+            source = Rows { node: NodeKind::Filter { input, conditions }.into(), outputs };
+        }
         self.refuse_policies(&target, "COPY FROM")?;
         Ok((
             Action::Insert(InsertPlan {

@@ -142,6 +142,7 @@ impl BoundKey<'_> {
 impl Binder<'_> {
     /// Returns a step that puts the rows of all partitions into the slots of their partitioned table.
     pub(super) fn scan_partitions(&mut self, target: &TableSlots) -> SqlResult<Node> {
+        self.partitioned_scans.push(target.clone());
         let mut sides = Vec::new();
         for leaf in self.state.schema.leaves(&target.table) {
             let (own, _) = self.table_slots(leaf.clone(), "")?;

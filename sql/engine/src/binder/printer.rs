@@ -69,6 +69,16 @@ pub(super) fn print_query(binder: &Binder<'_>, notes: &Notes, query: &Query) -> 
     printer.query(query, true).map(|()| StoredExpression(printer.pieces))
 }
 
+/// Prints a query of a function.
+pub(super) fn print_statement(
+    binder: &Binder<'_>,
+    notes: &Notes,
+    query: &Query,
+) -> SqlResult<StoredExpression> {
+    let mut printer = Printer { binder, notes, pieces: Vec::new(), has_common_tables: false, query_depth: 0 };
+    printer.query(query, false).map(|()| StoredExpression(printer.pieces))
+}
+
 fn lacks_note() -> SqlError {
     SqlError::internal("the binder has not seen a part of the definition")
 }
@@ -170,6 +180,7 @@ impl Printer<'_> {
     /// Prints a column of a relation, or the value that `USING` has merged from such columns.
     fn column(&mut self, value: &Scalar, sql_type: SqlType) -> SqlResult<()> {
         match value {
+            Scalar::Parameter(position) => self.text(&format!("${}", position + 1)),
             Scalar::Slot(position) if self.notes.relations.is_empty() => {
                 self.pieces.push(Piece::Column(*position))
             }
@@ -274,6 +285,7 @@ impl Printer<'_> {
             kind if has_operator(kind) => self
                 .enclosed(needs_parentheses(kind, place), |printer| printer.operation(kind, expr.position))?,
             ExprKind::Literal(literal) => self.literal(literal, expr.position)?,
+            ExprKind::Parameter(number) if self.binder.locals.is_some() => self.text(&format!("${number}")),
             ExprKind::Column(_) | ExprKind::Star(_) => self.reference(expr.position)?,
             ExprKind::Array(elements) => self.arguments("ARRAY[", elements, "]")?,
             ExprKind::Row(values) => self.row(values)?,

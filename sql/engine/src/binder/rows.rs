@@ -185,7 +185,12 @@ impl Binder<'_> {
             }
         };
         if field.value.sql_type.base.is_string() || field.value.sql_type.base == BaseType::Record {
-            field.value.collation = row.collation;
+            // The attributes of a type have their own collations.
+            let is_composite = matches!(row.sql_type.base, BaseType::Composite(_));
+            let attributes = if is_composite { self.state.schema.attributes(row.sql_type)? } else { &[] };
+            let attribute = attributes.iter().find(|own| !own.is_dropped && own.name == field.name);
+            field.value.collation =
+                attribute.map_or(row.collation, |own| Derivation::of_column(own.collation.as_deref()));
         }
         self.count_work(field.value.scalar.size()).map(|()| field)
     }

@@ -71,10 +71,11 @@ impl Binder<'_> {
                 table.position,
             ));
         }
-        let first_slot = self.next_slot();
+        let (first_slot, first_reference) = (self.next_slot(), self.references.len());
         let sources = self.sources(None, &select.from)?;
         let input_slots = first_slot..self.next_slot();
         let mut node = sources.filtered(self.where_clause(select.filter.as_ref())?);
+        self.check_null_filters(&input_slots, first_reference)?;
 
         let level = self.level();
         (level.aggregates, level.set_calls) = (Some(Vec::new()), Some(Vec::new()));

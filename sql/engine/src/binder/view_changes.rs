@@ -117,23 +117,31 @@ impl Binder<'_> {
                     layers.push(std::mem::take(&mut conditions));
                     *input
                 }
-                NodeKind::Scan(scan) if scan.target.table.query.is_none() => {
-                    let (target, barrier) =
-                        (scan.target.clone(), self.policy_barriers.get(&scan.target.first_slot));
+                kind => {
+                    let Some(target) = self.scanned_table(&kind) else { return Ok(None) };
+                    let barrier = self.policy_barriers.get(&target.first_slot);
                     if barrier.is_some() {
                         conditions = layers.pop().unwrap_or_default();
                     }
-                    let (views, lowest) = (
-                        barrier.cloned().unwrap_or_default(),
-                        Node::from(NodeKind::Scan(scan)).filtered(conditions),
-                    );
+                    let (views, lowest) =
+                        (barrier.cloned().unwrap_or_default(), Node::from(kind).filtered(conditions));
                     let source = layers
                         .into_iter()
                         .rfold(lowest, |input, conditions| input.behind_barrier().filtered(conditions));
                     return Ok(Some(UpdatableView { view: view.clone(), target, source, columns, views }));
                 }
-                _ => return Ok(None),
             };
         }
+    }
+
+    /// Returns the table of which a step produces all rows, if these can be changed.
+    fn scanned_table(&self, kind: &NodeKind) -> Option<TableSlots> {
+        let slots = match kind {
+            NodeKind::Scan(scan) => return scan.target.table.query.is_none().then(|| scan.target.clone()),
+            NodeKind::Combine(combine) => &combine.slots,
+            NodeKind::Values { slots, .. } => slots,
+            _ => return None,
+        };
+        self.partitioned_scans.iter().find(|target| target.all() == *slots).cloned()
     }
 }

@@ -1,6 +1,7 @@
 //! Brings the query of a view into its stored form, and binds it again in each statement that reads the view.
 
 use std::{
+    collections::BTreeSet,
     mem::{replace, take},
     sync::Arc,
 };
@@ -14,7 +15,7 @@ use crate::{
     plan::{Action, Plan, Rows},
     results::ResultColumn,
     schema::{Table, is_temporary},
-    stored_expression::StoredExpression,
+    stored_expression::{Piece, StoredExpression},
     system::SessionState,
 };
 
@@ -44,6 +45,17 @@ pub(crate) fn updatable_columns(state: &SessionState, view: &Arc<Table>) -> SqlR
     Ok(found.map(|found| {
         (0..found.columns.len()).filter(|at| found.table_position(&found.columns[*at]).is_some()).collect()
     }))
+}
+
+/// Returns the OIDs of the tables whose primary keys the `GROUP BY` of a view relies on.
+pub(crate) fn grouping_keys(state: &SessionState, view: &Table) -> BTreeSet<u32> {
+    let is_grouping = |piece: &Piece| matches!(piece, Piece::Text(text) if text.contains("GROUP BY"));
+    let mut binder = Binder { is_defining: true, ..Binder::new(state) };
+    if view.query.as_ref().is_some_and(|query| query.0.iter().any(is_grouping)) {
+        // A view that cannot be read needs no key.
+        let _ = binder.view(view);
+    }
+    binder.layout.grouping_keys
 }
 
 /// Binds the query of a materialized view, which reads with the privileges of the view's owner.

@@ -4,7 +4,7 @@ use sql_functions::Collation;
 use sql_syntax::ast::QualifiedName;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::change::Change;
+use super::{change::Change, dependencies::Object, drop::drop_objects};
 use crate::{interruption::RunResult, schema::is_temporary};
 
 pub(super) fn create_collation(
@@ -41,31 +41,18 @@ pub(super) fn drop_collations(
     change: &mut Change<'_, '_>,
     names: &[QualifiedName],
     if_exists: bool,
-) -> SqlResult<()> {
+    cascade: bool,
+) -> RunResult<()> {
+    let mut targets = Vec::new();
     for name in names {
         match owned_collation(change, name) {
-            Ok((namespace, stored)) => {
-                check_unused(change, &name.name, &stored)?;
-                change.namespace_mut(namespace)?.collations.remove(&name.name);
+            Ok((_, stored)) => {
+                targets.extend(Collation::from_name(&stored).map(|own| Object::Collation(own.oid())))
             }
             Err(error) => {
                 change.skip_or_fail(if_exists && error.code == SqlState::UNDEFINED_OBJECT, error)?
             }
         }
     }
-    Ok(())
-}
-
-/// Fails if a column or an index has a collation.
-fn check_unused(change: &Change<'_, '_>, name: &str, stored: &str) -> SqlResult<()> {
-    let user = change.schema.tables.values().find(|table| {
-        let of_indexes = table.indexes.iter().flat_map(|index| &index.columns).map(|key| &key.collation);
-        let mut all = table.live_columns().map(|(_, column)| &column.collation).chain(of_indexes);
-        all.any(|own| own.as_deref() == Some(stored))
-    });
-    user.map_or(Ok(()), |table| {
-        let message = format!("cannot drop collation {name} because other objects depend on it");
-        let detail = format!("{} {} depends on collation {name}", table.noun(), table.name);
-        Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message).with_detail(detail))
-    })
+    drop_objects(change, &targets, cascade)
 }

@@ -48,5 +48,5 @@ pub(crate) fn load_rows(
             })?;
         }
     }
-    finish(change, "COPY".to_owned())
+    finish(change, None, "COPY".to_owned())
 }

@@ -1,6 +1,6 @@
 //! Creates, changes and drops databases, and creates and renames their namespaces.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use kv::LockMode;
 use sql_syntax::ast::{NamedDefinition, ObjectKind, RoleName, SettingChange};
@@ -14,7 +14,7 @@ use crate::{
     access::{Access, Privilege},
     executor::Executor,
     interruption::RunResult,
-    keys::NEXT_DATABASE_OID,
+    keys::{NEXT_DATABASE_OID, Users, protection_record, record_key, users_key},
     large_objects::large_object_storages,
     schema::{Database, Namespace, PUBLIC, Sequence},
     schema_store::{
@@ -23,6 +23,9 @@ use crate::{
     },
     session_defaults::checked_default,
 };
+
+/// Time for which `DROP DATABASE` waits for sessions that are about to end, as in PostgreSQL.
+const SESSIONS_PATIENCE: Duration = Duration::from_secs(5);
 
 pub(super) fn create_database(
     change: &mut Change<'_, '_>,
@@ -97,8 +100,13 @@ fn require_database_owner(executor: &Executor<'_>, database: &Database) -> SqlRe
         .refused_change(database, format!("must be owner of database {}", database.name)))
 }
 
-/// Drops a database even if other sessions use it. Their next statements fail.
-pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: bool) -> RunResult<()> {
+/// Drops a database. With `is_forced`, it may have sessions, whose next statements then fail.
+pub(super) fn drop_database(
+    executor: &mut Executor<'_>,
+    name: &str,
+    if_exists: bool,
+    is_forced: bool,
+) -> RunResult<()> {
     let Some(database) = find_database(&executor.transaction(), name, executor.tier)? else {
         return Ok(Change::new(executor, LockMode::AccessExclusive)
             .skip_or_fail(if_exists, undefined_database(name))?);
@@ -110,7 +118,22 @@ pub(super) fn drop_database(executor: &mut Executor<'_>, name: &str, if_exists: 
     if database.oid == DEFAULT_DATABASE_OID {
         return Err(SqlError::unsupported(format_args!("dropping the database \"{name}\"")).into());
     }
+    if executor.transaction().get(&record_key(&protection_record(name)), executor.tier)?.is_some() {
+        let message = format!("database \"{name}\" has Spanner's enable_drop_protection");
+        return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into());
+    }
+    if !is_forced {
+        executor.lock_within(
+            users_key(database.oid, Users::Sessions),
+            LockMode::AccessExclusive,
+            SESSIONS_PATIENCE,
+        );
+    }
+
     let schema = load_schema(&executor.transaction(), &database, executor.tier)?;
+    for oid in schema.tables.keys() {
+        executor.transaction_mut().delete(users_key(database.oid, Users::Readers(*oid)))?;
+    }
     for storage in storages(&schema)
         .chain([Sequence::of_transactions(database.oid).storage])
         .chain(large_object_storages(database.oid))

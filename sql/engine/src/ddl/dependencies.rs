@@ -2,12 +2,14 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use sql_functions::Collation;
 use sql_syntax::ast::QualifiedName;
-use sql_types::{SqlError, SqlResult, SqlState, quote_identifier};
+use sql_types::{SqlError, SqlResult, SqlState, SqlType, quote_identifier};
 
 use super::change::{Change, RelationId};
 use crate::{
-    schema::{ColumnDefault, DatabaseSchema, ForeignKey, Table},
+    binder::grouping_keys,
+    schema::{ColumnDefault, DatabaseSchema, ForeignKey, Table, TypeKind, mentions},
     stored_expression::StoredExpression,
 };
 
@@ -26,6 +28,7 @@ pub(super) enum Object {
     /// The attributes of a composite type, or the checks of a domain.
     TypeParts(u32),
     Function(u32),
+    Collation(u32),
     Trigger(u32, u32),
     Policy(u32, u32),
     Column(u32, usize),
@@ -121,6 +124,8 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
             relations.extend(types.map(|enum_type| (enum_type.oid, Object::Type(enum_type.oid))));
             let functions = schema.functions.values().filter(|function| function.namespace == oid);
             relations.extend(functions.map(|function| (function.oid, Object::Function(function.oid))));
+            let collations = schema.collations().filter(|(namespace, ..)| *namespace == oid);
+            relations.extend(collations.map(|(.., own)| (own.oid(), Object::Collation(own.oid()))));
             relations.sort_unstable();
             found.users = relations.into_iter().map(|(_, relation)| relation).collect();
         }
@@ -175,6 +180,10 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
             let views =
                 schema.views_with(|query| query.read_columns().any(|column| column == (oid, position)));
             found.users.extend(views.map(|view| Object::Table(view.oid)));
+            found.users.extend(indirect_readers(change, oid, position));
+        }
+        Object::Collation(oid) => {
+            found.users = [users_of(change, oid), holders_of_collation(schema, oid)].concat()
         }
         Object::Sequence(oid) | Object::Function(oid) => found.users = users_of(change, oid),
         Object::Type(oid) => {
@@ -183,11 +192,67 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
         Object::Constraint(table, oid) => {
             found.owned.extend(schema.table(table)?.index(oid).map(|_| Object::Index(table, oid)));
         }
-        Object::Index(table, oid) => found.users = references(table, &|key| key.parent_index == oid),
+        Object::Index(table, oid) => {
+            found.users = references(table, &|key| key.parent_index == oid);
+            if schema.table(table)?.primary_key().is_some_and(|key| key.oid == oid) {
+                let views = schema.views_with(|query| query.objects().any(|used| used == table));
+                let grouped = views.filter(|view| grouping_keys(change.state, view).contains(&table));
+                found.users.extend(grouped.map(|view| Object::Table(view.oid)));
+            }
+        }
         Object::Default(..) | Object::TypeParts(_) | Object::Trigger(..) | Object::Policy(..) => {}
     }
     found.owned.extend(counterparts(schema, object)?);
     Ok(found)
+}
+
+/// Lists the functions whose bodies read a column, and the views and functions that get its table's rows from a function.
+/// These name the fields of such rows by their positions, so they need all columns.
+fn indirect_readers(change: &Change<'_, '_>, table: u32, position: usize) -> Vec<Object> {
+    let schema = &change.schema;
+    let returns_rows = |oid: u32| {
+        schema
+            .functions
+            .get(&oid)
+            .is_some_and(|own| own.result.in_call(SqlType::TEXT).definition() == Some(table))
+    };
+    let has_rows = |stored: &StoredExpression| stored.objects().any(returns_rows);
+    let name = schema.tables.get(&table).map_or("", |table| &table.columns[position].name);
+    let reads = |body: &StoredExpression| {
+        let is_named = body.written().is_some_and(|text| mentions(&text.to_lowercase(), name, true));
+        body.read_columns().any(|column| column == (table, position))
+            || (is_named && body.objects().any(|oid| oid == table))
+            || has_rows(body)
+    };
+    let functions =
+        schema.functions.values().filter(|function| function.stored_body.as_ref().is_some_and(reads));
+    let views = schema.views_with(has_rows).map(|view| Object::Table(view.oid));
+    views.chain(functions.map(|function| Object::Function(function.oid))).collect()
+}
+
+/// Lists the columns, the indexes and the types that have a collation.
+fn holders_of_collation(schema: &DatabaseSchema, oid: u32) -> Vec<Object> {
+    let is_it = |name: &Option<String>| {
+        name.as_deref().and_then(Collation::from_name).is_some_and(|own| own.oid() == oid)
+    };
+    let mut holders = Vec::new();
+    for table in schema.tables.values() {
+        let columns = table.live_columns().filter(|(_, column)| is_it(&column.collation));
+        holders.extend(columns.map(|(position, _)| {
+            if table.query.is_some() { Object::Table(table.oid) } else { Object::Column(table.oid, position) }
+        }));
+        let indexes =
+            table.indexes.iter().filter(|index| index.columns.iter().any(|key| is_it(&key.collation)));
+        holders.extend(indexes.map(|index| Object::Index(table.oid, index.oid)));
+    }
+    holders.extend(schema.types.values().filter_map(|found| match &found.kind {
+        TypeKind::Domain(domain) if is_it(&domain.value.collation) => Some(Object::Type(found.oid)),
+        TypeKind::Composite(columns) if columns.iter().any(|own| is_it(&own.collation)) => {
+            Some(Object::TypeParts(found.oid))
+        }
+        _ => None,
+    }));
+    holders
 }
 
 /// Lists the partitions of a table, or their copies of its column, index, constraint or trigger.
@@ -302,6 +367,10 @@ pub(super) fn describe(change: &Change<'_, '_>, object: Object) -> SqlResult<Str
         Object::Type(oid) | Object::TypeParts(oid) => {
             let found = schema.types.get(&oid).ok_or_else(|| SqlError::undefined_type(oid))?;
             format!("type {}", change.state.type_name(found.sql_type()))
+        }
+        Object::Collation(oid) => {
+            let found = schema.collations().find(|(.., own)| own.oid() == oid);
+            format!("collation {}", quote_identifier(found.map_or("", |(_, name, _)| name)))
         }
         Object::Function(oid) => format!("function {}", change.state.function_signature(oid)),
         Object::Trigger(table, oid) => format!(

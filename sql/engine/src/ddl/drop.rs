@@ -161,7 +161,20 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
     objects.iter().try_for_each(|object| check_partition_part(change, *object, &objects))?;
     let mut without_key = Vec::new();
     for object in &objects {
+        if let Object::Table(oid) | Object::Type(oid) | Object::Sequence(oid) | Object::Function(oid) =
+            *object
+        {
+            change.executor.claim_for_drop(oid, matches!(object, Object::Table(_)))?;
+        }
         match *object {
+            Object::Collation(oid) => {
+                let found = change.schema.collations().find(|(.., own)| own.oid() == oid);
+                if let Some((namespace, name)) =
+                    found.map(|(namespace, name, _)| (namespace, name.to_owned()))
+                {
+                    change.namespace_mut(namespace)?.collations.remove(&name);
+                }
+            }
             Object::Namespace(oid) => {
                 change.schema.namespaces.remove(&oid);
             }

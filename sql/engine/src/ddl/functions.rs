@@ -17,6 +17,7 @@ use super::{
     columns::is_assignable,
     dependencies::Object,
     drop::{drop_objects, require_dropper},
+    function_bodies::store_body,
     owners::new_access,
 };
 use crate::{
@@ -236,6 +237,7 @@ fn create_function(change: &mut Change<'_, '_>, create: &CreateFunction) -> RunR
         oid: 0,
         aggregate,
         body_path: create.is_inline.then(|| change.state.fixed_search_path()),
+        stored_body: None,
         namespace,
         name: create.name.name.clone(),
         is_procedure: create.is_procedure,
@@ -271,15 +273,16 @@ fn create_function(change: &mut Change<'_, '_>, create: &CreateFunction) -> RunR
         return Ok(function);
     }
     check_defaults(change, &function)?;
-    if change.state.variables.show("check_function_bodies")?.1 == "on" {
-        // As in PL/pgSQL, a missing feature matters only if the function is called.
-        check_body(change, &function).or_else(|error| {
-            if error.code == SqlState::FEATURE_NOT_SUPPORTED && !function.is_plpgsql {
-                Ok(())
-            } else {
-                Err(error)
+    if create.is_inline || change.state.variables.show("check_function_bodies")?.1 == "on" {
+        match check_body(change, &function) {
+            Ok(Some(state)) if create.is_inline => {
+                function.stored_body = Some(store_body(&state, &function)?)
             }
-        })?;
+            Ok(_) => {}
+            // As in PL/pgSQL, a missing feature matters only if the function is called.
+            Err(error) if error.code == SqlState::FEATURE_NOT_SUPPORTED && !function.is_plpgsql => {}
+            Err(error) => return Err(error.into()),
+        }
     }
     Ok(function)
 }
@@ -287,8 +290,8 @@ fn create_function(change: &mut Change<'_, '_>, create: &CreateFunction) -> RunR
 /// Fails if binding a default would need the defaults of further functions, which could go on without end.
 fn check_defaults(change: &Change<'_, '_>, function: &Function) -> SqlResult<()> {
     let all = &change.schema.functions;
-    let is_in_default = all.values().any(|other| other.objects().any(|oid| oid == function.oid));
-    let mut called = function.objects().filter_map(|oid| all.get(&oid));
+    let is_in_default = all.values().any(|other| other.objects_of_signature().any(|oid| oid == function.oid));
+    let mut called = function.objects_of_signature().filter_map(|oid| all.get(&oid));
     if called.any(|other| {
         is_in_default || other.oid == function.oid || other.has_calls_in_defaults(&change.schema)
     }) {
@@ -380,10 +383,11 @@ fn apply_options(state: &SessionState, function: &mut Function, options: &Functi
 }
 
 /// Compiles the body. In the language SQL, it also resolves the names and checks the type of the result.
-fn check_body(change: &Change<'_, '_>, function: &Function) -> SqlResult<()> {
+/// It then returns the session in which it has done so.
+fn check_body(change: &Change<'_, '_>, function: &Function) -> SqlResult<Option<SessionState>> {
     let program = compile_function(change.state, function)?;
     if function.is_plpgsql || function.inputs().any(|parameter| parameter.declared.is_polymorphic()) {
-        return Ok(());
+        return Ok(None);
     }
     let mut schema = change.schema.clone();
     schema.functions.insert(function.oid, Arc::new(function.clone()));
@@ -393,7 +397,14 @@ fn check_body(change: &Change<'_, '_>, function: &Function) -> SqlResult<()> {
         ..change.state.copy()
     };
     state.variables = state.pending_variables()?;
-    let columns = result_columns(&state, function, &program).map_err(SqlError::without_position)?;
+    if let Some(path) = &function.body_path {
+        state = state.with_search_path(path)?;
+    }
+    check_result(&state, function, &program).map(|()| Some(state))
+}
+
+fn check_result(state: &SessionState, function: &Function, program: &Program) -> SqlResult<()> {
+    let columns = result_columns(state, function, program).map_err(SqlError::without_position)?;
     let result = function.result.in_call(SqlType::TEXT).sql_type;
     let expected = match result.is_row() {
         _ if function.returns_nothing() => return Ok(()),
@@ -439,7 +450,7 @@ fn result_columns(state: &SessionState, function: &Function, program: &Program) 
             let (plan, _) = bind_in_function(
                 state,
                 statement,
-                &Locals { program, scope: sql.scope, types: &types, values: &values, tables: &[] },
+                &Locals::without_tables(program, sql.scope, &types, &values),
             )?;
             last.extend(plan.columns.as_deref().unwrap_or_default().iter().map(|column| column.sql_type));
         }

@@ -124,6 +124,7 @@ pub(super) fn add_managed_index(
         columns: columns.iter().map(column).collect(),
         included: Vec::new(),
         predicate: None,
+        follows_collations: false,
         storage: None,
         is_building: false,
         method: None,

@@ -92,7 +92,8 @@ pub(super) fn index_parts(
         .map(store)
         .transpose()
         .map_err(|error| condition_error(error, "WHERE", "index predicates"))?;
-    Ok(Index { columns, included, predicate, ..Index::default() })
+    let index = Index { columns, included, predicate, ..Index::default() };
+    Ok(Index { follows_collations: !index.is_plain(), ..index })
 }
 
 pub(super) fn name_after_columns(

@@ -19,7 +19,7 @@ use crate::{
     interruption::RunResult,
     keys::{Claim, claim_key, database_key},
     privileges::Protected,
-    schema::{DatabaseSchema, Index, Policy, Table, Trigger, is_temporary},
+    schema::{DatabaseSchema, Index, PG_TEMP, Policy, Table, Trigger, is_temporary},
     stored_expression::StoredExpression,
 };
 
@@ -78,6 +78,14 @@ fn names_of(schema: &DatabaseSchema, oid: u32) -> BTreeSet<(u32, &str)> {
         names.extend(of_indexes.chain([&*table.name]).map(|name| (table.namespace, name)));
     }
     names
+}
+
+/// Returns the OIDs of the permanent definitions that the temporary objects of a session use.
+pub(crate) fn used_by_temporary_objects(schema: &DatabaseSchema) -> BTreeSet<u32> {
+    let oids = schema.temporary_tables().map(|table| table.oid);
+    let oids = oids.chain(schema.types.range(PG_TEMP..).map(|(oid, _)| *oid));
+    let oids = oids.chain(schema.functions.range(PG_TEMP..).map(|(oid, _)| *oid));
+    oids.flat_map(|oid| used_by(schema, oid)).filter(|oid| !is_temporary(*oid)).collect()
 }
 
 /// Returns the OIDs of the definitions that the changed definition `oid` uses. Both tables of a foreign key count as changed.

@@ -60,6 +60,9 @@ pub(super) fn set_partition_key(
                 Bool | Int2
                     | Int4
                     | Int8
+                    | Numeric
+                    | Float4
+                    | Float8
                     | Text
                     | Varchar
                     | Bpchar
@@ -73,7 +76,7 @@ pub(super) fn set_partition_key(
         if clause.strategy == PartitionStrategy::Hash && !has_hash {
             return Err(SqlError::unsupported(format_args!("a hash partition of the type {sql_type}")));
         } else if clause.strategy == PartitionStrategy::Range
-            && collation.is_some_and(|name| name.ends_with("-x-icu"))
+            && collation.and_then(|name| sql_functions::Collation::from_name(name)?.language_tag()).is_some()
         {
             return Err(SqlError::unsupported("a range partition with the collation of a language"));
         }

@@ -28,6 +28,13 @@ impl Executor<'_> {
         Ok(self.transaction().scan(&from, &to, self.tier)?.next().transpose()?.is_none())
     }
 
+    /// Appends the rows of the input to the file that has the block `last`, and returns the new blocks.
+    pub(crate) fn spill_input(&self, last: Option<&Extent>) -> RunResult<Vec<Extent>> {
+        let mut writer = RowWriter::after(&self.services.spill, last);
+        self.attempts.input.iter().try_for_each(|row| writer.push(row))?;
+        Ok(writer.end_run()?)
+    }
+
     /// Runs [`CopyStep::Collect`], and returns the new blocks.
     pub(crate) fn collect_copied(
         &self,

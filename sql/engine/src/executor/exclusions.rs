@@ -138,6 +138,7 @@ impl Executor<'_> {
                         values: &pair,
                         types: arguments,
                         result: *result,
+                        collation: Default::default(),
                         environment: self.state,
                     })? == true.into()
                 }

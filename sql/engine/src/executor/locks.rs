@@ -7,8 +7,9 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use super::{Executor, ReadCheck, frame::Frame, lock_intervals::MAX_ROW_LOCKS};
 use crate::{
     interruption::{LockName, RunResult, Wait, lock_not_available},
-    keys::{advisory_key, definition_key, prefix_range, use_key},
+    keys::{Users, advisory_key, definition_key, prefix_range, use_key, users_key},
     plan::{AdvisoryCall, RowLock},
+    schema::is_temporary,
     table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables},
 };
 
@@ -16,6 +17,27 @@ impl Executor<'_> {
     /// Lets the session take a lock after this run.
     pub(crate) fn lock(&self, key: Vec<u8>, mode: LockMode) {
         self.effects.borrow_mut().locks.push((key, mode));
+    }
+
+    /// Works like [`Executor::lock`], and limits the waits of the statement.
+    pub(crate) fn lock_within(&self, key: Vec<u8>, mode: LockMode, timeout: std::time::Duration) {
+        self.lock(key, mode);
+        self.effects.borrow_mut().lock_timeout = Some(timeout);
+    }
+
+    /// Lets the statement fail if a temporary object of another session needs a definition that it drops.
+    pub(crate) fn claim_for_drop(&self, oid: u32, is_table: bool) -> RunResult<()> {
+        if is_temporary(oid) {
+            return Ok(());
+        }
+        let key_of = |users| users_key(self.state.schema.database.oid, users);
+        self.effects
+            .borrow_mut()
+            .immediate_locks
+            .push((key_of(Users::TemporaryObjects(oid)), LockMode::AccessExclusive));
+        let mark = key_of(Users::Readers(oid));
+        let is_marked = is_table && self.transaction().get(&mark, self.tier)?.is_some();
+        if is_marked { self.write(mark, None) } else { Ok(()) }
     }
 
     /// Locks a key that the run reads, if its statement or its transaction does so.
@@ -72,6 +94,13 @@ impl Executor<'_> {
                     )?;
                 }
                 self.use_definition(oid, Some(mode))?;
+                if mode == LockMode::AccessExclusive && self.effects.borrow_mut().closed_tables.insert(oid) {
+                    let readers = users_key(self.state.schema.database.oid, Users::Readers(oid));
+                    if !waits {
+                        self.lock_at_once(&readers, mode, &format!("relation \"{}\"", name.name))?;
+                    }
+                    self.lock(readers, mode);
+                }
                 announce_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
                 check_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
             }

@@ -48,6 +48,8 @@ pub(super) struct Nesting<'a> {
     pub(super) may_end_transaction: bool,
     /// `true` if someone with fewer privileges has chosen the search path, so that a function must not use it.
     pub(super) has_foreign_path: bool,
+    /// The search path of such a caller, while the functions run with another one.
+    pub(super) replaced_path: Option<&'a [String]>,
     /// `true` if the reads of the statement are [late reads](super::late_reads).
     pub(super) reads_late: bool,
     /// Measures the stack that was used since the client's statement began.

@@ -112,6 +112,9 @@ impl ParsedStatement {
     }
 }
 
+/// The variables that decide the values of dates and times in literals.
+pub(crate) const LITERAL_SETTINGS: [&str; 3] = ["TimeZone", "DateStyle", "IntervalStyle"];
+
 /// A statement whose parameters and result columns are known.
 #[derive(Clone, Debug)]
 pub struct PreparedSql {
@@ -119,6 +122,8 @@ pub struct PreparedSql {
     pub(crate) declared_types: DeclaredTypes,
     pub(crate) parameter_types: Vec<SqlType>,
     pub(crate) columns: Option<Arc<[ResultColumn]>>,
+    /// The values that [`LITERAL_SETTINGS`] had at the preparation, if they matter.
+    pub(crate) literal_settings: Option<Arc<[String]>>,
     /// Accounts for the statement as long as a name or a portal refers to it.
     pub(crate) memory: Option<Arc<MemoryReservation>>,
 }
@@ -137,7 +142,14 @@ pub(crate) struct NamedStatement {
 impl PreparedSql {
     /// Returns a statement without parameters whose result has not been described to the client.
     pub(crate) fn undescribed(parsed: ParsedStatement) -> PreparedSql {
-        PreparedSql { parsed, declared_types: None, parameter_types: Vec::new(), columns: None, memory: None }
+        PreparedSql {
+            parsed,
+            declared_types: None,
+            parameter_types: Vec::new(),
+            columns: None,
+            literal_settings: None,
+            memory: None,
+        }
     }
 
     /// Returns the type of each parameter.

@@ -8,6 +8,7 @@ mod errors;
 mod interpreter;
 mod loops;
 mod procedures;
+mod search_paths;
 mod session;
 mod statements;
 
@@ -34,6 +35,11 @@ use crate::{
 };
 
 impl Executor<'_> {
+    /// Returns the schema with the changes that the functions of this statement have made.
+    fn current_schema(&self) -> Arc<crate::schema::DatabaseSchema> {
+        self.effects.borrow().schema.as_ref().unwrap_or(&self.state.schema).clone()
+    }
+
     /// Returns a function as it is now. An earlier call within the same statement may have replaced it.
     pub(super) fn find_function(&self, oid: u32) -> SqlResult<Arc<Function>> {
         let effects = self.effects.borrow();
@@ -63,7 +69,9 @@ impl Executor<'_> {
         }
         let result = DeclaredType { sql_type: resolved.result, ..function.result.in_call(element) };
         let outputs = function.returns_outputs().then(|| function.output_fields(element));
-        Ok(RoutineFrame::new(self.compiled(function, 0)?, variables, result, outputs))
+        let mut frame = RoutineFrame::new(self.compiled(function, 0)?, variables, result, outputs);
+        frame.collation = resolved.collation;
+        Ok(frame)
     }
 
     /// Calls a function that returns one value, or a procedure.

@@ -222,7 +222,13 @@ impl Executor<'_> {
         function: &'c ResolvedFunction,
         values: &'c [Datum],
     ) -> FunctionCall<'c> {
-        FunctionCall { values, types: &function.arguments, result: function.result, environment: self.state }
+        FunctionCall {
+            values,
+            types: &function.arguments,
+            result: function.result,
+            collation: function.collation,
+            environment: self.state,
+        }
     }
 
     pub(super) fn call(&self, function: &ResolvedFunction, values: &[Datum]) -> RunResult<Datum> {

@@ -7,15 +7,13 @@ use sql_types::{Datum, SqlError, SqlState};
 use super::{Executor, SequenceValues};
 use crate::{
     access::Privilege,
-    interruption::{Interruption, RunResult, read_only_error},
+    interruption::{RunResult, Wait, read_only_error},
     plan::SpecialFunction,
     privileges::Protected,
     schema::{Sequence, is_temporary},
     sequences::StoredState,
+    variables::Isolation,
 };
-
-/// Number of the numbers of transactions that a node reserves at a time.
-const TRANSACTION_NUMBERS: usize = 1000;
 
 impl Executor<'_> {
     pub(super) fn next_value(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
@@ -39,12 +37,8 @@ impl Executor<'_> {
             return Ok(known);
         }
         let sequence = Arc::new(Sequence::of_transactions(self.state.schema.database.oid));
-        self.writer_mut().number = Some(
-            self.services
-                .sequences
-                .take(&sequence, StoredState::default())
-                .ok_or(Interruption::NeedsNumbers(sequence, TRANSACTION_NUMBERS))?,
-        );
+        let number = self.draw(&sequence)?;
+        self.writer_mut().number = Some(number);
         Ok(self.writer().number)
     }
 
@@ -68,9 +62,28 @@ impl Executor<'_> {
             );
             return Ok(*number);
         }
+        drop(effects);
+        self.draw(sequence)
+    }
+
+    /// Returns the statement's next number of a sequence.
+    fn draw(&self, sequence: &Arc<Sequence>) -> RunResult<i64> {
+        // Above READ COMMITTED, the snapshot may lack what another node has drawn or set before this statement.
+        let may_be_late = self.state.variables.isolation() != Isolation::ReadCommitted
+            && !sequence.is_bit_reversed
+            && !is_temporary(sequence.oid)
+            && self.state.rights.store.catalog.cluster().nodes.len() != 1;
+        if may_be_late && !self.attempts.has_commit_barrier.get() {
+            self.wait(Wait::Commits)?;
+        }
+        let read = || match may_be_late {
+            true => StoredState::read(&self.transaction().reader_of_known_commits(), sequence, self.tier),
+            false => StoredState::read(&self.transaction(), sequence, self.tier),
+        };
+
+        let mut effects = self.effects.borrow_mut();
         let used = effects.used_numbers.entry(sequence.storage).or_default();
         self.memory.borrow_mut().add(16)?;
-        let read = || StoredState::read(&self.transaction(), sequence, self.tier);
         let number =
             self.attempts.drawn.borrow_mut().next(&self.services.sequences, sequence, *used, read)?;
         *used += 1;

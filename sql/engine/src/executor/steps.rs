@@ -1,6 +1,6 @@
 //! Runs the steps of a plan. Scans, joins, sorts, groups and windows have files of their own.
 
-use std::{cell::LazyCell, collections::BTreeSet, rc::Rc, time::Duration};
+use std::{borrow::Cow, cell::LazyCell, collections::BTreeSet, rc::Rc, time::Duration};
 
 use sql_functions::FunctionBody;
 use sql_syntax::ast::SetOperator;
@@ -14,7 +14,7 @@ use super::{
 use crate::{
     interruption::RunResult,
     plan::{Combine, Expand, Measurement, Node, NodeKind, Recursive, Rows, Scalar, Subplan},
-    spill::{KeptRows, RowBuffer},
+    spill::{KeptRows, RowBuffer, read_rows},
     system::SystemRelation,
 };
 
@@ -64,7 +64,9 @@ impl Executor<'_> {
                 self.produce([Ok(values)], slots.start, frame, consume)
             }),
             NodeKind::Input { slots } => {
-                self.produce(self.attempts.input.iter().map(Ok), slots.start, frame, consume)
+                let spilled = read_rows(&self.attempts.spilled_input).map(|row| row.map(Cow::Owned));
+                let recent = self.attempts.input.iter().map(|row| Ok(Cow::Borrowed(&row[..])));
+                self.produce(spilled.chain(recent), slots.start, frame, consume)
             }
             NodeKind::Scan(scan) => self.scan(scan, frame, consume),
             NodeKind::System { relation, slots } => {

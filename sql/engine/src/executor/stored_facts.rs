@@ -8,7 +8,7 @@ use sql_types::{Datum, SqlError, SqlState, count_long_work};
 use super::{Executor, prepared_sql::NamedStatement};
 use crate::{
     access::Privilege,
-    binder::updatable_columns,
+    binder::{grouping_keys, updatable_columns},
     interruption::RunResult,
     keys::{prefix_range, storage_prefix},
     large_objects::LargeObject,
@@ -51,6 +51,10 @@ impl StoredFacts for Executor<'_> {
             memory.add(256).map(|()| all.push((oid, object)))
         })?;
         Ok(all)
+    }
+
+    fn grouping_keys(&self, view: &Table) -> Vec<u32> {
+        Vec::from_iter(grouping_keys(self.state, view))
     }
 
     fn prepared_statements(&self) -> Vec<PreparedFacts> {

@@ -131,11 +131,10 @@ impl Executor<'_> {
         rules: &TableRules,
         timing: TriggerTiming,
         change: &ChangedTable,
-        is_wanted: impl Fn(&Trigger) -> bool,
     ) -> RunResult<()> {
         let (table, event) = (&*rules.table, change.event);
         for (position, trigger) in self.triggers_for(table, (timing, false), event, &change.assigned) {
-            if is_wanted(trigger) && self.condition_holds(rules, position, [None; 2])? {
+            if !self.attempts.awaits_input && self.condition_holds(rules, position, [None; 2])? {
                 let transitions = change.rows.clone().map(Datum::array);
                 self.call_trigger(TriggerCall {
                     table,
@@ -215,8 +214,7 @@ impl Executor<'_> {
             rows: Default::default(),
             rights: self.state.rights.clone(),
         };
-        let is_first = self.locals().is_some() || !self.attempts.follows_batch;
-        self.fire_statement(rules, TriggerTiming::Before, &change, |_| is_first)?;
+        self.fire_statement(rules, TriggerTiming::Before, &change)?;
         self.after_triggers.borrow_mut().tables.push(change);
         Ok(())
     }
@@ -336,7 +334,8 @@ impl Executor<'_> {
         let AfterTriggers { tables, mut rows } = self.after_triggers.take();
         let transitions = Vec::from_iter(tables.iter().map(|change| change.rows.clone().map(Datum::array)));
         while let Some((RowEvent { change, trigger, rights }, StoredRow { values, .. })) = rows.pop()? {
-            let rules = rules_of(layout, tables[change].oid)?;
+            let (rules, rights) =
+                (rules_of(layout, tables[change].oid)?, self.state.rights.of_after_trigger(rights));
             let (table, event) = (&*rules.table, tables[change].event);
             let old = (event != TriggerEvent::Insert).then_some(&values[..]);
             let new =
@@ -355,14 +354,10 @@ impl Executor<'_> {
                 self.with_rights(rights, |executor| executor.call_trigger(call))?;
             }
         }
-        let is_last = self.locals().is_some() || !self.attempts.precedes_batch;
         for change in tables.iter().rev().filter(|change| !change.is_partition) {
-            // Each batch of a COPY has transition tables of its own.
-            let is_wanted =
-                |trigger: &Trigger| is_last || (trigger.has_transitions() && !change.rows[1].is_empty());
             let rules = rules_of(layout, change.oid)?;
-            self.with_rights(change.rights.clone(), |executor| {
-                executor.fire_statement(rules, TriggerTiming::After, change, is_wanted)
+            self.with_rights(self.state.rights.of_after_trigger(change.rights.clone()), |executor| {
+                executor.fire_statement(rules, TriggerTiming::After, change)
             })?;
         }
         Ok(())
@@ -383,7 +378,7 @@ impl Executor<'_> {
                     rights: self.state.rights.clone(),
                 };
                 let rules = table_rules(self.state, table.clone())?;
-                self.with_changes(true, || self.fire_statement(&rules, timing, &change, |_| true))?;
+                self.with_changes(true, || self.fire_statement(&rules, timing, &change))?;
             }
         }
         if self.effects.borrow().schema.as_ref().map(|later| later.version)

@@ -112,6 +112,7 @@ impl PartialEq for Call {
         own.name == others.name
             && own.defined_oid() == others.defined_oid()
             && own.arguments == others.arguments
+            && own.collation == others.collation
             && self.arguments == other.arguments
     }
 }

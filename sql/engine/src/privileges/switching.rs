@@ -43,7 +43,7 @@ impl Rights {
                 authors: Vec::new(),
                 ..rights
             };
-        } else if !self.store.authorizer.requires_login() {
+        } else if !self.store.authorizer.restricts(&self.login) {
             (rights.actor, rights.authors) = (Identity::Login.into(), Vec::new());
         }
         rights.authors.iter_mut().chain([&mut rights.actor]).for_each(|actor| actor.has_database = true);
@@ -56,7 +56,7 @@ impl Rights {
         let is_own = match owner {
             _ if self.is_node => false,
             // Whoever may change the database can define such a table.
-            Holder::Unnamed if self.store.authorizer.requires_login() => false,
+            Holder::Unnamed if self.store.authorizer.restricts(&self.login) => false,
             _ if self.is_superuser() => rights.is_superuser(),
             _ => self.all(|actor| actor.name.is_some() && actor.name == rights.role().map(|name| &**name)),
         };
@@ -86,6 +86,23 @@ impl Rights {
         }
         let is_same = (&rights.actor, &rights.authors, work) == (&self.actor, &self.authors, self.work);
         (self.is_node || !is_same).then_some(rights)
+    }
+
+    /// Returns the rights for a trigger with `AFTER`, whose row was changed with the rights `of_change`.
+    ///
+    /// After the action of a foreign key, PostgreSQL runs the trigger as the client. Here it also needs the privileges of the
+    /// table's owner, who could otherwise run any code as the client.
+    pub(crate) fn of_after_trigger(self: &Arc<Rights>, of_change: Arc<Rights>) -> Arc<Rights> {
+        if Arc::ptr_eq(self, &of_change) || self.is_node {
+            return of_change;
+        }
+        let mut rights = Rights { work: of_change.work, ..Rights::clone(self) };
+        for author in of_change.authors.iter().chain([&of_change.actor]) {
+            if *author != rights.actor && !rights.authors.contains(author) {
+                rights.authors.push(author.clone());
+            }
+        }
+        Arc::new(rights)
     }
 
     /// Returns the rights with which an earlier statement has queued a trigger, under the grants that are current now.

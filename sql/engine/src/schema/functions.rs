@@ -1,4 +1,4 @@
-//! The definition of a function or a procedure. Its body is text, whose names are resolved when it runs.
+//! The definition of a function or a procedure. A quoted body is text, whose names are resolved when it runs.
 
 use std::sync::Arc;
 
@@ -40,6 +40,9 @@ pub(crate) struct Function {
     /// The search path at the creation, if the body follows `RETURN` or `BEGIN ATOMIC`. The caller's path does not apply to its names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) body_path: Option<String>,
+    /// The statements of such a body with the objects that they name. It is [written](StoredExpression::written) unless all are queries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) stored_body: Option<StoredExpression>,
     /// Replaces the body of an aggregate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) aggregate: Option<AggregateSteps>,
@@ -184,11 +187,23 @@ impl Function {
 
     /// Returns whether the default of a parameter calls a function of a user. Such calls must not form a cycle.
     pub(crate) fn has_calls_in_defaults(&self, schema: &DatabaseSchema) -> bool {
-        self.objects().any(|oid| schema.functions.contains_key(&oid))
+        self.objects_of_signature().any(|oid| schema.functions.contains_key(&oid))
+    }
+
+    /// Returns the stored body, if it replaces the text.
+    pub(crate) fn printed_body(&self) -> Option<&StoredExpression> {
+        self.stored_body.as_ref().filter(|body| body.written().is_none())
+    }
+
+    /// Lists the OIDs of the other definitions that the function needs.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = u32> {
+        let of_body =
+            self.stored_body.iter().flat_map(StoredExpression::objects).filter(|oid| *oid != self.oid);
+        self.objects_of_signature().chain(of_body)
     }
 
     /// Lists the OIDs of the definitions that the parameters, the result and the steps of an aggregate name.
-    pub(crate) fn objects(&self) -> impl Iterator<Item = u32> {
+    pub(crate) fn objects_of_signature(&self) -> impl Iterator<Item = u32> {
         let types = self
             .parameters
             .iter()
@@ -209,6 +224,16 @@ impl Function {
             .chain(defaults)
             .chain(callees)
     }
+}
+
+/// Returns whether a text in lower case has `name` as a word. With `may_be_qualified`, a word after a dot counts too.
+pub(crate) fn mentions(text: &str, name: &str, may_be_qualified: bool) -> bool {
+    let is_of_name = |character: char| character.is_alphanumeric() || character == '_';
+    text.match_indices(&name.to_lowercase()).any(|(at, found)| {
+        let (before, after) = (&text[..at], &text[at + found.len()..]);
+        let is_qualified = before.trim_end_matches('"').ends_with('.');
+        !before.ends_with(is_of_name) && !after.starts_with(is_of_name) && (may_be_qualified || !is_qualified)
+    })
 }
 
 impl DatabaseSchema {

@@ -140,6 +140,7 @@ fn tables_keep_their_stored_form() {
             }],
             included: Vec::new(),
             predicate: None,
+            follows_collations: false,
             storage: Some(storage(5)),
             comment: None,
         }],

@@ -98,7 +98,7 @@ impl SqlSession {
                     return Err(read_only_error("COPY FROM"));
                 }
                 // A batch without rows checks the permission, and keeps the definition of the table as it is.
-                attempts.precedes_batch = true;
+                attempts.awaits_input = true;
                 let columns = into_rows(self.run_statement(prepared, attempts, false).await?)?.columns;
                 let plan = self.plan(prepared, &mut Attempts::default()).await?;
                 self.show_copy("COPY FROM", plan.action.parts().0.map(|target| target.table.oid));

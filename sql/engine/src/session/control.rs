@@ -183,8 +183,8 @@ impl SqlSession {
     }
 
     /// Does what waits for the commit: deferred checks, changes of roles, `ON COMMIT` and notifications. Adds the new version of a changed
-    /// schema to the transaction, and the check that its advisory locks are still held.
-    async fn prepare_commit(&mut self) -> SqlResult<()> {
+    /// schema to the transaction, and the check that its advisory locks are still held. Adds the roles that it creates to `new_roles`.
+    async fn prepare_commit(&mut self, new_roles: &mut Vec<String>) -> SqlResult<()> {
         if self.running_stream().is_some() {
             Box::pin(self.end_stream(true)).await?;
         }
@@ -192,7 +192,7 @@ impl SqlSession {
             Box::pin(self.run_deferred_checks()).await?;
         }
         if !self.state.role_changes.0.is_empty() {
-            Box::pin(self.apply_role_changes()).await?;
+            Box::pin(self.prepare_role_changes(new_roles)).await?;
         }
         if self.has_temporary_changes() {
             Box::pin(self.run_commit_actions()).await?;
@@ -223,7 +223,8 @@ impl SqlSession {
 
     /// Commits the transaction. With `is_timed`, it must have a fence, and the result is its timestamp.
     pub(super) async fn commit_with(&mut self, is_timed: bool) -> SqlResult<Option<u64>> {
-        let (has_temporary_changes, prepared) = (self.has_temporary_changes(), self.prepare_commit().await);
+        let (has_temporary_changes, mut new_roles) = (self.has_temporary_changes(), Vec::new());
+        let prepared = self.prepare_commit(&mut new_roles).await;
         let prepared =
             if prepared.is_ok() { self.timestamp_fields(is_timed).await } else { prepared.map(|()| None) };
         let open = self.block.as_mut().and_then(|block| block.open.take()).filter(|_| prepared.is_ok());
@@ -269,8 +270,16 @@ impl SqlSession {
         }
         // A repeated transaction must not get the same snapshot again.
         self.seen.lacks_commit |= result.is_err();
-        self.end_block(result.is_ok());
-        result
+        let mut role_result = Ok(());
+        match &result {
+            Ok(_) if self.state.role_changes.0.is_empty() => {}
+            Ok(_) => role_result = Box::pin(self.apply_role_changes()).await,
+            // The grants of a transaction that may be committed need their roles.
+            Err(error) if error.code == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {}
+            Err(_) => Box::pin(self.drop_prepared_roles(new_roles)).await,
+        }
+        self.end_block(result.is_ok() && (role_result.is_ok() || self.has_committed_changes));
+        role_result.and(result)
     }
 
     /// Returns the function that says whether a commit must stop. Timeouts end only its wait for another commit.
@@ -309,6 +318,7 @@ impl SqlSession {
         KeptCursors::retain(&mut self.state.cursors, |cursor| {
             cursor.is_held && (has_committed || cursor.number < block.cursors_at_start)
         });
+        self.free_unused_definitions(has_committed);
         self.count_transaction(has_committed);
         self.transaction_number += 1;
     }

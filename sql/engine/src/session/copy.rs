@@ -1,7 +1,6 @@
 //! Stores the rows of `COPY FROM STDIN`, which arrive in batches.
 //!
-//! Each batch is inserted like the rows of an `INSERT`. But if a second batch follows
-//! and the table is empty, all rows go to a temporary file. At the end they become the table's new storage.
+//! The rows of a single batch are inserted like those of an `INSERT`. With more, the first batch chooses a [`CopyMethod`].
 
 use std::sync::Arc;
 
@@ -16,15 +15,26 @@ use super::{
 };
 use crate::{
     ddl::can_load,
-    executor::{Attempts, CopyStep, Executor},
+    executor::{Attempts, CopyStep},
     keys::definition_key,
-    plan::{Action, Plan},
+    plan::{Action, InsertPlan, NodeKind, Plan, Scalar},
     results::ResultColumn,
     spill::Extent,
 };
 
 /// Number of blocks that one step inserts if the table has got other rows meanwhile.
 const BLOCKS_PER_STEP: usize = 32;
+
+/// Says what happens to the batches of a `COPY`.
+#[derive(Debug)]
+enum CopyMethod {
+    /// The table is empty. The completed rows go to these blocks of a temporary file, which become the table's new storage.
+    Load(Vec<Extent>),
+    /// Triggers, functions or foreign keys could tell batches apart. So the rows wait in these blocks for a single `INSERT`.
+    Whole(Vec<Extent>),
+    /// Each batch is inserted when it arrives.
+    Batches,
+}
 
 /// A running `COPY FROM STDIN`.
 #[derive(Debug)]
@@ -33,10 +43,10 @@ pub struct CopyTarget {
     pub columns: Arc<[ResultColumn]>,
     /// The format of the rows.
     pub options: CopyOptions,
+    /// Number of the rows that are stored. It lacks those that a condition or a trigger has left out.
+    pub row_count: u64,
     statement: PreparedSql,
-    has_begun: bool,
-    /// The blocks with the rows so far, if these go to a file.
-    collected: Option<Vec<Extent>>,
+    method: Option<CopyMethod>,
 }
 
 impl CopyTarget {
@@ -46,8 +56,14 @@ impl CopyTarget {
         options: CopyOptions,
     ) -> CopyTarget {
         statement.columns = Some(columns.clone());
-        CopyTarget { columns, options, statement, has_begun: false, collected: None }
+        CopyTarget { columns, options, row_count: 0, statement, method: None }
     }
+}
+
+/// Returns whether a row may have its parent among the later rows of the same statement.
+fn refers_to_itself(plan: &Plan) -> bool {
+    let mut keys = plan.layout.rules.values().flat_map(|rules| &rules.table.foreign_keys);
+    keys.any(|key| plan.layout.rules.contains_key(&key.parent))
 }
 
 impl SqlSession {
@@ -73,31 +89,55 @@ impl SqlSession {
     ) -> SqlResult<()> {
         let plan = self.plan(&copy.statement, &mut attempts).await?;
         let Action::Insert(insert) = &plan.action else { return Ok(()) };
-        let table = &insert.target.table;
-        if !std::mem::replace(&mut copy.has_begun, true) && !is_last && can_load(&self.state, table) {
+        if copy.method.is_none() && !is_last {
+            copy.method = Some(self.choose_method(&plan, insert, &mut attempts).await?);
+        }
+        match &mut copy.method {
+            Some(CopyMethod::Load(blocks)) => {
+                copy.row_count += attempts.input.len() as u64;
+                let step = CopyStep::Collect(blocks.last().cloned());
+                if let JobOutput::Blocks(new) = self.run_step(Job::Copy(plan.clone(), step), attempts).await?
+                {
+                    blocks.extend(new);
+                }
+                let blocks = if is_last { std::mem::take(blocks) } else { return Ok(()) };
+                return self.store_collected(&plan, insert.target.table.oid, blocks.into()).await;
+            }
+            Some(CopyMethod::Whole(blocks)) if !is_last => {
+                self.supervisor().leave_worker().await?;
+                let new =
+                    self.with_executor(&mut attempts, |executor| executor.spill_input(blocks.last())).await?;
+                blocks.extend(new);
+                return Ok(());
+            }
+            Some(CopyMethod::Whole(blocks)) => attempts.spilled_input = std::mem::take(blocks),
+            Some(CopyMethod::Batches) | None => {}
+        }
+        if let JobOutput::Plan(_, output) = self.run_job(&copy.statement, attempts, false).await? {
+            copy.row_count += output.changed;
+        }
+        Ok(())
+    }
+
+    async fn choose_method(
+        &mut self,
+        plan: &Plan,
+        insert: &InsertPlan,
+        attempts: &mut Attempts,
+    ) -> SqlResult<CopyMethod> {
+        let (table, source) = (&insert.target.table, &insert.source);
+        // A function in a default may read the earlier rows.
+        let is_plain = matches!(source.node.kind, NodeKind::Input { .. })
+            && !source.outputs.iter().any(Scalar::has_call);
+        if is_plain && can_load(&self.state, table) {
             self.supervisor().leave_worker().await?;
-            let is_empty = |executor: &Executor<'_>| executor.is_empty(table);
-            copy.collected = self.with_executor(&mut attempts, is_empty).await?.then(Vec::new);
+            if self.with_executor(attempts, |executor| executor.is_empty(table)).await? {
+                return Ok(CopyMethod::Load(Vec::new()));
+            }
         }
-        let Some(blocks) = &mut copy.collected else {
-            (attempts.follows_batch, attempts.precedes_batch) = (true, !is_last);
-            return if attempts.input.is_empty() && table.triggers.is_empty() {
-                Ok(())
-            } else {
-                self.run_statement(&copy.statement, attempts, false).await.map(drop)
-            };
-        };
-        if let JobOutput::Blocks(new) = self
-            .run_step(Job::Copy(plan.clone(), CopyStep::Collect(blocks.last().cloned())), attempts)
-            .await?
-        {
-            blocks.extend(new);
-        }
-        if is_last {
-            self.store_collected(&plan, table.oid, std::mem::take(blocks).into()).await
-        } else {
-            Ok(())
-        }
+        let has_triggers = plan.layout.rules.values().any(|rules| !rules.table.triggers.is_empty());
+        let is_whole = has_triggers || plan.layout.has_calls || refers_to_itself(plan);
+        Ok(if is_whole { CopyMethod::Whole(Vec::new()) } else { CopyMethod::Batches })
     }
 
     async fn store_collected(
@@ -118,7 +158,7 @@ impl SqlSession {
             }
             self.transaction()?.release_locks(before);
         }
-        for part in blocks.chunks(BLOCKS_PER_STEP) {
+        for part in blocks.chunks(if refers_to_itself(plan) { usize::MAX } else { BLOCKS_PER_STEP }) {
             self.run_step(Job::Copy(plan.clone(), CopyStep::Insert(part.to_vec())), Attempts::default())
                 .await?;
         }

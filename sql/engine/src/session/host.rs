@@ -61,6 +61,12 @@ impl StatementHost<'_> {
                     .map(|()| true)
                     .map_err(|cause| sql_error(cause.into()))
             }
+            Wait::Commits => self
+                .supervisor
+                .wait_for(transaction.reader().barrier())
+                .await?
+                .map(|()| true)
+                .map_err(sql_error),
             Wait::RowLock(key, mode) => {
                 let refused =
                     self.supervisor.wait_for(transaction.lock(&[(key.clone(), *mode)], false)).await?;

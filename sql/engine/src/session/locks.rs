@@ -7,15 +7,16 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kv::{KvError, KvSavepoint, KvTransaction, LockMode};
 use sql_syntax::ast::{QualifiedName, TableLockMode};
-use sql_types::{SqlResult, SqlState};
+use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{SqlSession, StatementOutcome, run::lost_error};
 use crate::{
     executor::{Attempts, Effects},
     interruption::{lock_not_available, sql_error},
-    keys::definition_key,
+    keys::{Users, users_in},
+    privileges::Protected,
     system::SessionState,
-    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables},
+    table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables, locks_of_table},
     variables::Isolation,
 };
 
@@ -118,8 +119,15 @@ impl SqlSession {
             attempts.was_refused = true;
             return Ok(false);
         }
-        if !self.lock(&effects.immediate_locks, false).await?.is_empty() {
-            return Err(lock_not_available("row"));
+        match self.lock(&effects.immediate_locks, false).await?.first().map(|key| users_in(key)) {
+            None => {}
+            Some(Some(Users::TemporaryObjects(oid))) => {
+                let name = Protected::definition(&self.state.schema, oid).map_or("", |found| found.name);
+                let message =
+                    format!("cannot drop {name} because a temporary object of another session depends on it");
+                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
+            }
+            Some(_) => return Err(lock_not_available("row")),
         }
         match self.wait_for_locks(&effects.locks, effects.lock_timeout).await {
             // An interval also has rows that the statement does not change, so no order of the clients could avoid this.
@@ -132,6 +140,14 @@ impl SqlSession {
                 Box::pin(self.wait_for_locks(&effects.deadlock_locks, effects.lock_timeout))
                     .await
                     .map(|()| false)
+            }
+            Err(error)
+                if error.code == SqlState::LOCK_NOT_AVAILABLE
+                    && effects.locks.iter().any(|(key, _)| users_in(key) == Some(Users::Sessions)) =>
+            {
+                let error =
+                    SqlError::new(SqlState::OBJECT_IN_USE, "the database is being accessed by other users");
+                Err(error.with_hint("End their sessions, or use WITH (FORCE)."))
             }
             outcome => outcome.map(|()| true),
         }
@@ -195,9 +211,12 @@ impl SqlSession {
         for name in names {
             // While the statement waits, another table may get the name.
             while let oids @ [_, ..] = &lockable_tables(&self.state, name, mode)?[..] {
-                let keys = Vec::from_iter(oids.iter().map(|oid| (definition_key(database, *oid), mode)));
+                let keys = Vec::from_iter(oids.iter().flat_map(|oid| locks_of_table(database, *oid, mode)));
                 if !self.lock(&keys, waits).await?.is_empty() {
                     return Err(lock_not_available(&format!("relation \"{}\"", name.name)));
+                }
+                for oid in oids.iter().filter(|_| mode == LockMode::AccessExclusive) {
+                    self.mark_as_locked(*oid).await?;
                 }
                 let (transaction, state) = self.transaction_and_state()?;
                 oids.iter().try_for_each(|oid| announce_table_lock(transaction, state, *oid, mode))?;

@@ -7,17 +7,19 @@ use futures_util::future::BoxFuture;
 use sql_syntax::{Dialect, STEPS_PER_TEXT_BYTE, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
 
-use super::SqlSession;
+use super::{SqlSession, schemas::sees};
 use crate::{
     activity::shown_text,
-    binder::bind_statement,
+    binder::{bind_statement, bind_with_literals_of},
     executor::{
         Attempts, CachedPlan, Executor, estimated_memory,
-        prepared_sql::{NamedStatement, ParsedStatement, PreparedSql, undefined_statement},
+        prepared_sql::{LITERAL_SETTINGS, NamedStatement, ParsedStatement, PreparedSql, undefined_statement},
     },
+    interruption::sql_error,
     limits::{QueryMemory, Reservation},
     plan::Plan,
     schema::FIRST_USER_OID,
+    variables::Isolation,
 };
 
 /// Total length of the texts whose statements and plans a session remembers, for clients that name no statements.
@@ -114,6 +116,7 @@ impl SqlSession {
                 declared_types: Some(declared),
                 parameter_types,
                 columns: None,
+                literal_settings: None,
                 memory: None,
             };
             prepared.memory = Some(Arc::new(self.services.memory.keep(prepared.memory_bytes(), 0)?));
@@ -141,6 +144,8 @@ impl SqlSession {
                 }
                 let plan = self.cached_plan(&prepared, &mut Attempts::default()).await?;
                 prepared.parameter_types.clone_from(&plan.parameter_types);
+                prepared.literal_settings =
+                    plan.layout.has_time_literals.then(|| self.literal_settings()).transpose()?;
                 if !matches!(
                     statement,
                     Statement::Declare { .. } | Statement::CopyTo { .. } | Statement::Explain(..)
@@ -178,6 +183,11 @@ impl SqlSession {
     /// Plans a statement. Takes a current snapshot first if the plan shows that a stale one is not allowed.
     async fn cached_plan(&mut self, prepared: &PreparedSql, attempts: &mut Attempts) -> SqlResult<Arc<Plan>> {
         let plan = self.plan_for_snapshot(prepared, attempts).await;
+        if plan.as_ref().is_err_and(|error| self.has_old_schema(error)) {
+            return Err(
+                sql_error(kv::KvError::Conflict).with_detail("The schema has changed since the snapshot.")
+            );
+        }
         if !self.needs_current_snapshot(plan.as_deref().ok()) {
             return plan;
         }
@@ -192,6 +202,11 @@ impl SqlSession {
     ) -> SqlResult<Arc<Plan>> {
         let parsed =
             prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
+        if let Some(settings) = &prepared.literal_settings
+            && *settings != self.literal_settings()?
+        {
+            return Box::pin(self.plan_with_literal_settings(prepared, settings, attempts)).await;
+        }
         let is_current = |(known, types): &&(Arc<CachedPlan>, _)| {
             known.is_current(&self.state, &self.services) && *types == prepared.declared_types
         };
@@ -215,6 +230,45 @@ impl SqlSession {
         );
         *parsed.plan.lock() = Some((known.clone(), prepared.declared_types.clone()));
         Ok(known.plan.clone())
+    }
+
+    fn literal_settings(&self) -> SqlResult<Arc<[String]>> {
+        LITERAL_SETTINGS.iter().map(|name| Ok(self.state.variables.show(name)?.1)).collect()
+    }
+
+    /// Plans a statement whose literals keep the values that they had with other `settings`. Other statements with the same text
+    /// share the cached plan, so this one is not cached.
+    async fn plan_with_literal_settings(
+        &mut self,
+        prepared: &PreparedSql,
+        settings: &[String],
+        attempts: &mut Attempts,
+    ) -> SqlResult<Arc<Plan>> {
+        let mut earlier = self.state.copy();
+        for (name, value) in LITERAL_SETTINGS.iter().zip(settings) {
+            earlier.variables.set_text(name, Some(value), true)?;
+        }
+        let parsed =
+            prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
+        let plan = |executor: &Executor<'_>| {
+            count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
+            let declared = prepared.declared_types.as_deref();
+            let plan = bind_with_literals_of(Some(&earlier), executor.state, &parsed.statement, declared)?;
+            Ok(CachedPlan::new(plan, executor, estimated_memory(parsed.text_bytes) / 2)?.plan)
+        };
+        self.with_executor(attempts, plan).await.map_err(|error| self.state.schema.name_types(error))
+    }
+
+    /// Returns whether a name may be missing only because the transaction's snapshot is older than a schema change.
+    fn has_old_schema(&mut self, error: &SqlError) -> bool {
+        let schema = self.state.schema.clone();
+        matches!(error.code, SqlState::UNDEFINED_COLUMN | SqlState::UNDEFINED_TABLE)
+            && self.state.dialect == Dialect::Postgresql
+            && self.state.variables.isolation() != Isolation::ReadCommitted
+            && self.block().has_results
+            && self
+                .transaction()
+                .is_ok_and(|own| own.latest_reader().is_some_and(|latest| !sees(&latest, &schema)))
     }
 
     /// Remembers a statement under a name. The statement with the empty name is replaced.

@@ -169,6 +169,7 @@ impl SqlSession {
     ) -> SqlResult<JobOutput> {
         let commits = is_last && !self.block().is_explicit;
         let may_retry = commits && !self.block().has_statements;
+        attempts.is_alone = may_retry;
         attempts.may_end_transaction =
             may_retry && matches!(prepared.statement(), Some(Statement::Call(_) | Statement::Do(_)));
         attempts.sequence_values = self.sequence_values.clone();
@@ -262,6 +263,13 @@ impl SqlSession {
                 Work::Read(read) => Job::Read(Box::pin(self.bind_read(read)).await?),
                 Work::Job(job) => job.clone(),
             };
+            if let Job::Plan(plan) = &job
+                && let oids @ [_, ..] = &self.tables_to_lock(plan, attempts.is_alone)?[..]
+                && !Box::pin(self.lock_for_reading(oids.to_vec())).await?
+            {
+                Box::pin(self.refresh()).await?;
+                continue;
+            }
             self.state.deferred_settings.lock().clear();
             self.services.advisory_locks.lock().undo_run(advisory_start);
             let (mut may_take_other_rows, releases) = (matches!(job, Job::Plan(_)), earlier.releases);
@@ -323,6 +331,12 @@ impl SqlSession {
                 #[cfg(test)]
                 Ok(_) if std::mem::take(&mut discards_run) => false,
                 _ if attempts.correct_clock(&effects) => false,
+                _ if !effects.read_tables.is_empty()
+                    && !Box::pin(self.lock_for_reading(effects.read_tables.iter().copied().collect()))
+                        .await? =>
+                {
+                    true
+                }
                 _ if effects.needs_locks() && !self.take_locks(&effects, attempts, &mut earlier).await? => {
                     attempts.has_new_lock.set(true);
                     false
@@ -516,12 +530,17 @@ impl SqlSession {
             self.block().deferred_checks.add(effects.deferred_checks)?;
         }
         self.add_notices(effects.notices);
+        effects.audited.into_iter().for_each(|description| self.state.rights.report_change(description));
         effects
             .notifications
             .into_iter()
             .try_for_each(|notification| self.block().notifications.add(notification))?;
         if let Some(schema) = effects.schema {
             self.state.schema = schema;
+            Box::pin(self.protect_used_definitions()).await?;
+        }
+        for oid in effects.closed_tables {
+            Box::pin(self.mark_as_locked(oid)).await?;
         }
         if let Some(role_changes) = effects.role_changes {
             self.state.role_changes = role_changes;

@@ -29,6 +29,7 @@ impl SqlSession {
             return Err(SqlError::unsupported("DISCARD TEMP inside a transaction block"));
         }
         self.client.clear_private_keys();
+        self.free_all_definitions();
         Arc::make_mut(&mut self.sequence_values).remove_temporary();
         self.temporary_memory.resize(0);
         Ok(())

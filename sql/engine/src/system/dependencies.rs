@@ -11,8 +11,10 @@ use super::{
     },
     schema_rows::{defaults, is_identity},
     session_state::SessionState,
+    stored_rows::StoredFacts,
 };
 use crate::{
+    interruption::RunResult,
     operator_classes::OPERATOR_CLASSES,
     schema::{DatabaseSchema, Domain, Extension, Table, TypeKind, UserType, row_type_of},
     stored_expression::StoredExpression,
@@ -161,10 +163,17 @@ impl Dependencies<'_> {
     }
 }
 
-pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
+pub(super) fn pg_depend(state: &SessionState, facts: &dyn StoredFacts, rows: &mut Rows) -> RunResult<()> {
     let schema = &*state.schema;
     let mut all = Dependencies { schema, rows };
-    schema.tables.values().for_each(|table| all.add_table(table));
+    for table in schema.tables.values() {
+        all.add_table(table);
+        let keys =
+            facts.grouping_keys(table).into_iter().filter_map(|oid| schema.tables.get(&oid)?.primary_key());
+        for oid in keys.filter_map(|key| key.kind.constraint()) {
+            all.add((PG_REWRITE, table.oid, 0), (PG_CONSTRAINT, oid, 0), "n");
+        }
+    }
     for (oid, table, position) in defaults(schema) {
         all.add_columns((PG_ATTRDEF, oid, 0), table.oid, [position], "a");
         all.add_uses((PG_ATTRDEF, oid, 0), table.columns[position].default.objects());
@@ -187,4 +196,5 @@ pub(super) fn pg_depend(state: &SessionState, rows: &mut Rows) {
     for namespace in schema.namespaces.values() {
         namespace.extensions.iter().for_each(|found| all.add_extension(found, namespace.oid));
     }
+    Ok(())
 }

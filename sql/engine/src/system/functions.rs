@@ -14,7 +14,7 @@ use super::{
     partitions,
     privilege_functions::{has_column_privilege, has_privilege, has_role},
     roles::{grant_rows, initial_grants, role_name},
-    routines::{arguments_text, definition_text, result_text},
+    routines::{arguments_text, body_text, definition_text, result_text},
     session_state::SessionState,
     sessions::{blocking_process_ids, signal},
     triggers::{all_triggers, trigger_text},
@@ -199,11 +199,10 @@ pub(crate) static FUNCTIONS: &[SystemFunction] = functions! {
     pg_get_ruledef(OID) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_ruledef(OID, BOOL) -> TEXT = |_, _| Ok(Datum::Null);
     pg_get_statisticsobjdef_columns(OID) -> TEXT = |_, _| Ok(Datum::Null);
-    // The body of each function is a text.
-    pg_get_function_sqlbody(OID) -> TEXT = |_, _| Ok(Datum::Null);
 
     pg_get_triggerdef(OID) -> TEXT = trigger_definition;
     pg_get_triggerdef(OID, BOOL) -> TEXT = trigger_definition;
+    pg_get_function_sqlbody(OID) -> TEXT = |state, values| describe(state, values, |own| body_text(state, own).into());
     pg_get_functiondef(OID) -> TEXT = |state, values| describe(state, values, |own| definition_text(state, own).into());
     pg_get_function_arguments(OID) -> TEXT = |state, values| describe(state, values, |own| arguments_text(state, own, true).into());
     pg_get_function_identity_arguments(OID) -> TEXT =

@@ -93,15 +93,26 @@ pub(super) fn add_to_pg_proc(state: &SessionState, rows: &mut Rows) {
                 }),
             )
             .set("proargdefaults", (!defaults.is_empty()).then(|| defaults.join(", ")))
-            .set("prosrc", function.body.as_str())
+            .set("prosrc", if function.printed_body().is_some() { "" } else { function.body.as_str() })
+            .set("prosqlbody", body_text(state, function))
             .set("proconfig", (!settings.is_empty()).then(|| Datum::array(settings)));
     }
 }
 
-/// Lists the variables that a function sets. The catalog shows a body after `RETURN` as text, so a dump needs its search path too.
+/// Spells a body that is stored without names, as `pg_get_function_sqlbody` does.
+pub(super) fn body_text(state: &SessionState, function: &Function) -> Option<String> {
+    let statements = state.expression_text(&Table::default(), function.printed_body()?, false);
+    Some(format!("BEGIN ATOMIC\n {statements}END"))
+}
+
+/// Lists the variables that a function sets. If a body after `BEGIN ATOMIC` is shown as text, a dump needs its search path too.
 fn shown_settings(function: &Function) -> impl Iterator<Item = (&str, &str)> {
     let own = function.settings.iter().map(|(name, value)| (&**name, &**value));
-    let path = function.body_path.as_deref().map(|path| ("search_path", path));
+    let path = function
+        .body_path
+        .as_deref()
+        .filter(|_| function.printed_body().is_none())
+        .map(|path| ("search_path", path));
     own.filter(move |(name, _)| path.is_none() || *name != "search_path").chain(path)
 }
 
@@ -202,6 +213,9 @@ pub(super) fn definition_text(state: &SessionState, function: &Function) -> Stri
             quote_identifier(name),
             Vec::from_iter(values.iter().map(|own| quote_literal(own))).join(", ")
         );
+    }
+    if let Some(body) = body_text(state, function) {
+        return format!("{text}{body}\n");
     }
     let mut quote = format!("${noun}");
     while function.body.contains(&quote) {

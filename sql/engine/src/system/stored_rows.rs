@@ -31,6 +31,9 @@ pub(crate) trait StoredFacts {
     fn large_objects(&self) -> RunResult<Vec<(u32, LargeObject)>>;
 
     fn prepared_statements(&self) -> Vec<PreparedFacts>;
+
+    /// Returns the OIDs of the tables whose primary keys the `GROUP BY` of a view relies on.
+    fn grouping_keys(&self, view: &Table) -> Vec<u32>;
 }
 
 /// Describes a prepared statement of the session that has a name.

@@ -76,7 +76,9 @@ async fn code_gets_the_privileges_of_its_caller_and_in_a_cascade_those_that_both
                 let case = format!("{definition}, owners {owners:?}, client {client}: {attempt}");
                 let directly = permits(&mut session, "UPDATE child SET p = DEFAULT", attempt).await;
                 assert_eq!(directly, client == "admin", "{case}");
-                let expected = owners == ["admin"; 2] && (client == "admin" || PRIVILEGED.contains(&attempt));
+                // As in PostgreSQL, the triggers that run after a cascade are the client's again.
+                let gets_owner = PRIVILEGED.contains(&attempt) && !definition.contains("AFTER");
+                let expected = owners == ["admin"; 2] && (client == "admin" || gets_owner);
                 assert_eq!(permits(&mut session, "DELETE FROM parent", attempt).await, expected, "{case}");
             }
         }
@@ -146,8 +148,10 @@ async fn a_client_cannot_choose_the_tables_of_code_that_runs_as_an_owner() {
     for trigger in TRIGGERS {
         let (setup, mut admin) = with_code(trigger, ["admin"; 2]).await;
         let text = "CREATE TEMP TABLE t (a int); SET test.attempt = 'INSERT INTO t (a) VALUES (7)'; DELETE FROM parent";
-        run(&mut setup.log_in("bob").await, text).await;
-        assert_eq!(ask(&mut admin, "SELECT a FROM t").await, "7", "{trigger}");
+        // A trigger that runs after the cascade is the client's own work.
+        let expected = if trigger.contains("AFTER") { "DELETE 1" } else { "0A000" };
+        assert_eq!(ask(&mut setup.log_in("bob").await, text).await, expected, "{trigger}");
+        assert_eq!(ask(&mut admin, "SELECT count(*) FROM t").await, "0", "{trigger}");
     }
 }
 

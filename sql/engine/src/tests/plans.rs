@@ -70,6 +70,26 @@ async fn conditions_use_the_indexes_that_fit() {
 }
 
 #[tokio::test]
+async fn a_forced_index_must_exist_and_have_the_rows_of_the_query() {
+    let engine = TestEngine::new(Settings::default());
+    let mut session = engine.googlesql_session().await;
+    run(&mut session, "CREATE TABLE T (k INT64, v INT64) PRIMARY KEY (k)").await;
+    run(&mut session, "CREATE NULL_FILTERED INDEX ByV ON T (v)").await;
+    run(&mut session, "INSERT T (k, v) VALUES (1, 10), (2, NULL)").await;
+    for (query, expected) in [
+        ("SELECT k FROM T@{FORCE_INDEX=Missing}", "42601"),
+        ("SELECT k FROM T@{FORCE_INDEX=ByV}", "42601"),
+        ("SELECT v FROM T@{FORCE_INDEX=ByV} WHERE k = 2", "42601"),
+        ("SELECT k FROM T@{GROUPBY_SCAN_OPTIMIZATION=TRUE, FORCE_INDEX=`byv`} AS a WHERE a.v > 0", "1"),
+        ("SELECT a.k FROM T AS a JOIN T@{FORCE_INDEX=ByV} AS b USING (v)", "1"),
+        ("SELECT k FROM (SELECT * FROM T@{FORCE_INDEX=ByV}) WHERE v IS NOT NULL", "1"),
+        ("SELECT k FROM T@{FORCE_INDEX=_BASE_TABLE}", "1,2"),
+    ] {
+        assert_eq!(ask(&mut session, query).await, expected, "{query}");
+    }
+}
+
+#[tokio::test]
 async fn indexes_give_order_in_both_directions() {
     assert_plans(&[
         ("SELECT * FROM a ORDER BY id LIMIT 1", "Seq"),

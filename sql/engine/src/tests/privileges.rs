@@ -403,7 +403,10 @@ async fn only_a_security_definer_gives_privileges_and_its_caller_cannot_choose_i
     .await;
     assert_eq!(ask(&mut ann, "SELECT f()").await, DENIED);
     run(&mut admin, "ALTER FUNCTION f SECURITY DEFINER").await;
+    assert_eq!(ask(&mut ann, "SELECT f(), current_user").await, "admin0|ann");
     run(&mut ann, "CREATE TEMP TABLE t AS SELECT 1; SET search_path = pg_temp, public").await;
+    assert_eq!(ask(&mut ann, "SELECT f()").await, "0A000");
+    run(&mut admin, "ALTER FUNCTION f SET search_path = public, pg_temp").await;
     assert_eq!(ask(&mut ann, "SELECT f(), current_user").await, "admin0|ann");
     run(&mut admin, "REVOKE EXECUTE ON FUNCTION f FROM PUBLIC").await;
     for statement in [

@@ -112,7 +112,8 @@ async fn a_database_is_not_dropped_while_a_transaction_writes_a_large_object() {
     let mut writer = connect(&engine, "d").await.unwrap();
     run(&mut writer, "BEGIN; SELECT lo_from_bytea(0, 'abc')").await.unwrap();
     let outcome =
-        super::concurrency::after_waiting(&mut admin, "DROP DATABASE d", &mut writer, "COMMIT").await;
+        super::concurrency::after_waiting(&mut admin, "DROP DATABASE d WITH (FORCE)", &mut writer, "COMMIT")
+            .await;
     assert_eq!(outcome, "DROP DATABASE");
 }
 
@@ -127,7 +128,7 @@ async fn a_database_that_is_created_again_is_another_one() {
     assert_eq!(run(&mut old, "DROP DATABASE d").await, Err(SqlState::OBJECT_IN_USE));
     assert_eq!(run(&mut old, "DROP DATABASE postgres").await, Err(SqlState::FEATURE_NOT_SUPPORTED));
 
-    run(&mut admin, "DROP DATABASE d").await.unwrap();
+    run(&mut admin, "DROP DATABASE d WITH (FORCE)").await.unwrap();
     assert_eq!(connect(&engine, "d").await.err().unwrap().code, SqlState::INVALID_CATALOG_NAME);
     run(&mut admin, "CREATE DATABASE d").await.unwrap();
     assert_eq!(run(&mut old, "TABLE t").await, Err(SqlState::INVALID_CATALOG_NAME));

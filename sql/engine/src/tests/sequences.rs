@@ -60,3 +60,18 @@ async fn nodes_give_their_numbers_in_order_unless_the_sequence_has_a_cache() {
         assert_eq!(numbers.join(" "), expected);
     }
 }
+
+#[tokio::test]
+async fn an_old_snapshot_gets_no_number_below_one_that_another_node_has_given_or_set() {
+    for (other, least) in [("SELECT nextval('s')", 34), ("SELECT setval('s', 1000)", 1001)] {
+        let (mut engine, mut first, _) = two_sessions().await;
+        engine.engine.sequences = Default::default();
+        let mut second = engine.session().await;
+        run(&mut first, "CREATE SEQUENCE s").await;
+        run(&mut first, "SELECT nextval('s')").await;
+        run(&mut first, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM t").await;
+        run(&mut second, other).await;
+        let number: i64 = ask(&mut first, "SELECT nextval('s')").await.parse().unwrap();
+        assert!(number >= least, "{number} after {other}");
+    }
+}

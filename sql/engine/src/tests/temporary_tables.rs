@@ -24,11 +24,11 @@ async fn a_session_with_temporary_objects_follows_the_schema_changes_of_others()
         ("ALTER TABLE t RENAME n TO m", "10"),
         ("ALTER TABLE t ALTER m TYPE text", "42804"),
         ("ALTER TABLE t DROP m", "42703"),
-        ("DROP TABLE t; CREATE TABLE t (id int, n int)", "42P01"),
     ] {
         run(&mut b, change).await;
         assert_eq!(ask(&mut a, "TABLE v").await, expected, "{change}");
     }
+    assert_eq!(ask(&mut b, "DROP TABLE t").await, "2BP01");
     assert_eq!(
         ask(&mut a, "CREATE TEMP SEQUENCE q; ALTER TABLE u ALTER a SET DEFAULT nextval('q')").await,
         "0A000"

@@ -295,3 +295,83 @@ SELECT s FROM letters ORDER BY 1::int, s DESC;
 > A
 > a
 > a
+
+-- Case follows the collation.
+SELECT lower('IRMAK' COLLATE "tr-x-icu"), upper('istanbul' COLLATE "tr-x-icu"), upper('fuß' COLLATE "de-x-icu"), lower('É' COLLATE "C");
+> [lower text, upper text, upper text, lower text]
+> ırmak|İSTANBUL|FUSS|É
+SELECT 'IRMAK' COLLATE "tr-x-icu" ILIKE 'ırmak', 'É' COLLATE "C" ILIKE 'é', initcap('izmir ırmak' COLLATE "tr-x-icu"), initcap('élan vital' COLLATE "C");
+> [?column? bool, ?column? bool, initcap text, initcap text]
+> t|f|İzmir Irmak|éLan Vital
+SELECT 'é' COLLATE "C" ~ '^[[:alpha:]]$', 'é' COLLATE "de-x-icu" ~ '^[[:alpha:]]$', 'É' COLLATE "C" ~* 'é', 'É' COLLATE "de-x-icu" ~* 'é';
+> [?column? bool, ?column? bool, ?column? bool, ?column? bool]
+> f|t|f|t
+CREATE TABLE river (s text COLLATE "tr-x-icu");
+> CREATE TABLE
+CREATE UNIQUE INDEX ON river (lower(s));
+> CREATE INDEX
+INSERT INTO river VALUES ('ırmak');
+> INSERT 0 1
+INSERT INTO river VALUES ('IRMAK');
+> ERROR 23505
+SELECT s FROM river WHERE lower(s) = lower('IRMAK' COLLATE "tr-x-icu");
+> [s text]
+> ırmak
+CREATE TABLE account (s text COLLATE "C" CHECK (s ~ '^[[:alnum:]]+$'));
+> CREATE TABLE
+INSERT INTO account VALUES ('admin');
+> INSERT 0 1
+INSERT INTO account VALUES ('аdmin');
+> ERROR 23514
+
+-- Functions keep the collations of their arguments and of their rows.
+CREATE TABLE fruit (id int PRIMARY KEY, name text COLLATE "de-x-icu");
+> CREATE TABLE
+INSERT INTO fruit VALUES (1, 'Zitrone'), (2, 'äpfel'), (3, 'birne');
+> INSERT 0 3
+CREATE FUNCTION all_fruit() RETURNS SETOF fruit LANGUAGE plpgsql AS 'BEGIN RETURN QUERY SELECT * FROM fruit; END';
+> CREATE FUNCTION
+SELECT name FROM all_fruit() ORDER BY name;
+> [name text]
+> äpfel
+> birne
+> Zitrone
+SELECT max(name) FROM all_fruit();
+> [max text]
+> Zitrone
+SELECT name FROM jsonb_populate_recordset(NULL::fruit, '[{"name": "Zitrone"}, {"name": "äpfel"}]') ORDER BY name;
+> [name text]
+> äpfel
+> Zitrone
+CREATE FUNCTION precedes(a text, b text) RETURNS boolean LANGUAGE plpgsql AS 'BEGIN RETURN a < b; END';
+> CREATE FUNCTION
+SELECT name, precedes(name, 'c'), precedes(name COLLATE "C", 'c') FROM fruit ORDER BY id;
+> [name text, precedes bool, precedes bool]
+> Zitrone|f|t
+> äpfel|t|f
+> birne|t|t
+CREATE TYPE label AS (word text COLLATE "de-x-icu");
+> CREATE TYPE
+SELECT (ROW('äpfel')::label).word < 'birne';
+> [?column? bool]
+> t
+
+-- What uses a collation depends on it.
+CREATE SCHEMA orders;
+> CREATE SCHEMA
+CREATE COLLATION orders.german (provider = icu, locale = 'de-DE');
+> CREATE COLLATION
+CREATE TABLE guest (id int, s text COLLATE orders.german);
+> CREATE TABLE
+CREATE VIEW first_word AS SELECT min(name COLLATE orders.german) FROM fruit;
+> CREATE VIEW
+DROP SCHEMA orders;
+> ERROR 2BP01
+DROP COLLATION orders.german;
+> ERROR 2BP01
+DROP COLLATION orders.german CASCADE;
+> DROP COLLATION
+SELECT * FROM guest;
+> [id int4]
+SELECT * FROM first_word;
+> ERROR 42P01

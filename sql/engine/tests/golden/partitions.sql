@@ -172,3 +172,94 @@ DROP TABLE words;
 SELECT to_regclass('some_words');
 > [to_regclass regclass]
 > NULL
+
+-- Numbers get the partitions that they get in PostgreSQL, so that a dump loads.
+CREATE TABLE by_amount (amount numeric, weight float8, share float4) PARTITION BY HASH (amount, weight, share);
+> CREATE TABLE
+CREATE TABLE by_amount_0 PARTITION OF by_amount FOR VALUES WITH (MODULUS 3, REMAINDER 0);
+> CREATE TABLE
+CREATE TABLE by_amount_1 PARTITION OF by_amount FOR VALUES WITH (MODULUS 3, REMAINDER 1);
+> CREATE TABLE
+CREATE TABLE by_amount_2 PARTITION OF by_amount FOR VALUES WITH (MODULUS 3, REMAINDER 2);
+> CREATE TABLE
+INSERT INTO by_amount (amount) SELECT unnest('{0,0.00,1,1.50,1.5,-1.5,0.0001,0.00001,10000,12345678.9,1e40,NaN,Infinity}'::numeric[]);
+> INSERT 0 13
+INSERT INTO by_amount (weight) SELECT unnest('{0,-0,1,-2.5,1e100,NaN,-Infinity}'::float8[]);
+> INSERT 0 7
+INSERT INTO by_amount (share) SELECT unnest('{0,0.1,3,-7,NaN}'::float4[]);
+> INSERT 0 5
+SELECT tableoid::regclass::text AS part, * FROM by_amount;
+> [part text, amount numeric, weight float8, share float4]
+> by_amount_0|-1.5|NULL|NULL
+> by_amount_0|0.00001|NULL|NULL
+> by_amount_0|1.50|NULL|NULL
+> by_amount_0|1.5|NULL|NULL
+> by_amount_0|10000000000000000000000000000000000000000|NULL|NULL
+> by_amount_0|12345678.9|NULL|NULL
+> by_amount_0|Infinity|NULL|NULL
+> by_amount_0|NULL|-0|NULL
+> by_amount_0|NULL|-2.5|NULL
+> by_amount_0|NULL|0|NULL
+> by_amount_0|NULL|1e+100|NULL
+> by_amount_0|NULL|NULL|0
+> by_amount_0|NaN|NULL|NULL
+> by_amount_1|1|NULL|NULL
+> by_amount_1|NULL|-Infinity|NULL
+> by_amount_1|NULL|1|NULL
+> by_amount_1|NULL|NULL|-7
+> by_amount_1|NULL|NULL|NaN
+> by_amount_1|NULL|NaN|NULL
+> by_amount_2|0.0001|NULL|NULL
+> by_amount_2|0.00|NULL|NULL
+> by_amount_2|0|NULL|NULL
+> by_amount_2|10000|NULL|NULL
+> by_amount_2|NULL|NULL|0.1
+> by_amount_2|NULL|NULL|3
+SELECT amount FROM by_amount WHERE amount = 1.500 AND weight IS NULL AND share IS NULL;
+> [amount numeric]
+> 1.5
+> 1.50
+
+-- A view of a partitioned table is updatable.
+CREATE TABLE reading (day int PRIMARY KEY, value text DEFAULT 'none') PARTITION BY RANGE (day);
+> CREATE TABLE
+CREATE VIEW early_readings AS SELECT value AS v, day FROM reading WHERE day < 15;
+> CREATE VIEW
+DELETE FROM early_readings;
+> DELETE 0
+INSERT INTO early_readings VALUES ('a', 1);
+> ERROR 23514
+CREATE TABLE reading_1 PARTITION OF reading FOR VALUES FROM (0) TO (10);
+> CREATE TABLE
+CREATE TABLE reading_2 PARTITION OF reading FOR VALUES FROM (10) TO (20);
+> CREATE TABLE
+INSERT INTO early_readings VALUES ('a', 1), (DEFAULT, 2), ('c', 11), ('d', 17) RETURNING *;
+> [v text, day int4]
+> a|1
+> c|11
+> d|17
+> none|2
+INSERT INTO early_readings VALUES ('b', 2) ON CONFLICT (day) DO UPDATE SET v = excluded.v RETURNING *;
+> [v text, day int4]
+> b|2
+UPDATE early_readings SET day = 12 WHERE v = 'a' RETURNING *;
+> [v text, day int4]
+> a|12
+UPDATE early_readings SET v = upper(v);
+> UPDATE 3
+DELETE FROM early_readings WHERE day > 11 RETURNING v;
+> [v text]
+> A
+SELECT tableoid::regclass::text AS part, * FROM reading;
+> [part text, day int4, value text]
+> reading_1|2|B
+> reading_2|11|C
+> reading_2|17|d
+CREATE VIEW both_readings AS TABLE reading_1 UNION ALL TABLE reading_2;
+> CREATE VIEW
+DELETE FROM both_readings;
+> ERROR 55000
+SELECT table_name::text, is_updatable::text FROM information_schema.views WHERE table_name LIKE '%readings';
+> [table_name text, is_updatable text]
+> both_readings|NO
+> early_readings|YES

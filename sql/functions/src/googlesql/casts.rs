@@ -27,6 +27,7 @@ pub fn cast_function(from: SqlType, to: SqlType) -> Option<ResolvedFunction> {
         is_immutable: true,
         is_cheap: true,
         spreads_last: false,
+        collation: Default::default(),
         columns: Vec::new(),
         body: FunctionBody::Scalar(body(from, to)?),
     })

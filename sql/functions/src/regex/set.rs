@@ -1,5 +1,6 @@
 //! Holds the characters that one position of a regular expression accepts.
 
+use crate::regex::syntax::Flags;
 use crate::text::characters::{CharacterClass, case_sources};
 
 /// Stands for the characters of a class, or for all others.
@@ -24,6 +25,7 @@ pub(crate) struct CharacterSet {
     /// Holds each class once, so a test takes a bounded time.
     classes: Vec<ClassItem>,
     ignores_case: bool,
+    knows_only_ascii: bool,
     is_negated: bool,
 }
 
@@ -34,6 +36,10 @@ impl CharacterSet {
     }
 
     pub(crate) fn contains(&self, character: char) -> bool {
+        if self.knows_only_ascii && !character.is_ascii() {
+            return (self.is_listed(character) || self.classes.iter().any(|class| class.is_negated))
+                != self.is_negated;
+        }
         let is_included = self.is_listed(character)
             || self.classes.iter().any(|class| class.contains(character))
             || (self.ignores_case && case_sources(character).any(|source| self.is_listed(source)));
@@ -59,8 +65,8 @@ impl CharacterSet {
         }
     }
 
-    pub(crate) fn complete(&mut self, ignores_case: bool) {
-        self.ignores_case = ignores_case;
+    pub(crate) fn complete(&mut self, Flags { ignores_case, knows_only_ascii, .. }: Flags) {
+        (self.ignores_case, self.knows_only_ascii) = (ignores_case, knows_only_ascii);
         for item in &mut self.classes {
             if ignores_case && matches!(item.class, CharacterClass::Lower | CharacterClass::Upper) {
                 item.class = CharacterClass::Alpha;

@@ -17,6 +17,8 @@ const MAX_DEPTH: usize = 50;
 pub(crate) struct Flags {
     pub(crate) is_global: bool,
     pub(crate) ignores_case: bool,
+    /// `true` if characters beyond ASCII have neither a class nor a case. No letter selects this.
+    pub(crate) knows_only_ascii: bool,
     ignores_spaces: bool,
     is_literal: bool,
     stops_at_newline: bool,
@@ -254,7 +256,7 @@ impl<'a> Parser<'a> {
     }
 
     fn add_set(&mut self, mut set: CharacterSet) -> Node {
-        set.complete(self.flags.ignores_case);
+        set.complete(self.flags);
         self.result.sets.push(set);
         Node::Set(self.result.sets.len() - 1)
     }

@@ -2,7 +2,7 @@
 //!
 //! The values are those of PostgreSQL on a little-endian machine. It uses a variant of Bob Jenkins's hash `lookup3`.
 
-use sql_types::{Datum, SqlError, SqlResult, SqlType};
+use sql_types::{Datum, SqlError, SqlResult, SqlType, write_binary};
 
 use crate::call::FunctionCall;
 use crate::signature::{Declared::Any, INT4, INT8, Signatures, TEXT};
@@ -28,7 +28,7 @@ fn partition_remainder(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let mut row_hash = 0_u64;
     for (value, sql_type) in call.values.iter().zip(call.types).skip(1).filter(|(value, _)| !value.is_null())
     {
-        let own = hash(&hashed_bytes(value, *sql_type)?, PARTITION_SEED);
+        let own = partition_hash(value, *sql_type)?;
         row_hash ^=
             own.wrapping_add(0x49a0_f4dd_15e5_a8e3).wrapping_add(row_hash << 54).wrapping_add(row_hash >> 7);
     }
@@ -36,6 +36,33 @@ fn partition_remainder(call: &FunctionCall<'_>) -> SqlResult<Datum> {
         .checked_rem(call.optional_int(0).unwrap_or(0).unsigned_abs())
         .ok_or_else(SqlError::division_by_zero)?;
     Ok(Datum::Int(remainder.cast_signed()))
+}
+
+/// Returns the hash of one value. Equal numbers have one hash, whatever their scale or the sign of their zero.
+fn partition_hash(value: &Datum, sql_type: SqlType) -> SqlResult<u64> {
+    Ok(match value {
+        Datum::Float(number) if *number == 0.0 => PARTITION_SEED,
+        Datum::Float(number) if number.is_nan() => hash(&f64::NAN.to_le_bytes(), PARTITION_SEED),
+        Datum::Float(number) => hash(&number.to_le_bytes(), PARTITION_SEED),
+        Datum::Numeric(_) => numeric_hash(value, sql_type),
+        _ => hash(&hashed_bytes(value, sql_type)?, PARTITION_SEED),
+    })
+}
+
+/// Hashes the digits and the weight of a number's binary form, which has no zeros at either end.
+fn numeric_hash(value: &Datum, sql_type: SqlType) -> u64 {
+    let mut binary = Vec::new();
+    write_binary(value, sql_type, &mut binary);
+    let words = Vec::from_iter(binary.as_chunks().0.iter().map(|word| i16::from_be_bytes(*word)));
+    match words[..] {
+        // Only the signs of NaN and of the infinities have the highest bit.
+        [_, _, sign, ..] if sign < 0 => PARTITION_SEED,
+        [_, weight, _, _, ref digits @ ..] if !digits.is_empty() => {
+            let bytes = Vec::from_iter(digits.iter().flat_map(|digit| digit.to_le_bytes()));
+            hash(&bytes, PARTITION_SEED) ^ i64::from(weight).cast_unsigned()
+        }
+        _ => PARTITION_SEED - 1,
+    }
 }
 
 fn hashed_bytes(value: &Datum, sql_type: SqlType) -> SqlResult<Vec<u8>> {

@@ -3,9 +3,9 @@
 use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
 
 use crate::call::FunctionCall;
+use crate::collation::CaseRules;
 use crate::limits::checked_text;
 use crate::signature::{BOOL, BYTEA, Signatures, TEXT};
-use crate::text::strings::lower;
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("~~", &[TEXT, TEXT], BOOL, |call| {
@@ -27,11 +27,11 @@ pub(crate) fn like_text(text: &str, pattern: &str, is_equal: impl Fn(&u8, &u8) -
 }
 
 pub(crate) fn like_without_case(call: &FunctionCall<'_>) -> SqlResult<bool> {
-    let (text, pattern) = (call.text(0)?, call.text(1)?);
-    if (text.is_ascii() && pattern.is_ascii()) || call.environment.has_c_locale() {
+    let (text, pattern, rules) = (call.text(0)?, call.text(1)?, call.case_rules());
+    if (text.is_ascii() && pattern.is_ascii() && rules.keeps_ascii()) || rules == CaseRules::Ascii {
         return like_text(text, pattern, u8::eq_ignore_ascii_case);
     }
-    like_text(&lower(text)?, &lower(pattern)?, u8::eq)
+    like_text(&rules.change(text, false)?, &rules.change(pattern, false)?, u8::eq)
 }
 
 pub(crate) fn like_bytes(call: &FunctionCall<'_>) -> SqlResult<bool> {

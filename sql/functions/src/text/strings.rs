@@ -6,12 +6,12 @@ use std::ops::Range;
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, cast, check_value_size, count_steps};
 
 use crate::call::FunctionCall;
+use crate::collation::CaseRules;
 use crate::errors::invalid_parameter;
-use crate::limits::{append, checked_text};
+use crate::limits::append;
 use crate::numbers::integers::fit;
 use crate::signature::Declared::AnyNonArray;
 use crate::signature::{BOOL, INT4, Signatures, TEXT};
-use crate::text::characters::{CharacterClass, to_lower, to_upper};
 
 pub(crate) fn declare(table: &mut Signatures) {
     table.scalar("||", &[TEXT, TEXT], TEXT, |call| join(&[call.text(0)?, call.text(1)?]));
@@ -22,19 +22,7 @@ pub(crate) fn declare(table: &mut Signatures) {
     }
     table.scalar("octet_length", &[TEXT], INT4, |call| Ok(Datum::Int(call.text(0)?.len() as i64)));
     table.scalar("bit_length", &[TEXT], INT4, |call| fit(Some(call.text(0)?.len() as i64 * 8), call.result));
-    table.scalar("lower", &[TEXT], TEXT, |call| {
-        let text = call.text(0)?;
-        checked_text(if call.environment.has_c_locale() { text.to_ascii_lowercase() } else { lower(text)? })
-    });
-    table.scalar("upper", &[TEXT], TEXT, |call| {
-        let text = call.text(0)?;
-        checked_text(if text.is_ascii() || call.environment.has_c_locale() {
-            text.to_ascii_uppercase()
-        } else {
-            change_case(text, to_upper)?
-        })
-    });
-    table.scalar("initcap", &[TEXT], TEXT, capitalize_words);
+    super::case::declare(table);
     for parameters in [&[TEXT, INT4][..], &[TEXT, INT4, INT4]] {
         table.scalar("substring", parameters, TEXT, substring);
         table.scalar("substr", parameters, TEXT, substring);
@@ -107,22 +95,8 @@ fn concatenate_casts(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     join(&[text(0)?.as_str().unwrap_or_default(), text(1)?.as_str().unwrap_or_default()])
 }
 
-fn change_case(text: &str, mut change: impl FnMut(char) -> char) -> SqlResult<String> {
-    text.chars().map(|character| count_steps(2).map(|()| change(character))).collect()
-}
-
 pub(crate) fn lower(text: &str) -> SqlResult<String> {
-    if text.is_ascii() { Ok(text.to_ascii_lowercase()) } else { change_case(text, to_lower) }
-}
-
-fn capitalize_words(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    let mut is_in_word = false;
-    let convert = |letter: char| {
-        let converted = if is_in_word { to_lower(letter) } else { to_upper(letter) };
-        is_in_word = CharacterClass::Alnum.contains(letter);
-        converted
-    };
-    checked_text(change_case(call.text(0)?, convert)?)
+    CaseRules::Simple.change(text, false)
 }
 
 pub(crate) fn negative_length() -> SqlError {

@@ -373,6 +373,8 @@ pub enum FromItem {
     Table {
         name: QualifiedName,
         alias: Option<TableAlias>,
+        /// The name in GoogleSQL's hint `FORCE_INDEX`.
+        forced_index: Option<Box<str>>,
     },
     Subquery {
         query: Box<Query>,

@@ -20,6 +20,8 @@ pub enum SchemaStatement {
     DropDatabase {
         name: String,
         if_exists: bool,
+        /// `true` if connected sessions are no obstacle.
+        is_forced: bool,
     },
     /// `ALTER DATABASE` of Spanner. An option without a value gets its default.
     SetDatabaseOptions {
@@ -126,6 +128,7 @@ pub enum SchemaStatement {
     DropCollation {
         names: Vec<QualifiedName>,
         if_exists: bool,
+        cascade: bool,
     },
     DropExtension {
         names: Vec<String>,

@@ -86,6 +86,7 @@ pub enum Statement {
         table: QualifiedName,
         columns: Vec<String>,
         options: CopyOptions,
+        filter: Option<Box<Expr>>,
     },
     /// `COPY .. TO STDOUT`. A table becomes the query `SELECT columns FROM table`.
     CopyTo {
@@ -227,7 +228,7 @@ pub enum DiscardTarget {
 }
 
 /// The options of `COPY`, checked and with the defaults of the format filled in.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CopyOptions {
     pub format: CopyFormat,
     pub delimiter: u8,
@@ -235,10 +236,39 @@ pub struct CopyOptions {
     pub header: bool,
     pub quote: u8,
     pub escape: u8,
+    /// `true` if the header must have the names of the columns.
+    pub matches_header: bool,
+    /// `None` stands for UTF-8.
+    pub charset: Option<sql_types::Charset>,
+    /// The options `FORCE_…`, each with its columns. No columns stand for all.
+    pub forced: Vec<(CopyForce, Vec<String>)>,
 }
 
+/// An option of `COPY` that changes how some columns of CSV are quoted or read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyForce {
+    /// Each value except NULL gets quotes.
+    Quote,
+    /// The text for NULL is a value, also without quotes.
+    NotNull,
+    /// The text for NULL is NULL, also with quotes.
+    Null,
+}
+
+impl CopyForce {
+    /// Returns the name of the option.
+    pub fn name(self) -> &'static str {
+        match self {
+            CopyForce::Quote => "FORCE_QUOTE",
+            CopyForce::NotNull => "FORCE_NOT_NULL",
+            CopyForce::Null => "FORCE_NULL",
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CopyFormat {
+    #[default]
     Text,
     Csv,
     Binary,

@@ -102,6 +102,7 @@ fn named_item(parser: &mut Parser<'_>, position: usize) -> SqlResult<FromItem> {
         return Ok(FromItem::Function { call, alias: None, with_ordinality: false });
     }
     parser.refuse("(", "a function in FROM")?;
+    let forced_index = parser.forced_index().map(Box::from);
     let name = alias(parser)?;
     if parts.len() > 2 || parser.is_at("with offset") {
         let name = name.or_else(|| parts.last().cloned()).unwrap_or_default();
@@ -110,6 +111,7 @@ fn named_item(parser: &mut Parser<'_>, position: usize) -> SqlResult<FromItem> {
     Ok(FromItem::Table {
         name: name_of(parts, position)?,
         alias: name.map(|name| table_alias(name, position)),
+        forced_index,
     })
 }
 

@@ -56,7 +56,7 @@ pub(super) fn build_table_query(name: QualifiedName, columns: Vec<String>) -> Bo
     } else {
         columns.into_iter().map(|column| item(ExprKind::Column(vec![column]))).collect()
     };
-    let from = vec![FromItem::Table { name, alias: None }];
+    let from = vec![FromItem::Table { name, alias: None, forced_index: None }];
     let select = Select {
         into: None,
         distinct: Distinct::No,

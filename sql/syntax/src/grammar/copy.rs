@@ -1,10 +1,17 @@
 //! Parses `COPY`, and checks that its options fit together.
 
-use sql_types::{SqlError, SqlResult, SqlState};
+use sql_types::{Charset, SqlError, SqlResult, SqlState};
 
 use super::build::build_table_query;
-use crate::ast::{CopyFormat, CopyOptions, Statement};
+use crate::ast::{CopyForce, CopyFormat, CopyOptions, Statement};
 use crate::parser::{Parser, invalid, set_once};
+
+/// The options `FORCE_…`, each with its name in parentheses and with its words in the older syntax.
+const FORCES: [(CopyForce, &str, &str); 3] = [
+    (CopyForce::Quote, "force_quote", "force quote"),
+    (CopyForce::NotNull, "force_not_null", "force not null"),
+    (CopyForce::Null, "force_null", "force null"),
+];
 
 /// Holds the options as the statement gives them.
 #[derive(Default)]
@@ -15,6 +22,9 @@ struct GivenOptions {
     header: Option<bool>,
     quote: Option<String>,
     escape: Option<String>,
+    matches_header: bool,
+    charset: Option<Option<Charset>>,
+    forced: Vec<(CopyForce, Vec<String>)>,
 }
 
 fn invalid_value(message: impl Into<String>) -> SqlError {
@@ -39,7 +49,7 @@ impl GivenOptions {
         let flag = || match value.as_deref().map(str::to_ascii_lowercase).as_deref() {
             None | Some("true" | "on" | "1") => Ok(true),
             Some("false" | "off" | "0") => Ok(false),
-            Some("match") if name == "header" => Err(SqlError::unsupported("HEADER MATCH").at(position)),
+            Some("match") if name == "header" => Ok(true),
             Some(_) => Err(invalid(format!("{name} requires a Boolean value"), position)),
         };
         match name {
@@ -58,17 +68,46 @@ impl GivenOptions {
             }
             "delimiter" => set_once(&mut self.delimiter, text()?, position),
             "null" => set_once(&mut self.null, text()?, position),
-            "header" => set_once(&mut self.header, flag()?, position),
+            "header" => {
+                self.matches_header = value.as_ref().is_some_and(|value| value.eq_ignore_ascii_case("match"));
+                set_once(&mut self.header, flag()?, position)
+            }
             "quote" => set_once(&mut self.quote, text()?, position),
             "escape" => set_once(&mut self.escape, text()?, position),
             // `FREEZE` only saves PostgreSQL a later vacuum.
             "freeze" => flag().map(drop),
-            "encoding" => Parser::check_encoding(&text()?, position),
+            "encoding" => {
+                let charset = Charset::named(&text()?).map_err(|error| error.at(position))?;
+                set_once(&mut self.charset, charset, position)
+            }
             _ => Err(invalid(format!("option \"{name}\" not recognized"), position)),
         }
     }
 
-    fn complete(self) -> SqlResult<CopyOptions> {
+    fn force(&mut self, force: CopyForce, columns: Vec<String>, position: usize) -> SqlResult<()> {
+        let mut earlier = self.forced.iter().find(|(known, _)| *known == force).map(drop);
+        set_once(&mut earlier, (), position).map(|()| self.forced.push((force, columns)))
+    }
+
+    /// Fails if an option does not fit the direction, or needs CSV.
+    fn check_direction(&self, is_input: bool) -> SqlResult<()> {
+        if self.matches_header && !is_input {
+            return Err(not_available("cannot use \"match\" with HEADER in COPY TO"));
+        }
+        for (force, _) in &self.forced {
+            let name = force.name().to_lowercase().replace('_', " ");
+            if self.format != Some(CopyFormat::Csv) {
+                return Err(not_available(format!("COPY {name} available only in CSV mode")));
+            } else if is_input == (*force == CopyForce::Quote) {
+                let direction = if is_input { "TO" } else { "FROM" };
+                return Err(not_available(format!("COPY {name} only available using COPY {direction}")));
+            }
+        }
+        Ok(())
+    }
+
+    fn complete(self, is_input: bool) -> SqlResult<CopyOptions> {
+        self.check_direction(is_input)?;
         let format = self.format.unwrap_or(CopyFormat::Text);
         let is_csv = format == CopyFormat::Csv;
         let header = self.header.unwrap_or(false);
@@ -90,7 +129,11 @@ impl GivenOptions {
         let quote = read_byte("quote", self.quote, b'"')?;
         let escape = read_byte("escape", self.escape, quote)?;
         let null = self.null.unwrap_or_else(|| if is_csv { "" } else { "\\N" }.to_owned());
-        let options = CopyOptions { format, delimiter, null, header, quote, escape };
+        // The format `binary` has its texts in the client's encoding.
+        let charset = self.charset.flatten().filter(|_| format != CopyFormat::Binary);
+        let (matches_header, forced) = (self.matches_header, self.forced);
+        let options =
+            CopyOptions { format, delimiter, null, header, quote, escape, matches_header, charset, forced };
         check_unambiguous(&options)?;
         Ok(options)
     }
@@ -125,14 +168,14 @@ impl Parser<'_> {
             self.refuse_any("COPY of ", &["insert", "update", "delete", "merge"])?;
             let query = self.parse_query()?;
             self.expect_phrase(") to")?;
-            let options = self.parse_copy_options(given)?;
+            let options = self.parse_copy_options(given, false)?;
             return Ok(Statement::CopyTo { query, options, is_whole_table: false });
         }
         given.format = self.eat("binary").then_some(CopyFormat::Binary);
         let table = self.parse_table_or_topic()?;
         let columns = self.parse_optional_names()?;
         if self.eat("to") {
-            let options = self.parse_copy_options(given)?;
+            let options = self.parse_copy_options(given, false)?;
             let is_whole_table = columns.is_empty();
             return Ok(Statement::CopyTo {
                 query: build_table_query(table, columns),
@@ -141,13 +184,13 @@ impl Parser<'_> {
             });
         }
         self.expect("from")?;
-        let options = self.parse_copy_options(given)?;
-        self.refuse("where", "COPY with WHERE")?;
-        Ok(Statement::CopyFrom { table, columns, options })
+        let options = self.parse_copy_options(given, true)?;
+        let filter = self.eat("where").then(|| self.parse_expr()).transpose()?.map(Box::new);
+        Ok(Statement::CopyFrom { table, columns, options, filter })
     }
 
     /// Parses what follows `FROM` or `TO`. As in PostgreSQL, `STDIN` and `STDOUT` both mean the client.
-    fn parse_copy_options(&mut self, mut given: GivenOptions) -> SqlResult<CopyOptions> {
+    fn parse_copy_options(&mut self, mut given: GivenOptions, is_input: bool) -> SqlResult<CopyOptions> {
         if self.is_string_at(0) || self.peek() == "program" {
             return Err(self.unsupported("COPY with a file or a program on the server"));
         }
@@ -160,16 +203,23 @@ impl Parser<'_> {
         self.eat("with");
         if self.peek() == "(" {
             self.parse_enclosed_list(|parser| {
-                parser.refuse_any("COPY with ", &["force_quote", "force_not_null", "force_null"])?;
                 let position = parser.position();
                 let name = parser.parse_label()?;
+                if let Some((force, ..)) = FORCES.iter().find(|(_, known, _)| *known == name) {
+                    let columns = if parser.eat("*") {
+                        Vec::new()
+                    } else {
+                        parser.parse_enclosed_list(Self::parse_name)?
+                    };
+                    return given.force(*force, columns, position);
+                }
                 let has_value = !matches!(parser.peek(), "," | ")");
                 given.set(&name, if has_value { Some(parser.parse_option_value()?) } else { None }, position)
             })?;
         } else {
             self.parse_copy_keywords(&mut given)?;
         }
-        given.complete()
+        given.complete(is_input)
     }
 
     /// Parses the older syntax of the options, which has no parentheses and no commas.
@@ -184,7 +234,13 @@ impl Parser<'_> {
                     self.eat("as");
                     given.set(name, Some(self.parse_string()?), position)?;
                 }
-                _ => return self.refuse_any("COPY with ", &["force quote", "force not null", "force null"]),
+                _ => {
+                    let Some((force, ..)) = FORCES.iter().find(|(.., words)| self.eat_phrase(words)) else {
+                        return Ok(());
+                    };
+                    let columns = if self.eat("*") { Vec::new() } else { self.parse_list(Self::parse_name)? };
+                    given.force(*force, columns, position)?;
+                }
             }
         }
     }

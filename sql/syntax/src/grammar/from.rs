@@ -129,7 +129,7 @@ impl Parser<'_> {
         }
         let alias = self.parse_alias()?;
         self.refuse("tablesample", "TABLESAMPLE")?;
-        Ok(FromItem::Table { name, alias })
+        Ok(FromItem::Table { name, alias, forced_index: None })
     }
 
     fn parse_from_function(&mut self) -> SqlResult<FromItem> {

@@ -397,15 +397,12 @@ impl Parser<'_> {
         } else if self.eat("collation") {
             let if_exists = self.eat_phrase("if exists");
             let names = self.parse_list(Self::parse_object_name)?;
-            self.parse_cascade();
-            Ok(SchemaStatement::DropCollation { names, if_exists })
+            Ok(SchemaStatement::DropCollation { names, if_exists, cascade: self.parse_cascade() })
         } else if self.eat("database") {
             let if_exists = self.eat_phrase("if exists");
             let name = self.parse_name()?;
-            if self.is_at("with ( force") || self.is_at("( force") {
-                return Err(self.unsupported("DROP DATABASE with FORCE"));
-            }
-            Ok(SchemaStatement::DropDatabase { name, if_exists })
+            let is_forced = self.eat_phrase("with ( force )") || self.eat_phrase("( force )");
+            Ok(SchemaStatement::DropDatabase { name, if_exists, is_forced })
         } else {
             Err(self.unknown_object("DROP "))
         }

@@ -104,10 +104,26 @@ fn copy_fills_in_the_defaults_of_its_format() {
         other => panic!("{other:?}"),
     };
     let (format, null) = (CopyFormat::Text, "\\N".to_owned());
-    let text = CopyOptions { format, delimiter: b'\t', null, header: false, quote: b'"', escape: b'"' };
+    let text = CopyOptions {
+        format,
+        delimiter: b'\t',
+        null,
+        header: false,
+        quote: b'"',
+        escape: b'"',
+        ..Default::default()
+    };
     assert_eq!(parse_options("copy t from stdin"), text);
     let (format, null) = (CopyFormat::Csv, String::new());
-    let csv = CopyOptions { format, delimiter: b',', null, header: true, quote: b'~', escape: b'~' };
+    let csv = CopyOptions {
+        format,
+        delimiter: b',',
+        null,
+        header: true,
+        quote: b'~',
+        escape: b'~',
+        ..Default::default()
+    };
     assert_eq!(parse_options("copy t from stdin (format csv, header, quote '~')"), csv);
     assert_eq!(parse_options("copy t from stdin with csv header quote as '~'"), csv);
 }

@@ -1,6 +1,7 @@
 //! Time zones. The rules are part of the program, so all nodes of one version agree on them.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use jiff::Timestamp;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
@@ -12,6 +13,10 @@ use crate::scan::{split_sign, take_while};
 use crate::sql_state::SqlState;
 
 const MAX_NAME_BYTES: usize = 255;
+
+/// The rules of each zone of IANA by its name. They are decoded on first use.
+static ZONES: LazyLock<BTreeMap<&str, OnceLock<Option<TimeZone>>>> =
+    LazyLock::new(|| tzdb_data::TZ_NAMES.iter().map(|name| (*name, OnceLock::new())).collect());
 
 /// A time zone gives each instant its offset from UTC.
 #[derive(Clone, Debug)]
@@ -73,8 +78,9 @@ impl SessionZone {
         if text.len() > MAX_NAME_BYTES {
             return None;
         }
-        if let Some(rules) = TimeZone::get(text).ok().filter(|rules| !rules.is_unknown()) {
-            return Some(Self::new(rules.iana_name().unwrap_or(text), rules.clone()));
+        if let Some(name) = tzdb_data::normalize_name(text.as_bytes()) {
+            let decode = || TimeZone::tzif(name, tzdb_data::find_raw(name.as_bytes())?).ok();
+            return Some(Self::new(name, ZONES.get(name)?.get_or_init(decode).clone()?));
         }
         let name = text.to_ascii_uppercase();
         let rules = posix_offset(&name).map(TimeZone::fixed).or_else(|| TimeZone::posix(&name).ok())?;
@@ -83,7 +89,7 @@ impl SessionZone {
 
     /// Lists the zones that have a name of IANA.
     pub fn all() -> impl Iterator<Item = Self> {
-        jiff::tz::db().available().filter_map(|name| Self::from_name(name.as_str()))
+        ZONES.keys().filter_map(|name| Self::from_name(name))
     }
 
     /// Returns whether the zone has daylight saving time at an instant.

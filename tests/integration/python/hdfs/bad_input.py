@@ -208,6 +208,9 @@ def bad_logins():
 def grants():
     for path in ["/shared/other/secret", "/shared/granted/given", "/private/secret"]:
         write(hdfs, path, CONTENT)
+    # With open modes, only the grants can refuse.
+    for path in ["/shared", "/shared/other", "/shared/other/secret", "/shared/granted"]:
+        hdfs.set_permission(path, 0o777)
     user = client(login=("granted", KEY))
     write(user, "/shared/granted/new", b"mine")
     user.rename("/shared/granted/new", "/shared/granted/mine")

@@ -206,16 +206,17 @@ def directories_and_buckets():
     fails("", lambda: rpc.call("create", rpc.create_arguments("/file-in-root")))
 
 
-def hidden_names():
-    stored = [f"hidden/{name}" for name in ["../a", "./b", "/c", "d:e", "both", "both/inner", "plain"]]
-    for key in stored:
-        put(key, key.encode())
-    expect(
-        [(status.path, status.isdir) for status in hdfs.list_status("/files/hidden")],
-        [("/files/hidden/both", True), ("/files/hidden/plain", False)],
-    )
-    assert hdfs.get_file_info("/files/hidden/both").isdir
-    expect([s3_checks.read(s3, "files", key).decode() for key in stored], stored)
+def a_listing_fails_instead_of_hiding_an_object():
+    for number, unusual in enumerate([["../a"], ["./b"], ["/c"], ["d:e"], ["both", "both/inner"]]):
+        stored = [f"hidden{number}/{name}" for name in [*unusual, "plain"]]
+        for key in stored:
+            put(key, key.encode())
+        refused(lambda: list(hdfs.list_status(f"/files/hidden{number}")), Exception, "cannot be listed")
+        expect(hdfs.get_file_info(f"/files/hidden{number}/plain").length, len(stored[-1]))
+        expect([s3_checks.read(s3, "files", key).decode() for key in stored], stored)
+    put("hidden4/both", b"")
+    listed = [(status.path, status.isdir) for status in hdfs.list_status("/files/hidden4")]
+    expect(listed, [("/files/hidden4/both", True), ("/files/hidden4/plain", False)])
 
 
 def a_bucket_with_versions_is_read_only():
@@ -257,7 +258,7 @@ for test in [
     an_append_changes_the_etag_of_each_kind_of_object,
     copies_are_independent,
     directories_and_buckets,
-    hidden_names,
+    a_listing_fails_instead_of_hiding_an_object,
     a_bucket_with_versions_is_read_only,
     a_put_ends_the_lease,
 ]:

@@ -85,6 +85,9 @@ def client(at=None, login=None):
     if len(at) == 1 and not login:
         return hdfs_native.Client(f"hdfs://{at[0]}")
     name = _nameservice_of(tuple(login)) if login else "cluster"
+    if login:
+        # A server without logins asks for this name instead of the token.
+        os.environ["HADOOP_USER_NAME"] = login[0]
     config = {f"dfs.namenode.rpc-address.{name}.n{number}": address for number, address in enumerate(at)}
     config[f"dfs.ha.namenodes.{name}"] = ",".join(f"n{number}" for number in range(len(at)))
     config["hadoop.security.authentication"] = "token" if login else "simple"

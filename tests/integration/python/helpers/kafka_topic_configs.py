@@ -29,7 +29,7 @@ CONFIGS = {
     "preallocate": ("false", "true", "no"),
     "remote.log.copy.disable": ("false", "true", "no"),
     "remote.log.delete.on.disable": ("false", "true", "no"),
-    "remote.storage.enable": ("false", "true", "no"),
+    "remote.storage.enable": ("false", "false", "true"),
     "retention.bytes": (-1, -2, "all"),
     "retention.ms": (604_800_000, -1, -2),
     "segment.bytes": (1 << 30, 1 << 22, 0),

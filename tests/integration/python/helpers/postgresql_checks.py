@@ -46,6 +46,19 @@ def rejects(db, query, code):
     return fails(lambda: db.execute(query), code)
 
 
+def copy_out(db, statement):
+    with db.cursor().copy(statement) as copy:
+        return b"".join(copy)
+
+
+def copy_in(db, statement, data, piece_bytes=7):
+    cursor = db.cursor()
+    with cursor.copy(statement) as copy:
+        for start in range(0, len(data), piece_bytes):
+            copy.write(data[start : start + piece_bytes])
+    return cursor.rowcount
+
+
 def run_checks(names, run=lambda check: check()):
     """Runs each function of a program whose name begins with `check_`, also after one has failed."""
     failed = []

@@ -43,7 +43,7 @@ BODIES = {
     "/data/{model}/statements": {"text": "CREATE TABLE t AS SELECT 1"},
 }
 # These need logins, a master key, other nodes, a loss or a restoration. They must only be known.
-MAY_FAIL = ("/login", "/encryption/", "/nodes/", "/groups/", "/ranges/", "/keyspaces/", "/etcd/")
+MAY_FAIL = ("/login", "/logout", "/encryption/", "/nodes/", "/groups/", "/ranges/", "/keyspaces/", "/etcd/")
 
 for pattern, operations in DESCRIPTION["paths"].items():
     path = pattern.format(**VALUES | OWN_VALUES.get(pattern, {}))

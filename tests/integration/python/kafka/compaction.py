@@ -59,8 +59,9 @@ def keys_and_tombstones():
     time.sleep(1)
     expect(read("keys"), kept[:2] + tombstones, "tombstones stay for a day")
     configure("keys", "delete.retention.ms", "0")
-    becomes("keys", kept[:2])
-    # A consumer reaches the end although the last records are gone.
+    # The last record stays, because librdkafka's position would otherwise never reach the end.
+    remaining = kept[:2] + tombstones[-1:]
+    becomes("keys", remaining)
     other, partition, seen = (
         KafkaConsumer(bootstrap_servers=BROKER, auto_offset_reset="earliest"),
         PythonPartition("keys", 0),
@@ -74,7 +75,7 @@ def keys_and_tombstones():
         ),
         30,
     )
-    expect([(record.offset, record.key, record.value) for record in seen], kept[:2])
+    expect([(record.offset, record.key, record.value) for record in seen], remaining)
 
 
 def transactions():
@@ -96,6 +97,11 @@ def transactions():
     expect(read("marked", "read_committed"), [(2, b"key", b"committed")])
     producer.commit_transaction(20)
     becomes("marked", [(6, b"key", b"open")], isolation="read_committed")
+    time.sleep(1)
+    reader, start = consumer("none", fetch_wait_max_ms=10), [TopicPartition("marked", 0, 0)]
+    reader.assign(start)
+    soon("the position passes the last marker", lambda: not reader.poll(0.1) and reader.position(start)[0].offset == 8)
+    reader.close()
 
 
 def policies():

@@ -242,6 +242,12 @@ fails(lambda: produce("ann.orders", [{"value": b"three"}], **bob), "TOPIC_AUTHOR
 result(operator.alter_user_scram_credentials([UserScramCredentialDeletion("bob", ScramMechanism.SCRAM_SHA_512)]))
 assert not can_log_in("bob", "SCRAM-SHA-512", "bob's")
 
+# Kafka's tools know only a part of the password that the store has set. A change by them ends all of it.
+MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
+result(operator.alter_user_scram_credentials([UserScramCredentialUpsertion("ann", credential, b"new")]))
+expect([can_log_in("ann", mechanism) for mechanism in MECHANISMS], [False] * 3)
+assert can_log_in("ann", "SCRAM-SHA-512", "new")
+
 say("drop")
 wait_for_line("dropped")
 expect(ann.send(encode("Metadata", 12)).frame(), None, "the user was dropped")

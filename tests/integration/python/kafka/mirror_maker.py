@@ -38,8 +38,7 @@ TOPICS = {
     "permanent": {"retention.ms": -1, "remote.storage.enable": "false"},
     "compacted": {"cleanup.policy": "compact", "compression.zstd.level": 3},
     "defaults": DEFAULTS,
-    # This Kafka has no remote storage.
-    "others": OTHERS | {"remote.storage.enable": "false"},
+    "others": OTHERS,
 }
 MIRROR_MAKER = {
     "clusters": "old,new",

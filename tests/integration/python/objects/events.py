@@ -95,6 +95,11 @@ def beside_sql():
 
 
 def with_versions_and_filters():
+    for prefix in ["day%3D1+a/", "day=1 a/"]:
+        configure("quiet", ALL | {"Filter": {"Key": {"FilterRules": [{"Name": "prefix", "Value": prefix}]}}})
+        for key in ["day=2 a/x", "day=1 a/x"]:
+            s3.put_object(Bucket="quiet", Key=key)
+        expect_events("Put day=1 a/x")
     s3.put_bucket_versioning(Bucket="quiet", VersioningConfiguration={"Status": "Enabled"})
     names = [{"Name": "prefix", "Value": "in/"}, {"Name": "suffix", "Value": ".png"}]
     rule = ALL | {"Filter": {"Key": {"FilterRules": names}}, "Events": [*ALL["Events"], "s3:LifecycleExpiration:*"]}

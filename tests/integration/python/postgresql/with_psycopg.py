@@ -10,7 +10,7 @@ from psycopg.pq import TransactionStatus
 from psycopg.types.json import Json, Jsonb
 
 from helpers.checks import expect, refused
-from helpers.postgresql_checks import connect, fails, rejects, rows, run_checks, value
+from helpers.postgresql_checks import connect, copy_in, copy_out, fails, rejects, rows, run_checks, value
 
 VALUES = {
     "boolean": True,
@@ -118,19 +118,6 @@ def check_prepared_statements_follow_the_schema(db):
         other.execute("ALTER TABLE changing ADD COLUMN name text")
     expect(select("id"), [(7,)])
     fails(lambda: select("*"), "0A000")
-
-
-def copy_out(db, statement):
-    with db.cursor().copy(statement) as copy:
-        return b"".join(copy)
-
-
-def copy_in(db, statement, data, piece_bytes=7):
-    cursor = db.cursor()
-    with cursor.copy(statement) as copy:
-        for start in range(0, len(data), piece_bytes):
-            copy.write(data[start : start + piece_bytes])
-    return cursor.rowcount
 
 
 def check_copy_in_all_formats(db):

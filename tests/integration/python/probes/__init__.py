@@ -12,6 +12,7 @@ The module with the name of a protocol has a class `Probe`:
     store_and_drop(value)    optional: stores a value in further tables or the like, yields, and then drops or empties them
     spread_over(regions)     optional: asks for a copy in each region, if the protocol's clients must do that
     try_lock()               takes a lock and keeps it, or returns False. Only protocols with locks have this method
+    expire_lock()            optional: ends the lock of a dropped user, if the original keeps it until its time is over
     LIMIT_FACTOR             optional: multiplies the time that a write may take beside an attack, if it has many requests
 
 The probes `outbox`, `events` and `large_objects` name their protocols in `LISTENERS`. They get one list of addresses for each.

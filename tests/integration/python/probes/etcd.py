@@ -41,5 +41,10 @@ class Probe:
     def try_lock(self):
         return self.client.put_if_not_exists("/probe-lock", "", self.client.lease(1800))
 
+    def expire_lock(self):
+        value, metadata = self.client.get("/probe-lock")
+        assert value is not None, "as in etcd, a key outlasts the user who was granted its lease"
+        self.client.revoke_lease(metadata.lease_id)
+
     def close(self):
         self.client.close()

@@ -224,6 +224,15 @@ class ProbeRunner:
                 "changed items",
             )
 
+    def check_stranger_reads_nothing(self):
+        """Checks that a client without a login gets none of the items, of which there must be some."""
+        assert self.acknowledged
+        items = []
+        # Each protocol refuses in its own way, and some clients only time out.
+        with contextlib.suppress(Exception):
+            items.extend(new_probe(self.protocol, self.nodes, None).read())
+        expect(items, [], "items of a client without a login")
+
     def check_stale(self):
         """Checks that a read with a staleness finds the items that are older."""
         if hasattr(self.probe, "read_stale"):
@@ -234,6 +243,12 @@ class ProbeRunner:
     def lock(self, limit_s):
         if hasattr(self.probe, "try_lock"):
             soon("the lock is free", self.probe.try_lock, limit_s)
+
+    def take_lock_of_dropped_user(self, limit_s):
+        if hasattr(self.probe, "expire_lock"):
+            time.sleep(limit_s)
+            self.probe.expire_lock()
+        self.lock(limit_s)
 
     def check_locked(self):
         assert not (hasattr(self.probe, "try_lock") and self.probe.try_lock()), "two clients have the lock"

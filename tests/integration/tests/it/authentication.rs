@@ -16,7 +16,7 @@ use crate::{
     cql::rust::{keyspace, run},
     harness::{
         Program, Server, ServerOptions,
-        cluster::LIMIT,
+        cluster::{Cluster, LIMIT},
         eventually, http, java,
         raw_cql::{AUTH_SUCCESS, BAD_CREDENTIALS, PREPARE, RawCqlConnection, auth_response, frame, query},
         root,
@@ -144,6 +144,60 @@ fn a_new_password_is_valid_on_all_nodes_when_the_command_returns() {
     }
     for node in &nodes {
         assert!(RawCqlConnection::log_in(node.cql(), ADMIN, PASSWORD).is_err(), "an old password is valid");
+    }
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn logins_begin_with_the_first_node_that_demands_them_and_end_with_the_last() {
+    let mut cluster = Cluster::plan("login-steps", &["a", "b", "c"]);
+    (0..3).for_each(|_| cluster.grow(|options| options.flags(&["--set", "auth.required=false"])));
+    cluster.settle();
+    operate(&cluster.nodes[0], &["user", "add", ADMIN, "--superuser"]);
+    let mut stranger = RawCqlConnection::open(cluster.nodes[2].cql());
+    let restart = |node: &mut Server, setting: &str| {
+        node.stop("TERM");
+        node.add_flags(&["--set", setting]);
+        node.restart();
+    };
+    let await_status = |node: &Server, wanted: u16| {
+        let is_wanted = || http::get(node.http(), "/access").unwrap().0 == wanted;
+        eventually("the other nodes follow", LIMIT, || is_wanted().then_some(()));
+    };
+
+    restart(&mut cluster.nodes[0], "auth.required=true");
+    await_status(&cluster.nodes[2], 401);
+    assert!(
+        stranger.recv().is_err_and(|error| error.kind() != std::io::ErrorKind::WouldBlock),
+        "a connection without a login is still open"
+    );
+    RawCqlConnection::log_in(cluster.nodes[2].cql(), ADMIN, PASSWORD).unwrap();
+
+    // A node knows the demand from its own disk, also while it reaches no other node.
+    cluster.nodes.iter_mut().for_each(Server::kill);
+    cluster.nodes[2].begin_restart();
+    let answer = eventually("the node answers", LIMIT, || http::get(cluster.nodes[2].http(), "/access").ok());
+    assert_ne!(answer.0, 200);
+    cluster.nodes[0].add_flags(&["--set", "auth.required=false"]);
+    cluster.nodes[..2].iter_mut().for_each(Server::restart);
+    cluster.nodes[2].wait_until_ready();
+    cluster.nodes.iter().for_each(|node| await_status(node, 200));
+}
+
+#[test]
+fn a_file_with_a_password_may_be_saved_in_any_usual_way() {
+    let server = Server::start_with_users("login-saved");
+    let utf16 = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let file = server.scratch().join("password");
+    for (password, content) in
+        [("é one", "\u{feff}é one\r\n\r\n".as_bytes().to_vec()), ("é two", utf16("\u{feff}é two\r\n"))]
+    {
+        fs::write(&file, content).unwrap();
+        let mut command = operator(&server, &["user", "passwd", ADMIN]);
+        let output =
+            command.arg("--password-file").arg(&file).env_remove("HOLDFAST_NEW_PASSWORD").output().unwrap();
+        assert!(output.status.success(), "{}", text(&output));
+        assert!(RawCqlConnection::log_in(server.cql(), ADMIN, password).is_ok(), "{password}");
     }
 }
 

@@ -12,7 +12,9 @@ use std::{
 use zookeeper::script::requests;
 
 use crate::harness::{
-    Server, ServerOptions, TestDir, eventually, http,
+    Server, ServerOptions, TestDir,
+    cluster::{await_status, certificates, launch},
+    eventually, http,
     probes::megabytes,
     raw_cql::RawCqlConnection,
     raw_zookeeper::{RawZooKeeperConnection, opcode},
@@ -316,4 +318,54 @@ fn a_changed_master_key_replaces_the_old_one() {
     server.set_flag("--config", new_settings.to_str().unwrap());
     server.restart();
     check(&server, 0..3);
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn a_cluster_promises_encryption_only_while_all_its_nodes_encrypt() {
+    let folder = certificates("encryption-cluster");
+    let settings = settings_with_new_key(folder.path(), "shared");
+    let config = ["--config", settings.to_str().unwrap()];
+    let put = |node: &Server| {
+        let headers = [("x-amz-server-side-encryption", "AES256"), ("content-length", "0")];
+        http::request(node.address("s3"), "PUT", "/records/a", &headers).unwrap().0
+    };
+    let encrypted = launch("encryption-all", folder.path(), "a", None).flags(&config).start();
+    let (_, said) = launch("encryption-refused", folder.path(), "b", Some(encrypted.node())).refused();
+    assert!(said.contains("the new node has no master key"), "{said}");
+
+    let mut plain = launch("encryption-plain", folder.path(), "a", None).start();
+    let mixed = launch("encryption-mixed", folder.path(), "b", Some(plain.node())).flags(&config).start();
+    assert_eq!(http::send(mixed.address("s3"), "PUT", "/records", "").unwrap(), 200);
+    await_status(&mixed, "the files of node 1 are not encrypted");
+    assert_ne!(put(&mixed), 200);
+    plain.stop("TERM");
+    plain.add_flags(&config);
+    plain.restart();
+    eventually("AES256 is accepted", LIMIT, || (put(&mixed) == 200).then_some(()));
+}
+
+#[test]
+fn the_catalog_backup_of_an_encrypted_node_needs_its_master_key() {
+    let server = start_encrypted("encryption-catalog");
+    operate(&server, &["user", "add", MARKER]);
+    let folder = TestDir::new("encryption-catalog-file");
+    let file = folder.path().join("catalog").display().to_string();
+    operate(&server, &["catalog", "backup", &file]);
+    assert_eq!(files_with_marker(folder.path()), "");
+
+    let restore = |options: &[&str]| {
+        let mut command = Command::new(binary());
+        command.args(["catalog", "restore", &file, "--data-dir"]).arg(folder.path().join("data"));
+        command.args(options).output().unwrap()
+    };
+    let other = settings_with_new_key(folder.path(), "other");
+    for options in [&[][..], &["--config", other.to_str().unwrap()]] {
+        let output = restore(options);
+        assert!(!output.status.success() && text(&output).contains("master key"), "{}", text(&output));
+    }
+    let config = ["--config", &settings_of(&server)];
+    assert!(restore(&config).status.success());
+    let restored = options("encryption-catalog-restored").over(&folder.path().join("data")).flags(&config);
+    assert!(operate(&restored.start(), &["user", "list"]).contains(MARKER));
 }

@@ -119,6 +119,21 @@ fn the_java_client_logs_in_with_the_token_that_the_command_writes() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
+fn owners_and_modes_protect_files_as_in_hdfs() {
+    need_python!();
+    let node = Server::start_with_users("hdfs-modes");
+    for user in ["ann", "bob"] {
+        operate(&node, &["user", "add", user]);
+        operate(&node, &["grant", user, "all", "data:objects:lake/*"]);
+    }
+    operate(&node, &["role", "add", "staff"]);
+    operate(&node, &["role", "grant", "staff", "bob"]);
+    crate::harness::users::add_access_key(&node, "bob");
+    assert_eq!(Program::run(&node, "hdfs/modes.py", &[ADMIN, PASSWORD]), ["done"]);
+}
+
+#[test]
 fn wrong_tokens_and_calls_without_a_grant_are_refused() {
     need_python!();
     let node = node_with_users("hdfs-logins");

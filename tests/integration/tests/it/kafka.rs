@@ -262,6 +262,31 @@ fn every_request_needs_a_login_and_a_permission() {
 
 #[test]
 #[ignore = "cargo xtask test --more"]
+fn an_acl_allows_only_what_it_allows_in_kafka() {
+    need_python!();
+    let server = Server::start_with_users("kafka-acls");
+    operate(&server, &["user", "add", "ann"]);
+    assert_eq!(Program::run(&server, "kafka/acls.py", &[ADMIN, PASSWORD]), ["done"]);
+
+    // The program has left all ACLs on the cluster, which must open nothing outside of Kafka.
+    let login = format!("Bearer {}", operate(&server, &["user", "token", "ann"]).trim());
+    let headers = [("authorization", &*login), ("x-holdfast-order", "1")];
+    for (method, path) in [("GET", "/nodes"), ("POST", "/backup/stop")] {
+        assert_eq!(http::request(server.http(), method, path, &headers).unwrap().0, 403, "{path}");
+    }
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn the_offset_that_was_sent_last_wins_over_an_earlier_transaction() {
+    need_python!();
+    let settings = ["kafka.offsets_retention_ms=6000", "kafka.retention_check_ms=200"];
+    let server = options("kafka-sent-last", &settings).start();
+    assert_eq!(Program::run(&server, "kafka/offsets_in_transactions.py", &["6"]), ["done"]);
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
 fn one_user_leaves_memory_for_the_groups_transactions_and_producers_of_others() {
     need_python!();
     let settings = ["kafka.state_bytes=1048576", "kafka.producer_bytes=65536"];

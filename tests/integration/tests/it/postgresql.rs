@@ -31,6 +31,18 @@ fn passes(program: &str) {
 }
 
 #[test]
+#[ignore = "cargo xtask test --more"]
+fn copy_is_one_statement_and_has_the_options_of_postgresql() {
+    passes("postgresql/copy_statements.py");
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn roles_count_without_logins_and_change_only_with_a_commit() {
+    passes("postgresql/roles.py");
+}
+
+#[test]
 fn psycopg_works() {
     passes("postgresql/with_psycopg.py");
 }

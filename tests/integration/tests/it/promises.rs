@@ -3,6 +3,7 @@
 //! `cargo xtask promises` repeats these tests with each probe alone and with more data, because the slow move of one
 //! protocol's data can hide that nobody waits for another's.
 
+mod access;
 mod damage;
 mod deletions;
 mod operator;
@@ -240,7 +241,8 @@ fn a_dropped_user_loses_its_connections_and_locks() {
     operate(&cluster.nodes[0], &["user", "drop", "ann"]);
     let dropped = Instant::now();
     ann.run(json!(["await_disconnection", DROP_LIMIT.as_secs_f64()]));
-    admin.run(json!(["lock", DROP_LIMIT.saturating_sub(dropped.elapsed()).as_secs_f64()]));
+    let time_left = DROP_LIMIT.saturating_sub(dropped.elapsed());
+    admin.run(json!(["take_lock_of_dropped_user", time_left.as_secs_f64()]));
 }
 
 #[test]

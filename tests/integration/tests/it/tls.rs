@@ -118,11 +118,19 @@ fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate()
         "client_ca = \"ca.pem\"\nclient_auth = \"want\"\n{protocols}[kafka.secure]\ntls = \"required\"\n"
     );
     let (launch, _) = launch("tls-login", &settings);
+    for name in ["ca.pem", "server.pem", "server.key"] {
+        let file = launch.scratch().join(name);
+        let saved_on_windows =
+            format!("\u{feff}{}", fs::read_to_string(&file).unwrap().replace('\n', "\r\n"));
+        fs::write(file, saved_on_windows).unwrap();
+    }
     let launch = launch.listen("kafka.secure", "127.0.0.1:0").listen("kafka.plain", "127.0.0.1:0");
     let server = launch.requires_login().start();
     operate(&server, &["user", "add", ADMIN, "--superuser"]);
-    operate(&server, &["user", "certificate", ADMIN, "CN=worker,O=Example"]);
+    operate(&server, &["user", "certificate", ADMIN, "subject=CN=worker,O=Example"]);
     run(&server, "cql/certificate.py", &[PASSWORD]);
+    let certificate = server.scratch().join("worker.pem");
+    operate(&server, &["user", "certificate", ADMIN, "--file", certificate.to_str().unwrap()]);
     run(&server, "etcd/tls.py", &[PASSWORD]);
     let [secure, plain] = ["kafka.secure", "kafka.plain"].map(|name| server.address(name).to_string());
     run(&server, "kafka/tls.py", &[PASSWORD, &secure, &plain]);

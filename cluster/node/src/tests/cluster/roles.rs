@@ -8,7 +8,7 @@ use crate::tests::stories::answered;
 
 /// Creates a cluster of three nodes with the role `ann`, which has the id 1.
 fn cluster_with_role(seed: u64) -> Cluster {
-    let mut cluster = Cluster::registered(seed, 3, Settings { requires_login: true, ..tiny() });
+    let mut cluster = Cluster::registered(seed, 3, Settings { requires_login: Some(true), ..tiny() });
     cluster.change_schema(SchemaChange::ChangeAccess(AccessChange::CreateRole {
         name: "ann".to_owned(),
         is_superuser: false,

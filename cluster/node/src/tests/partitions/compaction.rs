@@ -117,7 +117,8 @@ fn compaction_frees_space_also_if_the_keys_do_not_fit_into_memory() {
     (1..keys).for_each(|key| node.put(group, (key, None)));
     let before = sim.used_bytes();
     node.compact(group);
-    assert_eq!(node.consume(group), (9 * keys as usize - 1, vec![(0, Some(7 * keys))]));
+    let last_tombstone = (keys - 1, None);
+    assert_eq!(node.consume(group), (9 * keys as usize - 1, vec![(0, Some(7 * keys)), last_tombstone]));
     assert!(sim.used_bytes() < before / 4, "{} of {before}", sim.used_bytes());
 }
 

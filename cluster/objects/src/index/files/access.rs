@@ -7,13 +7,15 @@
 //! | create or change a file or directory | `PutObject` |
 //! | delete | `DeleteObject` |
 //! | rename | `GetObject`, `ListBucket` and `DeleteObject` on the source, `PutObject` on the destination |
+//!
+//! Owners and modes must allow the operation too, by the rules of Hadoop's "HDFS Permissions Guide". [`Lookup`] checks them.
 
 use api::{FileCaller, FilePath, ObjectAction, ObjectName};
 
 use super::nodes::Lookup;
 use crate::{
     index::{
-        access::{self, Extent, Need},
+        access::{self, Extent, Need, Verdict},
         transaction::{IndexResult, IndexTransaction},
     },
     records::{self, Bucket},
@@ -53,9 +55,16 @@ pub(crate) fn allow(
     path: &FilePath,
     is_directory: bool,
 ) -> IndexResult<()> {
-    with_need(action, path, is_directory, |need| {
-        access::allow(transaction, bucket_of(transaction, need.name)?.as_ref(), need)
-    })
+    with_need(action, path, is_directory, |need| require(transaction, need))
+}
+
+fn decide(transaction: &IndexTransaction, need: Need<'_>) -> IndexResult<Verdict> {
+    access::decide_without_modes(transaction, bucket_of(transaction, need.name)?.as_ref(), need)
+}
+
+fn require(transaction: &IndexTransaction, need: Need<'_>) -> IndexResult<()> {
+    let verdict = decide(transaction, need)?;
+    if verdict.is_allowed() { Ok(()) } else { Err(need.refuse(&transaction.caller, verdict).into()) }
 }
 
 /// Works like [`allow`], but reports no refusal to the audit log.
@@ -65,7 +74,7 @@ pub(crate) fn is_allowed(
     path: &FilePath,
     is_directory: bool,
 ) -> IndexResult<bool> {
-    with_need(action, path, is_directory, |need| Ok(access::verdict(transaction, need)?.is_allowed()))
+    with_need(action, path, is_directory, |need| Ok(decide(transaction, need)?.is_allowed()))
 }
 
 /// Fails unless the caller may move a file, or a directory with any keys, to `path`.
@@ -79,13 +88,9 @@ pub(super) fn allow_arrival(
         let bucket = bucket_of(transaction, need.name)?;
         // Public files stay public when their directory moves, so the move needs `PutObjectAcl`.
         if is_directory && bucket.as_ref().is_some_and(|bucket| bucket.info.ownership.has_acls()) {
-            access::allow(
-                transaction,
-                bucket.as_ref(),
-                Need { action: ObjectAction::PutObjectAcl, extent, ..need },
-            )?;
+            require(transaction, Need { action: ObjectAction::PutObjectAcl, extent, ..need })?;
         }
-        access::allow(transaction, bucket.as_ref(), Need { extent, ..need })
+        require(transaction, Need { extent, ..need })
     })
 }
 
@@ -94,13 +99,13 @@ pub(super) fn allow_arrival(
 pub(super) fn may_see(transaction: &IndexTransaction, path: &FilePath) -> IndexResult<bool> {
     let name = path.directory();
     let bucket = bucket_of(transaction, &name)?;
-    let list = access::decide(transaction, bucket.as_ref(), Need::of(ObjectAction::ListBucket, &name))?;
+    let list = decide(transaction, Need::of(ObjectAction::ListBucket, &name))?;
     if list.is_denied || list.is_given {
         return Ok(list.is_allowed());
     }
     for name in [&name, &path.object()] {
         let read = Need { action: ObjectAction::GetObject, name, extent: Extent::Key };
-        if access::decide(transaction, bucket.as_ref(), read)?.is_denied && !name.key.is_empty() {
+        if decide(transaction, read)?.is_denied && !name.key.is_empty() {
             return Ok(false);
         }
     }
@@ -149,6 +154,6 @@ pub(super) fn look_up(
     path: &FilePath,
 ) -> IndexResult<Lookup> {
     let lookup = look_up_place(transaction, action, path)?;
-    lookup.check_not_below_file(path)?;
+    lookup.check_reachable(transaction, path)?;
     Ok(lookup)
 }

@@ -158,7 +158,8 @@ pub(super) fn make(
     if lookup.found().is_some() {
         return Err(FileFault::Exists.with(format!("Path is not a directory: {path}")).into());
     }
-    lookup.check_parent(path, makes_parents)?;
+    lookup.check_parent(transaction, path, makes_parents)?;
+    lookup.check_entry_change(transaction, path)?;
     let (parent, attributes) = make_ancestors(transaction, caller, path, &lookup, Some(mode))?;
     add(transaction, (parent, name), attributes).map(drop)
 }
@@ -171,6 +172,7 @@ pub(super) fn set_attributes(
 ) -> IndexResult<()> {
     let lookup = access::look_up(transaction, ObjectAction::PutObject, path)?;
     let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
+    lookup.check_attribute_change(transaction, path, change)?;
     if change.modified_us.max(change.accessed_us) > Some(LATEST_US) {
         return Err(FileFault::InvalidArgument.with("A time must be before the end of the year 9999").into());
     }

@@ -1,10 +1,16 @@
-//! Finds the file or directory of a path. The commit checks each record on the way.
+//! Finds the file or directory of a path, and checks the modes on the way. The commit checks each of these records.
 
-use api::{FileAttributes, FileCaller, FileFault, FilePath, FileStatus, ObjectError, Versioning};
-use core_types::Error;
+use api::{
+    AttributeChange, FileAttributes, FileCaller, FileFault, FilePath, FileStatus, ObjectError, Permission,
+    Versioning,
+};
+use core_types::{Error, ErrorKind};
 
 use crate::{
-    index::transaction::{IndexResult, IndexTransaction},
+    index::{
+        modes,
+        transaction::{IndexResult, IndexTransaction},
+    },
     records::{self, Bucket, Entry},
 };
 
@@ -44,12 +50,22 @@ pub(super) struct Lookup {
     pub(super) missing: usize,
     /// `true` if the path is in a bucket that keeps versions, or has kept them.
     is_versioned: bool,
+    /// The stored attributes of the node, and those of its directory. `None` if modes do not restrict the caller.
+    attributes: Option<FileAttributes>,
+    of_parent: Option<FileAttributes>,
 }
 
 impl Lookup {
     pub(super) fn of(transaction: &mut IndexTransaction, path: &FilePath) -> IndexResult<Lookup> {
-        let mut found = Lookup { node: Node::Root, missing: path.names().count(), is_versioned: false };
+        let missing = path.names().count();
+        let mut found =
+            Lookup { node: Node::Root, missing, is_versioned: false, attributes: None, of_parent: None };
+        let is_restricted = modes::restricts(transaction);
         for name in path.names() {
+            // The refusal must wait until the caller's grants are checked, because it shows that the directory exists.
+            if !modes::permits(transaction, found.attributes.as_ref(), FileAttributes::EXECUTE) {
+                break;
+            }
             let child = match (&found.node, found.node.directory()) {
                 (Node::Root, _) => transaction.get_checked(&records::bucket(name))?.map(Node::Bucket),
                 (_, Some(directory)) => child(transaction, directory, name)?,
@@ -58,6 +74,13 @@ impl Lookup {
             let Some(child) = child else { break };
             found.is_versioned |=
                 matches!(&child, Node::Bucket(bucket) if bucket.info.versioning != Versioning::Off);
+            if is_restricted {
+                found.of_parent = found.attributes.take();
+                found.attributes = match &child {
+                    Node::File(_, entry) => entry.attributes.clone(),
+                    _ => directory_state(transaction, &child)?.0,
+                };
+            }
             (found.node, found.missing) = (child, found.missing - 1);
         }
         Ok(found)
@@ -72,24 +95,136 @@ impl Lookup {
         if self.is_versioned { Err(versioned()) } else { Ok(()) }
     }
 
-    /// Fails if the path should exist, but one of its ancestors is a file.
-    pub(super) fn check_not_below_file(&self, path: &FilePath) -> Result<(), ObjectError> {
-        if self.missing > 0 && self.node.is_file() {
-            return Err(FileFault::BelowFile.with(format!("An ancestor of {path} is not a directory")));
+    /// Fails unless the mode of the last existing node on `path` gives `bits` to the caller.
+    pub(super) fn check_mode(
+        &self,
+        transaction: &IndexTransaction,
+        path: &FilePath,
+        bits: u16,
+    ) -> IndexResult<()> {
+        check_mode(transaction, self.attributes.as_ref(), (path, self.missing), bits)
+    }
+
+    /// Fails unless the caller may add or remove the entry of `path`, or create its missing ancestors.
+    pub(super) fn check_entry_change(
+        &self,
+        transaction: &IndexTransaction,
+        path: &FilePath,
+    ) -> IndexResult<()> {
+        let (directory, above) =
+            if self.missing == 0 { (&self.of_parent, 1) } else { (&self.attributes, self.missing) };
+        check_mode(
+            transaction,
+            directory.as_ref(),
+            (path, above),
+            FileAttributes::WRITE | FileAttributes::EXECUTE,
+        )?;
+        match (self.missing, directory, &self.attributes) {
+            (0, Some(directory), Some(entry)) => check_sticky(transaction, directory, entry, path),
+            _ => Ok(()),
         }
-        Ok(())
+    }
+
+    /// Fails unless the caller may make a change of attributes. Only a superuser gives something away.
+    pub(super) fn check_attribute_change(
+        &self,
+        transaction: &IndexTransaction,
+        path: &FilePath,
+        change: &AttributeChange,
+    ) -> IndexResult<()> {
+        if !modes::restricts(transaction) {
+            return Ok(());
+        }
+        if change.modified_us.or(change.accessed_us).is_some() {
+            self.check_mode(transaction, path, FileAttributes::WRITE)?;
+        }
+
+        let caller = &transaction.caller;
+        let user = caller.principal.user_name();
+        let is_owner = self.attributes.as_ref().is_none_or(|attributes| Some(&*attributes.owner) == user);
+        let is_member = |group: &String| {
+            *group == self.attributes.as_ref().map_or(GROUP, |attributes| &attributes.group)
+                || caller.authorizer.roles_of(&caller.principal).iter().any(|role| role.name == *group)
+        };
+        let why = if !is_owner && (change.mode.is_some() || change.owner.is_some() || change.group.is_some())
+        {
+            "is not the owner"
+        } else if change.owner.as_deref().is_some_and(|owner| Some(owner) != user) {
+            "is no superuser, and cannot change the owner"
+        } else if !change.group.as_ref().is_none_or(is_member) {
+            "is no member of the new group"
+        } else {
+            return Ok(());
+        };
+        Err(refusal(transaction, path, why).into())
+    }
+
+    /// Fails if the path should exist, but one of its ancestors is a file or is closed to the caller.
+    pub(super) fn check_reachable(&self, transaction: &IndexTransaction, path: &FilePath) -> IndexResult<()> {
+        if self.missing > 0 && self.node.is_file() {
+            return Err(FileFault::BelowFile
+                .with(format!("An ancestor of {path} is not a directory"))
+                .into());
+        }
+        if self.missing > 0 { self.check_mode(transaction, path, FileAttributes::EXECUTE) } else { Ok(()) }
     }
 
     /// Fails unless the missing node of `path` has a place.
-    pub(super) fn check_parent(&self, path: &FilePath, makes_parents: bool) -> Result<(), ObjectError> {
+    pub(super) fn check_parent(
+        &self,
+        transaction: &IndexTransaction,
+        path: &FilePath,
+        makes_parents: bool,
+    ) -> IndexResult<()> {
         if self.missing > 0 && self.node.is_file() {
-            return Err(FileFault::ParentIsFile.with(format!("An ancestor of {path} is not a directory")));
+            return Err(FileFault::ParentIsFile
+                .with(format!("An ancestor of {path} is not a directory"))
+                .into());
         }
+        self.check_reachable(transaction, path)?;
         if self.missing > 1 && !makes_parents {
-            return Err(FileFault::NotFound.with(format!("Parent directory doesn't exist: {path}")));
+            return Err(FileFault::NotFound.with(format!("Parent directory doesn't exist: {path}")).into());
         }
         Ok(())
     }
+}
+
+/// Fails unless `attributes` give `bits` to the caller. They belong to the node that is `above` names above `path`.
+pub(super) fn check_mode(
+    transaction: &IndexTransaction,
+    attributes: Option<&FileAttributes>,
+    (path, above): (&FilePath, usize),
+    bits: u16,
+) -> IndexResult<()> {
+    let Some(attributes) = attributes.filter(|_| !modes::permits(transaction, attributes, bits)) else {
+        return Ok(());
+    };
+    let names = path.names().take(path.names().count() - above);
+    let own = names.fold(FilePath::default(), |parent, name| parent.join(name));
+    Ok(attributes.check(&transaction.caller.authorizer, &transaction.caller.principal, bits, &own)?)
+}
+
+/// Fails if the sticky bit of a directory keeps the caller from removing its entry at `path`.
+pub(super) fn check_sticky(
+    transaction: &IndexTransaction,
+    directory: &FileAttributes,
+    entry: &FileAttributes,
+    path: &FilePath,
+) -> IndexResult<()> {
+    let is_own =
+        |attributes: &FileAttributes| Some(&*attributes.owner) == transaction.caller.principal.user_name();
+    if directory.mode & FileAttributes::STICKY == 0 || is_own(directory) || is_own(entry) {
+        return Ok(());
+    }
+    Err(refusal(transaction, path, "is not the owner, and the directory has the sticky bit").into())
+}
+
+/// Returns the error for a change that only owners may make, and reports it to the audit log.
+fn refusal(transaction: &IndexTransaction, path: &FilePath, why: &str) -> Error {
+    let caller = &transaction.caller;
+    caller.authorizer.report_refusal(&caller.principal, Permission::Write, &path.object().resource());
+    let user = caller.principal.user_name().unwrap_or_default();
+    Error::new(ErrorKind::PermissionDenied, format!("Permission denied for {path}: the user {user} {why}"))
 }
 
 fn child(transaction: &mut IndexTransaction, directory: u128, name: &str) -> IndexResult<Option<Node>> {

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, ops::ControlFlow};
 
-use api::{DirectoryPage, FileCaller, FilePath, FileStatus, FileSummary, ObjectAction};
+use api::{
+    DirectoryPage, FileAttributes, FileCaller, FileFault, FilePath, FileStatus, FileSummary, ObjectAction,
+};
 use bytes::Bytes;
 
 use super::{
@@ -12,6 +14,7 @@ use super::{
 use crate::{
     index::{
         access::{has_grant_below, whole},
+        modes,
         transaction::{IndexResult, IndexTransaction, decode},
         tree::Walker,
     },
@@ -35,11 +38,11 @@ pub(crate) fn status(
     if !is_visible {
         access::allow(transaction, ObjectAction::GetObject, path, false)?;
     }
-    lookup.check_not_below_file(path)?;
+    lookup.check_reachable(transaction, path)?;
     lookup.found().map(|node| nodes::status(transaction, caller, node)).transpose()
 }
 
-/// Returns a page, or the index key at which the search goes on if it has found only hidden names from `from` on.
+/// Returns a page, or the index key at which the search goes on if it has found only delete markers from `from` on.
 pub(crate) fn list(
     transaction: &mut IndexTransaction,
     caller: &FileCaller,
@@ -52,7 +55,10 @@ pub(crate) fn list(
     } else {
         let lookup = access::look_up(transaction, ObjectAction::ListBucket, path)?;
         match lookup.found().map(|node| (node, node.directory())) {
-            Some((_, Some(directory))) => children(transaction, directory, (after, limit), from)?,
+            Some((_, Some(directory))) => {
+                lookup.check_mode(transaction, path, modes::LIST)?;
+                children(transaction, (path, directory), (after, limit), from)?
+            }
             Some((file, None)) => ([(String::new(), file.clone())].into(), None),
             None => return Ok(ControlFlow::Break(None)),
         }
@@ -93,9 +99,10 @@ fn buckets(
     Ok((found, None))
 }
 
+/// Fails if the directory has an object that cannot be shown as a file. A program would silently miss its data.
 fn children(
     transaction: &IndexTransaction,
-    directory: u128,
+    (path, directory): (&FilePath, u128),
     (after, limit): (&str, usize),
     from: &[u8],
 ) -> IndexResult<Children> {
@@ -111,17 +118,18 @@ fn children(
         }
         let stored = String::from_utf8_lossy(&key[NAME_AT..]);
         let name = stored.strip_suffix('/').unwrap_or(&stored);
-        if name <= after || !FilePath::is_valid_name(name) {
+        let node = match stored.ends_with('/') {
+            true => Node::Directory(key.to_vec(), decode(&value)?),
+            false => Node::File(key.to_vec(), decode(&value)?),
+        };
+        if matches!(&node, Node::File(_, entry) if entry.newest.version.is_delete_marker) {
+            continue;
+        } else if !FilePath::is_valid_name(name) {
+            return Err(cannot_list(path, &stored, "ends with a name that HDFS does not allow").into());
+        } else if name <= after {
             continue;
         }
-        // A directory follows the file with its name, and so replaces it.
-        if stored.ends_with('/') {
-            found.insert(name.to_owned(), Node::Directory(key.to_vec(), decode(&value)?));
-        } else if let Some(entry) =
-            Some(decode::<Box<Entry>>(&value)?).filter(|it| !it.newest.version.is_delete_marker)
-        {
-            found.insert(name.to_owned(), Node::File(key.to_vec(), entry));
-        }
+        add_child(&mut found, path, name, node)?;
     }
     // The directory `a` is stored as `a/`, which follows `a.txt`. A page that ends with `a.txt` must still have it.
     let last = found.keys().next_back().filter(|_| next.is_some()).cloned().unwrap_or_default();
@@ -129,21 +137,38 @@ fn children(
     for name in ends.map(|end| &last[..end]).filter(|name| *name > after && FilePath::is_valid_name(name)) {
         let key = nodes::directory_entry(directory, name);
         if let Some(id) = transaction.get(&key)? {
-            found.insert(name.to_owned(), Node::Directory(key, id));
+            add_child(&mut found, path, name, Node::Directory(key, id))?;
         }
     }
     Ok((found, next))
 }
 
+/// Adds an entry of the directory `path`. A directory replaces an empty file with its name, by which some tools mark it.
+fn add_child(found: &mut BTreeMap<String, Node>, path: &FilePath, name: &str, node: Node) -> IndexResult<()> {
+    match found.insert(name.to_owned(), node) {
+        Some(Node::File(_, entry)) if entry.newest.version.size > 0 => {
+            Err(cannot_list(path, name, "has the same name as a directory").into())
+        }
+        _ => Ok(()),
+    }
+}
+
+fn cannot_list(path: &FilePath, name: &str, why: &str) -> api::ObjectError {
+    let key = path.directory().key + name;
+    FileFault::InvalidPath.with(format!("{path} cannot be listed, because the key {key:?} of S3 {why}"))
+}
+
 /// Adds some of what is in and below `path` to `summary`. Begins at the key `from`, relative to the path. Returns the key at
-/// which the next step begins. Hidden objects count too, because they take space.
+/// which the next step begins. Objects without a valid path count too, because they take space.
+///
+/// Fails unless the modes of all directories allow `action`, which is `ListBucket` or `DeleteObject`.
 pub(crate) fn count(
     transaction: &mut IndexTransaction,
     caller: &FileCaller,
-    path: &FilePath,
+    (action, path): (ObjectAction, &FilePath),
     (mut summary, from): (FileSummary, Option<&str>),
 ) -> IndexResult<(FileSummary, Option<String>)> {
-    let lookup = access::look_up(transaction, ObjectAction::ListBucket, path)?;
+    let lookup = access::look_up(transaction, action, path)?;
     let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
     let Some(directory) = node.directory() else {
         summary.files += 1;
@@ -151,6 +176,16 @@ pub(crate) fn count(
         return Ok((summary, None));
     };
     summary.directories += u64::from(from.is_none());
+
+    // An empty directory can be deleted whatever its own mode is.
+    let is_deletion = action == ObjectAction::DeleteObject;
+    let needed_bits = |id: u128| -> IndexResult<u16> {
+        let is_free =
+            is_deletion && !transaction.has_any(&records::entry(id, &[]), &records::entry(id, &[0]))?;
+        Ok(if is_free { 0 } else { modes::LIST | (u16::from(is_deletion) * FileAttributes::WRITE) })
+    };
+    lookup.check_mode(transaction, path, needed_bits(directory)?)?;
+
     let mut walker = Walker::seek(transaction, directory, from.unwrap_or_default().as_bytes())?;
     while let Some(visit) = walker.next()? {
         let Some((key, value)) = visit.object else {
@@ -160,7 +195,28 @@ pub(crate) fn count(
         if transaction.work() > STEP_RECORDS && from != Some(&visit.path) {
             return Ok((summary, Some(visit.path)));
         }
-        let version = decode::<Entry>(&value)?.newest.version;
+        let Entry { newest, attributes, .. } = decode(&value)?;
+        if let Some(attributes) = attributes.filter(|_| modes::restricts(transaction)) {
+            let own = path.join(visit.path.trim_end_matches('/'));
+            if key.len() == NAME_AT {
+                nodes::check_mode(
+                    transaction,
+                    Some(&attributes),
+                    (&own, 0),
+                    needed_bits(records::id_in(&key))?,
+                )?;
+            } else if is_deletion && caller.owner != attributes.owner {
+                let parent = if records::id_in(&key) == directory {
+                    node
+                } else {
+                    &Node::Directory(Vec::new(), records::id_in(&key))
+                };
+                let of_parent = nodes::directory_state(transaction, parent)?.0;
+                of_parent
+                    .map_or(Ok(()), |parent| nodes::check_sticky(transaction, &parent, &attributes, &own))?;
+            }
+        }
+        let version = newest.version;
         summary.files += u64::from(key.len() > NAME_AT && !version.is_delete_marker);
         summary.bytes = summary.bytes.saturating_add(version.size);
     }

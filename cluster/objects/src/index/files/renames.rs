@@ -24,6 +24,7 @@ pub(super) fn delete(
 ) -> IndexResult<()> {
     let lookup = access::look_up(transaction, ObjectAction::DeleteObject, path)?;
     let node = lookup.found().ok_or_else(|| nodes::not_found(path))?;
+    lookup.check_entry_change(transaction, path)?;
     if !is_recursive && has_entries(transaction, node)? {
         return Err(FileFault::NotEmpty
             .with(format!("`{path} is non empty': Directory is not empty"))
@@ -100,7 +101,7 @@ pub(super) fn rename(
 ) -> IndexResult<()> {
     let source = access::look_up(transaction, ObjectAction::DeleteObject, from)?;
     if access::may_see(transaction, to)? {
-        nodes::Lookup::of(transaction, to)?.check_parent(to, true)?;
+        nodes::Lookup::of(transaction, to)?.check_parent(transaction, to, true)?;
     }
     let node = source
         .found()
@@ -119,12 +120,14 @@ pub(super) fn rename(
     if to == from {
         return if mode == RenameMode::IntoDirectory { Ok(()) } else { exists() };
     }
-    target.check_parent(to, true)?;
+    target.check_parent(transaction, to, true)?;
     let Some((_, name)) = to.split_last() else { return impossible("the destination is the root") };
     if to.is_below(from) {
         return impossible("the destination is below the source");
     }
-    target.check_parent(to, false)?;
+    target.check_parent(transaction, to, false)?;
+    source.check_entry_change(transaction, from)?;
+    target.check_entry_change(transaction, to)?;
     let parent = match target.found() {
         None => target.node.directory(),
         Some(old) if old.is_file() != node.is_file() => {

@@ -204,10 +204,8 @@ fn random_changes_keep_the_bytes_of_all_files_and_leave_no_records() {
 fn pages_of_any_size_have_the_visible_names_in_their_order() {
     runtime::simulation::run(async {
         let fixture = Fixture::new().await;
-        for key in [
-            "a/x", "a", "a b/x", "a b c", "a-b", "a.txt", "a0", "b", "b.c/x", "b.c.d", "/x", "../x", "c:d",
-            "z/",
-        ] {
+        fixture.open(create("a")).await;
+        for key in ["a/x", "a b/x", "a b c", "a-b", "a.txt", "a0", "b", "b.c/x", "b.c.d", "z/"] {
             fixture.put(key).await;
         }
         for limit in 1..5 {

@@ -94,9 +94,11 @@ fn make_place(
     access::allow(transaction, ObjectAction::PutObject, path, false)?;
     let lookup = nodes::Lookup::of(transaction, path)?;
     lookup.check_writable()?;
-    lookup.check_parent(path, new.makes_parents)?;
+    lookup.check_parent(transaction, path, new.makes_parents)?;
+    lookup.check_entry_change(transaction, path)?;
     let (key, group, generation) = match lookup.found() {
         Some(Node::File(key, old)) if new.overwrites => {
+            lookup.check_mode(transaction, path, FileAttributes::WRITE)?;
             contents::release_file(transaction, &old.newest)?;
             let parent = nodes::Lookup::of(transaction, &path.split_last().unwrap_or_default().0)?.node;
             (
@@ -143,7 +145,7 @@ fn store_open(
     Ok(nodes::file_status(caller, &entry))
 }
 
-/// Returns the key and the entry of a file on which the caller may perform `action`.
+/// Returns the key and the entry of a file on which the caller may perform `action`: a change, or a move of its bytes.
 /// Fails with `of_directory` if the path is a directory.
 fn find_file(
     transaction: &mut IndexTransaction,
@@ -151,8 +153,17 @@ fn find_file(
     path: &FilePath,
     of_directory: FileFault,
 ) -> IndexResult<(Vec<u8>, Entry)> {
-    match access::look_up(transaction, action, path)?.found() {
-        Some(Node::File(key, entry)) => Ok((key.clone(), (**entry).clone())),
+    let lookup = access::look_up(transaction, action, path)?;
+    match lookup.found() {
+        Some(Node::File(key, entry)) => {
+            if action == ObjectAction::DeleteObject {
+                lookup.check_entry_change(transaction, path)?;
+                lookup.check_mode(transaction, path, FileAttributes::READ)?;
+            } else {
+                lookup.check_mode(transaction, path, FileAttributes::WRITE)?;
+            }
+            Ok((key.clone(), (**entry).clone()))
+        }
         Some(_) => Err(of_directory.with(format!("Path is not a file: {path}")).into()),
         None => Err(nodes::not_found(path).into()),
     }

@@ -382,6 +382,7 @@ impl Catalog for Model {
             version_range: api::VersionRange::BUILD,
             tokens: vec![0],
             addresses: BTreeMap::new(),
+            security: None,
         };
         Arc::new(Cluster {
             name: "test".to_owned(),

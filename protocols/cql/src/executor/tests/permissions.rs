@@ -75,7 +75,8 @@ impl TestNode {
     fn start() -> TestNode {
         let clock = Clock::simulated(NOW_MICROS);
         let env = Env { clock: clock.clone(), entropy: Entropy::seeded(7), disk: Disk::in_memory() };
-        let node = start_node(&env, node::Settings { requires_login: true, ..node::Settings::default() });
+        let node =
+            start_node(&env, node::Settings { requires_login: Some(true), ..node::Settings::default() });
         let runner = StatementRunner::new(node.store().clone(), clock);
         let test_node = TestNode { node, runner };
         SETUP.lines().for_each(|statement| test_node.administrate(statement));

@@ -8,7 +8,7 @@ use prost::Message;
 use super::*;
 use crate::{
     Settings,
-    lease_expiry::{end_leases_of_revoked_users, run_lease_expiry},
+    lease_expiry::run_lease_expiry,
     messages::{
         LeaseGrantResponse, LeaseRevokeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
     },
@@ -146,31 +146,5 @@ fn users_list_leases_after_one_barrier_and_only_if_they_may_read_all_keys() {
         assert_eq!(test.store.barriers(), barriers + 1);
         service.propose_as_leader(put("b", 2)).await.unwrap();
         assert_eq!(list().await, Err(errors::PERMISSION_DENIED));
-    });
-}
-
-#[test]
-fn a_lease_ends_when_its_user_is_dropped() {
-    let (service, test) = test_service();
-    block_on(async {
-        let ann = log_in_ann(&service, Permission::Write, KeyInterval::all()).await;
-        let request = LeaseGrantRequest { ttl: 600, id: 7 };
-        call_as::<LeaseGrantResponse>(&service, ann, lease_grant, &request).await.unwrap();
-        attach_key(&service, 7).await;
-        grant(&service, 8, 600).await.unwrap();
-        let (restarted, _test) = test_service_with(Settings::default(), false, test.state.clone());
-        assert_eq!(restarted.keys.lease_owners(), service.keys.lease_owners());
-
-        runtime::task::spawn(end_leases_of_revoked_users(service.clone()));
-        runtime::time::sleep(Duration::from_millis(700)).await;
-        assert_eq!(service.keys.leases(), [7, 8]);
-        change_access(&service, AccessChange::DropRole { name: "ann".to_owned() }).await;
-        let deletion = async {
-            while count_keys(&service).await > 0 {
-                runtime::time::sleep(RETRY_DELAY).await;
-            }
-        };
-        runtime::time::timeout(Duration::from_secs(20), deletion).await.unwrap();
-        assert_eq!(service.keys.leases(), [8]);
     });
 }

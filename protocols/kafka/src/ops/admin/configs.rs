@@ -69,7 +69,7 @@ async fn describe(
     let (service, name) = (&call.service, &resource.resource_name);
     match resource.resource_type {
         TOPIC => {
-            call.check_visible(Target::Topic(name))?;
+            call.check_configs(Permission::Describe, Some(Target::Topic(name)))?;
             Ok(describe_settings(&service.current_topic(name).await?.settings, &service.settings).collect())
         }
         BROKER if *name == broker_id(service.local()).to_string() => {
@@ -237,13 +237,13 @@ async fn alter(
         if resource_type != TOPIC {
             return Err(KafkaError::invalid("only topics, groups and brokers have configs"));
         }
-        call.check(Permission::Alter, Target::Topic(&resource_name))?;
+        call.check_configs(Permission::Alter, Some(Target::Topic(&resource_name)))?;
         let topic = call.service.current_topic(&resource_name).await?;
         let settings = changes(&topic)?;
         let set = settings.iter().filter_map(|(name, value)| Some((name.clone(), value.clone()?)));
         crate::topic_settings::check_min_in_sync(&set.collect(), topic.partitions[0].wanted().len())?;
         let change = TopicChange::Configure { id: topic.id, settings };
-        if validate_only { Ok(()) } else { call.service.change_topics(change).await }
+        if validate_only { Ok(()) } else { call.change_topic(&topic.name, change).await }
     };
     let altered = altered.await;
     response_of((resource_type, resource_name), altered)

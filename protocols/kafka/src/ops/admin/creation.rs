@@ -59,8 +59,9 @@ async fn create(
         ..Default::default()
     });
     // The settings of thousands of topics that do not exist would need too much memory.
-    let configs = Some(configs.filter(|_| !validate_only).collect());
-    let topic_id = if validate_only { 0 } else { service.create_topic(name, settings, layout).await? };
+    let is_described = !validate_only && call.may_see_configs(Target::Topic(name));
+    let configs = Some(configs.filter(|_| is_described).collect());
+    let topic_id = if validate_only { 0 } else { call.create_topic(name, settings, layout).await? };
     Ok(CreatableTopicResult {
         topic_id,
         num_partitions,
@@ -175,7 +176,7 @@ async fn add_partitions(
     if validate_only {
         return Ok(());
     }
-    call.service.change_topics(TopicChange::AddPartitions { id: topic.id, first, partitions }).await?;
+    call.change_topic(&topic.name, TopicChange::AddPartitions { id: topic.id, first, partitions }).await?;
     call.service.wait_for_leaders(topic.id).await;
     Ok(())
 }

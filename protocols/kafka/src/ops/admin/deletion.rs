@@ -50,7 +50,7 @@ async fn delete(call: &Call, wanted: &DeleteTopicState) -> Result<Arc<Topic>, Ka
         }
         None => call.topic("", wanted.topic_id, Some(Permission::Drop))?,
     };
-    call.service.change_topics(TopicChange::Delete { id: topic.id }).await?;
+    call.change_topic(&topic.name, TopicChange::Delete { id: topic.id }).await?;
     Ok(topic)
 }
 

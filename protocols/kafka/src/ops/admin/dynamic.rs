@@ -33,11 +33,7 @@ pub(super) async fn describe(
     name: &str,
 ) -> Result<Vec<DescribeConfigsResourceResult>, KafkaError> {
     let (service, is_group) = (&call.service, resource_type == GROUP);
-    if is_group {
-        call.check_visible(Target::Group(name))
-    } else {
-        call.check_cluster(Permission::Describe)
-    }?;
+    call.check_configs(Permission::Describe, is_group.then_some(Target::Group(name)))?;
     // A broker without a majority still shows its settings.
     service
         .coordinator
@@ -79,11 +75,7 @@ pub(super) async fn alter(
     validate_only: bool,
 ) -> Result<(), KafkaError> {
     let (service, is_group) = (&call.service, resource_type == GROUP);
-    if is_group {
-        call.check(Permission::Alter, Target::Group(name))
-    } else {
-        call.check_cluster(Permission::Alter)
-    }?;
+    call.check_configs(Permission::Alter, is_group.then_some(Target::Group(name)))?;
     let is_member =
         || service.store.catalog.cluster().members().any(|node| broker_id(node.id).to_string() == name);
     if is_group && !(1..=MAX_GROUP_BYTES).contains(&name.len()) {
@@ -113,6 +105,11 @@ pub(super) async fn alter(
     if validate_only {
         return Ok(());
     }
+    call.report_change(|| {
+        let (kind, names) =
+            (if is_group { "GROUP" } else { "BROKER" }, Vec::from_iter(values.keys().cloned()));
+        format!("ALTER {kind} {name} SET {}", names.join(", "))
+    });
     let changed =
         service.coordinator.set_configs((resource_type, name.to_owned()), values.into_iter().collect());
     changed.await.map_err(KafkaError::of_topic_change)
@@ -120,7 +117,7 @@ pub(super) async fn alter(
 
 /// Lists the resources with configs. Version 0 asks only for subscriptions to the metrics of clients, which do not exist.
 pub(crate) async fn list_config_resources(call: Call, request: ListConfigResourcesRequest) -> Response {
-    if let Err(error) = call.check_cluster(Permission::Describe) {
+    if let Err(error) = call.check_configs(Permission::Describe, None) {
         return respond(ListConfigResourcesResponse { error_code: error.code, ..Default::default() });
     }
     let (service, wanted, mut config_resources) =

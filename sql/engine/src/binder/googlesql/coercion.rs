@@ -130,9 +130,13 @@ impl Binder<'_> {
 
     fn cast_constant(&self, value: Datum, from: SqlType, to: SqlType) -> SqlResult<Datum> {
         match cast_function(from, to).map(|function| function.body) {
-            Some(FunctionBody::Scalar(body)) => {
-                body(&FunctionCall { values: &[value], types: &[from], result: to, environment: self.state })
-            }
+            Some(FunctionBody::Scalar(body)) => body(&FunctionCall {
+                values: &[value],
+                types: &[from],
+                result: to,
+                collation: Default::default(),
+                environment: self.state,
+            }),
             _ => Err(invalid_cast(from, to, 0)),
         }
     }

@@ -290,7 +290,7 @@ impl<'a> Printer<'a> {
                 alias: relation.alias.clone(),
                 is_qualified: self.has_common_tables,
             }),
-            (FromItem::Table { name, alias: given }, None) => {
+            (FromItem::Table { name, alias: given, .. }, None) => {
                 self.text(&quote_identifier(&name.name));
                 if given.is_some() || relation.alias != name.name {
                     self.text(&alias(given.as_ref().map_or(&[], |given| &given.columns)));

@@ -27,6 +27,8 @@ pub(super) struct RoutineFrame {
     pub(super) next: usize,
     pub(super) values: Vec<Datum>,
     pub(super) types: Vec<DeclaredType>,
+    /// The collation of the arguments.
+    pub(super) collation: sql_functions::Collation,
     /// The position of the variable `FOUND`.
     found: usize,
     pub(super) row_count: u64,
@@ -58,6 +60,7 @@ impl RoutineFrame {
             next: 0,
             values,
             types,
+            collation: Default::default(),
             found,
             row_count: 0,
             result,
@@ -111,6 +114,7 @@ impl<'r, 'e> Interpreter<'r, 'e> {
     /// Runs the body to its end, and returns its result.
     pub(super) fn run(mut self) -> RunResult<Datum> {
         self.executor.nesting.start.check_call()?;
+        self.check_names_of_body()?;
         let routine = self.routine.clone();
         loop {
             count_steps(ROW_STEPS)?;

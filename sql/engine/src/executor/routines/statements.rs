@@ -65,6 +65,7 @@ impl Interpreter<'_, '_> {
             types: &self.frame.types,
             values: &self.frame.values,
             tables: self.transition_tables,
+            collation: self.frame.collation,
         }
     }
 
@@ -90,6 +91,7 @@ impl Interpreter<'_, '_> {
                 trigger_depth,
                 may_end_transaction,
                 has_foreign_path: false,
+                replaced_path: self.replaced_path(),
                 ..outer
             },
             body,
@@ -139,12 +141,13 @@ impl Interpreter<'_, '_> {
             types.push(self.frame.types[*variable]);
         }
         let program = Program::with_parameters(values.len());
-        let locals = Locals { program: &program, scope, types: &types, values: &values, tables: &tables };
+        let locals = Locals { tables: &tables, ..Locals::without_tables(&program, scope, &types, &values) };
         let _memory = self.executor.services.memory.keep(estimated_memory(text.len()), 0)?;
         count_steps(STEPS_PER_TEXT_BYTE * text.len())?;
         let mut result = self.executor.no_result()?;
         for statement in &sql_syntax::parse(text, &self.state().schema.database.name)? {
             self.refresh_state()?;
+            self.check_names(text)?;
             let mut nested = NestedStatement {
                 statement,
                 text_bytes: text.len(),
@@ -209,6 +212,7 @@ impl Executor<'_> {
                     || matches!(other, Statement::Call(_) | Statement::Do(_) | Statement::Notify { .. }) =>
             {
                 let plan = self.nested_plan(nested)?;
+                self.effects.borrow_mut().read_tables.extend(plan.layout.read_tables());
                 if let Some(command) = plan.writing_command(|_| false) {
                     self.admit_change(
                         command,
@@ -291,13 +295,7 @@ impl Executor<'_> {
             Program::with_parameters(values.len()),
             Vec::from_iter(types.iter().copied().map(DeclaredType::from)),
         );
-        let locals = Locals {
-            program: &program,
-            scope: values.len().checked_sub(1),
-            types: &types,
-            values: &values,
-            tables: &[],
-        };
+        let locals = Locals::without_tables(&program, values.len().checked_sub(1), &types, &values);
         self.nested(self.state, Nesting { locals: Some(&locals), ..self.nesting }, |executor| {
             body(executor, statement)
         })

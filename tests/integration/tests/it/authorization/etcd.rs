@@ -10,7 +10,6 @@ use super::{assert_complete, source};
 use crate::harness::{
     Server, http,
     raw_cql::RawCqlConnection,
-    raw_zookeeper::{RawZooKeeperConnection, opcode},
     users::{ADMIN, PASSWORD, operate},
 };
 
@@ -155,7 +154,7 @@ fn no_operation_is_accepted_without_a_login() {
 }
 
 #[test]
-fn auth_enable_closes_the_port_of_etcd_and_no_other_one() {
+fn auth_enable_closes_all_ports_until_auth_disable() {
     let mut server = Server::start("walk-etcd-enabled");
     let user = |name| format!(r#"{{"name": "{name}", "password": "{PASSWORD}"}}"#);
     for (path, request) in [
@@ -171,15 +170,29 @@ fn auth_enable_closes_the_port_of_etcd_and_no_other_one() {
     server.kill();
     server.restart();
     assert_login_is_needed(&server);
-    assert_eq!(http::get(server.http(), "/metrics").unwrap().0, 200);
-    RawCqlConnection::open(server.cql()).must("SELECT * FROM system_auth.roles");
-    let root_znode = [0, 0, 0, 1, b'/', 0];
-    let mut client = RawZooKeeperConnection::open(server.zookeeper());
-    assert_eq!(client.call(1, opcode::GET_DATA, &root_znode).unwrap().0, 0);
+    assert_eq!(http::get(server.http(), "/access").unwrap().0, 401);
+    RawCqlConnection::without_login(server.cql());
+    RawCqlConnection::log_in(server.cql(), "root", PASSWORD).unwrap();
 
     let root = log_in(server.etcd(), "root");
     assert!(call(server.etcd(), Some(&root), "auth/disable", "").contains("header"));
     assert!(call(server.etcd(), None, "kv/range", r#"{"key": "YQ=="}"#).contains("header"));
+    RawCqlConnection::open(server.cql()).must("SELECT * FROM system_auth.roles");
+}
+
+#[test]
+fn the_keys_of_a_lease_outlive_the_user_who_has_asked_for_it() {
+    let server = Server::start_with_users("walk-etcd-lease");
+    operate(&server, &["user", "add", "ann"]);
+    let [admin, ann] = [ADMIN, "ann"].map(|name| log_in(server.etcd(), name));
+    let ask = |token: &str, path: &str, request: &str| call(server.etcd(), Some(token), path, request);
+    assert!(ask(&ann, "lease/grant", r#"{"ID": 7, "TTL": 600}"#).contains("TTL"));
+    assert!(ask(&admin, "kv/put", r#"{"key": "YQ==", "lease": 7}"#).contains("header"));
+    operate(&server, &["user", "drop", "ann"]);
+
+    // This is longer than the interval in which nodes look for dropped users.
+    std::thread::sleep(Duration::from_millis(1200));
+    assert!(ask(&admin, "kv/range", r#"{"key": "YQ=="}"#).contains(r#""lease":"7""#));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use super::source;
 use crate::harness::{
     Server, http,
-    users::{ADMIN, operate},
+    users::{ADMIN, PASSWORD, operate},
 };
 
 const UNAUTHORIZED: u16 = 401;
@@ -96,6 +96,27 @@ fn no_path_is_answered_without_a_permission() {
     assert_eq!(status(address, ("GET", "/nodes"), &ann), FORBIDDEN);
     operate(&server, &["user", "drop", "ann"]);
     assert_eq!(status(address, ("GET", OWN), &ann), UNAUTHORIZED);
+}
+
+#[test]
+fn a_logout_ends_its_own_token_and_no_other_one() {
+    let mut server = Server::start_with_users("walk-http-logout");
+    let log_in = |address| {
+        let body = serde_json::json!({"name": ADMIN, "password": PASSWORD}).to_string();
+        let headers = [("x-holdfast-order", "1"), ("content-length", &*body.len().to_string())];
+        let answer = http::request_with_body(address, ("POST", "/login"), &headers, &body).unwrap().1;
+        answer.parse::<serde_json::Value>().unwrap()["token"].as_str().expect(&answer).to_owned()
+    };
+    let ended = log_in(server.http());
+    assert_eq!(status(server.http(), ("POST", "/logout"), &ended), 200);
+    let later = log_in(server.http());
+    let lasting = operate(&server, &["user", "token", ADMIN]);
+    assert_eq!(status(server.http(), ("POST", "/logout"), lasting.trim()), 400);
+
+    server.kill();
+    server.restart();
+    let statuses = [&*ended, &later, lasting.trim()].map(|token| status(server.http(), ("GET", OWN), token));
+    assert_eq!(statuses, [UNAUTHORIZED, 200, 200]);
 }
 
 #[test]

@@ -1,0 +1,92 @@
+//! Ties a body after `RETURN` or `BEGIN ATOMIC` to the objects that it names.
+//!
+//! Queries are stored like those of views, and follow each renaming. Other statements stay text, so what they name keeps its name.
+
+use sql_syntax::plpgsql::{Source, Step};
+use sql_types::{Datum, SqlError, SqlResult, SqlType};
+
+use super::change::Change;
+use crate::{
+    binder::{Locals, store_statement},
+    executor::compile_function,
+    privileges::Protected,
+    schema::{DatabaseSchema, Function, mentions},
+    stored_expression::{Piece, StoredExpression},
+    system::SessionState,
+};
+
+/// Returns the stored form of the statements in the body of `function`, which `state` must know.
+pub(super) fn store_body(state: &SessionState, function: &Function) -> SqlResult<StoredExpression> {
+    // The last query of any other function gets a limit.
+    let program = &compile_function(state, &Function { returns_set: true, ..function.clone() })?;
+    let types = Vec::from_iter(function.inputs().map(|parameter| parameter.declared.in_call(SqlType::TEXT)));
+    let values = vec![Datum::Null; types.len()];
+    let result = function.result.in_call(SqlType::TEXT).sql_type;
+    let mut statements = Vec::new();
+    for instruction in &program.instructions {
+        let (sql, result) = match &instruction.step {
+            Step::Perform(Source::Static(sql)) => (sql, None),
+            Step::ReturnQuery(Source::Static(sql)) => (sql, Some(result)),
+            _ => continue,
+        };
+        let locals = Locals::without_tables(program, sql.scope, &types, &values);
+        statements.push(store_statement(
+            state,
+            sql.statement.as_deref().map_err(Clone::clone)?,
+            &locals,
+            result,
+        )?);
+    }
+
+    if let Some(queries) =
+        statements.iter().map(|statement| statement.query.as_ref()).collect::<Option<Vec<_>>>()
+    {
+        let pieces = queries
+            .into_iter()
+            .flat_map(|query| query.0.iter().cloned().chain([Piece::Text(";\n".to_owned())]));
+        return Ok(StoredExpression(pieces.collect()));
+    }
+    if statements.iter().any(|statement| statement.has_zoned_literal) {
+        let error = SqlError::unsupported("a literal with a time zone in this statement of BEGIN ATOMIC");
+        return Err(error.with_hint("Give the body as a string after AS."));
+    }
+    let used = statements.into_iter().flat_map(|statement| statement.used);
+    Ok(StoredExpression([Piece::Written(function.body.clone())].into_iter().chain(used).collect()))
+}
+
+/// Fails if a statement has renamed or moved something that a body names as text.
+pub(super) fn check_names(change: &Change<'_, '_>) -> SqlResult<()> {
+    let (old, new) = (&*change.state.schema, &change.schema);
+    for function in new.functions.values() {
+        let Some((body, text)) = function.stored_body.as_ref().and_then(|body| Some((body, body.written()?)))
+        else {
+            continue;
+        };
+        if body.objects().any(|oid| has_other_name(old, new, oid, text)) {
+            let what =
+                format_args!("renaming an object that the {} {} names", function.noun(), function.name);
+            return Err(SqlError::unsupported(what).with_hint("Drop it, and create it again afterwards."));
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether a definition, or one of its columns that `text` may name, has different names in the two schemas.
+fn has_other_name(old: &DatabaseSchema, new: &DatabaseSchema, oid: u32, text: &str) -> bool {
+    let [Some(before), Some(after)] = [old, new].map(|schema| Protected::definition(schema, oid)) else {
+        return false;
+    };
+    if (old.namespace_name(before.namespace), before.name)
+        != (new.namespace_name(after.namespace), after.name)
+    {
+        return true;
+    }
+    let [Some(before), Some(after)] = [old, new].map(|schema| schema.tables.get(&oid)) else { return false };
+    let mut renamed = before
+        .columns
+        .iter()
+        .zip(&after.columns)
+        .filter(|(old, new)| old.name != new.name && !new.is_dropped);
+    renamed
+        .any(|(old, new)| [old, new].iter().any(|column| mentions(&text.to_lowercase(), &column.name, true)))
+}
