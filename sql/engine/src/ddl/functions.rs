@@ -391,6 +391,10 @@ fn check_body(change: &Change<'_, '_>, function: &Function) -> SqlResult<Option<
     }
     let mut schema = change.schema.clone();
     schema.functions.insert(function.oid, Arc::new(function.clone()));
+    // Only a call needs the rows. A dump fills its materialized views after it has created the functions.
+    for view in schema.tables.values_mut().filter(|table| table.is_populated == Some(false)) {
+        Arc::make_mut(view).is_populated = Some(true);
+    }
     let mut state = SessionState {
         schema: Arc::new(schema),
         function_settings: function.settings.clone(),

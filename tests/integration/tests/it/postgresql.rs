@@ -281,6 +281,16 @@ fn pg_dump_moves_a_database_from_postgresql_and_back_unchanged() {
 }
 
 #[test]
+#[ignore = "cargo xtask test --long clients"]
+fn random_schemas_are_restored_from_their_dumps() {
+    need_python!();
+    if is_installed("pg_dump") && is_installed("psql") {
+        let server = Server::start("postgresql-random-dumps");
+        assert_eq!(Program::run(&server, "postgresql/random_dumps.py", &["1", "20"]), ["done"]);
+    }
+}
+
+#[test]
 #[ignore = "cargo xtask test --more"]
 fn asyncpg_and_sqlalchemy_work_on_followers() {
     need_python!();
