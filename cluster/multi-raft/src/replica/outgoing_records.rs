@@ -175,7 +175,7 @@ impl RaftReplica {
         );
         debug_assert!(hard_state.commit <= self.core.store().last(), "the log has all committed entries");
         // A new commit index alone is usually not written, because a later leader determines the commit index again.
-        // The commit index is written only if one of the newly committed entries changes the members. After a restart,
+        // The commit index is written if one of the newly committed entries changes the members. After a restart,
         // the replica needs the right members for elections: if its log also contains the next change, the replica must
         // know that the previous change is committed. A leader knows whether there can be such an entry (`maybe`).
         let from = before.commit + 1;
@@ -186,7 +186,10 @@ impl RaftReplica {
         if changes_members {
             self.members_in = Some(number);
         }
-        let must_sync = must_sync || changes_members;
+        // A node that restarts without a majority checks its clients against its own catalog. That catalog must not
+        // lose a revocation or a demand for logins which the node has obeyed before.
+        let changes_catalog = self.id == api::CATALOG_GROUP && from <= to;
+        let must_sync = must_sync || changes_members || changes_catalog;
         if !must_sync || is_injected!(self.injected_bug, InjectedBug::VoteNotPersisted) {
             return None;
         }

@@ -21,7 +21,8 @@ REFUSALS = {29, 30, 31, 53}
 
 SEE = "Metadata ListOffsets OffsetForLeaderEpoch"
 SEE_CLUSTER = "DescribeAcls DescribeLogDirs DescribeQuorum DescribeUserScramCredentials ListPartitionReassignments"
-CHANGE_CLUSTER = "CreateAcls DeleteAcls ElectLeaders AlterPartitionReassignments"
+# In Holdfast, an ACL is a grant of the store, and only superusers give those.
+CHANGE_CLUSTER = "DeleteAcls ElectLeaders AlterPartitionReassignments" + (" CreateAcls" if ORIGINAL else "")
 SEE_CLUSTER_CONFIGS = "DescribeBroker DescribeClientQuotas ListConfigResources"
 ALLOWED = {
     (TOPIC, READ): f"{SEE} Fetch DescribeProducers",
@@ -37,7 +38,8 @@ ALLOWED = {
     (CLUSTER, DESCRIBE_CONFIGS): SEE_CLUSTER_CONFIGS,
     (CLUSTER, ALTER_CONFIGS): f"{SEE_CLUSTER_CONFIGS} AlterBroker AlterClientQuotas",
 }
-NAMES = {name for names in ALLOWED.values() for name in names.split()}
+OF_ALL = {name for names in ALLOWED.values() for name in names.split()}
+NAMES = OF_ALL | {"CreateAcls"}
 OF_TOPIC = {name for (resource, _), names in ALLOWED.items() if resource == TOPIC for name in names.split()}
 
 
@@ -109,7 +111,7 @@ def check(broker):
         expect(OF_TOPIC - allowed(), names, f"denied by {operation}")
         change("DeleteAcls", TOPIC, operation, DENY)
     change("CreateAcls", CLUSTER, ALL)
-    expect(allowed(), NAMES)
+    expect(allowed(), OF_ALL)
 
 
 with kafka(*ORIGINAL) if ORIGINAL else contextlib.nullcontext() as address:

@@ -170,7 +170,21 @@ def check_the_logins_of_etcd_apply():
     auth.UserAdd(etcd3.etcdrpc.AuthUserAddRequest(name="root", password="a long secret"))
     auth.UserGrantRole(etcd3.etcdrpc.AuthUserGrantRoleRequest(user="root", role="root"))
     auth.AuthEnable(etcd3.etcdrpc.AuthEnableRequest())
-    rejects(db, "TABLE etcd.kv", "42501")
+
+    def has_ended():
+        """A statement that comes before the end of the session must be refused."""
+        try:
+            db.execute("TABLE etcd.kv")
+        except psycopg.errors.InsufficientPrivilege:
+            return False
+        except psycopg.OperationalError:
+            return True
+        raise AssertionError("a session without a login has read the keys")
+
+    dsn = db.info.dsn
+    soon("the session without a login ends", has_ended)
+    with psycopg.connect(dsn, user="root", password="a long secret") as root:
+        root.execute("TABLE etcd.kv")
 
 
 run_checks(globals())

@@ -115,10 +115,12 @@ fn clients_of_cassandra_etcd_and_kafka_log_in_with_a_password_or_a_certificate()
     need_python!();
     let protocols = "[cql]\ntls = \"required\"\n[etcd]\ntls = \"required\"\n[kafka]\ntls = \"required\"\n";
     let settings = format!(
-        "client_ca = \"ca.pem\"\nclient_auth = \"want\"\n{protocols}[kafka.secure]\ntls = \"required\"\n"
+        "client_ca = \"clients.pem\"\nclient_auth = \"want\"\n{protocols}[kafka.secure]\ntls = \"required\"\n"
     );
     let (launch, _) = launch("tls-login", &settings);
-    for name in ["ca.pem", "server.pem", "server.key"] {
+    // The clients read `ca.pem` too, and gRPC accepts no BOM.
+    fs::copy(launch.scratch().join("ca.pem"), launch.scratch().join("clients.pem")).unwrap();
+    for name in ["clients.pem", "server.pem", "server.key"] {
         let file = launch.scratch().join(name);
         let saved_on_windows =
             format!("\u{feff}{}", fs::read_to_string(&file).unwrap().replace('\n', "\r\n"));

@@ -54,7 +54,8 @@ fn without_logins_a_client_has_only_the_grants_of_the_role_that_it_names() {
     operate(&nodes[0], &["role", "grant", ADMIN, "ann"]);
     add_keys(&nodes[0], "ann");
     let [mut anybody, mut ann] = [None, Some("ann")].map(|user| Probes::start(&protocols, &nodes, user));
-    ann.write_megabytes(0);
+    // Whoever creates a table owns it, and needs no grant.
+    anybody.write_megabytes(0);
 
     operate(&nodes[0], &["role", "revoke", ADMIN, "ann"]);
     ann.run(json!(["start", SMALL]));
