@@ -72,7 +72,8 @@ pub enum Versioning {
 pub enum BucketChange {
     /// Begins to keep versions, or with `false` suspends this.
     Versioning(bool),
-    /// While versioning is suspended, a write no longer replaces a null version that is not the newest one.
+    /// While versioning is suspended, a write no longer replaces a null version that is not the newest one. If versioning is
+    /// suspended now, a write replaces the newest version instead, as in GCS.
     KeepOlderVersions,
     /// Stores or removes the document of one kind.
     Document(BucketDocument, Option<Bytes>),

@@ -78,6 +78,9 @@ pub(crate) struct Bucket {
     /// See [`api::BucketChange::KeepOlderVersions`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) keeps_older_versions: bool,
+    /// `true` if a write replaces the newest version, whatever id that version has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) replaces_newest_version: bool,
     /// `true` if the bucket's policy has a Deny. Otherwise, requests that the grants allow skip the policy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_denials: bool,

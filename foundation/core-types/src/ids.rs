@@ -71,4 +71,17 @@ impl ColumnId {
     /// Column of the row marker: a cell with an empty value that says "this row was inserted". A row with a row marker
     /// exists even if all its other columns are null.
     pub const ROW_MARKER: ColumnId = ColumnId(0);
+
+    const ANNOTATION_BIT: u32 = 1 << 31;
+
+    /// Returns the hidden column whose cells describe those of this column. Its cells do not make a row live.
+    #[must_use]
+    pub const fn annotation(self) -> ColumnId {
+        ColumnId(self.0 | ColumnId::ANNOTATION_BIT)
+    }
+
+    /// Reverses [`ColumnId::annotation`]. Returns `None` for an ordinary column.
+    pub fn annotated(self) -> Option<ColumnId> {
+        self.0.checked_sub(ColumnId::ANNOTATION_BIT).map(ColumnId)
+    }
 }

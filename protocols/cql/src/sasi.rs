@@ -112,7 +112,7 @@ impl SasiOptions {
     /// Returns the filter for texts of which a term is related to each term in `text` by `operator`.
     ///
     /// # Errors
-    /// Fails if `text` has too many terms.
+    /// Fails if `text` has several terms.
     pub(crate) fn term_filter(&self, operator: LikeOperator, text: &[u8]) -> Result<TermFilter, CqlError> {
         TermFilter::new(&self.analyzer, operator, text)
     }

@@ -335,12 +335,29 @@ impl Client {
         settings: BTreeMap<String, String>,
         (replication_factor, partitions): (Option<usize>, NewPartitions),
     ) -> Result<u128, KafkaError> {
+        self.check_no_collision(name)?;
         let id = self.service.entropy.uuid();
         let change =
             TopicChange::Create { name: name.to_owned(), id, settings, replication_factor, partitions };
         self.change_topic(name, change).await?;
         self.service.wait_for_leaders(id).await;
         Ok(id)
+    }
+
+    /// Fails if the name of another topic differs from `name` only in `.` and `_`, which Kafka's metrics confuse.
+    pub(crate) fn check_no_collision(&self, name: &str) -> Result<(), KafkaError> {
+        let unified = |byte: u8| if byte == b'.' { b'_' } else { byte };
+        let collides =
+            |other: &str| other != name && other.bytes().map(unified).eq(name.bytes().map(unified));
+        let topics = self.service.store.logs.topics();
+        if name.contains(['.', '_'])
+            && topics.named(name).is_none()
+            && topics.iter().any(|topic| collides(&topic.name))
+        {
+            let why = format!("the name of another topic differs from {name} only in '.' and '_'");
+            return Err(KafkaError::new(ErrorCode::InvalidTopic, why));
+        }
+        Ok(())
     }
 
     /// Records an allowed change of definitions in the audit log.

@@ -35,7 +35,7 @@ codes! {
         MaxPostPreDataLengthExceededError MetadataTooLarge MissingRequestBodyError
         RequestTimeout TooManyBuckets XAmzContentSHA256Mismatch;
     401 => AuthenticationRequired;
-    403 => AccessDenied AccessForbidden InvalidAccessKeyId RequestTimeTooSkewed SignatureDoesNotMatch;
+    403 => AccessDenied AccessForbidden InvalidAccessKeyId InvalidChunkSizeError RequestTimeTooSkewed SignatureDoesNotMatch;
     404 => NoSuchBucket NoSuchBucketPolicy NoSuchCORSConfiguration NoSuchKey
         NoSuchLifecycleConfiguration NoSuchObjectLockConfiguration NoSuchPublicAccessBlockConfiguration NoSuchTagSet
         NoSuchUpload NoSuchVersion NoSuchWebsiteConfiguration ObjectLockConfigurationNotFoundError OwnershipControlsNotFoundError

@@ -235,6 +235,16 @@ impl Payload {
     }
 }
 
+/// Fails unless the client has sent a hash of the body, as Amazon demands for `what`.
+pub(crate) fn require_hash(request: &Request, what: &str) -> Outcome<()> {
+    let has_header = ["content-md5", "x-amz-trailer"].iter().any(|name| request.header(name).is_some());
+    if has_header || request.is_for_google || checksum::in_headers(request)?.is_some() {
+        return Ok(());
+    }
+    Err(Code::InvalidRequest
+        .with(format!("Content-MD5 or an x-amz-checksum- header is required for {what}.")))
+}
+
 /// Adds `bytes` to two hashes, of which `md5` already has `hashed` bytes.
 ///
 /// Each step of MD5 waits for the one before it. If the hashes take turns after each block, the processor computes

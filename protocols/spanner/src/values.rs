@@ -118,7 +118,12 @@ impl<'a> WireValue<'a> {
 fn record_fields(tree: &TypeTree) -> Arc<[RecordField]> {
     tree.fields
         .iter()
-        .map(|(name, field)| RecordField { name: name.clone(), sql_type: field.sql_type, modifier: -1 })
+        .map(|(name, field)| RecordField {
+            name: name.clone(),
+            sql_type: field.sql_type,
+            modifier: -1,
+            collation: None,
+        })
         .collect()
 }
 

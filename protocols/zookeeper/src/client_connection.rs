@@ -168,6 +168,11 @@ impl RequestQueue {
 /// disk itself.
 const TRIES: u8 = 4;
 
+/// Size of unsent responses above which a connection accepts no further requests, in bytes. The size is checked before
+/// each request. So a client that sends many small requests with large responses has to wait, but is not disconnected
+/// for exceeding `max_unsent_bytes` in [`protocol_common::ConnectionLimits`].
+pub(crate) const PAUSE_BYTES: usize = 1 << 20;
+
 /// A client connection, shared by the connection's own task and the threads that complete its requests.
 pub(crate) struct ClientConnection {
     pub(crate) id: ConnectionId,
@@ -257,16 +262,15 @@ impl ClientConnection {
     }
 
     /// Returns `true` if the connection must not accept further requests for now. This is the case if `max_requests`
-    /// requests are in flight, if a request waits for the disk, or if the last request probably has to wait for the
-    /// disk.
+    /// requests are in flight, if a request waits for a background thread, or if the last request probably will.
     pub(crate) fn is_full(&self, max_requests: usize) -> bool {
         let queue = self.lock();
         // getAllChildrenNumber counts the znodes in the background, unless the znode has no children.
-        let counts = Some(opcode::GET_ALL_CHILDREN_NUMBER);
+        let long_reads = [Some(opcode::GET_ALL_CHILDREN_NUMBER), Some(opcode::MULTI_READ)];
         let last = queue.pending.back();
         queue.pending.len() >= max_requests
             || queue.waiting > 0
-            || last.is_some_and(|pending| pending.step.opcode() == counts)
+            || last.is_some_and(|pending| long_reads.contains(&pending.step.opcode()))
     }
 
     /// Adds a request to the queue and returns the request's tag. Sends the response at once if it is already known and
@@ -391,6 +395,14 @@ impl ClientConnection {
         }
         let opcode = *opcode;
         *tries += 1;
+
+        // The thread that completes a barrier also serves the Raft groups of all protocols, so it must not copy megabytes.
+        // Only a write that follows forbids the delay, as described below.
+        let is_large = opcode == opcode::MULTI_READ || self.context.outbox.unsent() > PAUSE_BYTES;
+        if is_large && *tries == 1 && !queue.has_writes() {
+            return Some(BlockingWork::Prefetch(Vec::new()));
+        }
+
         let tier = if *tries < TRIES { ReadTier::Memory } else { ReadTier::Disk };
         let mut outcome = self.read(queue, *xid, *read, record, identity, tier);
         // A later write in the queue may already be in the log, and may be applied next. This read must not see the

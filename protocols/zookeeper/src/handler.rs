@@ -19,8 +19,8 @@ use crate::{
     InjectedSessionBug,
     access::ZnodeAccess,
     client_connection::{
-        AttachedSession, ClientConnection, ConnectionPhase, RequestStep, RoleCredentials, Service,
-        record_heartbeat,
+        AttachedSession, ClientConnection, ConnectionPhase, PAUSE_BYTES, RequestStep, RoleCredentials,
+        Service, record_heartbeat,
     },
     errors::ErrorCode,
     four_letter_words::{self, CommandInput},
@@ -33,11 +33,6 @@ use crate::{
         request::{self, ConnectRequest, Credentials, RequestHeader, opcode},
     },
 };
-
-/// Size of unsent responses above which a connection accepts no further requests, in bytes. The size is checked before
-/// each request. So a client that sends many small requests with large responses has to wait, but is not disconnected
-/// for exceeding `max_unsent_bytes` in [`protocol_common::ConnectionLimits`].
-const PAUSE_BYTES: usize = 1 << 20;
 
 /// Maximum size of credentials that are checked as a name and a password, in bytes. No role has longer ones, and they
 /// would take much memory while thousands of clients wait for their logins.

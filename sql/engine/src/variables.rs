@@ -209,6 +209,18 @@ impl Variables {
             return Err(SqlError::new(SqlState::INVALID_NAME, message));
         }
         let name = name.to_ascii_lowercase();
+        // These variables of PL/pgSQL would change what a function does.
+        let usual = [
+            ("plpgsql.extra_errors", "none"),
+            ("plpgsql.variable_conflict", "error"),
+            ("plpgsql.check_asserts", "on"),
+        ];
+        if usual
+            .iter()
+            .any(|(own, usual)| *own == name && value.is_some_and(|value| !value.eq_ignore_ascii_case(usual)))
+        {
+            return Err(SqlError::unsupported(format_args!("this value of {name}")));
+        }
         if self.current.get(&name).is_none() {
             if self.custom_names().count() >= MAX_CUSTOM_VARIABLES {
                 let message = format!("a session may have at most {MAX_CUSTOM_VARIABLES} custom parameters");

@@ -236,7 +236,7 @@ fn parse_row(mut bytes: &[u8], depth: usize) -> SqlResult<Datum> {
     let (mut fields, mut values) = (Vec::new(), Vec::new());
     for _ in 0..count {
         let sql_type = SqlType::try_from(take_array(&mut bytes).map(u32::from_be_bytes)?)?;
-        fields.push(RecordField { name: String::new(), sql_type, modifier: -1 });
+        fields.push(RecordField { name: String::new(), sql_type, modifier: -1, collation: None });
         values.push(parse_with_length(sql_type, &mut bytes, depth)?);
     }
     check_consumed(bytes)?;

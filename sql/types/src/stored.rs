@@ -283,7 +283,7 @@ fn read_record(mut body: Decoder<'_>, depth: usize) -> Result<Datum, DecodeError
     while !body.is_empty() {
         let name = body.str(WHAT)?.to_owned();
         let sql_type = SqlType::try_from(read_integer::<u32>(&mut body)?).map_err(|_| MALFORMED)?;
-        fields.push(RecordField { name, sql_type, modifier: read_integer(&mut body)? });
+        fields.push(RecordField { name, sql_type, modifier: read_integer(&mut body)?, collation: None });
         values.push(read_datum(&mut body, depth)?);
     }
     SqlRecord::new(fields.into(), values).map(Datum::from).map_err(|_| MALFORMED)

@@ -55,15 +55,21 @@ impl ReadSpec {
         matches!(self.selection, Selection::Partition { reversed: true, .. })
     }
 
-    /// Returns whether a cell makes its row live. `column` is the column of the cell.
+    /// Returns whether a cell is live, and its `column` still exists.
     pub(crate) fn is_live(&self, column: ColumnId, cell: &CellView<'_>) -> bool {
+        let column = column.annotated().unwrap_or(column);
         cell.is_live(self.now_seconds) && self.dropped_columns.binary_search(&column).is_err()
+    }
+
+    /// Returns whether a cell of `column` makes its row live.
+    pub(crate) fn makes_row_live(&self, column: ColumnId, cell: &CellView<'_>) -> bool {
+        column.annotated().is_none() && self.is_live(column, cell)
     }
 
     /// Returns whether any of these cells and elements makes its row live.
     pub(crate) fn is_live_row(&self, cells: &[(ColumnId, Cell)], elements: &[Element]) -> bool {
-        cells.iter().any(|(column, cell)| self.is_live(*column, &cell.as_view()))
-            || elements.iter().any(|element| self.is_live(element.column, &element.cell.as_view()))
+        cells.iter().any(|(column, cell)| self.makes_row_live(*column, &cell.as_view()))
+            || elements.iter().any(|element| self.makes_row_live(element.column, &element.cell.as_view()))
     }
 
     /// Returns whether the read returns the cells of a column.

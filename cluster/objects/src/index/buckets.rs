@@ -75,6 +75,7 @@ pub(super) fn add(transaction: &mut IndexTransaction, name: &str, root: u128) ->
         root,
         directory: None,
         keeps_older_versions: false,
+        replaces_newest_version: false,
         has_denials: false,
         policy_roles: Default::default(),
         has_events: false,
@@ -164,9 +165,24 @@ fn configure(
     let name = &bucket.info.name.clone();
     for change in changes {
         match change {
-            BucketChange::Versioning(true) => bucket.info.versioning = Versioning::Enabled,
-            BucketChange::Versioning(false) => bucket.info.versioning = Versioning::Suspended,
-            BucketChange::KeepOlderVersions => bucket.keeps_older_versions = true,
+            BucketChange::Versioning(is_on) => {
+                bucket.info.versioning = if *is_on { Versioning::Enabled } else { Versioning::Suspended };
+                bucket.replaces_newest_version = false;
+            }
+            BucketChange::KeepOlderVersions => {
+                bucket.keeps_older_versions = true;
+                bucket.replaces_newest_version = bucket.info.versioning == Versioning::Suspended;
+                // From now on, each writer can remove versions. So the caller must be allowed to remove them.
+                if bucket.replaces_newest_version {
+                    let name = &api::ObjectName { bucket: name.clone(), key: String::new() };
+                    let need = Need {
+                        action: ObjectAction::DeleteObjectVersion,
+                        name,
+                        extent: access::Extent::Subtree,
+                    };
+                    access::allow(transaction, Some(&bucket), need)?;
+                }
+            }
             BucketChange::Document(kind, text) => {
                 if *kind == BucketDocument::Policy {
                     access::admit_policy(transaction, &mut bucket, text.as_ref())?;

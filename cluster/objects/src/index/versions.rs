@@ -226,7 +226,8 @@ fn add(
                 None => {}
             }
         }
-        if newest.version.id == id {
+        if newest.version.id == id || bucket.replaces_newest_version {
+            debug_assert!(id == VersionId::NULL, "only a bucket that adds no versions replaces one");
             contents::release_version(transaction, &newest)?;
         } else {
             older_null_us =

@@ -111,8 +111,10 @@ impl<'a> WrittenTable<'a> {
                 let values = split_clustering(self.metadata.clustering(), clustering).unwrap_or_default();
                 bytes += ROW + values.iter().map(Vec::len).sum::<usize>();
             }
-            let mut collections: BTreeSet<ColumnId> = elements.iter().map(|element| element.column).collect();
-            for (column, cell) in cells {
+            let elements = elements.iter().filter(|element| element.column.annotated().is_none());
+            let mut collections: BTreeSet<ColumnId> =
+                elements.clone().map(|element| element.column).collect();
+            for (column, cell) in cells.iter().filter(|(column, _)| column.annotated().is_none()) {
                 if *column == ColumnId::ROW_MARKER {
                     bytes += if cell.ttl_seconds > 0 { ROW_TTL } else { 0 };
                 } else if self.multi_cell.contains_key(column) {

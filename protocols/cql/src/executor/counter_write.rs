@@ -76,7 +76,14 @@ pub(super) fn requests(
 ) -> Result<Vec<CounterRequest>, CqlError> {
     let metadata = &write_plan.table;
     let partitions = keys::partition_keys(metadata, &write_plan.keys, context)?;
-    let rows = keys::clustering_keys(metadata, &write_plan.clustering, context)?;
+    let keys::WrittenRows { keys: rows, forms } =
+        keys::clustering_keys(metadata, &write_plan.clustering, context)?;
+    if !forms.is_empty() {
+        // The nodes write only their subtotals, so the row could not keep the scale.
+        return Err(CqlError::unsupported(
+            "a decimal with zeros at its end in the clustering key of a counter",
+        ));
+    }
     let WriteEffect::Write { cells, .. } = &write_plan.effect else {
         return Ok(Vec::new());
     };

@@ -1,6 +1,8 @@
 //! Computes the keys that a statement reads or writes, from its plan and the values that the client sent. The result
 //! consists of partition keys, clustering keys and slices, which are ranges of clustering keys.
 
+use std::collections::BTreeMap;
+
 use api::Slice;
 use bytes::Bytes;
 use core_types::{MAX_CLUSTERING_KEY_BYTES, key_encoding::after_components};
@@ -13,8 +15,11 @@ use crate::{
     },
     table_metadata::{ColumnMetadata, TableMetadata},
     types::{
-        compare, keys,
+        compare,
+        composite::join_tuple,
+        keys,
         partition_key::{check_key_length, check_partition_key, partition_key},
+        written_forms::written_form,
     },
 };
 
@@ -183,6 +188,10 @@ pub(super) fn unchecked_keys(
 struct Prefix {
     key: Vec<u8>,
     value_bytes: usize,
+    /// Number of values in `key`.
+    width: usize,
+    /// The written forms of the values, up to the last value that needs one.
+    forms: Vec<Option<Bytes>>,
 }
 
 fn extend(prefix: &mut Prefix, column: &ColumnMetadata, value: &Bytes) -> Result<(), CqlError> {
@@ -194,12 +203,26 @@ fn extend(prefix: &mut Prefix, column: &ColumnMetadata, value: &Bytes) -> Result
             value.len()
         )));
     }
+    if let Some(form) = written_form(&column.ty, value) {
+        prefix.forms.resize(prefix.width, None);
+        prefix.forms.push(Some(form));
+    }
+    prefix.width += 1;
     prefix.value_bytes += value.len();
     keys::put(&column.ty, column.is_descending(), value, &mut prefix.key);
     Ok(())
 }
 
-/// Returns the clustering keys of the rows to write, in ascending order and without duplicates.
+/// The rows that a statement writes.
+#[derive(Default)]
+pub(super) struct WrittenRows {
+    /// The clustering keys, in ascending order and without duplicates.
+    pub(super) keys: Vec<Bytes>,
+    /// The [written forms](crate::types::written_forms) of the keys that need one.
+    pub(super) forms: BTreeMap<Bytes, Bytes>,
+}
+
+/// Returns the clustering keys of the rows to write.
 ///
 /// # Errors
 /// Fails if a key is too long.
@@ -207,10 +230,13 @@ pub(super) fn clustering_keys(
     metadata: &TableMetadata,
     plan: &ClusteringPlan,
     context: &EvaluationContext<'_>,
-) -> Result<Vec<Bytes>, CqlError> {
+) -> Result<WrittenRows, CqlError> {
     let prefixes = prefixes(metadata, plan, context)?;
     prefixes.iter().try_for_each(|prefix| check_key_length(prefix.value_bytes))?;
-    Ok(ascending(prefixes))
+    let with_forms = prefixes.iter().filter(|prefix| !prefix.forms.is_empty());
+    let forms =
+        with_forms.map(|prefix| (prefix.key.clone().into(), join_tuple(&prefix.forms).into())).collect();
+    Ok(WrittenRows { keys: ascending(prefixes), forms })
 }
 
 /// Returns the possible prefixes of the clustering keys, from the values of the leading clustering columns. Does not
@@ -248,7 +274,7 @@ pub(super) fn slices_to_delete(
     context: &EvaluationContext<'_>,
 ) -> Result<Vec<Slice>, CqlError> {
     if plan.range.is_none() && plan.prefix_width() == metadata.clustering_len {
-        return Ok(clustering_keys(metadata, plan, context)?.into_iter().map(Slice::row).collect());
+        return Ok(clustering_keys(metadata, plan, context)?.keys.into_iter().map(Slice::row).collect());
     }
     let slices = slices(metadata, plan, context)?;
     for end in slices.iter().flat_map(|slice| std::iter::once(&slice.from).chain(&slice.to)) {
@@ -353,7 +379,7 @@ fn slices_beyond(
         return Ok(vec![Slice { to: end_of(prefix), from: prefix.clone() }]);
     };
     let mut slices = Vec::with_capacity(values.len() + 1);
-    let mut equal = Prefix { key: prefix.to_vec(), value_bytes: 0 };
+    let mut equal = Prefix { key: prefix.to_vec(), value_bytes: 0, ..Prefix::default() };
     for (column, value) in columns.iter().zip(values) {
         let before: Bytes = equal.key.clone().into();
         extend(&mut equal, column, value)?;

@@ -4,9 +4,9 @@
 //! the new elements are written with the timestamp of the statement. The timestamp of the tombstone is one microsecond
 //! lower, so that it does not remove the new elements too.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use api::{Row, Slice};
+use api::{Row, Slice, VersionRange};
 use bytes::Bytes;
 use core_types::{Cell, ColumnId, Element, PartitionChange};
 
@@ -19,9 +19,10 @@ use crate::{
     table_metadata::ColumnMetadata,
     types::{
         CqlType,
-        composite::split_collection,
+        composite::{split_collection, split_map},
         elements::{ListKeys, element_key, split_elements},
         keys::check_element_len,
+        written_forms::{CLUSTERING_FORMS, annotated_key_type, written_form},
     },
 };
 
@@ -32,6 +33,8 @@ const CELL_BYTES: usize = 10;
 /// new list elements, and the stored lists are still missing.
 pub(super) struct PartitionEdit {
     rows: EditedRows,
+    /// The written forms of those clustering keys in `rows` that need one.
+    key_forms: BTreeMap<Bytes, Bytes>,
     /// Changes of each row in `rows`.
     row: RowEdit,
     static_row: RowEdit,
@@ -55,6 +58,8 @@ struct RowEdit {
     /// New elements of sets, maps and user-defined types, with their column and key. `None` deletes the element.
     elements: Vec<(ColumnId, Bytes, Option<Bytes>)>,
     lists: Vec<(ColumnId, ListEdit)>,
+    /// The written forms of the keys that the current operation adds to `elements`.
+    forms: BTreeMap<Bytes, Bytes>,
 }
 
 enum ListEdit {
@@ -79,9 +84,13 @@ impl PartitionEdit {
         context: &EvaluationContext<'_>,
         requested_now: Option<i32>,
     ) -> Result<PartitionEdit, CqlError> {
+        // A node of 0.2.0 would take an annotation for a value, which keeps a deleted row alive.
+        let has_annotations =
+            || executor.store.catalog.cluster().version >= VersionRange::AFTER_SECOND_RELEASE;
         let metadata = &write_plan.table;
         let mut edit = PartitionEdit {
             rows: EditedRows::DeletePartition,
+            key_forms: BTreeMap::new(),
             row: RowEdit::default(),
             static_row: RowEdit::default(),
             ttl_seconds: 0,
@@ -101,11 +110,19 @@ impl PartitionEdit {
                     let column = &metadata.columns[write.column];
                     let is_static = metadata.is_static(write.column);
                     let row = if is_static { &mut edit.static_row } else { &mut edit.row };
+                    let before = (row.cells.len(), row.overwritten.len(), row.elements.len());
                     row.add(column, &write.operation, context)?;
+                    if annotated_key_type(&column.ty).is_some() && has_annotations() {
+                        row.annotate(before);
+                    }
+                    row.forms.clear();
                 }
                 // For a statement without a clustering key, the result is the key of the static row.
                 let rows = keys::clustering_keys(metadata, &write_plan.clustering, context)?;
-                edit.rows = EditedRows::Change(rows);
+                edit.rows = EditedRows::Change(rows.keys);
+                if !rows.forms.is_empty() && edit.row.has_values() && has_annotations() {
+                    edit.key_forms = rows.forms;
+                }
             }
             WriteEffect::DeleteRows if write_plan.clustering.has_all_rows() => {}
             WriteEffect::DeleteRows => {
@@ -132,7 +149,8 @@ impl PartitionEdit {
             EditedRows::DeletePartition => (1, 0),
         };
         let elements = self.row.element_count() + self.static_row.element_count();
-        let bytes = key_bytes + rows * self.row.bytes() + self.static_row.bytes();
+        let form_bytes: usize = self.key_forms.values().map(|form| CELL_BYTES + form.len()).sum();
+        let bytes = key_bytes + form_bytes + rows * self.row.bytes() + self.static_row.bytes();
         WriteSize {
             changes: partitions.saturating_mul(rows).saturating_mul(1 + elements),
             bytes: partitions.saturating_mul(bytes),
@@ -231,6 +249,10 @@ impl PartitionEdit {
             elements.extend(changed.into_iter().map(|(key, value)| element(*column, key, &value)));
         }
         let is_empty = cells.is_empty() && elements.is_empty();
+        if let Some(form) = self.key_forms.get(&clustering) {
+            let key = Bytes::copy_from_slice(&self.ttl_seconds.to_be_bytes());
+            elements.push(element(CLUSTERING_FORMS, key, &Some(form.clone())));
+        }
         Ok((!is_empty).then_some(PartitionChange::Row { clustering, cells, elements }))
     }
 
@@ -288,6 +310,36 @@ impl RowEdit {
             && self.overwritten.is_empty()
             && self.elements.is_empty()
             && self.lists.is_empty()
+    }
+
+    /// Returns whether the change can leave a value in the row.
+    fn has_values(&self) -> bool {
+        self.cells.iter().any(|(_, value)| value.is_some())
+            || self.elements.iter().any(|(_, _, value)| value.is_some())
+            || self.lists.iter().any(|(_, edit)| !edit.new_values().is_empty())
+    }
+
+    /// Repeats the last operation in the annotation of its column. The argument has the numbers of earlier changes.
+    fn annotate(&mut self, (cells, overwritten, elements): (usize, usize, usize)) {
+        for at in cells..self.cells.len() {
+            debug_assert!(self.cells[at].1.is_none(), "the only cell of a collection is its deletion");
+            self.cells.push((self.cells[at].0.annotation(), None));
+        }
+        for at in overwritten..self.overwritten.len() {
+            self.overwritten.push(self.overwritten[at].annotation());
+        }
+        for at in elements..self.elements.len() {
+            let (column, key, value) = &self.elements[at];
+            let form = value.as_ref().and(self.forms.get(key)).cloned();
+            self.elements.push((column.annotation(), key.clone(), form));
+        }
+    }
+
+    /// Remembers the written form of `value`, which is an element of the set `column` or a key of the map.
+    fn note_form(&mut self, column: &ColumnMetadata, value: &Bytes) {
+        if let Some(form) = annotated_key_type(&column.ty).and_then(|ty| written_form(ty, value)) {
+            self.forms.insert(element_key(&column.ty, value), form);
+        }
     }
 
     fn adds_to_lists(&self) -> bool {
@@ -371,6 +423,13 @@ impl RowEdit {
             return Ok(());
         }
         let elements = split_elements(&column.ty, bytes).ok_or_else(|| malformed(column))?;
+        if annotated_key_type(&column.ty).is_some() {
+            let keys = match column.ty {
+                CqlType::Map(..) => split_map(bytes).into_iter().flatten().map(|(key, _)| key).collect(),
+                _ => split(column, bytes)?,
+            };
+            keys.iter().for_each(|key| self.note_form(column, key));
+        }
         self.elements.extend(elements.into_iter().map(|(key, value)| (column.id, key, Some(value))));
         Ok(())
     }
@@ -407,8 +466,11 @@ impl RowEdit {
             };
             self.lists.push((column.id, ListEdit::Set(index, value)));
         } else {
-            let key = map_key(column, key)?;
-            self.set(column, key, value);
+            let stored_key = map_key(column, key.clone())?;
+            if let Evaluated::Value(key) = &key {
+                self.note_form(column, key);
+            }
+            self.set(column, stored_key, value);
         }
         Ok(())
     }
@@ -526,6 +588,7 @@ mod tests {
         let element = (ColumnId(1), Bytes::from_static(b"k"), Some(Bytes::from_static(b"value")));
         let edit = PartitionEdit {
             rows: EditedRows::Change(vec![Bytes::new()]),
+            key_forms: BTreeMap::new(),
             row: RowEdit { elements: vec![element; 3], ..RowEdit::default() },
             static_row: RowEdit::default(),
             ttl_seconds: 0,

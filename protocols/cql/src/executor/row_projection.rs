@@ -19,7 +19,12 @@ use crate::{
     planner::{Evaluated, SelectPlan, SelectedColumn, evaluate, function_call},
     syntax::Operator,
     table_metadata::TableMetadata,
-    types::{composite::put_value, elements::join_elements, json::JsonObject},
+    types::{
+        composite::{put_value, split_tuple},
+        elements::join_elements,
+        json::JsonObject,
+        written_forms::{CLUSTERING_FORMS, forms_in},
+    },
 };
 
 /// Returns the cell of a column, or `None` if the row has no such cell. `cells` must be sorted by column id.
@@ -68,10 +73,15 @@ impl<'a> RowParts<'a> {
         row: Option<&'a Row>,
         now_seconds: u32,
     ) -> Option<RowParts<'a>> {
-        let clustering = match row {
-            Some(row) => keys::split_clustering(metadata.clustering(), &row.clustering)?,
-            None => Vec::new(),
-        };
+        let mut clustering = Vec::new();
+        if let Some(row) = row {
+            clustering = keys::split_clustering(metadata.clustering(), &row.clustering)?;
+            if let Some((_, forms)) = forms_in(&row.elements, CLUSTERING_FORMS, now_seconds).next() {
+                for (value, form) in clustering.iter_mut().zip(split_tuple(forms)?) {
+                    form.into_iter().for_each(|form| *value = form.into());
+                }
+            }
+        }
         Some(RowParts { partition, clustering, static_row, row, now_seconds })
     }
 
@@ -90,7 +100,10 @@ impl<'a> RowParts<'a> {
             let elements = self.elements(metadata, index);
             let elements = elements
                 .map(|element| (element.key.as_ref(), element.cell.value.as_deref().unwrap_or_default()));
-            return join_elements(&column.ty, elements).map(Cow::Owned);
+            let all = &self.row_of(metadata, index)?.elements;
+            let forms = forms_in(all, column.id.annotation(), self.now_seconds);
+            let forms = forms.map(|(key, form)| (key.as_ref(), form)).collect();
+            return join_elements(&column.ty, elements, &forms).map(Cow::Owned);
         }
         self.cell(metadata, index)?.value.as_deref().map(Cow::Borrowed)
     }

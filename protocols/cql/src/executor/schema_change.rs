@@ -35,6 +35,15 @@ pub(super) async fn execute(
         let change_plan = executor.with_scope(prepared.keyspace.as_deref(), &schema, |scope| {
             planner::plan_schema_change(&prepared.parsed.statement, scope)
         })?;
+        if change_plan.change.is_none() {
+            let needed = executor.with_scope(prepared.keyspace.as_deref(), &schema, |scope| {
+                planner::needed_without_change(&prepared.parsed.statement, scope)
+            })?;
+            if let Some((permission, resource)) = needed {
+                let checked = executor.store.authorizer.check(principal, permission, &resource);
+                checked.map_err(|error| CqlError::Unauthorized(error.message.into_owned()))?;
+            }
+        }
         let outcome = change_schema(executor, &change_plan, &schema, principal).await;
         plans += 1;
         let has_new_schema = executor.store.catalog.schema().epoch != schema.epoch;

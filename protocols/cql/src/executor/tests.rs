@@ -39,7 +39,7 @@ use crate::{
 /// 2024-01-01, in microseconds since 1970.
 const NOW_MICROS: u64 = 1_704_067_200_000_000;
 
-const SCRIPTS: [(&str, &str); 21] = [
+const SCRIPTS: [(&str, &str); 22] = [
     ("define", include_str!("stories/define.txt")),
     ("vectors", include_str!("stories/vectors.txt")),
     ("alter", include_str!("stories/alter.txt")),
@@ -60,6 +60,7 @@ const SCRIPTS: [(&str, &str); 21] = [
     ("types", include_str!("stories/types.txt")),
     ("truncate", include_str!("stories/truncate.txt")),
     ("indexes", include_str!("stories/indexes.txt")),
+    ("scales", include_str!("stories/scales.txt")),
     ("like", include_str!("stories/like.txt")),
 ];
 

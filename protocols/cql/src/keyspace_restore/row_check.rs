@@ -11,11 +11,13 @@ use crate::{
     planner::MAX_TTL_SECONDS,
     table_metadata::{ColumnMetadata, TableMetadata},
     types::{
-        CqlType, Native,
+        CqlType, Native, compare,
+        composite::split_tuple,
         elements::{element_key, value_of_key},
         keys,
         partition_key::{check_partition_key, split_partition_key},
         validate,
+        written_forms::annotated_key_type,
     },
 };
 
@@ -61,11 +63,7 @@ pub(super) fn cell(
     element: Option<&[u8]>,
     cell: &Cell,
 ) -> Result<(), CqlError> {
-    let bytes = cell.value.as_deref().ok_or_else(|| malformed("cell"))?;
-    require(cell.timestamp != MIN_TIMESTAMP, "timestamp")?;
-    let max_ttl_seconds = if table.is_counter { 0 } else { MAX_TTL_SECONDS.cast_unsigned() };
-    let is_consistent = (cell.ttl_seconds == 0) == (cell.expires_at_seconds == 0);
-    require(is_consistent && cell.ttl_seconds <= max_ttl_seconds, "time to live")?;
+    let bytes = live_value(table, cell)?;
     let is_static_row = clustering.is_empty() && table.clustering_len > 0;
     let Some(column) = column else {
         return require(
@@ -81,6 +79,45 @@ pub(super) fn cell(
         None => require(!column.is_multi_cell(), "cell").and_then(|()| value(&column.ty, bytes)),
     };
     checked.map_err(|error| CqlError::Invalid(format!("column {}: {error}", column.name)))
+}
+
+/// Works like [`cell`], for an element in the annotation of `column`.
+pub(super) fn written_form(
+    table: &TableMetadata,
+    clustering: &[u8],
+    column: Option<&ColumnMetadata>,
+    element: Option<&[u8]>,
+    cell: &Cell,
+) -> Result<(), CqlError> {
+    let wrong = || malformed("written form of a key");
+    let (form, key) = (live_value(table, cell)?, element.filter(|_| !table.is_counter).ok_or_else(wrong)?);
+    if let Some(column) = column {
+        value(annotated_key_type(&column.ty).ok_or_else(wrong)?, form)?;
+        return (element_key(&column.ty, form) == key).then_some(()).ok_or_else(wrong);
+    }
+
+    // Each form must be equal to its value in the key, because a query finds the row by that value.
+    let forms = split_tuple(form).filter(|forms| key.len() == 4 && forms.len() <= table.clustering_len);
+    let mut rest = clustering;
+    for (column, form) in table.clustering().iter().zip(forms.ok_or_else(wrong)?) {
+        let (stored, after) = keys::take(&column.ty, column.is_descending(), rest).ok_or_else(wrong)?;
+        rest = after;
+        if let Some(form) = form {
+            value(&column.ty, &form)?;
+            compare(&column.ty, &form, &stored).is_eq().then_some(()).ok_or_else(wrong)?;
+        }
+    }
+    Ok(())
+}
+
+/// Checks the times of a cell, and returns its value.
+fn live_value<'c>(table: &TableMetadata, cell: &'c Cell) -> Result<&'c Bytes, CqlError> {
+    let bytes = cell.value.as_ref().ok_or_else(|| malformed("cell"))?;
+    require(cell.timestamp != MIN_TIMESTAMP, "timestamp")?;
+    let max_ttl_seconds = if table.is_counter { 0 } else { MAX_TTL_SECONDS.cast_unsigned() };
+    let is_consistent = (cell.ttl_seconds == 0) == (cell.expires_at_seconds == 0);
+    require(is_consistent && cell.ttl_seconds <= max_ttl_seconds, "time to live")?;
+    Ok(bytes)
 }
 
 /// Checks an element of a column with the type `ty`. [`crate::types::elements`] describes keys and values.

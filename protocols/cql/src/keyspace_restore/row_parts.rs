@@ -232,7 +232,9 @@ fn decode_entries(
                 if cells > MAX_CELLS {
                     return Err(PartError(format!("a part may have at most {MAX_CELLS} cells")));
                 }
-                let column = *columns.get(&reader.varint("column")?).ok_or(DecodeError("column"))?;
+                let id = ColumnId(reader.varint("column")?.try_into().map_err(|_| DecodeError("column"))?);
+                let column =
+                    *columns.get(&id.annotated().unwrap_or(id).0.into()).ok_or(DecodeError("column"))?;
                 let element = (kind == ELEMENT).then(|| copy(reader, "key of an element")).transpose()?;
                 let cell = Cell {
                     timestamp: reader.i64("timestamp")?,
@@ -240,8 +242,10 @@ fn decode_entries(
                     expires_at_seconds: reader.u32("expiry")?,
                     value: Some(copy(reader, "value")?),
                 };
-                row_check::cell(table, clustering, column, element.as_deref(), &cell)?;
+                let check = if id.annotated().is_some() { row_check::written_form } else { row_check::cell };
+                check(table, clustering, column, element.as_deref(), &cell)?;
                 let column = column.map_or(ColumnId::ROW_MARKER, |column| column.id);
+                let column = id.annotated().map_or(column, |_| column.annotation());
                 batches.add(&PlacedCell { key, clustering, column, element: element.as_ref(), cell: &cell });
             }
             _ => return Err(DecodeError("entry").into()),

@@ -8,7 +8,7 @@ mod index;
 mod keyspace;
 mod user_type;
 
-use api::{Keyspace, SchemaChange, Table};
+use api::{Keyspace, Permission, ResourceName, SchemaChange, Table};
 use core_types::ColumnId;
 
 pub(crate) use self::alter_table::dropped_type;
@@ -80,6 +80,33 @@ pub(crate) fn plan_change(
         Statement::Truncate(table) => truncate(table, scope),
         _ => Err(CqlError::invalid("not a schema statement")),
     }
+}
+
+/// Returns the permission that a statement needs even if its `IF EXISTS` or `IF NOT EXISTS` leaves nothing to do.
+///
+/// # Errors
+/// Fails if neither the statement nor the connection names a keyspace.
+pub(crate) fn needed_without_change(
+    statement: &Statement,
+    scope: &BindScope<'_>,
+) -> Result<Option<(Permission, ResourceName)>, CqlError> {
+    let tables = |name| scope.resolve(name).map(|(keyspace, _)| ResourceName::TablesOf(keyspace.to_owned()));
+    let table =
+        |name| scope.resolve(name).map(|(keyspace, name)| ResourceName::Table(keyspace.into(), name.into()));
+    Ok(Some(match statement {
+        Statement::CreateKeyspace { .. } => (Permission::Create, ResourceName::Keyspaces),
+        Statement::AlterKeyspace { name, .. } => (Permission::Alter, ResourceName::Keyspace(name.clone())),
+        Statement::DropKeyspace { name, .. } => (Permission::Drop, ResourceName::Keyspace(name.clone())),
+        Statement::CreateTable(create) => (Permission::Create, tables(&create.table)?),
+        Statement::AlterTable { table: name, .. } => (Permission::Alter, table(name)?),
+        Statement::DropTable { table: name, .. } => (Permission::Drop, table(name)?),
+        Statement::CreateType { name, .. } => (Permission::Create, tables(name)?),
+        Statement::AlterType { name, .. } => (Permission::Alter, tables(name)?),
+        Statement::DropType { name, .. } => (Permission::Drop, tables(name)?),
+        Statement::CreateIndex(create) => (Permission::Alter, table(&create.table)?),
+        // A missing index belongs to no table.
+        _ => return Ok(None),
+    }))
 }
 
 fn truncate(table: &TableName, scope: &BindScope<'_>) -> Result<SchemaChangePlan, CqlError> {

@@ -30,7 +30,7 @@ use api::{Cluster, Schema, SchemaChange};
 use self::value::MarkerBinder;
 pub(crate) use self::{
     access::{AccessChangePlan, AccessListPlan, plan_change as plan_access_change},
-    ddl::{check_keyspace_name, dropped_type, plan_change as plan_schema_change},
+    ddl::{check_keyspace_name, dropped_type, needed_without_change, plan_change as plan_schema_change},
     functions::{AggregateState, EvaluationContext, call as function_call},
     options::{MAX_TTL_SECONDS, TableOptions},
     row_selection::{

@@ -50,11 +50,13 @@ enum OptionType {
     Fraction,
     Map,
     OneOf(&'static [&'static str]),
+    /// A condition for sending a further request, such as `99p`, `10ms` or `MIN(99p,50ms)`.
+    RetryPolicy,
 }
 
 /// All table options with the kind of their values, sorted by name for a binary search.
 const TABLE_OPTIONS: &[(&str, OptionType)] = &[
-    ("additional_write_policy", OptionType::Text),
+    ("additional_write_policy", OptionType::RetryPolicy),
     ("allow_auto_snapshot", OptionType::Bool),
     ("bloom_filter_fp_chance", OptionType::Fraction),
     ("caching", OptionType::Map),
@@ -73,7 +75,7 @@ const TABLE_OPTIONS: &[(&str, OptionType)] = &[
     ("memtable_flush_period_in_ms", OptionType::Int(0)),
     ("min_index_interval", OptionType::Int(1)),
     ("read_repair", OptionType::OneOf(&["BLOCKING", "NONE"])),
-    ("speculative_retry", OptionType::Text),
+    ("speculative_retry", OptionType::RetryPolicy),
 ];
 
 /// Lower bound of the option `bloom_filter_fp_chance`, which must be larger than this number. Cassandra's Bloom filters
@@ -128,6 +130,15 @@ pub(super) fn table_options(properties: &[(String, Property)]) -> Result<BTreeMa
             let end = if name == "compression" { "." } else { "" };
             return Err(CqlError::Config(format!("Missing sub-option 'class' for the '{name}' option{end}")));
         }
+    }
+    let threshold =
+        |name, default: i32| options.get(name).and_then(|count| count.parse().ok()).unwrap_or(default);
+    let (min, max) = (threshold("compaction.min_threshold", 4), threshold("compaction.max_threshold", 32));
+    if min > max {
+        let problem = format!(
+            "Min compaction threshold (got {min}) cannot be greater than max compaction threshold (got {max})"
+        );
+        return Err(CqlError::Config(problem));
     }
     options.get("compression.class").map_or(Ok(()), |class| check_compressor(class))?;
     Ok(options)
@@ -236,6 +247,13 @@ fn check_map(name: &str, entries: &[(String, String)]) -> Result<(), CqlError> {
                     "Invalid caching sub-options [{other}]: only 'keys' and 'rows_per_partition' are allowed"
                 ));
             }
+            ("compaction", "min_threshold" | "max_threshold")
+                if !value.parse().is_ok_and(|count: i32| count >= 2) =>
+            {
+                return wrong(format!(
+                    "Invalid value {value} for 'compaction' sub-option '{key}' - must be an integer above 1"
+                ));
+            }
             ("compaction", "class") => {
                 let class = value.strip_prefix(COMPACTION_PACKAGE).unwrap_or(value);
                 if !COMPACTION_CLASSES.contains(&class) {
@@ -249,6 +267,23 @@ fn check_map(name: &str, entries: &[(String, String)]) -> Result<(), CqlError> {
     Ok(())
 }
 
+fn is_retry_policy(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    let number = |part: &str, unit: &str| part.trim().strip_suffix(unit)?.parse::<f64>().ok();
+    let is_delay = |part: &str| number(part, "ms").is_some_and(|delay_ms| delay_ms >= 0.0);
+    let is_percentile = |part: &str| {
+        number(part, "p")
+            .or_else(|| number(part, "percentile"))
+            .is_some_and(|share| share > 0.0 && share < 100.0)
+    };
+    let pair =
+        ["min(", "max("].iter().find_map(|name| text.strip_prefix(name)?.strip_suffix(')')?.split_once(','));
+    match pair {
+        Some((one, other)) => is_delay(one) && is_percentile(other) || is_percentile(one) && is_delay(other),
+        None => is_word(&text, &["always", "never", "none"]) || is_delay(&text) || is_percentile(&text),
+    }
+}
+
 fn is_word(value: &str, words: &[&str]) -> bool {
     words.iter().any(|word| word.eq_ignore_ascii_case(value))
 }
@@ -257,6 +292,8 @@ fn check(name: &str, option_type: OptionType, text: &str) -> Result<(), CqlError
     let wrong = |wanted: &str| Err(CqlError::Syntax(format!("Invalid {wanted} value {text} for '{name}'")));
     match option_type {
         OptionType::Text | OptionType::Map => Ok(()),
+        OptionType::RetryPolicy if is_retry_policy(text) => Ok(()),
+        OptionType::RetryPolicy => Err(CqlError::Config(format!("Invalid value {text} for option '{name}'"))),
         OptionType::Bool => boolean(name, text).map(|_| ()),
         OptionType::Int(least) => match text.parse::<i32>() {
             Err(_) => wrong("integer"),
@@ -559,6 +596,27 @@ mod tests {
         assert_eq!(altered(&[topology, factor("2")], &[topology, ("a", "1")]), other);
         assert_eq!(altered(&[topology, ("b", "1"), ("a", "0")], &[]), Ok(map(&[topology, ("b", "1")])));
         assert!(altered(&[topology, ("a", "0")], &[]).is_err());
+    }
+
+    #[test]
+    fn policies_for_retries_and_thresholds_of_compactions_are_checked() {
+        for text in ["99p", "99.9PERCENTILE", "10.5ms", "NONE", "always", "MIN(99p, 50ms)", "max(1ms,50p)"] {
+            assert!(is_retry_policy(text), "{text}");
+        }
+        for text in ["", "99", "100p", "-1ms", "often", "MIN(99p,50p)"] {
+            assert!(!is_retry_policy(text), "{text}");
+        }
+        let compaction = |name: &str, count: &str| {
+            let entries = [("class", "LeveledCompactionStrategy"), (name, count)];
+            let entries = entries.map(|(key, value)| (key.to_owned(), value.to_owned()));
+            table_options(&[("compaction".to_owned(), Property::Map(entries.into()))]).is_ok()
+        };
+        assert!(compaction("min_threshold", "2") && compaction("max_threshold", "4"));
+        assert!(
+            !compaction("min_threshold", "1")
+                && !compaction("min_threshold", "33")
+                && !compaction("max_threshold", "x")
+        );
     }
 
     #[test]

@@ -29,6 +29,7 @@ use crate::{
     messages::ResultMetadata,
     syntax::{Select, Term},
     types::CqlType,
+    types::written_forms,
 };
 
 #[derive(Clone, Debug)]
@@ -276,7 +277,14 @@ fn has_one_value(clustering: &ClusteringPlan, index: usize) -> bool {
 /// Returns the ids of the columns with these indexes, except for primary key columns.
 fn column_ids(indexes: &[usize], metadata: &TableMetadata) -> Vec<ColumnId> {
     let columns = indexes.iter().map(|index| &metadata.columns[*index]);
-    let mut ids: Vec<ColumnId> = columns.filter(|column| !column.is_key()).map(|column| column.id).collect();
+    let mut ids = Vec::with_capacity(indexes.len());
+    for column in columns.filter(|column| !column.is_key()) {
+        ids.push(column.id);
+        ids.extend(written_forms::annotated_key_type(&column.ty).map(|_| column.id.annotation()));
+    }
+    if metadata.clustering().iter().any(|column| written_forms::has_decimals(&column.ty)) {
+        ids.push(written_forms::CLUSTERING_FORMS);
+    }
     ids.sort_unstable();
     ids.dedup();
     ids

@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap, iter};
 
+use unicode_normalization::{UnicodeNormalization, is_nfc};
 use unicode_segmentation::UnicodeSegmentation;
 
 use super::{is_true, unsupported};
@@ -46,11 +47,13 @@ impl LetterCase {
     }
 
     fn apply(self, term: &str) -> Cow<'_, [u8]> {
-        match self {
-            LetterCase::Unchanged => Cow::Borrowed(term.as_bytes()),
-            LetterCase::Lower => Cow::Owned(term.to_lowercase().into_bytes()),
-            LetterCase::Upper => Cow::Owned(term.to_uppercase().into_bytes()),
-        }
+        let changed = match self {
+            LetterCase::Unchanged if is_nfc(term) => return Cow::Borrowed(term.as_bytes()),
+            LetterCase::Unchanged => term.to_owned(),
+            LetterCase::Lower => term.to_lowercase(),
+            LetterCase::Upper => term.to_uppercase(),
+        };
+        Cow::Owned(String::from_iter(changed.nfc()).into_bytes())
     }
 }
 
@@ -121,6 +124,11 @@ impl Analyzer {
         Ok(Analyzer::Standard(LetterCase::new(lower, upper)?))
     }
 
+    /// Returns true if the terms have Unicode's composed form (NFC), whatever form the text has.
+    pub(super) fn composes_terms(self) -> bool {
+        matches!(self, Analyzer::NonTokenizing(_) | Analyzer::Standard(_))
+    }
+
     /// Returns true if a text can have several terms.
     pub(super) fn splits_texts(self) -> bool {
         matches!(self, Analyzer::Delimiter(_) | Analyzer::Standard(_))
@@ -160,6 +168,7 @@ mod tests {
         let terms: Vec<_> = Analyzer::Standard(LetterCase::Lower).terms(text.as_bytes()).collect();
         let words = ["the", "fox's", "e", "mail", "a.b", "c.de", "3.14", "foo_bar", "日", "本", "カタカナ"];
         assert_eq!(terms, words.map(str::as_bytes));
+        assert!(Analyzer::NonTokenizing(LetterCase::Lower).terms("E\u{301}".as_bytes()).eq(["é".as_bytes()]));
         let long = "a".repeat(256);
         assert_eq!(Analyzer::Standard(LetterCase::Unchanged).terms(long.as_bytes()).count(), 0);
     }

@@ -3,9 +3,6 @@
 use super::analyzer::Analyzer;
 use crate::cql_error::CqlError;
 
-/// Maximum number of terms in a pattern. A row is compared with each of them.
-const MAX_TERMS: usize = 64;
-
 /// The form of a pattern. Only a `%` at the beginning or end of a pattern is a wildcard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LikeOperator {
@@ -66,8 +63,8 @@ impl LikeOperator {
 pub(crate) struct TermFilter {
     analyzer: Analyzer,
     pub(crate) operator: LikeOperator,
-    /// The terms of the pattern.
-    wanted: Vec<Vec<u8>>,
+    /// The term of the pattern.
+    wanted: Option<Vec<u8>>,
 }
 
 impl TermFilter {
@@ -76,25 +73,28 @@ impl TermFilter {
         operator: LikeOperator,
         text: &[u8],
     ) -> Result<TermFilter, CqlError> {
-        let terms = analyzer.terms(text).take(MAX_TERMS + 1);
-        let wanted: Vec<Vec<u8>> = terms.map(|term| term.into_owned()).collect();
-        if wanted.len() > MAX_TERMS {
-            return Err(CqlError::Invalid(format!("A LIKE pattern may have at most {MAX_TERMS} terms")));
+        // The entries that 0.2.0 has written for such a text are not composed, so the query would miss them.
+        if analyzer.composes_terms() && !std::str::from_utf8(text).is_ok_and(unicode_normalization::is_nfc) {
+            return Err(CqlError::unsupported("a LIKE pattern that is not in Unicode's form NFC"));
+        }
+        let mut terms = analyzer.terms(text);
+        let wanted = terms.next().map(|term| term.into_owned());
+        // Cassandra returns the rows with any of the terms, but only from partitions that have all of them.
+        if terms.next().is_some() {
+            return Err(CqlError::unsupported("a LIKE pattern with several terms"));
         }
         Ok(TermFilter { analyzer: *analyzer, operator, wanted })
     }
 
-    /// Returns true if a text has a matching term for each term of the pattern. A pattern without terms, such as a
-    /// single delimiter, matches no text.
+    /// Returns true if a text has a term that matches the pattern. A pattern without a term, such as a single delimiter,
+    /// matches no text.
     pub(crate) fn passes(&self, text: &[u8]) -> bool {
-        let has_term =
-            |wanted: &Vec<u8>| self.analyzer.terms(text).any(|term| self.operator.holds(&term, wanted));
-        !self.wanted.is_empty() && self.wanted.iter().all(has_term)
+        self.analyzer.terms(text).any(|term| self.passes_entry(&term))
     }
 
     /// Returns the term of the pattern by which an index finds the texts.
     pub(crate) fn indexed_term(&self) -> Option<&[u8]> {
-        self.wanted.first().map(Vec::as_slice)
+        self.wanted.as_deref()
     }
 
     /// Returns true if an index entry for `term` can belong to a text that passes the filter.

@@ -9,7 +9,10 @@
 //! | user-defined type | index of the field (u16) | value of the field |
 //! | counter | id of a node (u64) | subtotal of the node (i64) |
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicUsize, Ordering},
+};
 
 use bytes::Bytes;
 
@@ -64,13 +67,15 @@ fn key_type(ty: &CqlType) -> &CqlType {
 }
 
 /// Returns the serialized value of a column with these elements, which must be live and in ascending order. Returns
-/// `None` (null) if there are no elements.
+/// `None` (null) if there are no elements. `forms` has the [written forms](super::written_forms) of their keys.
 pub(crate) fn join_elements<'a>(
     ty: &CqlType,
     elements: impl Iterator<Item = (&'a [u8], &'a [u8])>,
+    forms: &BTreeMap<&[u8], &Bytes>,
 ) -> Option<Vec<u8>> {
     let mut elements = elements.peekable();
     elements.peek()?;
+    let value_of_key = |ty, key| forms.get(key).map(|form| form.to_vec()).or_else(|| value_of_key(ty, key));
     match ty {
         CqlType::List(_) => Some(join_collection(&elements.map(|(_, value)| value).collect::<Vec<_>>())),
         CqlType::Set(_) => {
@@ -158,7 +163,8 @@ mod tests {
     fn stored_and_read(ty: &CqlType, value: &Bytes) -> Option<Bytes> {
         let mut elements = split_elements(ty, value).unwrap();
         elements.sort();
-        join_elements(ty, elements.iter().map(|(key, value)| (&key[..], &value[..]))).map(Bytes::from)
+        join_elements(ty, elements.iter().map(|(key, value)| (&key[..], &value[..])), &BTreeMap::new())
+            .map(Bytes::from)
     }
 
     fn texts() -> impl Strategy<Value = Vec<Bytes>> {
@@ -189,7 +195,7 @@ mod tests {
             for ty in ["set<int>", "map<text, int>", "address", "list<int>", "counter"] {
                 let ty = type_of(ty).unwrap();
                 let _ = split_elements(&ty, &value);
-                let _ = join_elements(&ty, element.iter().map(|(key, value)| (&key[..], &value[..])));
+                let _ = join_elements(&ty, element.iter().map(|(key, value)| (&key[..], &value[..])), &BTreeMap::new());
             }
         }
     }
@@ -197,7 +203,7 @@ mod tests {
     #[test]
     fn columns_without_elements_are_null() {
         for ty in ["set<int>", "map<int, int>", "list<int>", "address", "counter"] {
-            assert_eq!(join_elements(&type_of(ty).unwrap(), std::iter::empty()), None);
+            assert_eq!(join_elements(&type_of(ty).unwrap(), std::iter::empty(), &BTreeMap::new()), None);
         }
     }
 
@@ -206,7 +212,7 @@ mod tests {
         let subtotals = [5i64, -7, i64::MAX].map(i64::to_be_bytes);
         let node = [0u8; 8];
         let elements = subtotals.iter().map(|subtotal| (&node[..], &subtotal[..]));
-        let value = join_elements(&CqlType::Native(Native::Counter), elements);
+        let value = join_elements(&CqlType::Native(Native::Counter), elements, &BTreeMap::new());
         assert_eq!(value, Some((i64::MAX - 2).to_be_bytes().to_vec()));
     }
 

@@ -18,7 +18,7 @@
 //!
 //! Values that compare as equal have the same encoding, so the original form of a value is lost. Decoding returns `1.5`
 //! for both `1.5` and `1.50`, the shortest form of a `varint`, and tuples with all their components. For columns in
-//! descending order, all bits of the component are inverted.
+//! descending order, all bits of the component are inverted. A row keeps the scales in [written forms](super::written_forms).
 //!
 //! The store orders the elements of sets and maps by the same encoding.
 

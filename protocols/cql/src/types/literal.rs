@@ -38,7 +38,13 @@ pub(crate) fn literal_value(ty: &CqlType, literal: &Literal, receiver: &str) -> 
             literal.text,
         )));
     };
-    match parse(native, &literal.text) {
+    let is_too_large = match native {
+        Native::Double => literal.text.parse().is_ok_and(f64::is_infinite),
+        Native::Float => literal.text.parse().is_ok_and(f32::is_infinite),
+        _ => false,
+    };
+    let overflows = is_too_large && literal.text.ends_with(|last: char| last.is_ascii_digit() || last == '.');
+    match parse(native, &literal.text).filter(|_| !overflows) {
         Some(bytes) => Ok(bytes.into()),
         None => Err(CqlError::Invalid(error_text(native, &literal.text))),
     }

@@ -28,6 +28,7 @@ mod user_types;
 pub(crate) mod uuid;
 mod validate;
 mod vint;
+pub(crate) mod written_forms;
 
 use std::{mem::discriminant, sync::Arc};
 

@@ -444,7 +444,7 @@ impl GroupCoordinator {
         *self.lock() = ActiveGroups { term: STOPPED, ..ActiveGroups::default() };
     }
 
-    /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or their topic is gone.
+    /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or no longer reads their topic.
     pub(crate) async fn remove_expired(&self, topics: &Topics, retention_ms: u64) {
         let now_ms = self.clock.expiry_millis();
         let expired = |stored: &StoredGroups| {
@@ -466,8 +466,21 @@ impl GroupCoordinator {
         for (id, change) in changes {
             let had_members =
                 self.store.lock().groups.get(&id).is_some_and(|group| group.generation.has_members());
-            let decide = |group: &mut Group, _| {
-                if had_members || group.is_empty() { Ok(change) } else { Err(ErrorCode::NonEmptyGroup) }
+            let decide = |group: &mut Group, _| match change {
+                Change::DeleteOffsets { mut partitions, before_ms } if had_members => {
+                    // A group without members may be between two of them, so only its last generation ends its offsets.
+                    let read = group.subscribed_topics(topics).filter(|_| !group.is_empty());
+                    let is_read = |name: &String| read.as_ref().is_none_or(|read| read.contains(name));
+                    partitions
+                        .retain(|(id, _)| !topics.with_id(*id).is_some_and(|topic| is_read(&topic.name)));
+                    partitions.truncate(MAX_EXPIRED_OFFSETS);
+                    let has_any = !partitions.is_empty();
+                    has_any
+                        .then_some(Change::DeleteOffsets { partitions, before_ms })
+                        .ok_or(ErrorCode::NonEmptyGroup)
+                }
+                change if had_members || group.is_empty() => Ok(change),
+                _ => Err(ErrorCode::NonEmptyGroup),
             };
             if let Err(code) = leadership.change((&id, None), decide).await {
                 tracing::debug!(id, ?code, "could not remove the expired offsets of a consumer group");
@@ -477,6 +490,7 @@ impl GroupCoordinator {
 }
 
 /// Returns the change that removes what has expired of a group. An offset stays while a transaction has a newer one.
+/// For a group with members, the caller must still take out the topics that they read.
 fn expiry(
     group: &StoredGroup,
     topics: &Topics,
@@ -484,7 +498,8 @@ fn expiry(
     is_pending: impl Fn(PartitionKey) -> bool,
 ) -> Option<Change> {
     let before_ms = now_ms.saturating_sub(retention_ms);
-    let is_empty_since = |time_ms| !group.generation.has_members() && group.generation.completed_ms < time_ms;
+    let has_members = group.generation.has_members();
+    let is_empty_since = |time_ms| !has_members && group.generation.completed_ms < time_ms;
     if group.offsets.is_empty() {
         return is_empty_since(now_ms.saturating_sub(UNUSED_GROUP_MS.min(retention_ms)))
             .then_some(Change::DeleteIfUnused);
@@ -493,9 +508,10 @@ fn expiry(
     let partitions: Vec<_> = old
         .filter(|key| !is_pending(*key))
         .filter(|(topic, _)| {
-            is_empty_since(before_ms) || (*topic != offsets_topic::ID && topics.with_id(*topic).is_none())
+            let may_be_unread = has_members || topics.with_id(*topic).is_none();
+            is_empty_since(before_ms) || (*topic != offsets_topic::ID && may_be_unread)
         })
-        .take(MAX_EXPIRED_OFFSETS)
+        .take(if has_members { usize::MAX } else { MAX_EXPIRED_OFFSETS })
         .collect();
     (!partitions.is_empty()).then_some(Change::DeleteOffsets { partitions, before_ms })
 }

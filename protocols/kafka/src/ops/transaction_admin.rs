@@ -92,7 +92,11 @@ async fn list(call: &Call, request: &ListTransactionsRequest) -> Result<Vec<List
             && (producers.is_empty() || producers.contains(&summary.status.producer.id))
             && (request.duration_filter < 0 || duration_ms > Some(request.duration_filter))
             && call.may_see(Target::Transaction(&id))
-            && pattern.as_ref().is_none_or(|pattern| id.len() <= MAX_MATCHED_BYTES && pattern.is_match(&id))
+            && match &pattern {
+                Some(_) if id.len() > MAX_MATCHED_BYTES => return Err(ErrorCode::InvalidRequest),
+                Some(pattern) => pattern.is_match(&id),
+                None => true,
+            }
         {
             let (producer_id, transaction_state) = (summary.status.producer.id, summary.state.to_owned());
             listed.push(ListedTransaction { transactional_id: id, producer_id, transaction_state });
@@ -101,7 +105,7 @@ async fn list(call: &Call, request: &ListTransactionsRequest) -> Result<Vec<List
     Ok(listed)
 }
 
-/// A longer transactional id matches no pattern, because the match could take too long.
+/// A list with a pattern fails at a longer transactional id, because the match could take too long.
 const MAX_MATCHED_BYTES: usize = 1024;
 
 pub(super) async fn describe_transactions(call: Call, request: DescribeTransactionsRequest) -> Response {

@@ -39,6 +39,7 @@ pub(super) async fn one(call: &mut Call) -> Outcome<Response> {
 
 pub(super) async fn many(call: &mut Call) -> Outcome<Response> {
     call.allow_early(ObjectAction::DeleteObject).await?;
+    crate::payload::require_hash(&call.request, "DeleteObjects")?;
     let root = call.xml(MAX_BYTES).await?;
     let objects: Vec<&Element> = root.all("Object").collect();
     if !(1..=MAX_KEYS).contains(&objects.len()) || objects.iter().any(|it| it.text_of("Key").is_none()) {

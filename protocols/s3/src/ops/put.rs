@@ -29,6 +29,9 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
         conditions: conditions::of_write(&call.request)?,
         is_posted: false,
     };
+    if write.description.lock != api::VersionLock::default() {
+        crate::payload::require_hash(&call.request, "an upload with a lock")?;
+    }
     let mut payload = call.payload()?;
     payload.read_checksum(&call.request)?;
     let size = announced_size(&payload)?;

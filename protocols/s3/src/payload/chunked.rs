@@ -20,6 +20,8 @@ use crate::{
 const MAX_LINE_BYTES: usize = 512;
 /// Maximum number of lines after the last chunk.
 const MAX_TRAILER_LINES: usize = 8;
+/// Minimum size of each chunk but the last one, in bytes.
+const MIN_CHUNK_BYTES: u64 = 8192;
 const TRAILER_SIGNATURE: &str = "x-amz-trailer-signature";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -37,6 +39,8 @@ pub(crate) struct ChunkedDecoder {
     line: Vec<u8>,
     signer: Option<Signer>,
     has_trailer: bool,
+    /// `true` after a chunk that is so small that it must be the last one.
+    is_last_chunk: bool,
     /// The signature of the current chunk, and the hash of its data so far.
     chunk: (String, digest::Context),
     trailers: Vec<(String, String)>,
@@ -50,6 +54,7 @@ impl ChunkedDecoder {
             line: Vec::new(),
             signer,
             has_trailer,
+            is_last_chunk: false,
             chunk,
             trailers: Vec::new(),
         }
@@ -92,7 +97,14 @@ impl ChunkedDecoder {
                 extension.strip_prefix("chunk-signature=").unwrap_or_default().clone_into(&mut self.chunk.0);
                 match u64::from_str_radix(size, 16).map_err(|_| malformed())? {
                     0 => self.check_chunk().map(|()| State::Trailer(0))?,
-                    size => State::Data(size),
+                    _ if self.is_last_chunk => {
+                        return Err(Code::InvalidChunkSizeError
+                            .with("Only the last chunk may have less than 8192 bytes."));
+                    }
+                    size => {
+                        self.is_last_chunk = size < MIN_CHUNK_BYTES;
+                        State::Data(size)
+                    }
                 }
             }
             State::DataEnd if line.is_empty() => self.check_chunk().map(|()| State::Size)?,

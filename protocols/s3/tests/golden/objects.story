@@ -150,6 +150,9 @@
 < status=204
 > POST /shop?delete
   <Delete><Object><Key>copy</Key></Object><Object><Key>none</Key></Object></Delete>
+> POST /shop?delete
+  content-md5: UmnPNELYyL+vp/06a7J8kg==
+  <Delete><Object><Key>copy</Key></Object><Object><Key>none</Key></Object></Delete>
 < status=200 content-type=application/xml
 < DeleteResult:
 <   Deleted: Key=copy

@@ -30,6 +30,12 @@
   x-amz-trailer: x-amz-checksum-crc32
   x-amz-decoded-content-length: 5
   2\nhe\n3\nllo\n0\nx-amz-checksum-crc32:NhCmhg==\n\n
+> PUT /shop/chunked
+  content-encoding: aws-chunked
+  x-amz-content-sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER
+  x-amz-trailer: x-amz-checksum-crc32
+  x-amz-decoded-content-length: 5
+  5\nhello\n0\nx-amz-checksum-crc32:NhCmhg==\n\n
 < status=200 content-length=0 etag="5d41402abc4b2a76b9719d911017c592" x-amz-checksum-crc32=NhCmhg==
 < x-amz-checksum-type=FULL_OBJECT
 > POST /shop

@@ -108,6 +108,10 @@
 > PUT /shop/b
   x-amz-object-lock-mode: COMPLIANCE
   x-amz-object-lock-retain-until-date: 2030-01-01T00:00:00Z
+> PUT /shop/b
+  x-amz-object-lock-mode: COMPLIANCE
+  x-amz-object-lock-retain-until-date: 2030-01-01T00:00:00Z
+  content-md5: 1B2M2Y8AsgTpgAmY7PhCfg==
 = $locked=x-amz-version-id
 < status=200 content-length=0 etag="d41d8cd98f00b204e9800998ecf8427e" x-amz-checksum-crc64nvme=AAAAAAAAAAA=
 < x-amz-checksum-type=FULL_OBJECT x-amz-version-id=$locked

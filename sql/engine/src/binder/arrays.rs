@@ -50,7 +50,8 @@ impl Binder<'_> {
         if item_type.is_array {
             scalar = Scalar::Special(SpecialFunction::Nest, vec![scalar]);
         }
-        let modifier = if item_type.base == BaseType::Record { modifier } else { -1 };
+        let modifier =
+            if [BaseType::Record, SqlType::BPCHAR.base].contains(&item_type.base) { modifier } else { -1 };
         Ok(Typed { scalar, sql_type: item_type.array(), modifier, collation, position: at })
     }
 

@@ -9,7 +9,7 @@ use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, Sql
 
 use super::{
     Binder, Typed,
-    coercion::is_allowed,
+    coercion::{common_padding, is_allowed},
     collations::{Derivation, chooses_key, distinct_order, order_arguments, text_of_key},
     defined_calls::DefinedCall,
     error_at,
@@ -176,6 +176,16 @@ impl Binder<'_> {
         self.expressions(&call.arguments).and_then(|arguments| self.built_in_call(call, arguments, at))
     }
 
+    /// Fails if a conditional `construct` reads a set-returning function, which would run also where its branch is not taken.
+    pub(super) fn require_no_sets(&mut self, construct: &str, value: Typed) -> SqlResult<Typed> {
+        let mut calls = self.level().set_calls.iter().flatten();
+        if calls.any(|(_, slots)| value.scalar.reads(&slots.clone().into())) {
+            let message = format!("set-returning functions are not allowed in {construct}");
+            return Err(error_at(SqlState::FEATURE_NOT_SUPPORTED, message, value.position));
+        }
+        Ok(value)
+    }
+
     /// Binds a call of a built-in function that returns one value.
     pub(super) fn built_in_call(
         &mut self,
@@ -189,7 +199,10 @@ impl Binder<'_> {
                 let function = resolve_variadic(name, &types_of(&arguments)).map_err(|error| error.at(at))?;
                 self.scalar_call(function, arguments, at)
             }
-            ("coalesce" | "greatest" | "least", 1..) => self.choice(name, arguments, at),
+            ("coalesce", 1..) => {
+                self.choice(name, arguments, at).and_then(|value| self.require_no_sets("COALESCE", value))
+            }
+            ("greatest" | "least", 1..) => self.choice(name, arguments, at),
             ("enum_range" | "enum_first" | "enum_last", 1) if arguments[0].sql_type.category() == b'E' => {
                 self.enum_labels(name, arguments[0].sql_type, at)
             }
@@ -304,7 +317,7 @@ impl Binder<'_> {
         self.bind_arguments(function, values).map(|(call, modifier)| call_value(call, modifier, at))
     }
 
-    /// Returns a call, and the modifier of the rows that it passes from its arguments to its result.
+    /// Returns a call, and the modifier of the rows or padded texts that it passes from its arguments to its result.
     pub(super) fn bind_arguments(
         &mut self,
         function: ResolvedFunction,
@@ -313,8 +326,15 @@ impl Binder<'_> {
         if COMPARE_ELEMENTS.contains(&function.name) {
             self.require_similar_rows(&values)?;
         }
-        let modifier =
-            if function.result.base == BaseType::Record { self.common_row_type(&values)? } else { -1 };
+        let modifier = match function.result.base {
+            BaseType::Record => self.common_row_type(&values)?,
+            // A `char(n)` is kept without its padding, so a result that is one of the arguments needs their length.
+            base if base == SqlType::BPCHAR.base => {
+                let passed = values.iter().zip(&function.arguments).filter(|(_, needed)| needed.base == base);
+                common_padding(passed.map(|(value, _)| value))
+            }
+            _ => -1,
+        };
         let collation = Derivation::of(&values)?;
         let function = self.with_collation(function, collation);
         let call = Call { arguments: self.convert_all(values, &function.arguments)?, function };

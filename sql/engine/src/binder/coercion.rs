@@ -155,6 +155,7 @@ impl Binder<'_> {
         let first = values.first().map_or(-1, |first| first.modifier);
         let modifier = match to.base {
             BaseType::Record => self.common_row_type(&values)?,
+            base if base == SqlType::BPCHAR.base => common_padding(&values),
             _ if values.iter().all(|value| (value.sql_type, value.modifier) == (to, first)) => first,
             _ => -1,
         };
@@ -177,6 +178,14 @@ impl Binder<'_> {
         let message = format!("could not identify an equality operator for type {}", value.sql_type);
         Err(error_at(SqlState::UNDEFINED_FUNCTION, message, value.position))
     }
+}
+
+/// Returns the modifier that all values have if they are `char(n)` or arrays of it, and otherwise -1. NULL fits each length.
+pub(super) fn common_padding<'v>(values: impl IntoIterator<Item = &'v Typed>) -> i32 {
+    let values = values.into_iter().filter(|value| value.scalar != Scalar::NULL);
+    let modifiers =
+        values.map(|value| if value.sql_type.base == SqlType::BPCHAR.base { value.modifier } else { -1 });
+    modifiers.reduce(|one, other| if one == other { one } else { -1 }).unwrap_or(-1)
 }
 
 pub(super) fn is_allowed(from: SqlType, to: SqlType, context: CastContext) -> bool {

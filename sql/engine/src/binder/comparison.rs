@@ -240,13 +240,25 @@ impl Binder<'_> {
             return self.row_in_list(values, list, at);
         }
         let (left, values) = (self.expression(operand)?, self.expressions(list)?);
+        self.is_among(left, values, at)
+    }
+
+    fn is_among(&mut self, left: Typed, values: Vec<Typed>, at: usize) -> SqlResult<Scalar> {
         self.require_similar_rows([&left].into_iter().chain(&values))?;
         let types: Vec<SqlType> = [&left].into_iter().chain(&values).map(|value| value.sql_type).collect();
         let common = common_type(&types, "IN").and_then(|common| comparison_type("=", left.sql_type, common));
-        let Some(to) = common.ok().filter(|_| values.len() > 1) else {
+        // Only values without columns get a common type. That changes the result only where it rounds them to `real`.
+        let keeps_columns_apart =
+            types.contains(&SqlType::FLOAT4) && values.iter().any(|value| value.scalar.reads_slots());
+        let Some(to) = common.ok().filter(|_| values.len() > 1 && !keeps_columns_apart) else {
             return self.sharing(left, |binder, left| {
-                let each = values.into_iter().map(|value| binder.compare("=", left.clone(), value, at));
+                let (single, listed): (Vec<_>, _) =
+                    values.into_iter().partition(|value| !keeps_columns_apart || value.scalar.reads_slots());
+                let each = single.into_iter().map(|value| binder.compare("=", left.clone(), value, at));
                 let mut each = each.collect::<SqlResult<Vec<_>>>()?;
+                if !listed.is_empty() {
+                    each.push(binder.is_among(left.clone(), listed, at)?);
+                }
                 Ok(if each.len() == 1 { each.remove(0) } else { Scalar::Or(each) })
             });
         };

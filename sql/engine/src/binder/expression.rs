@@ -49,7 +49,8 @@ impl Binder<'_> {
             ExprKind::Operator { symbol, left, right } => self.operator(symbol, left.as_deref(), right, at),
             ExprKind::Chain { first, links } => self.chain(first, links),
             ExprKind::Case { operand, branches, otherwise } => {
-                self.case(operand.as_deref(), branches, otherwise.as_deref(), at)
+                let value = self.case(operand.as_deref(), branches, otherwise.as_deref(), at)?;
+                self.require_no_sets("CASE", value)
             }
             ExprKind::Cast { operand, type_name } => self.cast_expression(operand, type_name, at),
             ExprKind::Collate { operand, name } => self.collate(operand, name, at),

@@ -223,7 +223,7 @@ impl Binder<'_> {
         let mut fields = Vec::new();
         for (name, type_name) in alias.columns.iter().zip(&alias.types) {
             let (sql_type, modifier) = resolve_type(self.state, type_name)?.target();
-            fields.push(RecordField { name: name.clone(), sql_type, modifier });
+            fields.push(RecordField { name: name.clone(), sql_type, modifier, collation: None });
         }
         let (modifier, nulls) = (self.add_row_type(fields.clone().into())?, vec![Scalar::NULL; fields.len()]);
         Ok(Typed {

@@ -1,6 +1,9 @@
 //! Binds `GROUP BY`, and checks that a grouped query uses only values that are the same in each group.
 
-use std::{collections::BTreeSet, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use sql_syntax::ast::{Expr, ExprKind, GroupingKind};
 use sql_types::{SqlError, SqlResult, SqlState};
@@ -71,15 +74,34 @@ impl Binder<'_> {
         expanded: &Slots,
     ) -> SqlResult<GroupingSets> {
         self.level().clause = "GROUP BY";
-        let mut keys = Vec::new();
+        let (mut keys, mut named, mut has_twins) = (Vec::new(), BTreeMap::new(), false);
         let sets = sets_of_all(list, &mut |expr| {
             self.count_work(keys.len() + outputs.len())?;
             let key = self.group_key(expr, outputs, first_computed, expanded)?;
             let position = keys.iter().position(|other| *other == key).unwrap_or(keys.len());
             keys.extend((position == keys.len()).then_some(key));
+            if let Some(output) = self.grouped_output(expr, outputs)? {
+                has_twins |= *named.entry(position).or_insert(output) != output;
+            }
             Ok(position)
         })?;
+        // PostgreSQL takes two such outputs for two keys, of which a set may have only one.
+        if has_twins && sets.len() > 1 {
+            return Err(SqlError::unsupported(
+                "grouping sets that name two outputs with the same expression",
+            ));
+        }
         Ok(GroupingSets { keys, sets })
+    }
+
+    /// Returns the position of the output that an entry of `GROUP BY` names, if it names one.
+    fn grouped_output(&mut self, expr: &Expr, outputs: &[Output]) -> SqlResult<Option<usize>> {
+        // In GoogleSQL, an alias hides a column.
+        let is_googlesql = self.is_googlesql();
+        let inputs = &self.level().names.columns;
+        let is_input = !is_googlesql
+            && matches!(&expr.kind, ExprKind::Column(path) if inputs.iter().any(|c| c.name == path[0]));
+        if is_input { Ok(None) } else { self.named_output(outputs, expr, "GROUP BY") }
     }
 
     fn group_key(
@@ -89,12 +111,7 @@ impl Binder<'_> {
         first_computed: usize,
         expanded: &Slots,
     ) -> SqlResult<Scalar> {
-        // In GoogleSQL, an alias hides a column.
-        let is_googlesql = self.is_googlesql();
-        let inputs = &self.level().names.columns;
-        let is_input = !is_googlesql
-            && matches!(&expr.kind, ExprKind::Column(path) if inputs.iter().any(|c| c.name == path[0]));
-        let value = match if is_input { None } else { self.named_output(outputs, expr, "GROUP BY")? } {
+        let value = match self.grouped_output(expr, outputs)? {
             Some(position) if outputs[position].value.scalar.reads(expanded) => {
                 return Err(SqlError::unsupported("a set-returning function in GROUP BY").at(expr.position));
             }

@@ -15,8 +15,8 @@ use super::{
 };
 use crate::{
     plan::{
-        Call, Combine, Comparison, Node, NodeKind, Recursive, Rows, Scalar, Subplan, Window, WindowCall,
-        WindowFunction, WindowOrder,
+        Call, Combine, Comparison, JoinKind, Node, NodeKind, Recursive, Rows, Scalar, Subplan, Window,
+        WindowCall, WindowFunction, WindowOrder,
     },
     results::ResultColumn,
 };
@@ -337,6 +337,7 @@ impl Binder<'_> {
             NodeKind::Combine(mut union) if slots.contains(&marker) => {
                 check_recursive_types(table, &initial_outputs, &outputs)?;
                 let (step, initial) = (union.sides.remove(1), union.sides.remove(0));
+                check_recursive_reads(table, &step.node, marker)?;
                 NodeKind::Recursive(Box::new(Recursive {
                     marker,
                     initial,
@@ -369,6 +370,26 @@ fn extend_union(node: &mut Node) -> bool {
     sides.extend(outer.sides.drain(1..));
     outer.sides = sides;
     true
+}
+
+/// Fails if a recursive term needs more than the rows of the last round, which are all that it can read.
+fn check_recursive_reads(table: &ast::CommonTable, step: &Node, marker: usize) -> SqlResult<()> {
+    let is_read = |node: &&Node| matches!(node.kind, NodeKind::Working { marker: own, .. } if own == marker);
+    let has_read = |node: &Node| node.steps().any(|step| is_read(&step));
+    let problem = |node: &Node| match &node.kind {
+        NodeKind::Join(join) if join.kind == JoinKind::Left && has_read(&join.right) => {
+            Some("within an outer join")
+        }
+        NodeKind::Join(join) if join.kind == JoinKind::Full && has_read(node) => Some("within an outer join"),
+        _ => None,
+    };
+    let is_repeated = step.steps().filter(is_read).count() > 1;
+    let Some(problem) = is_repeated.then_some("more than once").or_else(|| step.steps().find_map(problem))
+    else {
+        return Ok(());
+    };
+    let message = format!("recursive reference to query \"{}\" must not appear {problem}", table.name);
+    Err(error_at(SqlState::INVALID_RECURSION, message, table.position))
 }
 
 fn check_recursive_types(table: &ast::CommonTable, initial: &[Output], outputs: &[Output]) -> SqlResult<()> {

@@ -61,6 +61,7 @@ impl Binder<'_> {
             Some((one, other)) if one.class.is_some() && one.class == other.class => {
                 let merge = |(one, other): (&RecordField, &RecordField)| RecordField {
                     modifier: if one.modifier == other.modifier { one.modifier } else { -1 },
+                    collation: one.collation.clone().filter(|_| one.collation == other.collation),
                     ..one.clone()
                 };
                 self.add_row_type(one.fields.iter().zip(&*other.fields).map(merge).collect())

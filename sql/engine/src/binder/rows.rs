@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use sql_functions::Collation;
 use sql_syntax::ast::{Expr, ExprKind, Query};
 use sql_types::{BaseType, Environment, RecordField, SqlError, SqlResult, SqlState, SqlType};
 
@@ -77,8 +78,13 @@ impl Binder<'_> {
         let collation = if has_locales { Derivation::Indeterminate } else { Derivation::Default };
         let (mut fields, mut values) = (Vec::new(), Vec::new());
         for Output { name, value, .. } in columns {
-            let Typed { scalar, sql_type, modifier, .. } = self.known(value)?;
-            fields.push(RecordField { name, sql_type, modifier });
+            let Typed { scalar, sql_type, modifier, collation, .. } = self.known(value)?;
+            fields.push(RecordField {
+                name,
+                sql_type,
+                modifier,
+                collation: collation.collation().map(Collation::name),
+            });
             values.push(scalar);
         }
         let fields: Arc<[RecordField]> = fields.into();
@@ -160,8 +166,12 @@ impl Binder<'_> {
         };
         self.count_work(fields.len())?;
         let describe = |(position, field): (usize, &RecordField)| {
-            let value =
-                Typed { modifier: field.modifier, ..Typed::new(Scalar::Slot(position), field.sql_type, at) };
+            let collation = Derivation::of_column(field.collation.as_deref());
+            let value = Typed {
+                modifier: field.modifier,
+                collation,
+                ..Typed::new(Scalar::Slot(position), field.sql_type, at)
+            };
             Output { name: field.name.clone(), value, origin: (0, 0) }
         };
         Ok(fields.iter().enumerate().map(describe).collect())
@@ -184,13 +194,13 @@ impl Binder<'_> {
                 )
             }
         };
-        if field.value.sql_type.base.is_string() || field.value.sql_type.base == BaseType::Record {
-            // The attributes of a type have their own collations.
-            let is_composite = matches!(row.sql_type.base, BaseType::Composite(_));
-            let attributes = if is_composite { self.state.schema.attributes(row.sql_type)? } else { &[] };
-            let attribute = attributes.iter().find(|own| !own.is_dropped && own.name == field.name);
-            field.value.collation =
-                attribute.map_or(row.collation, |own| Derivation::of_column(own.collation.as_deref()));
+        let may_have_collation =
+            field.value.sql_type.base.is_string() || field.value.sql_type.base == BaseType::Record;
+        if may_have_collation
+            && field.value.collation == Derivation::Default
+            && row.sql_type == SqlType::RECORD
+        {
+            field.value.collation = row.collation;
         }
         self.count_work(field.value.scalar.size()).map(|()| field)
     }

@@ -227,6 +227,19 @@ fn result_type(
 fn create_function(change: &mut Change<'_, '_>, create: &CreateFunction) -> RunResult<Function> {
     let (namespace, parameters) =
         (change.creation_namespace(&create.name)?, parameters(change.state, &create.parameters)?);
+    // A call of a procedure has an argument for each output too.
+    let is_last_input = |own: &Parameter| own.default.is_some() || own.mode == ParameterMode::Variadic;
+    let later = parameters.iter().skip_while(|own| !is_last_input(own));
+    if create.is_procedure && later.into_iter().any(|own| !own.is_input()) {
+        return Err(
+            invalid_definition("procedure OUT parameters cannot appear after a default or VARIADIC").into()
+        );
+    } else if create.is_inline && parameters.iter().any(|own| own.declared.is_polymorphic()) {
+        return Err(invalid_definition(
+            "SQL function with unquoted function body cannot have polymorphic arguments",
+        )
+        .into());
+    }
     let aggregate =
         create.aggregate.as_ref().map(|clause| aggregate_steps(change, clause, &parameters)).transpose()?;
     let (aggregate, result) = aggregate.map_or_else(
@@ -355,6 +368,11 @@ fn check_replacement(change: &Change<'_, '_>, old: &Function, new: &Function) ->
 fn apply_options(state: &SessionState, function: &mut Function, options: &FunctionOptions) -> SqlResult<()> {
     if options.is_leakproof == Some(true) && !state.rights.is_superuser() {
         return Err(state.refusal("only superuser can define a leakproof function"));
+    }
+    let has_function_option =
+        options.volatility.is_some() || options.is_strict.is_some() || options.parallel.is_some();
+    if function.is_procedure && has_function_option {
+        return Err(invalid_definition("invalid attribute in procedure definition"));
     }
     function.volatility = options.volatility.unwrap_or(function.volatility);
     function.is_strict = options.is_strict.unwrap_or(function.is_strict);

@@ -44,6 +44,7 @@ pub(super) fn run(
             }
             if let Some(place) = position(&*change.table(oid)?, name).ok().filter(|_| create.may_replace) {
                 change.require_owner(oid)?;
+                require_no_copy(&*change.table(oid)?, place, SqlState::DUPLICATE_OBJECT)?;
                 let old = change.table_mut(oid)?.triggers.remove(place);
                 (trigger.oid, trigger.comment) = (old.oid, old.comment);
             } else {
@@ -53,6 +54,7 @@ pub(super) fn run(
         }
         TriggerAction::Rename(new_name) => {
             let (oid, place) = owned_trigger(change, table, name)?;
+            require_no_copy(&*change.table(oid)?, place, SqlState::FEATURE_NOT_SUPPORTED)?;
             (oid, Trigger { name: new_name.clone(), ..change.table_mut(oid)?.triggers.remove(place) })
         }
         TriggerAction::Drop { if_exists } => {
@@ -76,6 +78,17 @@ pub(super) fn run(
         .into());
     }
     table.triggers.insert(place, trigger);
+    Ok(())
+}
+
+/// Fails with `code` if a partition has the trigger at this place from its parent.
+fn require_no_copy(table: &Table, place: usize, code: SqlState) -> SqlResult<()> {
+    let Trigger { oid, name, .. } = &table.triggers[place];
+    if table.original_of(*oid).is_some() {
+        let message =
+            format!("trigger \"{name}\" on table \"{}\" belongs to the partitioned table", table.name);
+        return Err(SqlError::new(code, message));
+    }
     Ok(())
 }
 
@@ -144,6 +157,13 @@ fn define_trigger(
         _ => None,
     };
     problem.map_or(Ok(()), |message| Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)))?;
+    let mut columns = create.columns.iter().enumerate();
+    if let Some((_, column)) = columns.find(|(at, column)| create.columns[..*at].contains(column)) {
+        return Err(SqlError::new(
+            SqlState::DUPLICATE_COLUMN,
+            format!("column \"{column}\" specified more than once"),
+        ));
+    }
     let mut events = create.events.clone();
     events.sort_unstable();
     Ok(Trigger {

@@ -352,7 +352,14 @@ impl Executor<'_> {
             }
         }
         let to = self.route(layout, named, new)?;
-        Ok(self.prepare_row(to, None, new, &[])?.then_some([from.unwrap_or(to), to]))
+        let is_kept = self.prepare_row(to, None, new, &[])?;
+        // PostgreSQL would delete the row without a trace.
+        if !is_kept && from.is_some() {
+            return Err(
+                SqlError::unsupported("a trigger that skips a row which moves to its partition").into()
+            );
+        }
+        Ok(is_kept.then_some([from.unwrap_or(to), to]))
     }
 
     /// Writes the new row, or else deletes the old one, in the tables that [`Executor::prepare_change`] has returned.

@@ -170,6 +170,7 @@ impl Function {
             name: if parameter.name.is_empty() { format!("column{number}") } else { parameter.name.clone() },
             sql_type: parameter.declared.in_call(element).sql_type,
             modifier: -1,
+            collation: None,
         };
         self.parameters.iter().filter(|parameter| parameter.is_output()).zip(1..).map(field).collect()
     }

@@ -85,8 +85,9 @@ impl DeclaredType {
 /// Describes columns as the fields of a row.
 pub(crate) fn fields_of(columns: &[Column]) -> Arc<[RecordField]> {
     let live = columns.iter().filter(|column| !column.is_dropped);
-    live.map(|&Column { ref name, sql_type, modifier, .. }| RecordField {
+    live.map(|&Column { ref name, sql_type, modifier, ref collation, .. }| RecordField {
         name: name.clone(),
+        collation: collation.clone(),
         sql_type,
         modifier,
     })

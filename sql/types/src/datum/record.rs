@@ -14,6 +14,8 @@ pub struct RecordField {
     pub name: String,
     pub sql_type: SqlType,
     pub modifier: i32,
+    /// Name of the collation of a text, unless it is the default one. A stored row does not keep it.
+    pub collation: Option<String>,
 }
 
 /// A type with the names and types of its fields, if it is `record` or an array of it.

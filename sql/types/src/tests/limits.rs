@@ -54,7 +54,7 @@ fn a_binary_tsvector_cannot_have_a_position_that_its_text_lacks() {
 
 #[test]
 fn rows_nest_only_while_their_text_fits_into_a_value() {
-    let field = RecordField { name: "f1".into(), sql_type: SqlType::RECORD, modifier: -1 };
+    let field = RecordField { name: "f1".into(), sql_type: SqlType::RECORD, modifier: -1, collation: None };
     let wrap =
         |inner: &Datum| SqlRecord::new([field.clone()].into(), vec![inner.clone()]).ok().map(Datum::from);
     let nested: Vec<_> = std::iter::successors(wrap(&Datum::Null), wrap).take(100).collect();

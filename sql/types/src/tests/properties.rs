@@ -98,6 +98,7 @@ fn rows() -> impl Strategy<Value = Vec<Datum>> {
             name: "ä".into(),
             sql_type,
             modifier: -1,
+            collation: None,
         });
         let row = |(index, second): (usize, Datum)| {
             SqlRecord::new(fields.clone().into(), vec![first[index % 2].clone(), second]).unwrap().into()

@@ -161,7 +161,12 @@ fn types_and_settings_are_described() {
 #[test]
 fn rows_are_written_in_binary() {
     let types = [(SqlType::INT2, -1), (SqlType::TEXT, -1), type_and_modifier("bpchar(2)").unwrap()];
-    let fields = types.map(|(sql_type, modifier)| RecordField { name: String::new(), sql_type, modifier });
+    let fields = types.map(|(sql_type, modifier)| RecordField {
+        name: String::new(),
+        sql_type,
+        modifier,
+        collation: None,
+    });
     let row = SqlRecord::new(fields.into(), vec![1.into(), Datum::Null, "a".into()]).unwrap();
     let mut bytes = Vec::new();
     write_binary(&row.into(), SqlType::RECORD, &mut bytes);

@@ -32,7 +32,7 @@ impl RowSink for LiveRows<'_> {
             if !self.spec.is_live(cell_key.column, &cell) {
                 continue;
             }
-            is_live = true;
+            is_live |= cell_key.column.annotated().is_none();
             if self.spec.selects(cell_key.column) {
                 found.push((cell_key, cell), value);
             }

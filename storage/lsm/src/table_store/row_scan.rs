@@ -261,7 +261,7 @@ pub(super) fn damaged(view: &ReadView, error: DecodeError) -> TreeError {
 fn is_live(value: &[u8], spec: &ReadSpec) -> Result<bool, DecodeError> {
     for cell in RowFragment::decode(value)?.cells() {
         let (key, cell) = cell?;
-        if spec.is_live(key.column, &cell) {
+        if spec.makes_row_live(key.column, &cell) {
             return Ok(true);
         }
     }

@@ -17,7 +17,7 @@ struct Difference<'a> {
 /// The reason for a difference, and the function that recognizes the difference.
 type Rule = (&'static str, fn(&Difference<'_>) -> bool);
 
-const RULES: [Rule; 16] = [
+const RULES: [Rule; 15] = [
     ("a feature that Holdfast does not support yet", |difference| {
         difference.ours.error().is_some_and(|(_, message)| message.ends_with("is not supported yet"))
     }),
@@ -68,22 +68,13 @@ const RULES: [Rule; 16] = [
             && difference.ours.has_failed_with(error_code::INVALID)
             && difference.theirs.error().is_some()
     }),
-    ("options for Cassandra's storage engine, which Holdfast does not validate", |difference| {
-        difference.ours.error().is_none()
-            && difference.theirs.has_failed_with(error_code::CONFIG)
-            && difference.contains(&["compaction", "speculative_retry"])
-    }),
 ];
 
 /// Statements with a known difference, in lower case, each with its reason.
-const STATEMENTS: [(&str, &str); 9] = [
+const STATEMENTS: [(&str, &str); 8] = [
     (
         "select k from items order by v ann of [1e-30, 0] limit 1",
         "a vector whose length rounds to zero, for which Cassandra returns any rows",
-    ),
-    (
-        "select de, vi, do from sorted where k = 1",
-        "clustering values that compare as equal have one canonical form",
     ),
     ("insert into t (k, a, b) values (?, ?, ?)", "the text for a wrong number of values"),
     ("select mask_replace(v, 'x') from t", NAMED_DIFFERENTLY),

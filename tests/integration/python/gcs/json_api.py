@@ -287,6 +287,7 @@ def versions():
         later.patch()
         put("file", b"next", later)
     expect(first.download_as_bytes(), b"first")
+    expect(len(list(later.list_blobs(versions=True))), 2, "the last write has replaced the live generation")
     for blob in list(later.list_blobs(versions=True)):
         blob.delete()
     later.delete()

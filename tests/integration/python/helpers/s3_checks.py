@@ -1,6 +1,8 @@
 """Helpers of the programs that test S3: clients of boto3, requests without a client, and checks of errors."""
 
+import base64
 import functools
+import hashlib
 import http.client
 import os
 import random
@@ -18,6 +20,11 @@ from helpers.checks import expect, refused
 # A server without logins accepts any key.
 ANY_LOGIN = ("any", "any")
 _session_lock = threading.Lock()
+
+
+def content_md5(body):
+    """Returns the header with the hash of a body, which DeleteObjects and uploads with a lock need."""
+    return {"content-md5": base64.b64encode(hashlib.md5(body).digest()).decode()}
 
 
 @functools.cache

@@ -172,6 +172,7 @@ def send(user, request, names):
     if listener == "HDFS":
         return call(user, method, {1: path} | {int(number): value for number, value in json.loads(body).items()})
     if listener == "S3":
+        headers = headers | s3_checks.content_md5(body.encode())
         headers = s3_checks.signed(method, path, (user, PASSWORD), headers)
     else:
         headers = headers | {"authorization": f"Bearer {user}:{PASSWORD}"}

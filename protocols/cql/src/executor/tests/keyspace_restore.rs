@@ -9,7 +9,7 @@ use crate::{
     messages::StatementRequest,
 };
 
-const SHOP: [&str; 14] = [
+const SHOP: [&str; 16] = [
     "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
     "CREATE TYPE shop.zone (n int)",
     "CREATE TYPE shop.\"Place\" (zone frozen<zone>)",
@@ -24,6 +24,8 @@ const SHOP: [&str; 14] = [
     "ALTER TABLE shop.t RENAME c TO name",
     "UPDATE shop.a SET n = n + 7 WHERE k = {zone: {n: 1}}",
     "CREATE INDEX ON shop.t (gone)",
+    "CREATE TABLE shop.z (k int, price decimal, s set<decimal>, PRIMARY KEY (k, price))",
+    "INSERT INTO shop.z (k, price, s) VALUES (1, 1.50, {2.50})",
 ];
 
 struct Fixture {
@@ -79,6 +81,7 @@ impl Fixture {
             "DESCRIBE KEYSPACE KS",
             "SELECT k, name, s, gone, p, WRITETIME(s), TTL(s), WRITETIME(d) FROM KS.t",
             "SELECT * FROM KS.a",
+            "SELECT * FROM KS.z",
         ];
         let rows = queries.map(|query| all_pages(&self.runner, &query.replace("KS", keyspace), 0));
         format!("{rows:?}").replace(keyspace, "KS")

@@ -130,6 +130,8 @@ proptest! {
         step_rows in 1usize..9,
         page_size in 0u32..4,
     ) {
+        // A pattern with several terms is refused.
+        let text = if analyzer.terms(&text).len() > 1 { text.replace(',', "") } else { text };
         let pattern = Pattern { begins, text, ends };
         let mut runner = runner(step_rows);
         let mode = if begins { "CONTAINS" } else { "PREFIX" };

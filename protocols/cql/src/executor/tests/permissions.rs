@@ -25,7 +25,7 @@ CREATE ROLE bob
 CREATE ROLE eve";
 
 /// Statements, each with the only grant that it needs.
-const GRANTED: [(&str, &str); 24] = [
+const GRANTED: [(&str, &str); 26] = [
     ("SELECT v FROM test.t WHERE k = 1", "SELECT ON test.t"),
     ("SELECT v FROM test.t WHERE k IN (1, 2)", "SELECT ON test.t"),
     ("SELECT count(*) FROM test.t", "SELECT ON test.t"),
@@ -41,6 +41,8 @@ const GRANTED: [(&str, &str); 24] = [
     ("DROP INDEX test.i", "ALTER ON test.t"),
     ("DROP TABLE test.u", "DROP ON test.u"),
     ("CREATE TABLE test.new (k int PRIMARY KEY)", "CREATE ON KEYSPACE test"),
+    ("CREATE TABLE IF NOT EXISTS test.t (k int PRIMARY KEY)", "CREATE ON KEYSPACE test"),
+    ("CREATE INDEX IF NOT EXISTS i ON test.t (v)", "ALTER ON test.t"),
     ("CREATE TYPE test.point (x int)", "CREATE ON KEYSPACE test"),
     ("ALTER KEYSPACE test WITH durable_writes = false", "ALTER ON KEYSPACE test"),
     ("DROP KEYSPACE empty", "DROP ON KEYSPACE empty"),

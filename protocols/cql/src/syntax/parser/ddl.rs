@@ -381,8 +381,11 @@ impl Parser<'_> {
         let token = self.token(self.at + usize::from(minus));
         let text = self.text(token);
         let sign = if minus { "-" } else { "" };
+        let is_attached = !minus || self.peek().end == token.start;
         let text = match token.kind {
-            TokenKind::Integer | TokenKind::Float | TokenKind::Duration => format!("{sign}{text}"),
+            TokenKind::Integer | TokenKind::Float | TokenKind::Duration if is_attached => {
+                format!("{sign}{text}")
+            }
             TokenKind::Str if !minus => unquoted(text),
             TokenKind::Uuid | TokenKind::Hex if !minus => text.to_owned(),
             // `NaN` and `Infinity` are numeric constants. A minus sign before `NaN` is ignored.

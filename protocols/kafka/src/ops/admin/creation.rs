@@ -1,5 +1,7 @@
 //! Executes CreateTopics and CreatePartitions.
 
+use std::collections::BTreeSet;
+
 use api::{NewPartitions, Permission, TopicChange};
 
 use super::configs::describe_settings;
@@ -18,15 +20,22 @@ use crate::{
 };
 
 pub(crate) async fn create_topics(call: Call, request: CreateTopicsRequest) -> Response {
+    let mut seen = BTreeSet::new();
+    let names = request.topics.iter().map(|topic| &topic.name);
+    let repeated: BTreeSet<String> = names.filter(|name| !seen.insert(*name)).cloned().collect();
+
     let mut topics = Vec::new();
     for topic in distinct(request.topics, |topic| topic.name.clone()) {
         call.pause().await;
-        let result =
-            create(&call, &topic, request.validate_only).await.unwrap_or_else(|error| CreatableTopicResult {
-                error_code: error.code,
-                error_message: error.message,
-                ..Default::default()
-            });
+        let created = match repeated.contains(&topic.name) {
+            true => Err(KafkaError::invalid("the request names this topic more than once")),
+            false => create(&call, &topic, request.validate_only).await,
+        };
+        let result = created.unwrap_or_else(|error| CreatableTopicResult {
+            error_code: error.code,
+            error_message: error.message,
+            ..Default::default()
+        });
         topics.push(CreatableTopicResult { name: topic.name, ..result });
     }
     respond(CreateTopicsResponse { topics, ..Default::default() })
@@ -45,6 +54,9 @@ async fn create(
             ErrorCode::TopicAlreadyExists,
             format!("the topic {name} already exists"),
         ));
+    }
+    if validate_only {
+        call.check_no_collision(name)?;
     }
     let settings = topic_settings::check_all(
         topic.configs.iter().map(|config| (&*config.name, config.value.as_deref())),

@@ -25,7 +25,12 @@ impl Binder<'_> {
             return Ok(-1);
         }
         let field = |(name, tree): &(String, TypeTree)| {
-            Ok(RecordField { name: name.clone(), sql_type: tree.sql_type, modifier: self.modifier_of(tree)? })
+            Ok(RecordField {
+                name: name.clone(),
+                collation: None,
+                sql_type: tree.sql_type,
+                modifier: self.modifier_of(tree)?,
+            })
         };
         let fields = tree.fields.iter().map(field).collect::<SqlResult<_>>()?;
         self.add_row_type(fields)
@@ -54,7 +59,7 @@ impl Binder<'_> {
             .ok_or_else(|| SqlError::unsupported("a struct whose fields are not known"))?
             .fields;
         self.count_work(16 * fields.len())?;
-        let describe = |RecordField { name, sql_type, modifier }: &RecordField| {
+        let describe = |RecordField { name, sql_type, modifier, .. }: &RecordField| {
             Ok((
                 name.clone(),
                 TypeTree { sql_type: *sql_type, fields: self.field_trees(*sql_type, *modifier)? },

@@ -36,6 +36,7 @@ pub(super) fn fields_of_result(columns: &[ResultColumn]) -> Arc<[RecordField]> {
         name: column.name.clone(),
         sql_type: column.sql_type,
         modifier: column.modifier,
+        collation: column.collation.map(sql_functions::Collation::name),
     };
     columns.iter().map(field).collect()
 }
