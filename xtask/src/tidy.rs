@@ -4,6 +4,7 @@
 //! returns the violations that it finds. Statistics are printed at the end and never count as a failure.
 
 mod bindings;
+mod differences;
 mod documents;
 mod forbidden_words;
 mod fuzz_targets;
@@ -21,7 +22,7 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 24] = [
+const RULES: [Rule; 25] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
     ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
@@ -39,6 +40,7 @@ const RULES: [Rule; 24] = [
     ("tests that documents name exist", documents::named_tests),
     ("every protocol has a README, a guide and a compatibility page", documents::protocol_pages),
     ("the pages of a protocol name its operations", documents::protocol_operations),
+    ("each known difference says why it may stay", differences::headings),
     ("an index links to every page in `docs`", documents::indexes),
     ("the fuzzer has every fuzz target, and its README too", fuzz_targets::listed),
     ("no C++, and C only from listed crates", layers::compilers),

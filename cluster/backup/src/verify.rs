@@ -22,7 +22,7 @@ const PIECES_AT_ONCE: usize = 8;
 pub struct VerifyScope {
     /// Selects the point that a restore at this time would use. `None` selects all points.
     pub at_ms: Option<u64>,
-    /// Skips the pieces that an interrupted run has found intact.
+    /// Skips this percentage of the order of the reads, which an interrupted run has found intact.
     pub from_percent: u8,
 }
 

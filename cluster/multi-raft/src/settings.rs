@@ -128,7 +128,7 @@ pub enum InjectedBug {
     OldRingAccepted,
     /// A range counts as copied although only one of its old owners took part.
     CopiedFromOneOwner,
-    /// A node takes part in copying before it would still know the present ring after a crash.
+    /// A node takes part in copying before it would still know the present ring after a crash. Its WAL lacks the catalog's commit index too.
     RingForgotten,
     /// New owners get the rows of a range, but unfinished conditional writes are not finished first.
     DecreesNotSettled,

@@ -72,6 +72,7 @@ impl ColumnId {
     /// exists even if all its other columns are null.
     pub const ROW_MARKER: ColumnId = ColumnId(0);
 
+    /// The two highest bits of an annotation are `10`. Indexes store their hints under a higher id.
     const ANNOTATION_BIT: u32 = 1 << 31;
 
     /// Returns the hidden column whose cells describe those of this column. Its cells do not make a row live.
@@ -81,7 +82,7 @@ impl ColumnId {
     }
 
     /// Reverses [`ColumnId::annotation`]. Returns `None` for an ordinary column.
-    pub fn annotated(self) -> Option<ColumnId> {
-        self.0.checked_sub(ColumnId::ANNOTATION_BIT).map(ColumnId)
+    pub const fn annotated(self) -> Option<ColumnId> {
+        if self.0 >> 30 == 0b10 { Some(ColumnId(self.0 - ColumnId::ANNOTATION_BIT)) } else { None }
     }
 }

@@ -280,7 +280,7 @@ async fn verify(url: &str, scope: VerifyScope, trust_args: &TrustArgs) -> Result
     report::record(json!({ "points": points, "bytes": verified.bytes, "faults": faults }));
     say!("read {points} restore points with {size}: {faults} files are damaged or missing");
     if scope.from_percent > 0 {
-        say!("the first {} % of the files were skipped", scope.from_percent);
+        say!("about {} % of the files were skipped, as `--from` asks", scope.from_percent);
     }
     verified.losses.iter().for_each(|loss| say!("{loss}"));
     if verified.unfinished > 0 {
@@ -300,7 +300,7 @@ async fn verify(url: &str, scope: VerifyScope, trust_args: &TrustArgs) -> Result
     Err(ExitError::new(ExitReason::Data, why))
 }
 
-/// Checks the points, and prints where a later run can continue: now and then, and after an error.
+/// Checks the points, and prints where a later run can continue: after each [`VERIFY_REPORT_INTERVAL`], and after an error.
 async fn verify_with_progress(
     target: &Target,
     scope: VerifyScope,

@@ -187,8 +187,11 @@ impl RaftReplica {
             self.members_in = Some(number);
         }
         // A node that restarts without a majority checks its clients against its own catalog. That catalog must not
-        // lose a revocation or a demand for logins which the node has obeyed before.
-        let changes_catalog = self.id == api::CATALOG_GROUP && from <= to;
+        // lose a revocation or a demand for logins which the node has obeyed before. A sole voter commits its whole log again.
+        let changes_catalog = self.id == api::CATALOG_GROUP
+            && from <= to
+            && !self.is_sole_voter()
+            && !is_injected!(self.injected_bug, InjectedBug::RingForgotten);
         let must_sync = must_sync || changes_members || changes_catalog;
         if !must_sync || is_injected!(self.injected_bug, InjectedBug::VoteNotPersisted) {
             return None;

@@ -31,6 +31,7 @@ use crate::{
 
 /// Column that contains the hints. No table has so many columns that one of them gets this id.
 pub(super) const HINT: ColumnId = ColumnId(u32::MAX);
+const _: () = assert!(HINT.annotated().is_none(), "a hint alone makes its entry live");
 /// Length from which an index rejects values, in bytes, unless it is a SAI index. Cassandra has the same limit.
 const REJECTED_VALUE_BYTES: usize = 65_535;
 /// Maximum size of the entries for one mutation, in bytes. A short mutation can need long entries, because each entry

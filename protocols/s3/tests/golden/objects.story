@@ -150,6 +150,9 @@
 < status=204
 > POST /shop?delete
   <Delete><Object><Key>copy</Key></Object><Object><Key>none</Key></Object></Delete>
+< status=400 content-type=application/xml
+< Error: Code=InvalidRequest BucketName=shop
+<   Message="Content-MD5 or an x-amz-checksum- header is required for DeleteObjects."
 > POST /shop?delete
   content-md5: UmnPNELYyL+vp/06a7J8kg==
   <Delete><Object><Key>copy</Key></Object><Object><Key>none</Key></Object></Delete>

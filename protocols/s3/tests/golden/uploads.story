@@ -30,6 +30,9 @@
   x-amz-trailer: x-amz-checksum-crc32
   x-amz-decoded-content-length: 5
   2\nhe\n3\nllo\n0\nx-amz-checksum-crc32:NhCmhg==\n\n
+< status=403 content-type=application/xml
+< Error: Code=InvalidChunkSizeError BucketName=shop
+<   Message="Only the last chunk may have less than 8192 bytes."
 > PUT /shop/chunked
   content-encoding: aws-chunked
   x-amz-content-sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER

@@ -108,6 +108,9 @@
 > PUT /shop/b
   x-amz-object-lock-mode: COMPLIANCE
   x-amz-object-lock-retain-until-date: 2030-01-01T00:00:00Z
+< status=400 content-type=application/xml
+< Error: Code=InvalidRequest BucketName=shop
+<   Message="Content-MD5 or an x-amz-checksum- header is required for an upload with a lock."
 > PUT /shop/b
   x-amz-object-lock-mode: COMPLIANCE
   x-amz-object-lock-retain-until-date: 2030-01-01T00:00:00Z

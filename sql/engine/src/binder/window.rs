@@ -6,7 +6,7 @@ use sql_types::{CastContext, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Typed,
-    coercion::is_allowed,
+    coercion::{common_padding, is_allowed},
     collations::{chooses_key, text_of_key},
     error_at,
     scope::NamedWindow,
@@ -57,7 +57,7 @@ impl Binder<'_> {
         };
         let outer =
             (std::mem::replace(&mut level.clause, "a call of a window function"), level.set_calls.take());
-        let (bound, result) = self.bind_window_call(call, at)?;
+        let (bound, (result, modifier)) = self.bind_window_call(call, at)?;
         let has_keys = matches!(&bound, WindowCall::Aggregate { call, .. } if chooses_key(call));
         let order = self.window(spec, at)?.order;
         let place = windows.iter().position(|window| window.order == order).unwrap_or_else(|| {
@@ -80,11 +80,9 @@ impl Binder<'_> {
         let level = self.level();
         (level.clause, level.set_calls) = outer;
         level.windows = Some(windows);
-        Ok(Typed::new(
-            if has_keys { text_of_key(Scalar::Slot(slot), result) } else { Scalar::Slot(slot) },
-            result,
-            at,
-        ))
+        let scalar = if has_keys { text_of_key(Scalar::Slot(slot), result) } else { Scalar::Slot(slot) };
+        let modifier = if result.base == SqlType::BPCHAR.base { modifier } else { -1 };
+        Ok(Typed { modifier, ..Typed::new(scalar, result, at) })
     }
 
     /// Binds the windows of a `WINDOW` clause. Each may extend an earlier one.
@@ -170,8 +168,8 @@ impl Binder<'_> {
         Err(error_at(SqlState::WINDOWING_ERROR, message, at))
     }
 
-    /// Returns the call and the type of its result.
-    fn bind_window_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<(WindowCall, SqlType)> {
+    /// Returns the call, and the type of its result with the modifier.
+    fn bind_window_call(&mut self, call: &CallExpr, at: usize) -> SqlResult<(WindowCall, (SqlType, i32))> {
         let name = call.name.name.as_str();
         if call.is_distinct || !call.order_by.is_empty() {
             return Err(
@@ -179,10 +177,10 @@ impl Binder<'_> {
             );
         }
         if is_aggregate(name) || !self.defined_aggregates(call).is_empty() {
-            let (bound, _) = self.resolve_call(call, at)?;
+            let (bound, modifier) = self.resolve_call(call, at)?;
             let filter = call.filter.as_ref().map(|filter| self.condition("FILTER", filter)).transpose()?;
             let result = bound.function.result;
-            return Ok((WindowCall::Aggregate { call: bound, filter }, result));
+            return Ok((WindowCall::Aggregate { call: bound, filter }, (result, modifier)));
         }
         let values = self.expressions(&call.arguments)?;
         let types = types_of(&values);
@@ -204,7 +202,9 @@ impl Binder<'_> {
             let message = "could not determine polymorphic type because input has type unknown";
             return Err(error_at(SqlState::DATATYPE_MISMATCH, message, at));
         }
-        Ok((WindowCall::Function(function, self.convert_all(values, &needed)?), result))
+        let passed = values.iter().zip(&needed).filter(|(_, needed)| **needed == result);
+        let modifier = common_padding(passed.map(|(value, _)| value));
+        Ok((WindowCall::Function(function, self.convert_all(values, &needed)?), (result, modifier)))
     }
 }
 

@@ -32,12 +32,9 @@ SELECT concat(code, '.'), format('%s.', code), octet_length(code), to_json(code)
 > .|.|NULL|NULL|NULL|NULL
 > a  .|a  .|3|"a  "|a.|1
 > abc.|abc.|3|"abc"|abc.|3
--- Holdfast keeps char(n) without these spaces, and cannot add them if the type of an expression has no length.
 SELECT min(code), 1 FROM item;
 > [min bpchar, ?column? int4]
 > a  |1
-~ [min bpchar, ?column? int4]
-~ a|1
 
 SELECT array_agg(DISTINCT kind ORDER BY id) FROM item;
 > ERROR 42P10

@@ -83,11 +83,12 @@ TABLE = [
     ("plain", "write", WRITES + DELETIONS + BY_GENERATION + FILE_CHANGES),
     ("plain", "read write", MOVES + PATCHES + FILE_MOVES),
     ("versioned", "write drop", REMOVALS),
+    # Unlike a suspension in S3, this lets each write remove a version.
+    ("versioned", "alter drop", [way("GCS", "PATCH", "/storage/v1/b/{bucket}", {"versioning": {"enabled": False}})]),
     (
         "versioned",
         "alter",
         [
-            way("GCS", "PATCH", "/storage/v1/b/{bucket}", {"versioning": {"enabled": False}}),
             *xml(
                 "PUT",
                 "/{bucket}?versioning",

@@ -102,7 +102,7 @@ fn the_copy_equals_the_original_even_if_every_step_is_repeated() {
     assert_eq!(fixture.execute(2, &KeyspaceStep::Check), Err(ErrorKind::AlreadyExists));
     assert!(fixture.steps().iter().all(|step| fixture.execute(1, step).is_err()));
     assert_eq!(fixture.execute(1, &KeyspaceStep::Cancel), Ok(()));
-    assert_eq!(fixture.tables().unwrap(), ["a", "t"]);
+    assert_eq!(fixture.tables().unwrap(), ["a", "t", "z"]);
     fixture.node.stop().unwrap();
 }
 
@@ -111,7 +111,7 @@ fn an_unfinished_keyspace_is_marked_and_the_next_restoration_replaces_it() {
     let fixture = Fixture::new();
     let steps = fixture.steps();
     steps.iter().for_each(|step| fixture.execute(1, step).unwrap());
-    assert_eq!(fixture.tables().unwrap(), ["a", "holdfast_unfinished_restore", "t"]);
+    assert_eq!(fixture.tables().unwrap(), ["a", "holdfast_unfinished_restore", "t", "z"]);
     let unfinished = fixture.node.store().catalog.schema().keyspaces["copy"].clone();
     assert!(KeyspaceDefinitions::new(&unfinished, "third").is_err());
 

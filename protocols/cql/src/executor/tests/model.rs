@@ -106,11 +106,12 @@ impl Partition {
             // A tombstone of the column also removes its elements.
             let tombstone = cells.get(&(column, None)).filter(|_| element.is_some());
             let deleted_at = tombstone.map_or(deleted_at, |tombstone| deleted_at.max(tombstone.timestamp));
-            cell.timestamp > deleted_at && cell.is_live(now) && !dropped.contains(&column)
+            cell.timestamp > deleted_at
+                && cell.is_live(now)
+                && !dropped.contains(&column.annotated().unwrap_or(column))
         };
         let live = cells.iter().filter(|((column, element), cell)| is_live(*column, element, cell));
-        let mut live = live.peekable();
-        live.peek()?;
+        live.clone().find(|((column, _), _)| column.annotated().is_none())?;
         let mut row = Row { clustering: clustering.clone(), cells: Vec::new(), elements: Vec::new() };
         for ((column, element), cell) in live {
             if columns.is_some_and(|columns| !columns.contains(column)) {
@@ -388,6 +389,7 @@ impl Catalog for Model {
             name: "test".to_owned(),
             local: NodeId(1),
             nodes: vec![node],
+            version: api::VersionRange::BUILD.max,
             ..Cluster::default()
         })
     }

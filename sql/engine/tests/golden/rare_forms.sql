@@ -1,0 +1,126 @@
+-- The fields of a record keep their collations.
+CREATE TABLE words (id int PRIMARY KEY, word text COLLATE "de-x-icu", plain text);
+> CREATE TABLE
+INSERT INTO words VALUES (1, 'ä', 'ä');
+> INSERT 0 1
+CREATE FUNCTION is_early() RETURNS text LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN SELECT * INTO r FROM words; RETURN concat(r.word < 'b', r.plain COLLATE "C" < 'b'); END $$;
+> CREATE FUNCTION
+SELECT is_early();
+> [is_early text]
+> tf
+CREATE FUNCTION require_early() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN CASE WHEN NEW.word < 'b' THEN NEW END; END $$;
+> CREATE FUNCTION
+CREATE TRIGGER early BEFORE INSERT ON words FOR EACH ROW EXECUTE FUNCTION require_early();
+> CREATE TRIGGER
+INSERT INTO words VALUES (2, 'Ä'), (3, 'C');
+> INSERT 0 1
+SELECT id FROM words ORDER BY id;
+> [id int4]
+> 1
+> 2
+
+-- A char(n) keeps its padding where a value only passes through.
+CREATE TABLE codes (code char(4));
+> CREATE TABLE
+INSERT INTO codes VALUES ('ab'), ('c');
+> INSERT 0 2
+SELECT concat(min(code), max(code), '|'), array_agg(code ORDER BY code) FROM codes;
+> [concat text, array_agg _bpchar]
+> ab  c   ||{"ab  ","c   "}
+SELECT concat(lag(code) OVER (ORDER BY code), CASE WHEN code = 'c' THEN code END, '|'), ARRAY[code] FROM codes ORDER BY code;
+> [concat text, array _bpchar]
+> ||{"ab  "}
+> ab  c   ||{"c   "}
+
+-- IN gives a common type only to the values that are no columns.
+CREATE TABLE measures (size real, other numeric);
+> CREATE TABLE
+INSERT INTO measures VALUES (1.1, 1.1);
+> INSERT 0 1
+SELECT size IN (other, 5), size IN (1.1, 5), size IN (1.1, other), size IN (1.1, 5, other) FROM measures;
+> [?column? bool, ?column? bool, ?column? bool, ?column? bool]
+> f|t|f|t
+
+-- Two outputs with one expression would be two keys.
+SELECT g AS one, g AS two FROM generate_series(1, 1) g GROUP BY one, ROLLUP (two);
+> [one int4, two int4]
+> 1|1
+> 1|NULL
+~ ERROR 0A000
+SELECT g AS one, g AS two FROM generate_series(1, 1) g GROUP BY one, two;
+> [one int4, two int4]
+> 1|1
+
+SELECT CASE WHEN id > 1 THEN generate_series(1, 2) END FROM words;
+> ERROR 0A000
+SELECT coalesce(generate_series(1, 2), 0);
+> ERROR 0A000
+SELECT generate_series(1, CASE WHEN true THEN 2 END), coalesce((SELECT generate_series(1, 1)), 0);
+> [generate_series int4, coalesce int4]
+> 1|1
+> 2|1
+
+WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT a.n + b.n FROM r a, r b WHERE a.n < 3) TABLE r;
+> ERROR 42P19
+WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM words LEFT JOIN r ON n = id WHERE n < 3) TABLE r;
+> ERROR 42P19
+WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r RIGHT JOIN words ON n = id WHERE n < 3) TABLE r;
+> ERROR 42P19
+WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r FULL JOIN words ON n = id WHERE n < 3) TABLE r;
+> ERROR 42P19
+WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r LEFT JOIN words ON n = id WHERE n < 3) TABLE r;
+> [n int4]
+> 1
+> 2
+> 3
+
+CREATE TABLE parts (id int, note text) PARTITION BY LIST (id);
+> CREATE TABLE
+CREATE TABLE part_1 PARTITION OF parts FOR VALUES IN (1);
+> CREATE TABLE
+CREATE TABLE part_2 PARTITION OF parts FOR VALUES IN (2);
+> CREATE TABLE
+INSERT INTO parts VALUES (1, 'moves');
+> INSERT 0 1
+CREATE FUNCTION skip() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN NULL; END $$;
+> CREATE FUNCTION
+CREATE TRIGGER skip BEFORE INSERT ON part_2 FOR EACH ROW EXECUTE FUNCTION skip();
+> CREATE TRIGGER
+-- PostgreSQL loses the row.
+UPDATE parts SET id = 2;
+> UPDATE 0
+~ ERROR 0A000
+CREATE TRIGGER shared AFTER DELETE ON parts FOR EACH ROW EXECUTE FUNCTION skip();
+> CREATE TRIGGER
+CREATE OR REPLACE TRIGGER shared AFTER DELETE ON part_1 FOR EACH ROW EXECUTE FUNCTION skip();
+> ERROR 42710
+-- PostgreSQL gives this error no code.
+ALTER TRIGGER shared ON part_1 RENAME TO own;
+> ERROR XX000
+~ ERROR 0A000
+CREATE TRIGGER twice BEFORE UPDATE OF note, note ON part_1 FOR EACH ROW EXECUTE FUNCTION skip();
+> ERROR 42701
+
+CREATE PROCEDURE strict_one() LANGUAGE sql STRICT AS 'SELECT 1';
+> ERROR 42P13
+CREATE PROCEDURE late_output(a int DEFAULT 1, OUT b int) LANGUAGE sql AS 'SELECT a';
+> ERROR 42P13
+CREATE FUNCTION first_of(list anyarray) RETURNS anyelement LANGUAGE sql RETURN list[1];
+> ERROR 42P13
+
+CREATE SEQUENCE gone;
+> CREATE SEQUENCE
+SELECT nextval('gone');
+> [nextval int8]
+> 1
+DROP SEQUENCE gone;
+> DROP SEQUENCE
+SELECT lastval();
+> ERROR 55000
+
+-- The variables of PL/pgSQL are missing.
+SET plpgsql.variable_conflict = use_column;
+> SET
+~ ERROR 0A000
+SET plpgsql.variable_conflict = error;
+> SET

@@ -1,0 +1,62 @@
+//! Checks that each known difference from an original stands under a heading that says why it may stay.
+
+use super::sources::{SourceFile, Sources};
+
+/// The kinds of differences that cannot give a program a wrong answer without an error.
+const KINDS: [&str; 4] = ["Refused", "Limits and costs", "Shown differently", "Also allowed by the original"];
+
+/// Heading of the differences that are still silent.
+const OPEN: &str = "Not mended yet";
+/// The pages that may have the heading [`OPEN`]. This list only shrinks.
+const PAGES_WITH_OPEN: [&str; 3] =
+    ["docs/postgresql/compatibility.md", "docs/spanner/compatibility.md", REGRESSION_PAGE];
+
+/// The page that consists only of differences.
+const REGRESSION_PAGE: &str = "tests/applications/sql-regression/differences.md";
+
+pub(super) fn headings(sources: &Sources) -> Vec<String> {
+    let is_page = |file: &&SourceFile| {
+        file.path == REGRESSION_PAGE
+            || file.path.starts_with("docs/") && file.path.ends_with("/compatibility.md")
+    };
+    sources.files.iter().filter(is_page).flat_map(misplaced_lines).collect()
+}
+
+fn misplaced_lines(file: &SourceFile) -> Vec<String> {
+    let is_whole_page = file.path == REGRESSION_PAGE;
+    let kind_mark = if is_whole_page { "## " } else { "### " };
+    let is_kind =
+        |name| KINDS.contains(&name) || name == OPEN && PAGES_WITH_OPEN.contains(&file.path.as_str());
+
+    let (mut is_in_section, mut has_kind, mut broken) = (is_whole_page, false, Vec::new());
+    for (number, line) in (1..).zip(file.text.lines()) {
+        if let Some(name) = line.strip_prefix(kind_mark).filter(|_| is_in_section) {
+            has_kind = true;
+            if !is_kind(name) {
+                broken.push(format!("{}:{number}: a difference may stay only under {KINDS:?}", file.path));
+            }
+        } else if let Some(title) = line.strip_prefix("## ") {
+            (is_in_section, has_kind) = (title.to_lowercase().contains("differ"), false);
+        } else if is_in_section && !has_kind && line.starts_with("- ") {
+            broken.push(format!("{}:{number}: this difference stands under none of {KINDS:?}", file.path));
+        }
+    }
+    broken
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_difference_needs_one_of_the_headings() {
+        let text = "## What works\n- a\n## What differs\n- b\n### Refused\n- c\n### Not mended yet\n- d\n## Limits\n### Other\n- e";
+        let lines = |path: &str| {
+            let broken =
+                misplaced_lines(&SourceFile { path: path.into(), text: text.into(), executable: false });
+            Vec::from_iter(broken.iter().filter_map(|line| line.split(':').nth(1)?.parse::<usize>().ok()))
+        };
+        assert_eq!(lines("docs/s3/compatibility.md"), [4, 7]);
+        assert_eq!(lines("docs/spanner/compatibility.md"), [4]);
+    }
+}
