@@ -520,6 +520,8 @@ pub struct NodeDescriptor {
 pub struct NodeSecurity {
     /// `true` if the node's own settings demand logins. See [`LoginSwitch`](crate::LoginSwitch).
     pub requires_login: bool,
+    /// `true` if the operator has turned logins off for this node. That ends the demands of removed nodes.
+    pub ends_logins: bool,
     /// `true` if the node encrypts the files that it writes.
     pub is_encrypted: bool,
 }

@@ -87,7 +87,11 @@ mod tests {
                 version_range: VersionRange::BUILD,
                 tokens: Vec::new(),
                 addresses: [].into(),
-                security: Some(NodeSecurity { requires_login: true, is_encrypted: false }),
+                security: Some(NodeSecurity {
+                    requires_login: true,
+                    ends_logins: false,
+                    is_encrypted: false,
+                }),
             };
             let switch = LoginSwitch::new(own_setting);
             let turned_on = switch.subscribe();

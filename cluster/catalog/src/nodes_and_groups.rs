@@ -96,6 +96,15 @@ impl CatalogState {
             known => known.to_vec(),
         };
         let updated = NodeDescriptor { state, tokens, ..node.in_version(self.version) };
+        if updated.security.is_some_and(|security| security.ends_logins) {
+            let has_demand =
+                |other: &&NodeDescriptor| other.security.is_some_and(|security| security.requires_login);
+            let removed =
+                self.nodes.iter().filter(|other| other.state == NodeState::Removed).filter(has_demand);
+            for other in Vec::from_iter(removed.cloned()) {
+                self.put_node(NodeDescriptor { security: None, ..other }, changes);
+            }
+        }
         if updated != known {
             self.put_node(updated, changes);
         }

@@ -105,7 +105,8 @@ impl Settings {
     /// Returns what a node with these settings and this disk tells the cluster about its protection.
     pub fn security(&self, disk: &runtime::Disk) -> api::NodeSecurity {
         let requires_login = self.requires_login == Some(true);
-        api::NodeSecurity { requires_login, is_encrypted: disk.master_key().is_some() }
+        let ends_logins = self.requires_login == Some(false);
+        api::NodeSecurity { requires_login, ends_logins, is_encrypted: disk.master_key().is_some() }
     }
 
     /// Returns the settings for one of `nodes` nodes in the same process, which share the memory for caches and

@@ -253,6 +253,11 @@ impl Grant {
         ended.filter_map(keep).collect()
     }
 
+    /// Returns whether the grant is on a whole resource, and not on one of its further areas.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.area == Area::Whole
+    }
+
     /// Returns the change that adds or removes the grant.
     pub(crate) fn change(&self, is_added: bool) -> AccessChange {
         let (AclKey { resource, role, .. }, permissions) = (self.key.clone(), self.permissions());

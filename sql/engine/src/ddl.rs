@@ -197,8 +197,8 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
         SchemaStatement::AlterSequence { name, if_exists, options } => {
             sequences::alter_sequence(change, name, *if_exists, options)?;
         }
-        SchemaStatement::CreateCollation { name, if_not_exists, locale } => {
-            collations::create_collation(change, name, *if_not_exists, locale)?
+        SchemaStatement::CreateCollation { name, if_not_exists, locale, is_of_icu } => {
+            collations::create_collation(change, name, *if_not_exists, (locale, *is_of_icu))?
         }
         SchemaStatement::CreateExtension { name, if_not_exists, schema } => {
             extensions::create_extension(change, name, *if_not_exists, schema)?

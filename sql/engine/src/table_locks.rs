@@ -68,8 +68,9 @@ pub(crate) fn locks_of_table(
     oid: u32,
     mode: LockMode,
 ) -> impl Iterator<Item = (Vec<u8>, LockMode)> {
+    // The key of the readers comes first, because a reader that is awaited may still go on to write.
     let of_readers = (mode == LockMode::AccessExclusive).then(|| users_key(database, Users::Readers(oid)));
-    [definition_key(database, oid)].into_iter().chain(of_readers).map(move |key| (key, mode))
+    of_readers.into_iter().chain([definition_key(database, oid)]).map(move |key| (key, mode))
 }
 
 /// Lets the commit fail if a new leader has forgotten the lock of a table, and another transaction has then passed it.

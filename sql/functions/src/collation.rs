@@ -46,23 +46,23 @@ impl Collation {
     }
 
     /// Returns the collation that a user creates for a locale such as `de-AT`, `de_AT.utf8` or `und-u-kn-true`.
-    pub fn created(oid: u32, locale: &str) -> Option<Collation> {
+    pub fn created(oid: u32, locale: &str, is_of_icu: bool) -> Option<Collation> {
         let endings = ["-u-kn-true", NUMERIC, "@colNumeric=yes"];
         let plain = endings.iter().find_map(|ending| locale.strip_suffix(ending));
         let name = plain.unwrap_or(locale);
         let found =
             Collation::from_name(name).or_else(|| Collation::from_name(&format!("{name}{ICU_SUFFIX}")))?;
         found.language_tag()?;
-        Some(Collation { is_numeric: plain.is_some(), created_oid: oid, is_of_libc: false, ..found })
+        let is_of_libc = found.is_of_libc && !is_of_icu && plain.is_none();
+        Some(Collation { is_numeric: plain.is_some(), created_oid: oid, is_of_libc, ..found })
     }
 
     /// Finds a collation by its [name](Collation::name).
     pub fn from_name(name: &str) -> Option<Collation> {
         if let Some((oid, locale)) = name.split_once(':') {
-            return Collation::created(
-                oid.parse().ok()?,
-                locale.strip_suffix(ICU_SUFFIX).filter(|rest| !rest.contains(':'))?,
-            );
+            let of_icu = locale.strip_suffix(ICU_SUFFIX);
+            let locale = Some(of_icu.unwrap_or(locale)).filter(|rest| !rest.contains(':'))?;
+            return Collation::created(oid.parse().ok()?, locale, of_icu.is_some());
         }
         let locale =
             [".utf8", ".UTF-8"].iter().find_map(|encoding| name.strip_suffix(encoding)).unwrap_or(name);
@@ -85,12 +85,14 @@ impl Collation {
     /// Returns the name that definitions store.
     /// The name of a user-defined collation contains its OID and its locale.
     pub fn name(self) -> String {
-        match self.locale() {
-            None => BYTE_ORDERS[usize::from(self.number)].0.to_owned(),
-            Some(locale) if self.is_of_libc => format!("{}.utf8", locale.replace('-', "_")),
-            Some(locale) if self.created_oid == 0 => format!("{locale}{ICU_SUFFIX}"),
-            Some(locale) => format!("{}:{locale}{ICU_SUFFIX}", self.created_oid),
-        }
+        let Some(locale) = self.locale() else { return BYTE_ORDERS[usize::from(self.number)].0.to_owned() };
+        let name = self.libc_locale().unwrap_or_else(|| format!("{locale}{ICU_SUFFIX}"));
+        if self.created_oid == 0 { name } else { format!("{}:{name}", self.created_oid) }
+    }
+
+    /// Returns the name of the locale if it is one of the C library, such as `de_DE.utf8`.
+    pub fn libc_locale(self) -> Option<String> {
+        self.language_tag().filter(|_| self.is_of_libc).map(|tag| format!("{}.utf8", tag.replace('-', "_")))
     }
 
     /// Returns the language tag with its options.

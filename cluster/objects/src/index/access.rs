@@ -116,7 +116,7 @@ impl Verdict {
     }
 }
 
-fn denied(message: String) -> Error {
+pub(super) fn denied(message: String) -> Error {
     Error::new(ErrorKind::PermissionDenied, message)
 }
 

@@ -3,7 +3,7 @@
 use api::{EventKind, ExpiryRule, MultipartUpload, ObjectDeletion, ObjectVersion, VersionId};
 
 use super::{
-    buckets,
+    buckets, modes,
     transaction::{IndexResult, IndexTransaction, decode},
     tree::Walker,
     uploads, versions,
@@ -67,7 +67,11 @@ fn expire_objects(
             next = Some(visit.path);
             break;
         }
-        let expired = expired_versions(transaction, rule, &key, &decode(&value)?)?;
+        let entry = decode(&value)?;
+        if modes::guards_entries(transaction, &key, &entry)? {
+            continue;
+        }
+        let expired = expired_versions(transaction, rule, &key, &entry)?;
         deletions.extend(expired.into_iter().map(|version| (visit.path.clone(), version)));
         if deletions.len() >= STEP_DELETIONS {
             // The key may have further expired versions.

@@ -121,7 +121,7 @@ pub(crate) fn objects(
     if let Some(closed) = modes::closed_part(transaction, &bucket, start, Some(&query.prefix))? {
         walker.skip(closed)?;
     }
-    let mut older = OlderVersions::new(transaction);
+    let (mut older, mut has_closed_files) = (OlderVersions::new(transaction), false);
     while !page.listing.is_truncated
         && let Some(Visit { path, object }) =
             walker.next()?.filter(|visit| visit.path.starts_with(&query.prefix))
@@ -138,6 +138,10 @@ pub(crate) fn objects(
         {
             walker.skip(&path)?;
         }
+        let is_closed = |(_, entry): &(_, Entry)| {
+            !modes::permits(transaction, entry.attributes.as_ref(), api::FileAttributes::READ)
+        };
+        has_closed_files |= object.as_ref().is_some_and(is_closed);
         match (page.push_prefix_of(&path), object, shown) {
             (Some(common), ..) => walker.skip(common)?,
             (None, None, _) => {}
@@ -157,7 +161,7 @@ pub(crate) fn objects(
             }
         }
     }
-    hide_unreadable_metadata(transaction, &bucket, query, &mut page.listing)?;
+    hide_unreadable_metadata(transaction, &bucket, query, &mut page.listing, has_closed_files)?;
     Ok(page.listing)
 }
 
@@ -167,12 +171,13 @@ fn hide_unreadable_metadata(
     bucket: &Bucket,
     query: &ListQuery,
     listing: &mut ObjectListing<ListedObject>,
+    has_closed_files: bool,
 ) -> IndexResult<()> {
     let may_read = |name: &ObjectName, extent| {
         let need = Need { action: ObjectAction::GetObject, name, extent };
         access::decide(transaction, Some(bucket), need).map(Verdict::is_allowed)
     };
-    if may_read(&query.name(), Extent::Subtree)? {
+    if !has_closed_files && may_read(&query.name(), Extent::Subtree)? {
         return Ok(());
     }
     for item in &mut listing.items {

@@ -9,7 +9,7 @@ use super::{
     access::{Extent, Need},
     transaction::{IndexResult, IndexTransaction},
 };
-use crate::records::{self, Bucket, Entry};
+use crate::records::{self, Bucket, Entry, NAME_AT};
 
 /// The bits that a user needs to list a directory.
 pub(super) const LIST: u16 = FileAttributes::READ | FileAttributes::EXECUTE;
@@ -27,6 +27,18 @@ pub(super) fn permits(
 ) -> bool {
     let caller = &transaction.caller;
     attributes.is_none_or(|attributes| attributes.permits(&caller.authorizer, &caller.principal, bits))
+}
+
+/// Returns whether `mode` keeps some of `bits` from the group or from the others.
+pub(super) fn is_private(mode: u16, bits: u16) -> bool {
+    let shared = bits << 3 | bits;
+    mode & shared != shared
+}
+
+/// Returns whether the entry at `key` is the marker of a private directory with further entries, which its removal would open.
+pub(super) fn guards_entries(transaction: &IndexTransaction, key: &[u8], entry: &Entry) -> IndexResult<bool> {
+    let has_private_mode = entry.attributes.as_ref().is_some_and(|own| is_private(own.mode, LIST));
+    Ok(key.len() == NAME_AT && has_private_mode && transaction.has_any(key, &[key, &[0]].concat())?)
 }
 
 /// Returns whether a mode closes the object or the prefix of `need` to the caller.

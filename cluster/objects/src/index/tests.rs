@@ -202,6 +202,35 @@ fn a_key_has_one_null_version_while_versioning_is_suspended() {
 }
 
 #[test]
+fn a_write_replaces_the_newest_version_after_gcs_has_switched_versioning_off() {
+    runtime::simulation::run(async {
+        let fixture = Fixture::new().await;
+        fixture.change(BucketChange::Versioning(true)).await;
+        let [older, _, live] = [fixture.put("a").await, fixture.put("a").await, fixture.put("b").await];
+        fixture.change(BucketChange::Versioning(false)).await;
+        fixture.change(BucketChange::KeepOlderVersions).await;
+        fixture.put("a").await;
+        assert_eq!(fixture.versions().await, ["a", "a", "b"]);
+
+        let deletion = ObjectDeletion {
+            key: "b".to_owned(),
+            version: Some(live),
+            hides_older: true,
+            ..ObjectDeletion::default()
+        };
+        let delete = move |it: &mut IndexTransaction| {
+            buckets::find(it, BUCKET).and_then(|bucket| versions::delete(it, &bucket, &deletion))
+        };
+        fixture.run(delete).await.unwrap();
+        assert_eq!(fixture.versions().await, ["a", "a", "b!"]);
+        for (key, version) in [("a", older), ("a", VersionId::NULL), ("b", VersionId::NULL)] {
+            fixture.delete(key, Some(version)).await;
+        }
+        fixture.check_nothing_is_left().await;
+    });
+}
+
+#[test]
 fn objects_and_uploads_expire_at_the_midnight_after_their_days() {
     runtime::simulation::run(async {
         let fixture = Fixture::new().await;

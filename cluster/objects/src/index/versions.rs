@@ -3,19 +3,19 @@
 //! Every change writes the object's entry. So two changes of one key conflict, and a condition still holds at the commit.
 
 use api::{
-    BucketInfo, DeletedObject, EventKind, FoundObject, ObjectAction, ObjectContent, ObjectDeletion,
-    ObjectDescription, ObjectError, ObjectName, ObjectVersion, ObjectWrite, VersionChange, VersionId,
-    VersionLock, Versioning, WriteConditions,
+    BucketInfo, DeletedObject, EventKind, FileAttributes, FoundObject, ObjectAction, ObjectContent,
+    ObjectDeletion, ObjectDescription, ObjectError, ObjectName, ObjectVersion, ObjectWrite, VersionChange,
+    VersionId, VersionLock, Versioning, WriteConditions,
 };
 use bytes::Bytes;
 
 use super::{
     access::{self, Need},
-    buckets, contents, events, locks,
+    buckets, contents, events, locks, modes,
     transaction::{IndexError, IndexResult, IndexTransaction},
     tree,
 };
-use crate::records::{self, Bucket, Entry, StoredVersion};
+use crate::records::{self, Bucket, Entry, NAME_AT, StoredVersion};
 
 /// An object that has at least one version.
 struct Object {
@@ -211,9 +211,12 @@ fn add(
         Versioning::Enabled => new_version_id(transaction, generation),
         Versioning::Off | Versioning::Suspended => VersionId::NULL,
     };
-    let mut older_null_us = None;
-    if let Some(Entry { newest, older_null_us: before, .. }) = entry {
+    let (mut older_null_us, mut attributes) = (None, None);
+    if let Some(Entry { newest, older_null_us: before, attributes: earlier, .. }) = entry {
         older_null_us = before;
+        // A write must neither open a private file and its older versions, nor take a directory from its owner.
+        attributes = earlier
+            .filter(|earlier| key.len() == NAME_AT || modes::is_private(earlier.mode, FileAttributes::READ));
         if let Some(time_us) = older_null_us.take_if(|_| id == VersionId::NULL) {
             let older_key = records::older_version(&key, time_us);
             match transaction.get::<StoredVersion>(&older_key)? {
@@ -242,8 +245,7 @@ fn add(
         modified_us: generation.min(transaction.now_us() + runtime::CLOCK_TOLERANCE_US),
         ..ObjectVersion::new(id, generation, size.unwrap_or(0), description)
     };
-    let entry =
-        Entry { newest: StoredVersion { version, content }, older_null_us, attributes: None, lease: None };
+    let entry = Entry { newest: StoredVersion { version, content }, older_null_us, attributes, lease: None };
     transaction.put(key, &entry)?;
     Ok(entry.newest.version)
 }
@@ -283,12 +285,23 @@ pub(super) fn delete_with_events(
         Err(IndexError::Object(refusal)) => return Ok(Err(refusal)),
         checked => checked?,
     }
+    if let Some(object) = object.as_ref().filter(|_| !adds_marker)
+        && modes::guards_entries(transaction, &object.key, &object.entry)?
+    {
+        let why =
+            "This object has the mode of a private directory of HDFS. Delete the directory's files first";
+        return Ok(Err(access::denied(why.to_owned()).into()));
+    }
     if adds_marker {
         let entry = (tree::create(transaction, bucket.root, &name)?, object.map(|object| object.entry));
         let marker = add(transaction, bucket, entry, ObjectDescription::default(), None)?;
         events::of_version(transaction, (bucket, &name), of_marker, &marker)?;
         if !removes_version {
             return Ok(Ok(DeletedObject { delete_marker: Some(marker.id) }));
+        } else if let Some(stored) = stored.as_ref().filter(|_| bucket.replaces_newest_version) {
+            // The marker has already replaced the version, and has released its content.
+            events::of_version(transaction, (bucket, &name), of_removal, &stored.version)?;
+            return Ok(Ok(DeletedObject::default()));
         }
         object = Object::find(transaction, bucket, &name.key)?;
     }
@@ -334,12 +347,21 @@ pub(crate) fn rename(
     access::refuse_if_denied(transaction, Some(&bucket), Need::of(ObjectAction::GetObjectTagging, from))?;
     let deletion =
         ObjectDeletion { key: from.key.clone(), conditions: conditions.clone(), ..ObjectDeletion::default() };
+    let attributes =
+        Object::find(transaction, &bucket, &from.key)?.and_then(|object| object.entry.attributes);
     delete(transaction, &bucket, &deletion)??;
     let name = ObjectName { bucket: from.bucket.clone(), key: key.clone() };
     let mut description = ObjectDescription { lock: VersionLock::default(), ..version.description };
     description.public_in.take_if(|public_in| *public_in != from.bucket || !bucket.info.obeys_acls());
     let write = ObjectWrite { name, description, conditions: new_conditions.clone(), is_posted: false };
-    put(transaction, &write, (content, version.size), EventKind::Copy)
+    let renamed = put(transaction, &write, (content, version.size), EventKind::Copy)?;
+
+    if let Some(attributes) = attributes.filter(|own| modes::is_private(own.mode, FileAttributes::READ))
+        && let Some(Object { key, entry, .. }) = Object::find(transaction, &bucket, key)?
+    {
+        transaction.put(key, &Entry { attributes: Some(attributes), ..entry })?;
+    }
+    Ok(renamed)
 }
 
 pub(crate) fn change(

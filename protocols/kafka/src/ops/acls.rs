@@ -19,6 +19,15 @@ async fn change(call: &Call, change: AccessChange) -> Result<(), KafkaError> {
     call.service.store.change_access(&call.principal(), change).await.map_err(KafkaError::of_access_change)
 }
 
+/// Fails if some broker would ignore one of these grants, which could be a denial.
+fn require_known(call: &Call, grants: &[Grant]) -> Result<(), KafkaError> {
+    let is_upgraded = call.service.store.catalog.cluster().version >= api::VersionRange::AFTER_SECOND_RELEASE;
+    if is_upgraded || grants.iter().all(Grant::is_whole) {
+        return Ok(());
+    }
+    Err(KafkaError::invalid("an ACL for this operation needs the upgrade of all nodes"))
+}
+
 pub(super) async fn describe_acls(call: Call, filter: AclFilter) -> Response {
     let describe = |grants: &[Grant]| {
         let Pattern { resource_type, name, pattern_type } = grants[0].pattern.clone();
@@ -60,6 +69,7 @@ async fn create(call: &Call, acl: AclFilter) -> Result<(), KafkaError> {
     if grants.is_empty() {
         return call.check_cluster(Permission::Alter);
     }
+    require_known(call, &grants)?;
     for grant in grants {
         change(call, grant.change(true)).await?;
     }
@@ -88,10 +98,13 @@ async fn delete(
     filter: &AclFilter,
     deleted: &mut Vec<DeleteAclsMatchingAcl>,
 ) -> Result<(), KafkaError> {
+    call.check_cluster(Permission::Alter)?;
     for grant in find(call, filter)? {
         call.pause().await;
         let pattern = &grant.pattern;
-        for remainder in grant.remainders(&call.service.store.catalog.schema().access) {
+        let remainders = Vec::from_iter(grant.remainders(&call.service.store.catalog.schema().access));
+        require_known(call, &remainders)?;
+        for remainder in remainders {
             change(call, remainder.change(true)).await?;
         }
         change(call, grant.change(false)).await?;

@@ -158,7 +158,18 @@ impl Binder<'_> {
         function: ResolvedFunction,
         derivation: Derivation,
     ) -> ResolvedFunction {
-        let collation = derivation.collation().filter(|_| !self.ignores_collations).unwrap_or_default();
+        // The entries of an index from 0.2.0 follow the locale `C` of their database only in these functions.
+        let follows_database = || {
+            matches!(function.name, "lower" | "upper" | "~~*" | "!~~*") || function.defined_oid().is_some()
+        };
+        let collation = match self.ignores_collations {
+            true if self.state.schema.database.has_c_locale && !follows_database() => {
+                Collation::from_name("en_US.utf8")
+            }
+            true => None,
+            false => derivation.collation(),
+        };
+        let collation = collation.unwrap_or_default();
         ResolvedFunction { collation: collation.for_function(&function), ..function }
     }
 

@@ -495,11 +495,14 @@ fn conflict_indexes(
                 predicate.as_ref().map(|predicate| bind(predicate, Some((SqlType::BOOL, -1)))).transpose()?;
             let conditions = predicate.as_ref().map_or(Vec::new(), Scalar::conjuncts);
             let has_columns = |index: &Index| {
-                bind_index(state, table, index, 0).is_ok_and(|own| {
-                    own.keys.iter().all(|key| keys.contains(key))
-                        && keys.iter().all(|key| own.keys.contains(key))
-                        && own.has_all_rows_of(&conditions)
-                })
+                // The target has collations, also if it names an index whose entries have none.
+                bind_index(state, table, &Index { follows_collations: true, ..index.clone() }, 0).is_ok_and(
+                    |own| {
+                        own.keys.iter().all(|key| keys.contains(key))
+                            && keys.iter().all(|key| own.keys.contains(key))
+                            && own.has_all_rows_of(&conditions)
+                    },
+                )
             };
             let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
             (matching(&has_columns), SqlState::INVALID_COLUMN_REFERENCE, message.to_owned())

@@ -11,7 +11,7 @@ pub(super) fn create_collation(
     change: &mut Change<'_, '_>,
     name: &QualifiedName,
     if_not_exists: bool,
-    locale: &str,
+    (locale, is_of_icu): (&str, bool),
 ) -> RunResult<()> {
     let namespace = change.creation_namespace(name)?;
     if is_temporary(namespace) {
@@ -20,7 +20,7 @@ pub(super) fn create_collation(
         let message = format!("collation \"{}\" already exists", name.name);
         return Ok(change.skip_or_fail(if_not_exists, SqlError::new(SqlState::DUPLICATE_OBJECT, message))?);
     }
-    let collation = Collation::created(change.new_oid(namespace)?, locale)
+    let collation = Collation::created(change.new_oid(namespace)?, locale, is_of_icu)
         .ok_or_else(|| SqlError::unsupported(format_args!("a collation with the locale \"{locale}\"")))?;
     change.namespace_mut(namespace)?.collations.insert(name.name.clone(), collation.name());
     Ok(())

@@ -3,14 +3,14 @@
 //! Queries are stored like those of views, and follow each renaming. Other statements stay text, so what they name keeps its name.
 
 use sql_syntax::plpgsql::{Source, Step};
-use sql_types::{Datum, SqlError, SqlResult, SqlType};
+use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::change::Change;
 use crate::{
     binder::{Locals, store_statement},
     executor::compile_function,
     privileges::Protected,
-    schema::{DatabaseSchema, Function, mentions},
+    schema::{DatabaseSchema, Function, is_temporary, mentions},
     stored_expression::{Piece, StoredExpression},
     system::SessionState,
 };
@@ -30,12 +30,13 @@ pub(super) fn store_body(state: &SessionState, function: &Function) -> SqlResult
             _ => continue,
         };
         let locals = Locals::without_tables(program, sql.scope, &types, &values);
-        statements.push(store_statement(
-            state,
-            sql.statement.as_deref().map_err(Clone::clone)?,
-            &locals,
-            result,
-        )?);
+        match store_statement(state, sql.statement.as_deref().map_err(Clone::clone)?, &locals, result) {
+            // The statement has something that a view cannot have, such as a change inside `WITH`.
+            Err(error) if error.code == SqlState::FEATURE_NOT_SUPPORTED => {
+                return Ok(as_written(&state.schema, function));
+            }
+            stored => statements.push(stored?),
+        }
     }
 
     if let Some(queries) =
@@ -52,6 +53,23 @@ pub(super) fn store_body(state: &SessionState, function: &Function) -> SqlResult
     }
     let used = statements.into_iter().flat_map(|statement| statement.used);
     Ok(StoredExpression([Piece::Written(function.body.clone())].into_iter().chain(used).collect()))
+}
+
+/// Returns the text of a body, tied to each table and function whose name it contains.
+fn as_written(schema: &DatabaseSchema, function: &Function) -> StoredExpression {
+    let text = function.body.to_lowercase();
+    let tables =
+        schema.tables.values().filter(|table| !is_temporary(table.oid) && mentions(&text, &table.name, true));
+    let tables =
+        tables.map(|table| Piece::Relation { oid: table.oid, alias: String::new(), is_qualified: false });
+    let called = schema
+        .functions
+        .values()
+        .filter(|other| other.oid != function.oid && mentions(&text, &other.name, true));
+    let called = called.map(|other| Piece::Function(other.oid));
+    StoredExpression(
+        [Piece::Written(function.body.clone())].into_iter().chain(tables).chain(called).collect(),
+    )
 }
 
 /// Fails if a statement has renamed or moved something that a body names as text.

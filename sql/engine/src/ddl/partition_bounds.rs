@@ -81,8 +81,12 @@ pub(super) fn set_partition_key(
             return Err(SqlError::unsupported("a range partition with the collation of a language"));
         }
     }
-    change.table_mut(oid)?.partitioning =
-        Some(Partitioning { strategy: clause.strategy, key: key.columns, partitions: Default::default() });
+    change.table_mut(oid)?.partitioning = Some(Partitioning {
+        strategy: clause.strategy,
+        follows_collations: !key.is_plain(),
+        key: key.columns,
+        partitions: Default::default(),
+    });
     Ok(())
 }
 

@@ -86,6 +86,13 @@ impl Executor<'_> {
         let mode = lock_mode(mode);
         for name in names {
             for oid in lockable_tables(self.state, name, mode)? {
+                if mode == LockMode::AccessExclusive && self.effects.borrow_mut().closed_tables.insert(oid) {
+                    let readers = users_key(self.state.schema.database.oid, Users::Readers(oid));
+                    if !waits {
+                        self.lock_at_once(&readers, mode, &format!("relation \"{}\"", name.name))?;
+                    }
+                    self.lock(readers, mode);
+                }
                 if !waits {
                     self.lock_at_once(
                         &self.definition_key(oid),
@@ -94,13 +101,6 @@ impl Executor<'_> {
                     )?;
                 }
                 self.use_definition(oid, Some(mode))?;
-                if mode == LockMode::AccessExclusive && self.effects.borrow_mut().closed_tables.insert(oid) {
-                    let readers = users_key(self.state.schema.database.oid, Users::Readers(oid));
-                    if !waits {
-                        self.lock_at_once(&readers, mode, &format!("relation \"{}\"", name.name))?;
-                    }
-                    self.lock(readers, mode);
-                }
                 announce_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
                 check_table_lock(&mut self.transaction_mut(), self.state, oid, mode)?;
             }

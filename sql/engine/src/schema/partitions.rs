@@ -16,6 +16,9 @@ pub(crate) const MAX_PARTITION_DEPTH: usize = 16;
 pub(crate) struct Partitioning {
     pub(crate) strategy: PartitionStrategy,
     pub(crate) key: Vec<IndexedColumn>,
+    /// See [`Index::follows_collations`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) follows_collations: bool,
     /// The bound of each partition, by its OID.
     pub(crate) partitions: BTreeMap<u32, PartitionBound>,
 }
@@ -66,6 +69,7 @@ impl Table {
     pub(crate) fn partition_key(&self) -> Index {
         Index {
             columns: self.partitioning.iter().flat_map(|partitioning| partitioning.key.clone()).collect(),
+            follows_collations: self.partitioning.as_ref().is_some_and(|own| own.follows_collations),
             ..Index::default()
         }
     }

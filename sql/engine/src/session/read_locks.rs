@@ -17,6 +17,12 @@ use crate::{
     variables::Isolation,
 };
 
+/// Returns whether a lock of the transaction already keeps `LOCK TABLE` out. It must not wait behind such a statement then.
+fn may_read(transaction: &kv::KvTransaction, database: u32, oid: u32) -> bool {
+    let keys = [users_key(database, Users::Readers(oid)), definition_key(database, oid)];
+    keys.iter().any(|key| transaction.holds(key, LockMode::AccessShare))
+}
+
 impl SqlSession {
     /// Returns the OIDs of the tables that `plan` must lock before it reads them. `is_alone` says that its transaction has no
     /// other statement.
@@ -34,8 +40,7 @@ impl SqlSession {
             {
                 return false;
             }
-            !transaction.holds(&key, LockMode::AccessShare)
-                && !transaction.holds(&definition_key(database, *oid), LockMode::RowExclusive)
+            !may_read(transaction, database, *oid)
         };
         Ok(plan.layout.read_tables().filter(needs_lock).collect())
     }
@@ -45,9 +50,9 @@ impl SqlSession {
     pub(super) async fn lock_for_reading(&mut self, oids: Vec<u32>) -> SqlResult<bool> {
         let database = self.state.schema.database.oid;
         let key_of = |oid| (users_key(database, Users::Readers(oid)), LockMode::AccessShare);
-        let mut locks = Vec::from_iter(oids.into_iter().map(key_of));
-        let transaction = self.transaction()?;
-        locks.retain(|(key, mode)| !transaction.holds(key, *mode));
+        let transaction = &*self.transaction()?;
+        let locks =
+            Vec::from_iter(oids.into_iter().filter(|oid| !may_read(transaction, database, *oid)).map(key_of));
         self.lock(&locks, true).await?;
 
         // Above READ COMMITTED, PostgreSQL keeps the snapshot too.

@@ -61,7 +61,10 @@ impl SqlSession {
         let (rights, database) = (self.state.rights.clone(), self.state.schema.database.clone());
         let open = self.block().open.as_ref();
         let mut ids = BTreeMap::new();
-        if open.is_some_and(|open| has_changed_schema(&open.transaction, &database)) {
+        // A grant on another database leaves the schema of this one as it is.
+        if open.is_some_and(|open| {
+            open.transaction.has_changes() || has_changed_schema(&open.transaction, &database)
+        }) {
             for (stand_in, name) in changes.take_creations()? {
                 let (is_superuser, can_login, verifiers) = (false, false, BTreeMap::new());
                 let creation =

@@ -277,7 +277,12 @@ pub(super) fn pg_collation(state: &SessionState, rows: &mut Rows) {
     for (namespace, name, collation) in state.schema.collations() {
         let mut row = rows.add();
         row.set("oid", collation.oid()).set("collname", name).set("collnamespace", namespace);
-        row.set("collprovider", "i").set("colliculocale", collation.locale());
+        match collation.libc_locale() {
+            Some(locale) => {
+                row.set("collprovider", "c").set("collcollate", &*locale).set("collctype", &*locale)
+            }
+            None => row.set("collprovider", "i").set("colliculocale", collation.locale()),
+        };
     }
     for collation in Collation::all() {
         let (mut row, name) = (rows.add(), collation.name());

@@ -17,6 +17,25 @@ async fn lock_table_waits_for_a_transaction_that_has_read_the_table() {
 }
 
 #[tokio::test]
+async fn a_transaction_for_which_lock_table_waits_can_still_read_and_write() {
+    for (first, then) in [
+        ("SELECT FROM t", "UPDATE t SET n = 5"),
+        ("INSERT INTO t (id) VALUES (99)", "SELECT FROM t"),
+        ("LOCK t IN SHARE MODE", "DO 'BEGIN PERFORM FROM t; END'"),
+    ] {
+        let (_engine, mut holder, mut locker) = two_sessions().await;
+        run(&mut holder, &format!("BEGIN; {first}")).await;
+        run(&mut locker, "BEGIN").await;
+        let release = format!("{then}; COMMIT");
+        assert_eq!(
+            after_waiting(&mut locker, "LOCK t", &mut holder, &release).await,
+            "LOCK TABLE",
+            "{first}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn readers_wait_for_lock_table_and_then_see_its_changes() {
     for query in
         ["SELECT n FROM t WHERE id = 1", "INSERT INTO copied SELECT n FROM t WHERE id = 1 RETURNING n"]

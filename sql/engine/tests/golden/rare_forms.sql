@@ -124,3 +124,27 @@ SET plpgsql.variable_conflict = use_column;
 ~ ERROR 0A000
 SET plpgsql.variable_conflict = error;
 > SET
+
+-- A key of partitions follows the collation of its column.
+CREATE TABLE names (name text COLLATE "tr-x-icu") PARTITION BY LIST (lower(name));
+> CREATE TABLE
+CREATE TABLE dotless PARTITION OF names FOR VALUES IN ('ı');
+> CREATE TABLE
+INSERT INTO names VALUES ('I');
+> INSERT 0 1
+SELECT name FROM names WHERE lower(name) = 'ı';
+> [name text]
+> I
+
+-- A stored body may have what a view cannot have.
+CREATE TABLE queue (id int);
+> CREATE TABLE
+INSERT INTO queue VALUES (1), (2);
+> INSERT 0 2
+CREATE FUNCTION drain() RETURNS bigint LANGUAGE sql BEGIN ATOMIC WITH d AS (DELETE FROM queue RETURNING *) SELECT count(*) FROM d; END;
+> CREATE FUNCTION
+SELECT drain();
+> [drain int8]
+> 2
+DROP TABLE queue;
+> ERROR 2BP01

@@ -120,6 +120,7 @@ pub enum SchemaStatement {
         name: QualifiedName,
         if_not_exists: bool,
         locale: String,
+        is_of_icu: bool,
     },
     SetOwnerOfCollation {
         name: QualifiedName,

@@ -186,12 +186,16 @@ impl Parser<'_> {
         self.expect("collation")?;
         let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_object_name()?);
         self.refuse("from", "CREATE COLLATION with FROM")?;
+        let mut is_of_icu = false;
         let options = self.parse_enclosed_list(|parser| {
             let option = parser.parse_label()?;
             parser.expect("=")?;
             match (option.as_str(), parser.parse_option_value()?) {
                 ("locale", locale) => Ok(Some(locale)),
-                ("provider", provider) if matches!(provider.as_str(), "icu" | "libc") => Ok(None),
+                ("provider", provider) if matches!(provider.as_str(), "icu" | "libc") => {
+                    is_of_icu = provider == "icu";
+                    Ok(None)
+                }
                 ("deterministic", value) if boolean_option(&value) == Some(true) => Ok(None),
                 (_, value) => Err(parser.unsupported(format!("a collation with {option} = {value}"))),
             }
@@ -199,7 +203,7 @@ impl Parser<'_> {
         let missing =
             || SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, "parameter \"locale\" must be specified");
         let locale = options.into_iter().flatten().last().ok_or_else(missing)?;
-        Ok(SchemaStatement::CreateCollation { name, if_not_exists, locale })
+        Ok(SchemaStatement::CreateCollation { name, if_not_exists, locale, is_of_icu })
     }
 
     fn parse_create_extension(&mut self) -> SqlResult<SchemaStatement> {

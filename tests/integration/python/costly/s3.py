@@ -60,7 +60,9 @@ def empty_elements(target):
     """Each four bytes of a document become an element in memory."""
     document = b"<Delete>" + b"<a/>" * 250_000 + b"</Delete>"
     with ThreadPoolExecutor(8) as pool:
-        statuses = pool.map(lambda _: send(target, "POST", "/costly?delete", document, s3_checks.content_md5(document)), range(8))
+        statuses = pool.map(
+            lambda _: send(target, "POST", "/costly?delete", document, s3_checks.content_md5(document)), range(8)
+        )
     assert 200 not in statuses
 
 

@@ -106,6 +106,17 @@ if PASSWORD:
     expect(s3.get_object(Bucket="lake", Key="outer/open")["Body"].read(), b"text")
     s3.put_object(Bucket="lake", Key="755-600-0/of-s3")
 
+    # No write through S3 opens what is private.
+    own = s3_checks.client(login=(OWNER, *PASSWORD))
+    for key in ["outer/private", "outer/inner/"]:
+        own.put_object(Bucket="lake", Key=key)
+    s3_checks.fails("AccessDenied", own.delete_object, Bucket="lake", Key="outer/inner/")
+    assert not allowed(OTHER, "OPEN", "outer/private") and not allowed(OTHER, "LISTSTATUS", "outer/inner")
+
+    # A directory of S3 has no owner, and a new time gives it none.
+    s3.put_object(Bucket="lake", Key="of-s3/a")
+    assert allowed(OTHER, "SETTIMES", "of-s3", modificationtime=5) and allowed(OWNER, "CREATE", "of-s3/b")
+
     # A role is a group.
     assert allowed(ADMIN, "SETOWNER", "outer/private", group="staff")
     assert allowed(OWNER, "SETPERMISSION", "outer/private", permission=640) and allowed(OTHER, "OPEN", "outer/private")

@@ -93,7 +93,7 @@ TABLE = [
                 "PUT",
                 "/{bucket}?versioning",
                 "<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>",
-            ),
+            )
         ],
     ),
     ("versioned", "alter write", xml("PUT", "/{bucket}?lifecycle", RULE % "<Expiration><Days>1</Days></Expiration>")),

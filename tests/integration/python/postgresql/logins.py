@@ -137,6 +137,11 @@ admin.execute("COMMIT; BEGIN; DROP ROLE eve; ROLLBACK")
 eve = connect(user="eve", password="third")
 expect(rows(eve, "SELECT * FROM secret"), [(1,)])
 rejects(admin, "DROP ROLE undone", "42704")
+admin.execute("CREATE DATABASE rented")
+admin.execute("CREATE ROLE tenant; ALTER DATABASE rented OWNER TO tenant")
+expect(rows(admin, "SELECT pg_get_userbyid(datdba) FROM pg_database WHERE datname = 'rented'"), [("tenant",)])
+admin.execute("DROP DATABASE rented")
+admin.execute("DROP ROLE tenant")
 
 admin.execute("""DO $$ BEGIN CREATE USER gateway NOINHERIT PASSWORD 'fourth' IN ROLE eve; END $$;
                  ALTER ROLE gateway SET statement_timeout = '1min'; ALTER DATABASE postgres SET app.name = 'shop';

@@ -126,10 +126,10 @@ fn owners_and_modes_protect_files_as_in_hdfs() {
     for user in ["ann", "bob"] {
         operate(&node, &["user", "add", user]);
         operate(&node, &["grant", user, "all", "data:objects:lake/*"]);
+        crate::harness::users::add_access_key(&node, user);
     }
     operate(&node, &["role", "add", "staff"]);
     operate(&node, &["role", "grant", "staff", "bob"]);
-    crate::harness::users::add_access_key(&node, "bob");
     assert_eq!(Program::run(&node, "hdfs/modes.py", &[ADMIN, PASSWORD]), ["done"]);
 }
 

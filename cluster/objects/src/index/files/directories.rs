@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     index::{
-        buckets, contents, key_lengths,
+        buckets, contents, key_lengths, modes,
         transaction::{IndexResult, IndexTransaction},
         tree,
     },
@@ -176,6 +176,15 @@ pub(super) fn set_attributes(
     if change.modified_us.max(change.accessed_us) > Some(LATEST_US) {
         return Err(FileFault::InvalidArgument.with("A time must be before the end of the year 9999").into());
     }
+
+    // A directory of S3 has no owner, so each writer could close it to all others. A policy with that effect needs more.
+    let is_unowned = lookup.is_unowned_directory(transaction);
+    if is_unowned && change.mode.is_some_and(|mode| modes::is_private(mode, modes::LIST)) {
+        access::allow(transaction, ObjectAction::PutBucketPolicy, path, true)?;
+    }
+    let stays_unowned =
+        is_unowned && change.mode.is_none() && change.owner.is_none() && change.group.is_none();
+
     let status = nodes::status(transaction, caller, node)?;
     let (old, change) = (status.attributes, change.clone());
     let attributes = FileAttributes {
@@ -188,6 +197,6 @@ pub(super) fn set_attributes(
     store_state(
         transaction,
         node.clone(),
-        (Some(attributes), change.modified_us.unwrap_or(status.modified_us)),
+        ((!stays_unowned).then_some(attributes), change.modified_us.unwrap_or(status.modified_us)),
     )
 }

@@ -125,6 +125,11 @@ impl Lookup {
         }
     }
 
+    /// Returns whether the node is a directory without attributes, and modes restrict the caller.
+    pub(super) fn is_unowned_directory(&self, transaction: &IndexTransaction) -> bool {
+        modes::restricts(transaction) && self.attributes.is_none() && !self.node.is_file()
+    }
+
     /// Fails unless the caller may make a change of attributes. Only a superuser gives something away.
     pub(super) fn check_attribute_change(
         &self,
