@@ -15,7 +15,6 @@ public class HdfsPeer {
         System.setOut(System.err); // Hadoop prints too, and the addresses must be the only lines.
         try {
             var settings = new HdfsConfiguration();
-            settings.set("dfs.permissions.enabled", "false"); // Holdfast does not enforce modes either.
             // A pipeline must not lose nodes because the short bursts of a test make them look busy.
             settings.set("dfs.namenode.redundancy.considerLoad", "false");
             // Truncation and lease recovery wait for a heartbeat. Only DataNodes take an interval below one second.

@@ -69,13 +69,15 @@ def check(broker):
     expect([root.log_in(ADMIN, PASSWORD), ann.log_in("ann", PASSWORD)], [set(), set()])
     [topic_id] = find(root.call("CreateTopics", 7, **creation("t")), "TopicId")
     known = api_names()
-    versions = {known.get(api["ApiKey"]): api["MaxVersion"] for api in root.call("ApiVersions", 3)["ApiKeys"]}
+    versions = {known.get(api["ApiKey"]): api["MaxVersion"] for api in root.call("ApiVersions", 2)["ApiKeys"]}
     versions |= {"Fetch": 12, "Produce": 9, "ListOffsets": 7, "Metadata": 12, "DescribeLogDirs": 4}
     of_broker = {"Resources": [{"ResourceType": 4, "ResourceName": "1"}], "ValidateOnly": True}
     of_wire = {"ResourceTypeFilter": 1, "PrincipalFilter": "User:wire", "Operation": 1, "PermissionType": 1}
     calls = {name: (name, fields) for name, fields in requests("t", topic_id, "g").items()} | {
         "CreateTopics": ("CreateTopics", {**creation("t"), "ValidateOnly": True}),
         "DeleteAcls": ("DeleteAcls", {"Filters": [of_wire]}),
+        # Kafka never answers a refused request for all users.
+        "DescribeUserScramCredentials": ("DescribeUserScramCredentials", {"Users": [{"Name": "wire"}]}),
         "DescribeBroker": ("DescribeConfigs", of_broker),
         "AlterBroker": ("IncrementalAlterConfigs", of_broker),
     }
